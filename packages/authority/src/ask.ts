@@ -18,12 +18,15 @@ import { refusalSchema } from './messages.js'
 /** The timeout of a request. The server may have to ask other servers first. */
 const TIMEOUT_MS = 30_000
 const PAUSE_MS = 500
-/** Requests to these paths carry secrets or the CA's key, so they require a config server's certificate. */
+/**
+ * Requests to these paths carry secrets or the CA's key. They are therefore sent only to a server that presents a
+ * config server's certificate.
+ */
 const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority', '/client-certificate']
 
 /** An error response from a server. */
 class Refused extends Error {
-  /** The HTTP status. From 500 on, another server or a later attempt may succeed. */
+  /** The HTTP status. If the status is 500 or above, another server or a later attempt may succeed. */
   readonly status: number
   constructor(status: number, message: string) {
     super(message)

@@ -1,6 +1,6 @@
 // A config server stores the CA in tls/authority.key and tls/authority.crt below its data directory. Only the server's
-// user can read these files. They are written in an order that lets a reader find a matching key and certificate at
-// every moment.
+// user can read these files. The order of writes ensures that a reader finds a matching key and certificate at every
+// moment.
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
@@ -30,7 +30,7 @@ export function writeAuthority(dataDir: string, { key, certificates, leftOut }: 
   const files = filesBelow(dataDir)
   makeDirectory(join(dataDir, 'tls'))
   replaceSecret(files.leftOut, leftOut.map((id) => `${id}\n`).join(''))
-  // Until the new certificates are there, the old key is needed too.
+  // Keep the old key in the file next to the new key until the new certificates have been written.
   const before = readSecret(files.key) ?? ''
   if (before !== key) replaceSecret(files.key, key + before)
   replaceSecret(files.certificates, certificates)

@@ -1,6 +1,6 @@
-// The contents of a CA, and the steps of a CA rotation. During a rotation there are three certificates: the new CA
-// signed by the old one, the old CA, and the self-signed new CA. Servers present all of them, so a client that trusts
-// either CA accepts them.
+// The contents of a CA, and the steps of a CA rotation. During a rotation there are three CA certificates: the new CA
+// signed by the old CA, the old CA, and the self-signed new CA. Servers present all three certificates, so a client
+// that trusts either CA accepts the servers.
 import type { NodeId } from '@coppice/protocol'
 import { certificatesIn, keyFor } from '@coppice/runtime'
 import { authorityCertificate, type Signer } from './certificates.js'
@@ -14,7 +14,7 @@ import { keyOfPem, newKeys, pemOfKey, publicKeyOf } from './keys.js'
 export interface AuthorityTexts {
   readonly key: string
   readonly certificates: string
-  /** The servers that no longer get certificates, from any CA. */
+  /** The ids of excluded servers. Neither this CA nor any successor issues certificates to these servers. */
   readonly leftOut: readonly NodeId[]
 }
 

@@ -34,8 +34,8 @@ export class Authority {
   }
 
   /**
-   * Loads the CA in a config server's data directory. There may be none until it is replicated from another config
-   * server.
+   * Loads the CA from a config server's data directory. If the directory has no CA yet, the result is not `ready` until
+   * the CA has been replicated from another config server.
    */
   static async open(dataDir: string, nowMs = wallMs): Promise<Authority> {
     const texts = readAuthority(dataDir)
@@ -100,7 +100,7 @@ export class Authority {
   }
 
   /**
-   * Whether this server is excluded from getting certificates.
+   * Whether the server with this id has been excluded, so that the CA issues no certificates to it.
    * @internal
    */
   leavesOut(id: NodeId): boolean {
@@ -126,8 +126,9 @@ export class Authority {
 }
 
 /**
- * Whether `a` is newer than `b`. If two rotations began at the same time, every server picks the same one. Of two
- * states of the same CA, the state that excludes more servers counts as newer.
+ * Whether CA `a` is newer than CA `b`. If two rotations began at the same time, the comparison is deterministic, so
+ * every server picks the same CA. If `a` and `b` have the same certificates, the one that excludes more servers counts
+ * as newer.
  */
 function isNewer(a: ReadAuthority, b: ReadAuthority): boolean {
   if (a.rank !== b.rank) return a.rank > b.rank

@@ -15,13 +15,13 @@ const EARLY_MS = 3_600_000
 
 /** The issuer of a certificate. */
 export interface Signer {
-  /** Distinguished name as in its own certificate. */
+  /** The issuer's distinguished name, exactly as it appears in the issuer's own certificate. */
   readonly subject: string
   readonly key: webcrypto.CryptoKey
   readonly publicKey: webcrypto.CryptoKey
 }
 
-/** The certificate of a CA, signed by itself or by the CA before it. */
+/** Creates the certificate of the CA `ca`. The signer `by` is either that CA itself or its predecessor. */
 export async function authorityCertificate(ca: Signer, by: Signer, nowMs: number): Promise<X509Certificate> {
   const x509 = await import('./x509.js')
   return x509.X509CertificateGenerator.create({
@@ -35,7 +35,10 @@ export async function authorityCertificate(ca: Signer, by: Signer, nowMs: number
   })
 }
 
-/** The certificate of a server for `name`, which can be reached as `hosts`. */
+/**
+ * Creates a server's certificate. `name` is the server's identity as a URI, and `hosts` lists the host names and IP
+ * addresses at which the server can be reached.
+ */
 export async function leafCertificate(
   publicKey: webcrypto.CryptoKey,
   name: string,
@@ -59,8 +62,8 @@ export async function leafCertificate(
 }
 
 /**
- * Creates the certificate of a client. It cannot be used as a server's certificate, and its lifetime is at most that of
- * a CA.
+ * Creates the certificate of a client. The certificate cannot be used by a server, and is valid for at most ten years,
+ * like a CA.
  */
 export async function clientCertificate(
   publicKey: webcrypto.CryptoKey,

@@ -1,6 +1,6 @@
 // Client certificates that are used in place of an access token (PROTOCOL 10). The certificate itself grants no rights.
-// They come from a token in the group, which is derived from the certificate's public key and has its own scopes,
-// expiry and revocation.
+// The rights come from a token that the group stores and that is derived from the certificate's public key. That token
+// has its own scopes, expiry and revocation.
 import { nodeIdSchema } from '@coppice/protocol'
 import { certificatesIn, certificateToken, type CertificateName, type Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
@@ -16,7 +16,7 @@ export const CLIENT_CERTIFICATE_PATH = '/client-certificate'
 const requestSchema = z.strictObject({
   id: nodeIdSchema,
   request: z.string().max(20_000),
-  /** Null means the same lifetime as a CA. */
+  /** The certificate's lifetime in ms. Null means ten years, the same lifetime as a CA. */
   lifetimeMs: z.number().positive().nullable(),
 })
 

@@ -14,16 +14,16 @@ const TIMEOUT_MS = 30_000
 export interface JoinLine {
   /** host:port of config servers. */
   readonly configServers: readonly string[]
-  /** `sha256:…` of CAs that the servers may have. */
+  /** The fingerprints (`sha256:…`) of the CAs that the joining host trusts. */
   readonly ca: readonly string[]
-  /** `join-…` */
+  /** The join secret, which starts with `join-`. */
   readonly secret: string
 }
 
 /** A server that needs a certificate. */
 export interface NewServer {
   readonly role: ServerName['role']
-  /** Names or IP addresses where it listens. */
+  /** The host names or IP addresses at which the server listens. */
   readonly hosts: readonly string[]
 }
 
@@ -31,7 +31,7 @@ export interface NewServer {
 export interface Enrolled {
   /** Random name of the cluster, as in certificates. */
   readonly cluster: string
-  /** Names of the new servers, in their order. */
+  /** The ids that were assigned to the new servers, in the order of the request. */
   readonly ids: readonly NodeId[]
   readonly configServers: readonly Pick<ConfigServerEntry, 'id' | 'address'>[]
 }

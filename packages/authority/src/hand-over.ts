@@ -1,5 +1,5 @@
-// Replicates the CA to a config server. When the server starts, it asks the other config servers for their CA. It
-// retries until it has a CA, and keeps the newest one.
+// Replicates the CA to a config server. At startup, the server asks the other config servers for their copies of the CA
+// and keeps the newest copy. The server retries until it has a CA.
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import { askServer } from './ask.js'
 import type { Authority } from './authority.js'
@@ -7,8 +7,8 @@ import type { AuthorityTexts } from './authority-texts.js'
 import { exchangedSchema } from './messages.js'
 
 /**
- * The retry interval, in ms. Retries are needed because the other config servers answer a new one only once the
- * register lists it.
+ * The retry interval, in ms. Retries are needed because the other config servers refuse a new config server until it
+ * has been added to the cluster's configuration.
  */
 const AGAIN_MS = 2_000
 
@@ -48,7 +48,10 @@ export class HandOver {
   }
 }
 
-/** Sends a CA, or none, to a config server, and returns the CA that the server has afterwards. */
+/**
+ * Offers a CA to a config server, which keeps the newer of that CA and its own. Returns the CA that the server has
+ * afterwards. With `authority` null, only reads the server's CA.
+ */
 export async function exchange(
   address: string,
   credentials: Credentials,

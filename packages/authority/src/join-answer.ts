@@ -19,7 +19,8 @@ export async function answerJoin(
   door: Door,
 ): Promise<z.infer<typeof joinedSchema>> {
   const { state } = await cluster.getGroup()
-  // A request that is repeated because its response was lost counts as the same use.
+  // Identify this use of the join secret by a hash of the request, so that a retry after a lost response is not counted
+  // again.
   const use = createHash('sha256')
     .update(servers.map(({ request }) => request).join())
     .digest('hex')
@@ -41,9 +42,9 @@ export async function answerJoin(
 }
 
 /**
- * Returns the id of a new server. The first use of a secret belongs to the second host, whose servers are c2 and r2. In
- * a cluster that had servers before it was secured, an id may already be taken. The number is then increased in steps
- * that are large enough that two uses never get the same id.
+ * Returns the id of a new server. `ordinal` counts the uses of join secrets. Use 1 belongs to the cluster's second
+ * host, whose servers are c2 and r2. The id may already be taken if the cluster had servers before it was secured. The
+ * number is then increased in steps of 1,000, so that two uses never get the same id.
  */
 function newName(role: AskedServer['role'], ordinal: number, state: ConfigState): NodeId {
   const { configServers, formerConfigServers, servers } = state

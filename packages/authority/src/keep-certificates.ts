@@ -20,7 +20,10 @@ export interface CertificatesOptions {
   readonly cluster: ClusterClient
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
-  /** The host that the server advertises, which its certificate must name; undefined while that is not known. */
+  /**
+   * Returns the host that the server advertises, or undefined while that host is not known. The server's certificate
+   * must be valid for this host.
+   */
   readonly host?: (() => string | undefined) | undefined
   /** Receives a message about each renewal or its failure. */
   readonly log: (words: string) => void
@@ -94,7 +97,8 @@ function checkReady(authority: Authority): void {
 
 /**
  * Throws unless the caller is a current config server. A certificate with the role `config` is not enough, because a
- * standby config server has one too, so the register is checked as well.
+ * standby config server has such a certificate too. The caller's id must therefore also be in the cluster's list of
+ * config servers.
  */
 async function checkConfigServer(peer: CertificateName | undefined, cluster: ClusterClient): Promise<void> {
   if (peer?.role !== 'config') throw new HttpError(403, 'only config servers may make this request')

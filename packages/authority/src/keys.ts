@@ -4,7 +4,7 @@ import { createPrivateKey, KeyObject, webcrypto, type X509Certificate } from 'no
 /** The algorithm parameters that WebCrypto requires for every operation. */
 export const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const
 
-/** A new pair. */
+/** Generates a new key pair. */
 export async function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return (await webcrypto.subtle.generateKey(ALGORITHM, true, ['sign', 'verify'])) as webcrypto.CryptoKeyPair
 }

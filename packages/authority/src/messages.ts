@@ -15,7 +15,7 @@ export const joinSchema = z.strictObject({
     .min(1)
     .max(16),
 })
-/** `servers`: in the order of the request. */
+/** The response to POST /join. `servers` has the same order as in the request. */
 export const joinedSchema = z.object({
   cluster: z.string(),
   servers: z.array(z.object({ id: nodeIdSchema, chain: pem })),
@@ -26,8 +26,8 @@ export const joinedSchema = z.object({
 })
 
 /**
- * POST /renew. The caller sends its current certificate, which may have expired, and signs the new request with that
- * certificate's key.
+ * POST /renew. The caller sends its current certificate, which may have expired, and a new certificate signing request.
+ * The caller signs that request with the current certificate's private key.
  */
 export const renewSchema = z.strictObject({ certificate: pem, request: pem, signature: z.base64().max(1_000) })
 export const renewedSchema = z.object({ chain: pem, roots: pem })

@@ -6,8 +6,9 @@ export interface ClusterClient {
   getGroup(): Promise<{ readonly state: ConfigState }>
   readonly tokens: {
     /**
-     * Consumes one use of the join secret with this hash. `use` identifies the request, so that it counts once.
-     * `ordinal` numbers the uses from 1. If `ok` is false, `message` gives the reason.
+     * Consumes one use of the join secret with this hash. `use` identifies the request, so that a retry is not counted
+     * again. In the result, `ordinal` is the number of this use, starting at 1. If `ok` is false, `message` gives the
+     * reason.
      */
     use(
       hash: string,

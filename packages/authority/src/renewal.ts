@@ -1,6 +1,6 @@
-// Renews the certificate of one server after two thirds of its lifetime, and whenever the certificate is not currently
-// valid for the host that the server advertises. Open connections are not affected; new connections present the new
-// certificate.
+// Renews the certificate of one server after two thirds of the certificate's lifetime. The certificate is also renewed
+// if it is outside its validity period, or does not cover the host that the server advertises. Open connections are not
+// affected; new connections present the new certificate.
 import { sign } from 'node:crypto'
 import { clearTimeout, setTimeout, wallMs, type Credentials, type Timer } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
@@ -9,7 +9,10 @@ import { certificateOf, namesHost } from './certificates.js'
 import { renewedSchema } from './messages.js'
 import { hostsFor, newRequest } from './request.js'
 
-/** The interval at which the wall clock is checked. One timer of 20 days would miss a suspension of the host. */
+/**
+ * The interval in ms at which the certificate's age is checked against the wall clock. A single timer of 20 days would
+ * fire late if the host was suspended in the meantime.
+ */
 const LOOK_MS = 60_000
 /** The retry interval in ms while the server has no valid certificate, and is therefore unusable. */
 const RETRY_MS = 2_000
@@ -17,7 +20,10 @@ const RETRY_MS = 2_000
 /** The options of a `Renewal`. */
 export interface RenewalOptions {
   readonly credentials: Credentials
-  /** On a config server, its copy of the CA. Once the server has the CA, it issues its own certificate. */
+  /**
+   * The server's copy of the CA; present only on a config server. A config server that has the CA issues its own
+   * certificate.
+   */
   readonly authority?: Authority | undefined
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
@@ -89,8 +95,9 @@ export class Renewal {
       })
     }
     if (this.#closed) return
-    // Retry quickly only after a failed renewal. If a renewal succeeded but the new certificate is not valid either
-    // (because the local clock is wrong or the config server is older), another immediate renewal would not help.
+    // Retry quickly only after a failed renewal. A successful renewal can also yield an invalid certificate, if the
+    // local clock is wrong or the config server runs an older release. Renewing again at once would not help in that
+    // case.
     this.#timer = setTimeout(() => this.start(), hasFailed && !this.#isValid ? RETRY_MS : LOOK_MS).unref()
   }
 
@@ -117,7 +124,10 @@ export class Renewal {
     }
   }
 
-  /** The certificate is sent in the body, because an expired one would fail the TLS handshake. */
+  /**
+   * Requests a new certificate from a config server. The current certificate is sent in the request body, because it
+   * may have expired and would then fail the TLS handshake.
+   */
   async #asked(request: string): Promise<{ chain: string; roots: string }> {
     const { credentials, configServers } = this.#options
     const certificate = certificateOf(credentials.chain)!.toString()
@@ -140,8 +150,9 @@ function dayOf(ms: number): string {
 }
 
 /**
- * Maintains the credentials of a stopped server, using those of a running server on the same host. It renews the
- * certificate when that is due or the CA is being rotated, and copies the authentication mode.
+ * Updates the credentials of a stopped server from those of a running server on the same host. The stopped server gets
+ * the running server's authentication mode. Its certificate is renewed if a renewal is due or the two servers trust
+ * different CAs.
  */
 export async function renewIdle(
   idle: Credentials,

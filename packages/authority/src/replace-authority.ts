@@ -1,6 +1,7 @@
-// Rotates a cluster's CA in two steps, with as much time between them as applications need. First, every server gets a
-// certificate from the new CA, which clients that trust the old CA accept too. Then the old CA is dropped. Each step
-// starts by reading the servers' certificates, so it can be repeated until it is complete.
+// Rotates a cluster's CA in two steps, with as much time between the steps as applications need. In the first step,
+// every server gets a certificate from the new CA. Clients that trust only the old CA accept these certificates too. In
+// the second step, the old CA is dropped. Each step starts by reading the servers' certificates, so an incomplete step
+// can be repeated.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, wallMs, type Credentials } from '@coppice/runtime'
 import { askServer } from './ask.js'
@@ -15,9 +16,12 @@ import { exchange } from './hand-over.js'
 import { renewedNowSchema } from './messages.js'
 import { shownCertificate } from './shown-certificate.js'
 
-/** A step of a replacement. */
+/** One step of a CA rotation. */
 export interface ReplacementStep {
-  /** `begin` continues a rotation that is in progress, or starts one. */
+  /**
+   * `begin` starts a CA rotation, or continues one that is in progress. `drop-old` ends the rotation by dropping the
+   * old CA.
+   */
   readonly do: 'begin' | 'drop-old'
   /**
    * Servers that are permanently gone or whose key may have leaked. They get no certificate from the new CA, and are
@@ -40,8 +44,8 @@ interface Server {
 }
 
 /**
- * Carries out a step, and reports its progress in messages. `credentials` must be those of a config server. Rejects
- * with a descriptive error if nothing was changed.
+ * Carries out one step of a CA rotation, and reports its progress through `tell`. `credentials` must be those of a
+ * config server. Rejects with a descriptive error if nothing was changed.
  */
 export async function replaceAuthority(
   credentials: Credentials,
@@ -83,8 +87,8 @@ function isUnderWay({ roots }: ReadAuthority): boolean {
 }
 
 /**
- * All config servers must answer, because a config server that lacks the new CA would continue to issue certificates
- * from the old one.
+ * Returns the newest CA that any config server has. All config servers must answer, because one that missed the
+ * rotation would continue to issue certificates from the old CA.
  */
 async function newestOf(configServers: readonly Server[], credentials: Credentials): Promise<ReadAuthority> {
   const answers = await Promise.all(configServers.map(({ address }) => exchange(address, credentials, null)))
@@ -95,8 +99,8 @@ async function newestOf(configServers: readonly Server[], credentials: Credentia
 }
 
 /**
- * Makes a server renew its certificate unless it already presents the newest CAs. Returns the reason if the server
- * still does not present them afterwards.
+ * Makes a server renew its certificate, unless the server's chain already contains the newest CA certificates. Returns
+ * a reason if the chain is still outdated afterwards; otherwise undefined.
  */
 async function follow(
   server: Server,
@@ -107,7 +111,7 @@ async function follow(
   if ((await whyBehind(server, newest, credentials)) === undefined) return undefined
   try {
     await askServer(server.address, { credentials }, '/renew-now', {}, renewedNowSchema)
-    // A renewal that was already in flight may have used the old CA.
+    // Check the certificate again, because the server may have finished an earlier renewal that still used the old CA.
     const behind = await whyBehind(server, newest, credentials)
     if (behind === undefined) tell(`${server.id} has a new certificate`)
     return behind

@@ -35,15 +35,18 @@ export async function publicKeyIn(request: string): Promise<webcrypto.CryptoKey>
 }
 
 /**
- * Returns the hosts for the certificate that replaces `previous`. They are the same as in `previous`, unless the server
- * has moved.
+ * Returns the host names and addresses for the certificate that replaces `previous`. If the request asks for a host
+ * that `previous` does not cover, the result is only that host. Otherwise the hosts of `previous` are kept.
  */
 export async function hostsFor(request: string, previous: X509Certificate): Promise<string[]> {
   const host = await hostIn(request)
   return host === undefined || namesHost(previous, host) ? hostsIn(previous) : [host]
 }
 
-/** The host that a request asks for. Other kinds of names, such as a server's identity, are never taken from it. */
+/**
+ * Returns the host name or IP address that a certificate request asks for. Other kinds of names in the request, such as
+ * a server's identity, are ignored.
+ */
 async function hostIn(request: string): Promise<string | undefined> {
   const { SubjectAlternativeNameExtension } = await import('./x509.js')
   const parsed = await readRequest(request)

@@ -1,4 +1,5 @@
-// Reads the certificate chain that a server presents. This shows what the server uses, which may differ from its files.
+// Reads the certificate chain that a server presents in a TLS handshake. This is the chain that the server actually
+// uses, and it may differ from the chain in the server's files.
 import type { X509Certificate } from 'node:crypto'
 import { TLSSocket } from 'node:tls'
 import { certificateFrom, fingerprintOf, secureConnect, type Trust } from '@coppice/runtime'
@@ -10,7 +11,7 @@ export interface ShownCertificate {
   readonly endsMs: number
   /** The `sha256:…` fingerprints of the rest of the chain, in order. */
   readonly above: readonly string[]
-  /** The fingerprints of the self-signed CAs among them. */
+  /** The fingerprints of the self-signed CA certificates in the chain. */
   readonly cas: readonly string[]
 }
 

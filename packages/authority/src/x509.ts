@@ -1,5 +1,6 @@
-// The library that writes certificates, with the polyfill that must be loaded before it. It takes several MiB, so this
-// module is imported only when a certificate or a request is made. Certificates are read with node:crypto.
+// Loads the library that creates certificates, and the polyfill that must be loaded before the library. The library
+// takes several MiB of memory, so this module is imported only when a certificate or a signing request is created.
+// Certificates are read with node:crypto instead.
 import 'reflect-metadata'
 import { cryptoProvider } from '@peculiar/x509'
 import { webcrypto } from 'node:crypto'

@@ -21,14 +21,21 @@ export class EventRing {
   readonly #defaults: LogFields
   #last = 0
 
-  /** `group`: the group of all events that name none; undefined on a config server, which serves all groups. */
+  /**
+   * `group` is the default for events that have no `group` field. It is undefined on a config server, which serves all
+   * groups.
+   */
   constructor(group?: string) {
     this.#defaults = group === undefined ? {} : { group }
   }
 
-  /** The retained events after `number`, oldest first. `run` identifies the process that issued the number. */
+  /**
+   * Returns the retained events after sequence number `number`, oldest first. `run` is the id of the process that
+   * issued that number.
+   */
   after(number: number, run = this.run): readonly HappenedEvent[] {
-    // A number beyond the last one comes from an earlier process.
+    // Return all events if the number comes from an earlier process. A number above the last one issued must come from
+    // an earlier process too.
     if (run !== this.run || number > this.#last) return [...this.#events]
     return this.#events.slice(Math.max(0, this.#events.length - (this.#last - number)))
   }

@@ -103,7 +103,10 @@ const TRANSFERS: Readonly<Record<string, string>> = {
   full: 'a snapshot',
 }
 
-/** Describes an event as the rest of a sentence that begins with the server's id, and names the event's group. */
+/**
+ * Describes an event in a phrase that is meant to follow the server's id, such as "lost its lease". The event's group
+ * is appended in parentheses.
+ */
 export function wordsOfEvent({ name, fields }: LoggedEvent): string {
   const { group } = fields
   return `${WORDS[name](fields)}${typeof group === 'string' ? ` (group ${group})` : ''}`

@@ -58,14 +58,14 @@ export interface Figures extends OwnFigures {
   readonly role: ServerRole
   /** The id of the cluster; '' until the server knows it. */
   readonly cluster: ClusterId
-  /** Present on replicas. */
+  /** The replica's group. Absent on config servers. */
   readonly group?: GroupName
   /** The time of the sample by the server's clock, in ms since 1970. */
   readonly atMs: Millis
   /** The upper bounds of all histogram buckets in ms; the last bucket is unbounded. */
   readonly boundsMs: readonly Millis[]
   readonly process: ProcessFigures
-  /** On a config server: the epoch changes that it has led. */
+  /** The stats of the epoch changes that this server carried out as config leader. Present only on config servers. */
   readonly epochs?: EpochFigures
   /** The server's certificate, if it uses TLS. */
   readonly certificate?: Certificate

@@ -45,7 +45,7 @@ export class Lookout {
   /** Handles an HTTP request that arrives at the server's port. */
   readonly requests: OnRequest
   readonly #server: LookoutOptions
-  /** The interface of the first group of this process, which owns the audit log and the client registry. */
+  /** The Lookout of this process's first group. That instance owns the audit log and the client registry. */
   readonly #first: Lookout
   readonly #additionalGroups = new Set<Lookout>()
   readonly #audit: AuditLog
@@ -59,7 +59,7 @@ export class Lookout {
   #logger: Logger | undefined
   #backupAtMs: number | undefined
 
-  /** `first`: the interface of the process's first group, when this one belongs to an additional group. */
+  /** For an additional group, `first` is the Lookout of the process's first group. */
   constructor(server: LookoutOptions, first?: Lookout) {
     this.#server = server
     this.#first = first ?? this
@@ -99,7 +99,7 @@ export class Lookout {
     }
   }
 
-  /** Samples the history. The server calls this several times a second. */
+  /** Records a sample of the server's statistics if one is due. The server calls this several times a second. */
   beat(): void {
     this.#memory.sampler.beat()
   }
@@ -120,7 +120,10 @@ export class Lookout {
   readonly observe = (client: ObservedClient): ClientObserver =>
     new Auditor(client, (entry) => this.#record(entry), this.#clients)
 
-  /** Removes an additional group from the metrics of its process, or saves what the process remembers of its clients. */
+  /**
+   * For the first group, saves the times at which tokens were last used. For an additional group, removes the group
+   * from the process's metrics.
+   */
   close(): void {
     if (this.#first === this) this.#clients.save()
     else this.#first.#additionalGroups.delete(this)
@@ -153,7 +156,8 @@ export class Lookout {
       ['/audit', auditRoute(server, this.#audit)],
       ['/clients', clientsRoute(this.#clients)],
       ['/tokens', tokensRoute(server)],
-      // Deprecated paths. Servers still use them among themselves, because older servers know only these paths.
+      // Deprecated aliases of /stats and /summary. Servers still use the aliases when they query each other, because
+      // older servers know no other paths.
       ['/figures', stats],
       ['/glimpse', summary],
       ...pageRoutes(server, memory),
@@ -190,7 +194,8 @@ export class Lookout {
     const details: Record<string, unknown> = { path: url.pathname }
     const audit = (status: number): void => {
       const isDenied = status === 401 || status === 403
-      // A 503 is sent before the caller is authorised, and nothing was done.
+      // Record denials always, and other outcomes only for audited routes. Skip status 503, which is sent before the
+      // caller is authorised and before anything is done.
       if (!isDenied && (route.audit === undefined || status === 503)) return
       const outcome = isDenied ? 'denied' : status < 400 ? 'ok' : 'failed'
       const group = who.group.slice(0, MAX_NAME_CHARS)
@@ -207,7 +212,7 @@ export class Lookout {
           this.#clients.visit({ group: who.group, actor, trusts: null })
       }
       const other = groupElsewhere(server, url)
-      // The liveness route reports on the process, so it answers whichever group is requested.
+      // Reject a request for a group that is not hosted here, except on /livez, which reports on the whole process.
       if (other !== undefined && route !== liveRoute)
         throw new HttpError(404, `${server.id} does not host group ${other}`)
       await route.answer({ request, response, url, who, auditDetails: details })
@@ -219,15 +224,20 @@ export class Lookout {
   }
 }
 
-/** The name of a group comes from the caller's URL. */
+/**
+ * The maximum length of a group name in an audit entry. A limit is needed because the name comes from the caller's URL.
+ */
 const MAX_NAME_CHARS = 64
 
-/** A config server knows all groups; a replica's interface belongs to one. */
+/**
+ * Returns the group that a request concerns. On a config server, the query parameter `group` can select any group. On a
+ * replica, each HTTP interface serves one fixed group.
+ */
 function groupOf({ role, group }: ObservedServer, url: URL): string {
   return (role === 'config' ? url.searchParams.get('group') : null) ?? group
 }
 
-/** The requested group, if this server does not host it. */
+/** Returns the name of the requested group if this server does not host that group; otherwise undefined. */
 function groupElsewhere({ role, group }: ObservedServer, { searchParams }: URL): string | undefined {
   const asked = searchParams.get('group') ?? group
   return role === 'config' || asked === group ? undefined : asked

@@ -32,8 +32,8 @@ export interface DashboardAction {
 export interface ServerSupervisor {
   readonly by: StartedBy
   /**
-   * Performs an action of the dashboard, and resolves with a description of it or rejects with the reason for
-   * failure. Present only in development clusters.
+   * Performs an action that was requested on the dashboard. Resolves with a description of what was done, or rejects
+   * with the reason for the failure. Present only in development clusters.
    */
   readonly carryOut?: ((action: DashboardAction) => Promise<string>) | undefined
   /** The time of the newest scheduled backup of this server, in ms since 1970. */
@@ -74,11 +74,11 @@ export interface ObservedServer {
   certificate(): Certificate | undefined
   /** The state of the server's links to other servers. */
   links(): readonly PeerLink[]
-  /** Present on replicas. */
+  /** Returns the replica's disk latency, watches and writes by zone. Absent on config servers. */
   replica?(): ReplicaVitals
   /** Sends a client request with these credentials. Rejects when the server does not respond. */
   ask(who: CallerCredentials, question: Question): Promise<Answer>
-  /** Reads a group's register; present on config servers. */
+  /** Reads everything that the config service stores about a group. Present only on config servers. */
   askGroup?(who: CallerCredentials, group: GroupName): Promise<ConfigToClient>
   /** The addresses of the config servers that this server knows. */
   configServers(): readonly string[]
@@ -98,7 +98,7 @@ export function itself({ role, id, group }: ObservedServer): CallerCredentials {
   return { peer: { cluster: '', role, id }, secure: true, token: '', group }
 }
 
-/** The server's supervisor, under either name of the option. */
+/** Returns the server's `supervisor` option, or its deprecated alias `keeper`. */
 export function supervisorOf(server: ObservedServer): ServerSupervisor | undefined {
   return server.supervisor ?? server.keeper
 }

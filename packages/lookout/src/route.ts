@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from './node-types.js'
 export interface Call {
   readonly request: IncomingMessage
   readonly response: ServerResponse
-  /** Only the path and the query come from the caller. */
+  /** The request's URL. Only the path and the query come from the caller; the host is a placeholder. */
   readonly url: URL
   readonly who: CallerCredentials
   /** The route may add fields to this object, which becomes the `details` of the request's audit entry. */
@@ -16,12 +16,16 @@ export interface Call {
 /** The handler of one path. */
 export interface Route {
   /**
-   * `anybody` needs no token. `readers` must be allowed to request the server's status.
+   * The callers that may use the route. With `anybody`, no token is needed. With `readers`, the caller must be
+   * authorised to read the server's status.
    */
   readonly for: 'anybody' | 'readers'
   /** Default: GET. */
   readonly method?: 'GET' | 'POST'
-  /** The action under which every request is recorded in the audit log. By default, only refusals are recorded. */
+  /**
+   * If set, every request to this route is recorded in the audit log under this action name. By default, only refusals
+   * are recorded.
+   */
   readonly audit?: string
   /** Handles the request. A thrown error is sent with status 500. */
   answer(call: Call): void | Promise<void>
@@ -30,8 +34,8 @@ export interface Route {
 }
 
 /**
- * The path of the route that serves HTTP/2. It is the request target in the HTTP/2 preface, and no HTTP/1.1 request is
- * routed to it.
+ * The path under which the route for HTTP/2 connections is registered. `*` is the request target in the HTTP/2 preface,
+ * and no HTTP/1.1 request is routed to this path.
  */
 export const HTTP2_PATH = '*'
 

@@ -11,7 +11,10 @@ export interface HttpRefusal {
   readonly words: string
 }
 
-/** Carries the token of the caller for whom a server forwards a request. The request has only that token's rights. */
+/**
+ * The HTTP header in which a server passes on a caller's token when it forwards that caller's request. The forwarded
+ * request has only the rights of that token.
+ */
 const FOR = 'coppice-for'
 
 /** The credentials of a request. The token is a bearer token, or the password of basic authentication. */
@@ -45,8 +48,8 @@ export async function refusalOf(who: CallerCredentials, server: ObservedServer):
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })
   if (answer.kind === 'denied') return { status: 403, words: answer.message }
-  // A status without a version means that no member can verify the token at the moment. The id cannot be used to detect
-  // this, because a config server includes its id even in such a status.
+  // An empty `version` marks the placeholder status that is returned when no member can currently verify the token. An
+  // empty id would not identify this case, because a config server includes its id even in the placeholder.
   if (answer.kind === 'statusAnswer' && answer.status.version === '') return { status: 503, words: answer.status.note }
   return undefined
 }

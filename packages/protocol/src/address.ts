@@ -26,8 +26,8 @@ export function textOfHostPort({ host, port }: HostPort): string {
 }
 
 /**
- * Whether `host` is a wildcard address. A server that listens on such an address uses all interfaces, and a host that
- * dials such an address reaches only itself.
+ * Whether `host` is a wildcard address, such as 0.0.0.0. A server that listens on a wildcard address uses all
+ * interfaces. A host that connects to a wildcard address reaches only itself.
  */
 export function isEveryInterface(host: string): boolean {
   return host === '0.0.0.0' || /^[0:]*::[0:]*$/.test(host)

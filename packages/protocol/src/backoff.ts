@@ -2,7 +2,7 @@
 import type { Millis } from './ids.js'
 import type { Random } from './ports.js'
 
-/** Keeps the result finite after any number of attempts. */
+/** Caps the exponent of the backoff, so that the delay stays finite after any number of attempts. */
 const MAX_DOUBLINGS = 40
 
 /**

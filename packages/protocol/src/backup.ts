@@ -13,7 +13,10 @@ export const backupHeadSchema = z.object({
   /** The id of the cluster. */
   cluster: z.string(),
   group: nodeIdSchema,
-  /** The replica that supplied the state, and the epoch that it was in. */
+  /**
+   * The id of the replica that supplied the state. The next field, `epoch`, is that replica's epoch at the time of the
+   * backup.
+   */
   from: nodeIdSchema,
   epoch: index,
   /** The time of the backup as an ISO date, by the clock of the replica that supplied the state. */
@@ -27,9 +30,9 @@ export const backupHeadSchema = z.object({
   committed: z.boolean(),
   /** The state machine version and log format that the group was using. */
   version: z.string().min(1),
-  /** The epoch that wrote each range of entries. */
+  /** The lineage of the log: the list of its epochs, each with the index of the first entry that the epoch wrote. */
   lineage,
-  /** The snapshot that precedes the log, or null if the log starts at genesis. */
+  /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */
   snapshot: z
     .object({
       snapshotId: z.string(),
@@ -47,8 +50,8 @@ export type BackupHead = z.infer<typeof backupHeadSchema>
 /** The zod schema of a `BackupEnd`. */
 export const backupEndSchema = z.object({ blocks: index, bytes: index })
 /**
- * The end marker of one group's backup. It holds the number of blocks before it and the total size of their content in
- * bytes.
+ * The end marker of one group's backup. The marker holds the number of preceding blocks and the total size of their
+ * content in bytes.
  */
 export type BackupEnd = z.infer<typeof backupEndSchema>
 
@@ -87,12 +90,13 @@ export type MachineCode = z.infer<typeof machineCodeSchema>
 export const groupSettingsSchema = z.object({
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
   params: paramsSchema.optional(),
-  /** The module of the group's state machine, as it was named in `group create`. */
+  /** The module that implements the group's state machine, as the operator specified it in `coppice group create`. */
   machine: z.string().min(1).optional(),
   code: machineCodeSchema.optional(),
 })
 /**
- * Everything in a backup file about a group, apart from its state. A field is absent if no server could supply it.
+ * A group's settings in a backup file: everything that the file stores about the group except its state. A field is
+ * absent if no server could supply its value.
  * @internal
  */
 export type GroupSettings = z.infer<typeof groupSettingsSchema>

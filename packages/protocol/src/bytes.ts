@@ -1,5 +1,6 @@
-// The binary encoding: little-endian, 53-bit integers as two words, byte strings prefixed by a u32 length. Malformed
-// input throws DecodeError where it is detected, and the connection that sent it is closed.
+// The binary encoding. Integers are little-endian, and a 53-bit integer takes two 32-bit words. A byte string is
+// prefixed by its length as a u32. Malformed input throws DecodeError, and the connection on which the input arrived is
+// closed.
 import { MAX_MESSAGE_BYTES } from './limits.js'
 
 /** Thrown for malformed bytes. The peer that sent them is disconnected. */
@@ -11,7 +12,7 @@ const TWO_32 = 0x1_0000_0000
 /** A shared empty byte array. */
 export const EMPTY_BYTES = new Uint8Array(0)
 
-/** Reads four bytes at `at`. Throws DecodeError beyond the end. */
+/** Reads an unsigned 32-bit integer at offset `at`. Throws DecodeError if the integer extends beyond the end of `b`. */
 export function readU32(b: Uint8Array, at: number): number {
   if (at + 4 > b.length) throw new DecodeError('the data ends in the middle of a 32-bit integer')
   return (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0
@@ -41,7 +42,7 @@ export function writeU53(b: Uint8Array, at: number, value: number): void {
 /** Below this length in bytes, copying in a loop is cheaper than creating a view and making a native call. */
 const SHORT = 48
 
-/** Copies from[start, end) to `at`. */
+/** Copies the bytes [start, end) of the array `from` into the array `to`, starting at offset `at`. */
 export function copyRange(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (end - start < SHORT) for (let i = start; i < end; i++) to[at++] = from[i]!
   else to.set(start === 0 && end === from.length ? from : from.subarray(start, end), at)
@@ -70,7 +71,7 @@ export class Writer {
     return at
   }
   u8(value: number): void {
-    // Grow the buffer before accessing it, because growing may replace it.
+    // Call `grow` before reading `this.buffer`, because `grow` may replace the buffer.
     const at = this.grow(1)
     this.buffer[at] = value
   }
@@ -101,7 +102,7 @@ export class Writer {
   take(): Uint8Array {
     return this.buffer.slice(0, this.length)
   }
-  /** Returns the written bytes without copying them, and continues with a new buffer of `capacity`. */
+  /** Returns the written bytes without copying them. Later writes go to a new buffer of `capacity` bytes. */
   giveAway(capacity: number): Uint8Array {
     const bytes = this.view()
     this.buffer = new Uint8Array(capacity)

@@ -8,7 +8,9 @@ import { MAX_TOPIC_BYTES } from './limits.js'
 /** Bytes of a change before its topic. */
 export const CHANGE_HEADER_BYTES = 4 + 8 + 1 + 1 + 4
 
-/** One effect of a log entry, as the state machine describes it. */
+/**
+ * One effect of a log entry, such as a write to a key, in the form in which the state machine reports it to watchers.
+ */
 export interface Change {
   /** The index of the entry that made the change. One entry may make several. */
   readonly index: Index
@@ -18,7 +20,10 @@ export interface Change {
   readonly kind: number
   readonly topic: Uint8Array
   readonly payload: Uint8Array
-  /** The number of bytes that the change occupies in the watch's flow control window until it is consumed. */
+  /**
+   * The size of the change for flow control, in bytes. The change counts against the watch's window until the watcher
+   * has consumed the change.
+   */
   readonly size: number
 }
 

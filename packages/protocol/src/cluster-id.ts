@@ -4,8 +4,8 @@ import type { ClusterId, Millis } from './ids.js'
 
 const SEPARATOR = '~'
 /**
- * The number of base-36 digits that encode the second in which the cluster was rebuilt. The width is fixed so that
- * stamps can be compared as strings.
+ * The number of base-36 digits that encode the time of a cluster's rebuild, in seconds. The width is fixed so that
+ * these time stamps can be compared as strings.
  */
 const TIME_DIGITS = 7
 /** The number of random base-36 digits, which distinguish two rebuilds in the same second. */
@@ -23,7 +23,7 @@ export function clusterNameOf(id: ClusterId): string {
  * @internal
  */
 export function successorId(id: ClusterId, wallMs: Millis, random: number): ClusterId {
-  // The successor must sort after its predecessor even if this host's clock is behind.
+  // The new cluster id must sort after the old id, even if this host's clock is slow.
   const previous = Number.parseInt(stampOf(id).slice(0, TIME_DIGITS), 36) || 0
   const second = Math.max(Math.floor(wallMs / 1_000), previous + 1)
   const stamp = digits(second, TIME_DIGITS) + digits(Math.floor(random * 36 ** RANDOM_DIGITS), RANDOM_DIGITS)

@@ -23,7 +23,7 @@ export interface ClusterAddress {
   readonly addressMap?: Readonly<Record<string, string>>
   /** True if the addresses belong to proxies that terminate TLS: `coppice+wss://host[:port]`. */
   readonly proxy?: true
-  /** The secret with which a host joins, `join-…`. Clients do not use it. */
+  /** The secret (`join-…`) with which a new host joins the cluster. Clients do not use this secret. */
   readonly join?: string
 }
 
@@ -99,7 +99,8 @@ function dialable(address: string): string {
   refuseUser(address)
   const at = parseHostPort(address)
   if (at !== undefined && at.port !== 0) return textOfHostPort(at)
-  // Text in the position of the port may be a password, so the error message shows it only if it is a number.
+  // The text after the colon may be a password rather than a port. The error message therefore shows that text only if
+  // it is a number.
   const shown = /^.*:\d*$/.test(address) ? address : address.replace(/:.*$/s, ':…')
   throw wrong(`${quoted(shown)} is not host:port`)
 }

@@ -18,9 +18,9 @@ export type ConditionCode =
   | 'sealed' // a replica is sealed for the next epoch
   | 'draining' // a replica takes part in a handover
   | 'becoming-primary' // a replica is the primary of its epoch, but does not accept writes yet
-  | 'other' // a replica is the primary of its epoch, but does not accept writes yet
+  | 'other' // a condition without a code, reported by a server of an earlier release
 
-/** One thing that an operator should know about a server. */
+/** One fact about a server that an operator should know, such as a nearly full disk. */
 export interface StatusCondition {
   readonly code: ConditionCode | (string & {})
   readonly message: string
@@ -38,7 +38,10 @@ export interface StatusRemarks {
   readonly conditions?: readonly StatusCondition[] | undefined
 }
 
-/** The conditions in the status of a server of any release. */
+/**
+ * Returns the conditions in a server's status. For an older server that sends no codes, the conditions are parsed from
+ * the status note.
+ */
 export function conditionsOf(status: StatusRemarks | undefined): readonly StatusCondition[] {
   return status?.conditions ?? conditionsInNote(status?.note ?? '')
 }
@@ -54,7 +57,7 @@ export function findCondition(status: StatusRemarks | undefined, code: Condition
 const MAX_TEXT_CHARS = 2_000
 
 /**
- * The fields of a status that report these conditions.
+ * Builds the `note` and `conditions` fields of a server's status from a list of conditions.
  * @internal
  */
 export function remarksOf(conditions: readonly StatusCondition[]): { note: string; conditions: StatusCondition[] } {

@@ -12,7 +12,7 @@ const index = z.number().int().min(0)
 export const serverSchema = z.strictObject({
   id: nodeIdSchema,
   storeId: z.string().min(1).max(64),
-  /** host:port of its WebSocket server. */
+  /** The address (host:port) of the replica's WebSocket server. */
   address: z.string().min(1).max(255),
   /** The server's zone, such as a data centre or a rack. */
   zone: z.string().max(MAX_ZONE_CHARS).optional(),
@@ -24,13 +24,13 @@ export type ServerEntry = z.infer<typeof serverSchema>
 export const configServerSchema = z.strictObject({
   id: nodeIdSchema,
   /**
-   * The id of the only store that may vote under this server id. A server with the same id but another store has lost
-   * its data and may not vote.
+   * The id of the server's data directory. Only a server with this data directory may vote under this server id. A
+   * server with the same id but another storeId has lost its data and may not vote.
    */
   storeId: z.string().min(1).max(64),
   address: z.string().min(1).max(255),
 })
-/** A voting config server, with the id of its store. */
+/** A voting config server, with the id of its data directory. */
 export type ConfigServerEntry = z.infer<typeof configServerSchema>
 /**
  * A change of the config servers that an operator has requested. If both fields are set, the addition happens before
@@ -54,14 +54,17 @@ export type Cause = z.infer<typeof causeSchema>
 export const catchUpSchema = z.strictObject({
   id: nodeIdSchema,
   how: z.enum(['none', 'delta', 'full']),
-  /** The bytes transferred to the member, before and after the seal. */
+  /** The total number of bytes transferred to the member, both before and after the old epoch was sealed. */
   bytes: index,
   /** The duration of the transfer, in ms. */
   ms: z.number().min(0).default(0),
-  /** The part of `bytes` that LEARN transferred while the old epoch was running. */
+  /** The part of `bytes` that the member copied in advance (the LEARN step), while the old epoch was still running. */
   learnedBytes: index.default(0),
 })
-/** How one member caught up to the start of an epoch. Times are by the leader's clock. */
+/**
+ * The state transfer by which one member caught up to the start of an epoch. Times are measured by the config leader's
+ * clock.
+ */
 export type CatchUp = z.infer<typeof catchUpSchema>
 
 export const epochSummarySchema = z.strictObject({
@@ -69,22 +72,26 @@ export const epochSummarySchema = z.strictObject({
   members: z.array(nodeIdSchema),
   start: index,
   cause: causeSchema,
-  /** A message that names the requester or the failed member. */
+  /** A message that identifies who requested the epoch, or which member failed. */
   detail: z.string().max(500),
   catchUp: z.array(catchUpSchema),
   /**
-   * The write pause in ms, by the leader's clock. The pause starts when the previous epoch stopped admitting writes
-   * (after a drain) or stopped committing them, and ends when this epoch's primary could admit writes. null if the
-   * pause is not known yet, or if the leader's term or the epoch ended before it was measured.
+   * The time for which writes were unavailable, in ms by the config leader's clock. The pause starts when the previous
+   * epoch stops admitting writes (after a drain) or stops committing writes. The pause ends when this epoch's primary
+   * can admit writes. The value is null until the pause has been measured, and stays null if the leader's term or this
+   * epoch ends first.
    */
   writePauseMs: z.number().min(0).nullable(),
   /**
-   * The part of the pause in which no member held a lease, in ms. It lasts from when the last lease of the old epoch
-   * was relinquished until the first lease of the new epoch was granted.
+   * The part of the write pause in which no member held a lease, in ms. This part starts when the old epoch's last
+   * lease is relinquished, and ends when the new epoch's first lease is granted.
    */
   readPauseMs: z.number().min(0).nullable().default(null),
 })
-/** One line of `coppice epochs`. The register keeps the newest 64, or fewer in a cluster of more than 64 groups. */
+/**
+ * The summary of one epoch, shown as one line of `coppice epochs`. The config service keeps a group's newest 64
+ * summaries, or fewer in a cluster of more than 64 groups.
+ */
 export type EpochSummary = z.infer<typeof epochSummarySchema>
 
 export const adminResultSchema = z.strictObject({
@@ -108,11 +115,11 @@ export const configStateSchema = z.strictObject({
   /** Members of `epoch`, primary first. */
   members: z.array(nodeIdSchema),
   /**
-   * The first index of `epoch`. In epoch 0 this is 0, unless the group must start from a restored state, in which case
-   * it is the end of that state (P7).
+   * The first log index of `epoch`. In epoch 0 the value is normally 0. If the group must start from a restored state,
+   * the value in epoch 0 is the index at which the restored state ends (P7).
    */
   start: index,
-  /** checkpointId with which `epoch` was entered; '' for epoch 0. */
+  /** The id of the checkpoint (the initial state) with which `epoch` started; '' for epoch 0. */
   checkpointId: z.string().max(64),
   /** The highest epoch number that has been reserved for an attempt at a reconfiguration. */
   reservedEpoch: index,
@@ -120,12 +127,13 @@ export const configStateSchema = z.strictObject({
   wanted: z.number().int().min(1).max(MAX_MEMBERS),
   servers: z.array(serverSchema),
   /**
-   * In `main`, the config servers that vote for every group (P6). In other groups, a copy of that list for their
-   * replicas and clerks.
+   * The config servers that vote for every group. The list in the register of group `main` is authoritative (P6). Other
+   * groups hold a copy of that list for their replicas and clients.
    */
   configServers: z.array(configServerSchema),
   /**
-   * The ids of the cluster's former config servers, which are never used again. Only the register of `main` has them.
+   * The ids of the cluster's former config servers. These ids are never used again. The list is filled only in the
+   * register of group `main`.
    */
   formerConfigServers: z.array(nodeIdSchema).default([]),
   params: paramsSchema,
@@ -135,7 +143,10 @@ export const configStateSchema = z.strictObject({
 /** The value of a group's register: all that the config service knows of the group. */
 export type ConfigState = z.infer<typeof configStateSchema>
 
-/** The part of a register that replicas and clerks need. Grants, activations and config answers carry it. */
+/**
+ * The part of a group's Paxos register that replicas and clients need. It is sent with lease grants, with epoch
+ * activations and in answers to `getConfig`.
+ */
 export const configurationSchema = z.strictObject({
   clusterId: z.string().min(1).max(64),
   group: nodeIdSchema,
@@ -148,7 +159,10 @@ export const configurationSchema = z.strictObject({
   configServers: z.array(configServerSchema),
   params: paramsSchema,
 })
-/** The part of a register that replicas and clerks need. Grants, activations and config answers carry it. */
+/**
+ * The part of a group's Paxos register that replicas and clients need. It is sent with lease grants, with epoch
+ * activations and in answers to `getConfig`.
+ */
 export type Configuration = z.infer<typeof configurationSchema>
 
 /** Extracts the configuration from a register's value. */

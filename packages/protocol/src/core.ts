@@ -21,7 +21,10 @@ export interface Core<Input, Effect> {
   readonly wakeAt: Millis
 }
 
-/** The ids of a server and of its store. If a server id appears with another store id, the server has lost its data. */
+/**
+ * The ids of a server and of its data directory. If a server id appears with another storeId, the server has lost its
+ * data.
+ */
 export interface ServerStore {
   readonly id: NodeId
   readonly storeId: StoreId
@@ -29,13 +32,19 @@ export interface ServerStore {
 
 /** The sender of a message between servers, as established by the link's handshake. */
 export interface Sender extends ServerStore {
-  /** The link's negotiated protocol version. Anything that since.ts lists under a later version is not transmitted. */
+  /**
+   * The link's negotiated protocol version. Messages and fields that were added in a later version (see since.ts) are
+   * not sent on the link.
+   */
   readonly version: number
   /** The address that the sender advertises. Servers of 0.1.0 do not send it. */
   readonly address?: string
 }
 
-/** The inputs of every core. `M` is the type of messages from servers, `C` of those from clients. */
+/**
+ * The inputs that every protocol core accepts. `M` is the type of messages from servers, and `C` is the type of
+ * messages from clients.
+ */
 export type CommonInput<M, C> =
   /** The driver reports that `wakeAt` has been reached. */
   | { readonly kind: 'tick' }
@@ -56,7 +65,10 @@ export type CommonInput<M, C> =
    */
   | { readonly kind: 'written'; readonly token: number }
 
-/** The effects of every core. `M` goes to servers, `C` to clients, `W` to the disk. */
+/**
+ * The effects that every protocol core can return. `M` is the type of messages to servers, `C` the type of messages to
+ * clients, and `W` the type of disk writes.
+ */
 export type CommonEffect<M, C, W> =
   /**
    * Sends a message to another server. The message is lost if there is no link to that server. Sending never fails and

@@ -8,8 +8,9 @@ const WRITTEN = /^(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)?$/
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 
 /**
- * Returns milliseconds, or undefined if the value is not a valid duration; its type is checked at run time. A string
- * without a unit is milliseconds. Zero is valid here, and each option decides whether to accept it.
+ * Converts a duration to milliseconds, or returns undefined if the value is not a valid duration. The value's type is
+ * checked at run time. A string without a unit means milliseconds. This function accepts zero; each option decides
+ * separately whether zero is allowed.
  * @internal
  */
 export function parseDuration(duration: Duration): Millis | undefined {

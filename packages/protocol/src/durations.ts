@@ -2,7 +2,8 @@
 import type { Millis } from './ids.js'
 
 /**
- * The upper bounds of the buckets, in ms. Each is twice the previous one, and an extra bucket counts longer durations.
+ * The upper bounds of the histogram's buckets, in ms. Each bound is twice the previous bound. An extra bucket counts
+ * the durations above the last bound.
  */
 export const DURATION_BOUNDS_MS: readonly Millis[] = Array.from({ length: 16 }, (_, i) => 2 ** (i - 2))
 

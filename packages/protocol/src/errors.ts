@@ -103,24 +103,28 @@ const PERMANENT: ReadonlySet<ErrorCode> = new Set([
 ])
 
 /**
- * Whether this error is permanent, so that no retry on the same connection can succeed: the client was closed, the
- * cluster or group was replaced or removed, or the servers do not admit the client. Such an error ends locks, sessions,
- * watches and all other long-lived objects.
+ * Whether this error is permanent, which means that no retry on the same connection can succeed. An error is permanent
+ * if the client was closed, if the cluster or group was replaced or removed, or if the servers do not admit the client.
+ * Such an error ends locks, sessions, watches and all other long-lived objects.
  */
 export function isPermanent(error: unknown): error is CoppiceError {
   return error instanceof CoppiceError && PERMANENT.has(error.code)
 }
 
 /**
- * The requested history has been compacted. For a watch, changes were dropped before they could be delivered: read the
- * state again and watch from its index. All changes from `floor` on are available. For a point-in-time read, the store
- * can be read as of entry `floor` or any later one.
+ * The requested history has been compacted. A watch gets this error when changes were dropped before they could be
+ * delivered. To recover, read the state again and start a new watch at the index of that read. Changes are still
+ * available starting at index `floor`. A point-in-time read can still read the store as of entry `floor` or any later
+ * entry.
  */
 export class CompactedError extends CoppiceError {
   /** The lowest index from which all changes are kept. */
   readonly floor: Index
 
-  /** `wanted` is the first index that a watch requested, or the error message for any other call. */
+  /**
+   * For a watch, `wanted` is the first index that the watch requested. For any other call, `wanted` is the error
+   * message.
+   */
   constructor(wanted: Index | string, floor: Index) {
     const message =
       typeof wanted === 'string'

@@ -27,7 +27,7 @@ export interface ReplicaFigures {
   /** The size of the log and of the newest snapshot on disk, in bytes. */
   readonly logBytes: number
   readonly stateBytes: number
-  /** Free bytes on the data directory's disk, less the space for the next snapshot. */
+  /** The free bytes on the data directory's disk, minus the space needed for the next snapshot. */
   readonly freeDiskBytes: number
   /** The memory limit and the free memory; undefined if the system does not report them. */
   readonly memory?: MemoryRoom | undefined
@@ -39,14 +39,20 @@ export interface ReplicaFigures {
   readonly failedTimers: number
   /** The number of accepted operations and queries, keyed by the name that the state machine gives to each kind. */
   readonly operations: Readonly<Record<string, number>>
-  /** Latencies: of a write from its arrival until all members have it, and of a read until its reply is sent. */
+  /**
+   * The latencies of writes, from arrival until all members have the write. The next field, `reads`, measures reads
+   * from arrival until the reply is sent.
+   */
   readonly writes: CountedDurations
   readonly reads: CountedDurations
   /** The latency of durable writes to the log. */
   readonly fsyncs: CountedDurations
-  /** The age of the oldest uncommitted write, in ms. Only the primary knows it. */
+  /** The age of the oldest uncommitted write, in ms. Only the primary knows this value. */
   readonly uncommittedMs: Millis
-  /** The number of entries that each other member lacks on its disk. Only the primary knows it. */
+  /**
+   * For each other member, the number of log entries that are not yet on that member's disk. Only the primary knows
+   * these numbers.
+   */
   readonly lag: Readonly<Record<NodeId, number>>
   readonly watchers: number
   /** The number of watchers with undelivered events. */
@@ -109,11 +115,11 @@ export interface ConfigFigures {
   readonly fsyncs: CountedDurations
   /** The stats of each group. Only the leader knows them. */
   readonly groups: Readonly<Record<GroupName, GroupFigures>>
-  /** Groups that were removed, whose names are not used again. Only the leader knows them. */
+  /** The names of removed groups, which are never used again. Only the config leader knows this list. */
   readonly endedGroups: readonly GroupName[]
-  /** The reason why no server may join a second group now, if there is one. Only the leader knows it. */
+  /** If set, the reason why no server may currently join a second group. Only the config leader sets this field. */
   readonly noSecondGroup?: string
-  /** Present only on the leader. */
+  /** The config leader's view of which servers are up. Absent on other config servers. */
   readonly liveness?: Liveness
 }
 
@@ -121,7 +127,10 @@ export interface ConfigFigures {
 export interface EpochFigures {
   /** The number of epochs started, by cause. */
   readonly changes: Readonly<Record<Cause, number>>
-  /** The time for which writes, and lease reads, were unavailable. One sample per epoch. */
+  /**
+   * The time for which writes were unavailable, with one sample per epoch. The next field, `readPauses`, is the same
+   * for reads under a lease.
+   */
   readonly writePauses: CountedDurations
   readonly readPauses: CountedDurations
 }

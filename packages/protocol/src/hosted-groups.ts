@@ -8,12 +8,15 @@ import { MAX_MEMBERS } from './limits.js'
 const MAX_PATH_LENGTH = 4_000
 
 const specFields = {
-  /** The state machine's module, as the operator named it. Default: the server's own kind of state machine. */
+  /**
+   * The module that implements the group's state machine, as the operator specified it. By default, the group runs the
+   * same kind of state machine as the server's first group.
+   */
   machine: z.string().min(1).max(MAX_PATH_LENGTH).optional(),
   /** The number of members with which the group is formed. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS).optional(),
 }
-/** Not strict, because a later version may have written more fields. */
+/** This schema allows unknown fields, because a later release may have written more fields. */
 const specSchema = z.object({ format: z.literal(1), ...specFields })
 const hostSchema = z.strictObject({
   group: nodeIdSchema,

@@ -8,8 +8,8 @@ export type GroupName = string
 /** Name of one server process, chosen by its operator: 1–64 of `[a-z0-9._-]`. */
 export type NodeId = string
 /**
- * The random id that a store gets when it is formatted. A server that returns with the same id but another storeId has
- * lost its data and counts as a different server.
+ * The random id that a server's data directory gets when the directory is formatted. A server that restarts with the
+ * same server id but another storeId has lost its data, and counts as a different server.
  */
 export type StoreId = string
 /** The number of a configuration. Epoch 0 is never active; the first active epoch is 1. */
@@ -31,17 +31,23 @@ export const DEFAULT_GROUP: GroupName = 'main'
 
 const NAME = /^[a-z0-9][a-z0-9._-]{0,63}$/
 
-/** Separates the id of a server's first store from the suffix in the id of an additional store. */
+/**
+ * The separator in the store id of an additional group. Such an id consists of the store id of the server's first
+ * group, this separator and a random suffix.
+ */
 const WITHIN = '.'
 
-/** The store id of an additional group on the server whose first store is `first`. `own` is a random suffix. */
+/**
+ * Builds the store id for an additional group on a server. `first` is the store id of the server's first group, and
+ * `own` is a random suffix.
+ */
 export function storeIdWithin(first: StoreId, own: string): StoreId {
   return `${first}${WITHIN}${own}`
 }
 
 /**
- * Given any store of a server, returns the id of that server's first store. Two stores with the same result are on the
- * same server.
+ * A server has one store id for each group that it hosts. Given any of these ids, returns the store id of the server's
+ * first group. Two store ids with the same result belong to the same server.
  */
 export function firstStoreOf(storeId: StoreId): StoreId {
   const end = storeId.indexOf(WITHIN)
@@ -60,7 +66,8 @@ export function isName(name: string): boolean {
 export const ANY_SERVER = '*'
 
 /**
- * The option that selects a group in a printed command, with a leading space; '' for the default group.
+ * Returns the `--group` option, with a leading space, for a command that is shown to the user. Returns '' for the
+ * default group.
  * @internal
  */
 export function groupOptionOf(group: GroupName = DEFAULT_GROUP): string {

@@ -1,12 +1,13 @@
-// The holder's deadline for a time-limited grant: a replica's lease (PROTOCOL 3), or a client's locks, sessions and
-// cached values (PROTOCOL 9). The grant's duration counts from when the holder sent the request for it. The time is
-// measured with the clock's upper bound, so the deadline is safe even if the host has slept.
+// The deadline until which the holder of a time-limited grant may rely on the grant. Such a grant is a replica's lease
+// (PROTOCOL 3), or a client's lock, session or cached value (PROTOCOL 9). The duration counts from the moment when the
+// holder sent its request. Time is measured with the clock's upper bound, so the deadline is safe even if the host has
+// slept.
 import type { Millis } from './ids.js'
 import type { Clock } from './ports.js'
 
 /**
- * The safety margin in ms: `Clock.latest` has a resolution of one millisecond, and a clock jump of less than another
- * millisecond goes undetected.
+ * The safety margin that is subtracted from every lease, in ms. One millisecond covers the resolution of
+ * `Clock.latest`. The other covers a clock jump that is too small to be detected.
  */
 const UNSEEN_MS = 2
 
@@ -43,8 +44,8 @@ export class LeaseDeadline {
   }
 
   /**
-   * Whether the grant is certainly still valid. `latest` is the upper bound of the time, read after the work that
-   * depends on the grant.
+   * Whether the grant is certainly still valid. `latest` is an upper bound of the current time. The caller must read
+   * that time after doing the work that depends on the grant.
    */
   holds(latest: Millis): boolean {
     return latest < this.#until

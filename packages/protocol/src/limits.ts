@@ -4,8 +4,8 @@ const KiB = 1024
 const MiB = 1024 * KiB
 
 /**
- * The base version of the wire protocol, which all peers support. Every handshake names this version first, because
- * released peers reject a handshake that names any other.
+ * The base version of the wire protocol, which all peers support. Every handshake offers this version first, because
+ * released peers reject a handshake with any other base version.
  */
 export const PROTOCOL_VERSION = 3
 /**
@@ -18,8 +18,8 @@ export const VERSIONS_PROTOCOL = 4
 /** The first wire version whose servers can host several groups and multiplex them over one link. */
 export const GROUPS_PROTOCOL = 7
 /**
- * The first wire version whose servers send a code, instead of only a message, wherever a client must decide how to
- * react.
+ * The first wire version in which servers send a machine-readable code wherever a client must decide how to react.
+ * Earlier versions send only a text message.
  */
 export const CODES_PROTOCOL = 8
 /** The first wire version whose clients understand the reply to a put on a mergeable key. */
@@ -32,13 +32,13 @@ export const MAX_MEMBERS = 15
 /** The longest zone name, in characters. */
 export const MAX_ZONE_CHARS = 64
 
-/** The maximum number of prefixes of one token. */
+/** The maximum number of key prefixes to which one access token can be restricted. */
 export const MAX_TOKEN_PREFIXES = 64
 /** The maximum number of tokens in a group, including revoked ones that are still remembered. */
 export const MAX_TOKENS = 10_000
 /**
- * The maximum total length of the prefixes of all tokens of a group, in characters. It keeps the list of tokens small
- * enough for one message.
+ * The maximum total length of the key prefixes of all access tokens of a group, in characters. This limit keeps the
+ * list of tokens small enough for one message.
  */
 export const MAX_TOKEN_PREFIX_CHARS = 4 * MiB
 
@@ -74,9 +74,12 @@ export const MAX_MERGED_BYTES = MAX_VALUE_BYTES
 export const MAX_MERGES = 256
 /** Largest merge operation, in bytes: one value and its ancestor. It was 4 MiB before vkv/7. */
 export const MAX_MERGE_BYTES = 2 * MAX_MERGED_BYTES + 32 * KiB
-/** The maximum number of older versions of a short mergeable value that are kept as ancestors. */
+/**
+ * The maximum number of older versions that are kept of a short mergeable value. A merge uses such a version as the
+ * common ancestor.
+ */
 export const KEPT_VERSIONS = 16
-/** An older version of a short value is dropped this many entries after it was replaced. */
+/** An older version of a short mergeable value is dropped this many log entries after a newer version replaced it. */
 export const KEPT_ENTRIES = 10_000
 /** Largest encoded operation or query: one value, one expected value, one key and their headers. */
 export const MAX_OPERATION_BYTES = 2 * MAX_VALUE_BYTES + 64 * KiB
@@ -123,8 +126,8 @@ export const MAX_UNCOMMITTED_OPERATIONS = 65_536
  */
 export const MAX_UNCOMMITTED_BYTES = 64 * MiB
 /**
- * A record is closed when its operations reach this many bytes; a larger operation makes a record
- * of its own.
+ * A log record (a batch of entries) is closed when its operations reach this many bytes. A larger operation gets a
+ * record of its own.
  */
 export const MAX_RECORD_BYTES = MiB
 /** The maximum number of entries in one record. */
@@ -135,16 +138,20 @@ export const MAX_RECORD_ENTRIES = 8_192
  */
 export const MAX_OUT_OF_ORDER_BYTES = 128 * MiB
 /**
- * The maximum number of operations beyond the end of its log that a backup accepts. It covers all operations that a
- * primary may have in flight, plus the one record that exceeds the primary's limit.
+ * The maximum number of operations by which a record may be ahead of a backup's log and still be accepted. The limit
+ * covers all operations that a primary may have in flight, plus one record by which the primary may exceed its own
+ * limit.
  */
 export const MAX_OUT_OF_ORDER_OPERATIONS = MAX_UNCOMMITTED_OPERATIONS + MAX_RECORD_ENTRIES
 
-/** The size W of a clerk's request window. A request with requestId ≥ firstIncomplete + W is rejected. */
+/**
+ * The size W of a client session's request window. A request is rejected if its requestId ≥ firstIncomplete + W, where
+ * firstIncomplete is the session's oldest incomplete request.
+ */
 export const CLERK_WINDOW = 4_096
 /** Replies above this size are not stored for de-duplication (PROTOCOL 6). */
 export const MAX_STORED_REPLY_BYTES = 64 * KiB
-/** The maximum number of requests in one frame of a clerk. */
+/** The maximum number of requests that a client sends in one message. */
 export const MAX_RUN_REQUESTS = 1_024
 /**
  * An operation above this size in bytes counts as large. The clerk waits longer before it retransmits a large
@@ -166,23 +173,27 @@ export const LOG_PIECE_BYTES = MiB
  */
 export const TRANSFER_WINDOW_BYTES = 4 * MiB
 /**
- * The target of a transfer requests no more snapshot chunks while this many bytes wait to be written to its disk. This
- * bounds how long one commit of such chunks delays writes to the log.
+ * The receiver of a state transfer requests no more snapshot chunks while this many bytes are waiting to be written to
+ * its disk. The limit bounds the delay that one disk commit of chunks causes for log writes.
  */
 export const TRANSFER_WRITING_BYTES = 2 * MiB
-/** Bytes of log that are kept before the newest snapshot, so that returning members can catch up. */
+/**
+ * The number of bytes of log that are kept although the newest snapshot already covers them. A member that returns can
+ * catch up from these entries.
+ */
 export const MIN_LOG_BYTES_KEPT = 64 * MiB
 /** A new snapshot is started after this many bytes have been appended to the log. */
 export const SNAPSHOT_EVERY_BYTES = 128 * MiB
 /**
- * Below this many free bytes on the data directory's disk, a replica rejects writes that need space. The reserve is for
- * deletes, and for the snapshot that allows the log to be truncated.
+ * A replica rejects writes that need space when the data directory's disk has fewer free bytes than this. The remaining
+ * space is reserved for deletes, and for the snapshot that allows the log to be truncated.
  */
 export const FREE_DISK_WATERMARK_BYTES = 256 * MiB
 /** Below this many bytes of free memory, a replica rejects writes that need space. See also FREE_MEMORY_PART. */
 export const FREE_MEMORY_WATERMARK_BYTES = 256 * MiB
 /**
- * The memory watermark as a fraction of the server's limit. It applies if it is lower than FREE_MEMORY_WATERMARK_BYTES.
+ * The minimum free memory as a fraction of the server's memory limit. This fraction applies instead of
+ * FREE_MEMORY_WATERMARK_BYTES if it yields fewer bytes.
  */
 export const FREE_MEMORY_PART = 1 / 8
 
@@ -196,8 +207,8 @@ export const MAX_WAITING_READS = 65_536
 export const MAX_PAGE_BYTES = MiB
 
 /**
- * The memory for recent changes that are kept for watchers, in bytes. It is the same at all replicas, because the
- * change log is part of their state.
+ * The size in bytes of the change log, which keeps recent changes in memory for watchers. The size is the same at all
+ * replicas, because the change log is part of the replicated state.
  */
 export const CHANGE_LOG_BYTES = 40 * MiB
 /** The memory in which a replica of the key-value store keeps earlier values of keys, in bytes. */
@@ -208,8 +219,8 @@ export const HISTORY_BYTES = 128 * MiB
  */
 export const ETCD_HISTORY_BYTES = 512 * MiB
 /**
- * The size of the history, in bytes, of a group that uses the etcd API but is configured to keep no history. Such a
- * group still needs one, because etcd watches are served from it.
+ * The size in bytes of the history (the earlier values of keys) for a group that uses the etcd API but is configured to
+ * keep no history. Such a group still needs a small history, because etcd watches are served from the history.
  */
 export const MIN_ETCD_HISTORY_BYTES = 40 * MiB
 /** The maximum number of comparisons and steps in an etcd transaction, including those of nested transactions. */
@@ -223,9 +234,12 @@ export const MAX_ETCD_TTL_S = 9_000_000_000
  * by page.
  */
 export const MAX_ETCD_READ_BYTES = 4 * MiB
-/** The maximum size, in bytes, of the keys and values in the reply to an etcd transaction that writes. */
+/** The maximum size, in bytes, of the keys and values in the reply to an etcd transaction that contains writes. */
 export const MAX_ETCD_WRITE_REPLY_BYTES = 24 * MiB
-/** A page of etcd watch events ends with the event that exceeds this size. */
+/**
+ * The target size of a page of etcd watch events, in bytes. The event that takes the page above this size is the page's
+ * last event.
+ */
 export const MAX_ETCD_EVENT_PAGE_BYTES = 256 * KiB
 /** The size of one chunk of the change log, in bytes. A change above FRAGMENT_BYTES has a chunk of its own. */
 export const CHANGE_CHUNK_BYTES = 256 * KiB
@@ -234,15 +248,18 @@ export const CHANGE_CHUNK_BYTES = 256 * KiB
  * hashes.
  */
 export const DEEDS_KEPT = 16_384
-/** The number of entries that one checksum covers. */
+/**
+ * The number of log entries whose effect hashes are combined into one checksum, which members compare to detect
+ * divergence.
+ */
 export const DEED_BLOCK = 256
 /**
- * The maximum number of checksums in one message. If a group writes more entries than they cover, only the newest
- * entries are compared.
+ * The maximum number of checksums of entry effects in one message. If a group writes more entries than these checksums
+ * cover, only the newest entries are compared.
  */
 export const MAX_DEED_BLOCKS = 32
 
-/** Largest topic of a change. */
+/** The maximum size in bytes of a change's topic, which is the name by which watchers select the change. */
 export const MAX_TOPIC_BYTES = 4 * KiB
 /** The maximum number of watches on one connection. */
 export const MAX_WATCHES_PER_CONNECTION = 10_000
@@ -250,15 +267,18 @@ export const MAX_WATCHES_PER_CONNECTION = 10_000
 export const MAX_WATCHES = 100_000
 /** The default flow control window of a watch, in bytes. A larger change is sent alone. */
 export const WATCH_WINDOW_BYTES = MiB
-/** Largest window that a replica grants. */
+/** The largest flow control window that a replica grants to a watch, in bytes. */
 export const MAX_WATCH_WINDOW_BYTES = 16 * MiB
 /** Changes to one watcher are sent in messages of about this size. */
 export const WATCH_BATCH_BYTES = 64 * KiB
-/** The largest number of consumed bytes that a clerk accumulates before it returns them as credit. */
+/**
+ * The maximum number of bytes of a watch that a client consumes before it reports them to the replica. The report
+ * (credit) allows the replica to send that many more bytes.
+ */
 export const WATCH_CREDIT_BYTES = 32 * KiB
 /**
- * When more than this many bytes are in flight to all watchers of a replica together, each watcher may have only one
- * portion of credit (WATCH_CREDIT_BYTES) plus one message in flight.
+ * A limit on the total bytes in flight from a replica to all its watchers. Above this limit, each watcher may have at
+ * most WATCH_CREDIT_BYTES plus one message in flight.
  */
 export const MAX_WATCH_BYTES_UNDER_WAY = 64 * MiB
 

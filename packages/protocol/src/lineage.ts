@@ -1,5 +1,5 @@
-// A lineage records which epoch wrote which part of a log (PROTOCOL 5). It is sorted by epoch. An epoch that wrote
-// nothing has the same start as its successor.
+// A lineage is the list of a log's epochs, each with the index of its first entry (PROTOCOL 5). The list is sorted by
+// epoch. An epoch that wrote no entries has the same start index as the next epoch.
 import type { Epoch, Index } from './ids.js'
 
 /** [epoch, start]: entries from `start` up to the next element's start were written in `epoch`. */
@@ -13,12 +13,15 @@ export type Lineage = readonly LineageEntry[]
  */
 export const INDEXES_OF_A_LIFE = 2 ** 44
 
-/** Lineage of a freshly formatted store: the genesis entry 0 belongs to epoch 0. */
+/**
+ * The lineage (the list of epochs and their start indexes) of a new data directory. The log holds only the genesis
+ * entry, which has index 0 and belongs to epoch 0.
+ */
 export const GENESIS_LINEAGE: Lineage = [[0, 0]]
 /** The nextIndex of a freshly formatted store, whose log contains only the genesis entry. */
 export const GENESIS_NEXT: Index = 1
 
-/** Epoch of the entry at `index`; -1 when the lineage begins above it. */
+/** Returns the epoch that wrote the entry at `index`, or -1 if the lineage's first epoch starts after `index`. */
 export function epochAt(lineage: Lineage, index: Index): Epoch {
   for (let i = lineage.length - 1; i >= 0; i--) {
     const [epoch, start] = lineage[i]!
@@ -27,7 +30,7 @@ export function epochAt(lineage: Lineage, index: Index): Epoch {
   return -1
 }
 
-/** The last element, or [-1, 0] of an empty lineage. */
+/** Returns the newest epoch of a lineage with its start index, or [-1, 0] if the lineage is empty. */
 export function lastOf(lineage: Lineage): LineageEntry {
   return lineage.length === 0 ? [-1, 0] : lineage[lineage.length - 1]!
 }

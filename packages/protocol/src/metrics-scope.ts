@@ -1,5 +1,6 @@
-// The scope `metrics` (PROTOCOL 10). It is stored as the scope `read` on a reserved prefix. It therefore needs no new
-// log format, and an older server that does not know the scope gives such a token no access to any application's keys.
+// The token scope `metrics` (PROTOCOL 10). This scope is stored as the scope `read` on a reserved key prefix, so it
+// needs no new log format. An older server that does not know the scope treats such a token as restricted to that
+// prefix, and so gives it no access to any application's keys.
 import type { Scope } from './messages/access.js'
 
 const RESERVED_PREFIX = '\u0000coppice:metrics\u0000'

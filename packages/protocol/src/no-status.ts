@@ -4,7 +4,7 @@ import { NEWEST_PROTOCOL } from './limits.js'
 import { DEFAULT_GROUP } from './ids.js'
 
 /**
- * An empty status. Servers without a log also use it as the base of their own.
+ * A status whose fields are all empty. A server that has no log also builds its own status from this object.
  * @internal
  */
 export const NO_STATUS: ProcessStatus = {

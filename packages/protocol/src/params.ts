@@ -6,15 +6,15 @@ import { z } from 'zod'
 /** The affinity settings: whether, and after what delays, the primary moves to the zone from which most writes come. */
 export const affinitySchema = z.strictObject({
   mode: z.enum(['off', 'auto']),
-  /** The time for which a zone must have the most writes before it gets the primary, in ms. */
+  /** The time for which a zone must send the most writes before the primary moves to that zone, in ms. */
   windowMs: z.number().positive(),
   /** The minimum time between two handovers for affinity, in ms. */
   pauseMs: z.number().positive(),
-  /** The time for which a primary that an operator chose is not moved, in ms. */
+  /** After an operator has chosen the primary, affinity does not move the primary for this many ms. */
   operatorMs: z.number().positive(),
 })
 export type Affinity = z.infer<typeof affinitySchema>
-/** Off until an operator turns it on. */
+/** The default affinity settings. Affinity is off until an operator turns it on. */
 export const DEFAULT_AFFINITY: Affinity = { mode: 'off', windowMs: 30_000, pauseMs: 60_000, operatorMs: 600_000 }
 
 export const paramsSchema = z.strictObject({
@@ -27,15 +27,18 @@ export const paramsSchema = z.strictObject({
   /** T_fail: the time in ms after which a member is replaced if it is silent or its disk is stuck. */
   failMs: z.number().positive(),
   /**
-   * The longest wait for seal replies from members that are not known to be dead, in ms. Members of the next epoch get
-   * `failMs` (PROTOCOL 2.3).
+   * The time for which the config leader waits for seal replies from members that are not known to be dead, in ms. For
+   * members that will also be in the next epoch, the leader waits `failMs` instead (PROTOCOL 2.3).
    */
   sealWaitMs: z.number().positive(),
-  /** Whether reads may rely on leases. If false, every read needs a ping round or goes through the log. */
+  /**
+   * Whether reads may rely on leases. If false, a replica must ping all members before each read, or the read must go
+   * through the log.
+   */
   leaseReads: z.boolean(),
   /**
-   * The minimum number of members that an automatic reconfiguration may leave. null means a majority of the wanted
-   * number.
+   * An automatic reconfiguration never reduces the group below this number of members. null means a majority of the
+   * wanted number of members.
    */
   minReplicas: z.number().int().min(1).nullable(),
   /** A client session that is idle for longer than this many ms, by the log's time, is removed. */
@@ -90,7 +93,7 @@ export function paramsProblem(p: Params): string | undefined {
 /** Timing of the config service's own election (P5); the same on every config server. */
 export const electionSchema = z.strictObject({
   heartbeatMs: z.number().positive(),
-  /** A leader steps down after this long without a confirmed round, in ms. */
+  /** The config leader steps down if no quorum has confirmed its leadership for this many ms. */
   stepDownMs: z.number().positive(),
   /** The shortest election timeout, in ms. Each timeout is chosen at random between this value and twice this value. */
   timeoutMs: z.number().positive(),

@@ -5,14 +5,14 @@ import type { Millis } from './ids.js'
 /** Monotonic time and timers. */
 export interface Clock {
   /**
-   * A monotonic lower bound of elapsed time, in ms (fractions allowed). It includes the time for which the host slept,
-   * as far as that time can be confirmed. Use it for anything that must not expire early.
+   * A monotonic lower bound of elapsed time, in ms (fractions allowed). Time for which the host slept is included only
+   * as far as the clocks confirm it. Use this bound for anything that must not expire early.
    */
   now(): Millis
   /**
-   * An upper bound of elapsed time, which is computed by comparing the host's clocks during this call. Use it for
-   * anything that must not be trusted too long, such as a lease or a lock, and count from when the request for it was
-   * sent. If this method is absent, `now` is used instead, and a sleep of the host goes undetected.
+   * An upper bound of elapsed time, computed by comparing the host's clocks during this call. Use this bound for
+   * anything that must not be trusted too long, such as a lease or a lock. Count the lease's duration from when the
+   * lease request was sent. If this method is absent, `now` is used instead, and a sleep of the host goes undetected.
    */
   latest?(): Millis
   /**
@@ -64,9 +64,8 @@ export interface BytesPort {
 }
 
 /**
- * A client's link to one server, made by `Dialer.dial`. Messages to it are queued until it is open;
- * `send` after close is dropped. `onMessage` and `onClose` are set once, before the first turn
- * ends.
+ * A client's link to one server, made by `Dialer.dial`. Messages are queued until the link is open, and dropped after
+ * the link has closed. The caller sets `onMessage` and `onClose` once, in the event loop turn in which it dials.
  */
 export interface ClientLink<Out, In> {
   send(message: Out): void
@@ -82,15 +81,15 @@ export interface ClientLink<Out, In> {
   readonly receivedBytes?: number
   readonly open: boolean
   /**
-   * The negotiated protocol version, once the link is open. Anything that since.ts lists under a later version is not
-   * transmitted.
+   * The negotiated protocol version, once the link is open. Messages and fields that were added in a later version (see
+   * since.ts) are not sent on the link.
    */
   readonly version: number
   onOpen: (() => void) | undefined
   onMessage: ((message: In) => void) | undefined
   /**
-   * Called once. `reason` is a message for people; `refusal` is the code with which the server rejected the handshake,
-   * if it did.
+   * Called once, when the link closes. `reason` is a human-readable message. If the server rejected the handshake,
+   * `refusal` is the code of that rejection.
    */
   onClose: ((reason: string, refusal?: string) => void) | undefined
   close(): void
@@ -99,7 +98,8 @@ export interface ClientLink<Out, In> {
 export interface Dialer<Out, In> {
   /**
    * Starts to connect. A failure is reported through `onClose`, and the caller is responsible for reconnecting (with
-   * jitter). `id` names the intended server; `*` allows a replica at that address to relay to any config server.
+   * jitter). `id` is the id of the intended server. With the id `*`, a replica at that address may relay the connection
+   * to any config server.
    */
   dial(address: string, id?: string): ClientLink<Out, In>
 }

@@ -25,49 +25,55 @@
 import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from './bytes.js'
 import type { ClerkId, Epoch, Index, Millis, RequestId } from './ids.js'
 
-/** Kind of a run: requests of one clerk. */
+/** The kind byte of a run (a section of a log record) that holds consecutive requests of one client session. */
 export const RUN_REQUESTS = 1
-/** Kind of a run: registers a clerk. The index of the entry becomes the clerkId. */
+/**
+ * The kind byte of a run (a section of a log record) that registers a client session. The index of the entry becomes
+ * the session's clerkId.
+ */
 export const RUN_REGISTER = 2
-/** Kind of a run: requests that will not be sent again. */
+/** The kind byte of a run (a section of a log record) that lists requests which the client will not send again. */
 export const RUN_SKIP = 3
-/** Kind of a run: keeps these clerks from expiring. */
+/** The kind byte of a run (a section of a log record) that keeps the listed client sessions from expiring. */
 export const RUN_TOUCH = 4
-/** Kind of a run: an entry that changes nothing. */
+/** The kind byte of a run (a section of a log record) that holds a barrier, which is an entry that changes nothing. */
 export const RUN_BARRIER = 5
-/** Kind of a run: idle clerks are removed. */
+/** The kind byte of a run (a section of a log record) that removes idle client sessions. */
 export const RUN_EXPIRE = 6
-/** Kind of a run: the state machine learns the log's time. */
+/** The kind byte of a run (a section of a log record) that passes the log's time to the state machine. */
 export const RUN_TICK = 7
 
-/** Kind of a run: the group uses another version from here on. */
+/** The kind byte of a run (a section of a log record) that switches the group to another state machine version. */
 export const RUN_SWITCH = 8
 
 /**
- * Kind of a run: a token change. It is the first run of its record, so that a receiver sees it without parsing the
- * rest.
+ * The kind byte of a run (a section of a log record) that changes the access tokens. This run is always the first in
+ * its record, so that a receiver finds the change without parsing the other runs.
  */
 export const RUN_TOKENS = 9
-/** Kind of a run: binds a clerk to a token. */
+/** The kind byte of a run (a section of a log record) that binds a client session to an access token. */
 export const RUN_BIND = 10
-/** Kind of a run: the primary has aborted a command of this record. The run takes no index. */
+/**
+ * The kind byte of a run (a section of a log record) that marks a command in the same record as aborted by the primary.
+ * This run occupies no log index.
+ */
 export const RUN_ABORT = 11
 
-/** Bytes before the first run of a record. */
+/** The size of a log record's header, in bytes. */
 export const RECORD_HEADER_BYTES = 4 + 4 + 4 + 8 + 4 + 8
 const CRC_FROM = 8
 /** Bytes of a registration's nonce. */
 export const NONCE_BYTES = 16
 
-/** Header of a record; `bytes` is the whole record including it. */
+/** The header of a log record, which is a batch of consecutive entries. */
 export interface RecordHeader {
   readonly epoch: Epoch
   readonly firstIndex: Index
   /** Number of entries; the record holds [firstIndex, firstIndex + entries). */
   readonly entries: number
   /**
-   * The primary's elapsed time when the record was begun, ms since genesis; never less than in the
-   * record before.
+   * The log's time when the primary began the record, in ms since the group's first entry. The value is never less than
+   * in the previous record.
    */
   readonly elapsedMs: Millis
 }
@@ -75,7 +81,10 @@ export interface RecordHeader {
 /** The CRC-32 of a range of bytes, as zlib computes it. */
 export type Crc32 = (bytes: Uint8Array, start: number, end: number) => number
 
-/** Fills in the header of a record whose runs are already at `record[RECORD_HEADER_BYTES …]`. */
+/**
+ * Fills in the header of a log record. The record's body must already be in place, starting at offset
+ * RECORD_HEADER_BYTES.
+ */
 export function sealRecord(record: Uint8Array, header: RecordHeader, crc32: Crc32): void {
   writeU32(record, 0, record.length - 4)
   writeU32(record, 8, header.epoch)
@@ -105,7 +114,10 @@ export function readRecordHeader(record: Uint8Array): RecordHeader {
   }
 }
 
-/** One run inside a record. `opsStart` and `opsEnd` bound count × (u32 length · operation) in the record's bytes. */
+/**
+ * A run: one section of a log record, holding either consecutive requests of one client or one control entry. For
+ * requests, the operations are at [opsStart, opsEnd) of the record's bytes, as count × (u32 length · operation).
+ */
 export type Run =
   | {
       readonly kind: 'requests'
@@ -134,7 +146,7 @@ export type Run =
   /** The state machine's description of the abort is in [start, end) of the record's bytes. */
   | { readonly kind: 'abort'; readonly index: Index; readonly start: number; readonly end: number }
 
-/** Reads the run at the reader's current position. */
+/** Reads the run (one section of a log record) at the reader's current position. */
 export function readRun(r: Reader): Run {
   const kind = r.u8()
   switch (kind) {
@@ -185,7 +197,7 @@ export function readRun(r: Reader): Run {
   }
 }
 
-/** Number of entries (indexes) a run takes. */
+/** The number of log entries, and thus of indexes, that a run (one section of a log record) occupies. */
 export function entriesOf(run: Run): number {
   return run.kind === 'requests' ? run.count : run.kind === 'abort' ? 0 : 1
 }

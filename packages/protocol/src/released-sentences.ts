@@ -1,6 +1,6 @@
-// Text that peers of wire versions 3 to 7 use in place of codes. These peers match parts of the messages that this
-// release sends, and this release must match parts of their messages, so nothing in this file may be reworded. Peers of
-// version 8 and later send and read codes. No other file may match the text of a message.
+// The message texts that peers of wire versions 3 to 7 use in place of codes. Those peers search this release's
+// messages for these texts, and this release searches their messages in turn. Nothing in this file may therefore be
+// reworded. Peers of version 8 and later send and read codes. No other file may match the text of a message.
 import type { StatusCondition } from './conditions.js'
 
 /**
@@ -30,8 +30,8 @@ export const UPGRADE_FAILED = 'the upgrade to'
 export const NOT_YET = ': not yet: '
 
 /**
- * Matches the messages with which a server rejects an operation or query that its program does not know, or does not
- * know in this form.
+ * Matches the error messages with which a server rejects an operation or query that is unknown to its program, or that
+ * has an unknown form.
  */
 const UNKNOWN = /unknown (operation|query|flags|step|relation) \d|operation \d+ takes no|^txn .* limit of 1024$/
 

@@ -19,15 +19,18 @@ export function memoryWatermark({ limitBytes }: MemoryRoom): number {
 }
 
 /**
- * The free space of the scarcer resource, as a multiple of its watermark. Below 1, a server rejects writes that need
- * space.
+ * The free disk space or the free memory, whichever is scarcer, divided by its watermark (the minimum that must stay
+ * free). If the result is below 1, the server rejects writes that need space.
  */
 export function roomOf({ freeDiskBytes, memory }: Room): number {
   const disk = freeDiskBytes / FREE_DISK_WATERMARK_BYTES
   return memory === undefined ? disk : Math.min(disk, memory.freeBytes / memoryWatermark(memory))
 }
 
-/** Describes a server's shortage, as a phrase to follow its name. Undefined if there is none. */
+/**
+ * Describes a server's shortage of disk space or memory, as a phrase that follows the server's name. Returns undefined
+ * if there is no shortage.
+ */
 export function shortageOf(room: Room): string | undefined {
   const { freeDiskBytes, memory } = room
   if (freeDiskBytes < FREE_DISK_WATERMARK_BYTES) return `has only ${Math.floor(freeDiskBytes / MiB)} MiB of disk left`
@@ -41,12 +44,12 @@ export interface RoomSample {
   readonly freeBytes: number
 }
 
-/** Fewer samples do not show a reliable trend. */
+/** The minimum number of samples of free space from which a trend is computed. Fewer samples are unreliable. */
 const MIN_SAMPLES = 6
 
 /**
- * The time after the newest sample at which no space will be left, in ms, by linear regression. Undefined if free space
- * is not shrinking or there are too few samples.
+ * Estimates by linear regression when the free space will reach zero, in ms after the newest sample. Returns undefined
+ * if free space is not shrinking or there are too few samples.
  */
 export function fullIn(samples: readonly RoomSample[]): Millis | undefined {
   const newest = samples.at(-1)

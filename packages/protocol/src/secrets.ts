@@ -2,7 +2,10 @@
 
 /** Matches `cop_…` and `join-…` secrets, even if some characters are missing. */
 const TOKEN = /(cop_|join-)[\w-]{20,}/g
-/** Matches everything between a scheme and the last @, whatever characters a password contains. */
+/**
+ * Matches the user and password in a URL: everything between the scheme and the last @, so that the password may
+ * contain any character.
+ */
 const USER = /([a-z][a-z0-9+.-]*:\/\/)\S*@/gi
 
 /**

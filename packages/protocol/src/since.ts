@@ -43,7 +43,8 @@ const NEWS: Readonly<Record<number, News>> = {
     askAccess: unknown,
     access: unknown,
     refused: (message) => (message.reason === 'denied' ? { ...message, reason: 'invalid' } : message),
-    // An older client retries the watch at other replicas, which also reject it, until the watch fails.
+    // An older client does not know `denied` and receives `overloaded` instead. The client retries at other replicas,
+    // which also reject the watch, until the watch fails.
     watchEnd: (message) => (message.reason === 'denied' ? { ...message, reason: 'overloaded' } : message),
   },
   6: {
@@ -51,22 +52,24 @@ const NEWS: Readonly<Record<number, News>> = {
     report: without('memory'),
     grant: without('noSpace'),
     answer: without('noSpace'),
-    // An older client retries until its timeout expires. Space may become free in the meantime.
+    // An older client does not know `noSpace` and receives `overloaded` instead. The client retries until its timeout
+    // expires, and space may become free in the meantime.
     refused: (message) => (message.reason === 'noSpace' ? { ...message, reason: 'overloaded' } : message),
   },
   7: {
     statusAnswer: without('status.machine'),
-    // The calls of an older client wait until they time out.
+    // An older client is not told that the group was removed, so its calls wait until they time out.
     config: without('ended'),
-    // With an older config server, the group gets the number of members that the config servers were started with. No
-    // group quiesces until all config servers support additional groups.
+    // An older config server does not receive `wanted`, so the group gets the number of members that the config servers
+    // were started with. `rests` is not needed, because no group quiesces until all config servers support additional
+    // groups.
     report: without('wanted', 'rests'),
-    // An older replica keeps reporting, and is rejected.
+    // An older replica is not told that its group was removed. The replica keeps sending reports, which are rejected.
     answer: without('ended'),
     // The primary does not compare checksums with older members.
     deeds: unknown,
     otherDeeds: unknown,
-    // Without the field, the request would have another meaning, so it is not sent.
+    // An older server would misread the request without its `remove` field, so the request is not sent at all.
     admin: (message) => (message.remove === true ? undefined : message),
   },
   8: {
@@ -78,18 +81,20 @@ const NEWS: Readonly<Record<number, News>> = {
     statusAnswer: without('status.conditions'),
     // An older primary lets later requests overtake a request that has to be repeated.
     requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),
-    // Older clients recognize the case by its text (released-sentences.ts).
+    // An older client receives `invalid` instead of `unsupported`, and tells the two apart by the message text
+    // (released-sentences.ts).
     refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
-    // An older config leader keeps its regular heartbeat.
+    // An older config leader is not told that the group is idle, and keeps its regular heartbeat interval.
     report: without('idle'),
-    // Without the field, the request would have another meaning, so it is not sent.
+    // An older server would misread the request without its `unregister` field, so the request is not sent at all.
     admin: (message) => (message.unregister === undefined ? message : undefined),
   },
 }
 
 /**
- * Converts a message for a peer of wire `version` by omitting later additions. Returns the same object if nothing is
- * omitted, and undefined if the peer does not know the message, which is then not sent.
+ * Converts a message for a peer of wire `version` by omitting the fields that later versions added. Returns the same
+ * object if nothing is omitted. Returns undefined if the peer does not know this kind of message; the message is then
+ * not sent.
  */
 export function asKnownBy(message: Message, version: number, news = NEWS): Message | undefined {
   let known: Message | undefined = message

@@ -17,8 +17,8 @@ export function problemOfText(text: string): string | undefined {
 }
 
 /**
- * The UTF-8 bytes of a name, a key or a prefix. Throws INVALID_ARGUMENT if the string is not well-formed; `what` names
- * it in the message.
+ * Returns the UTF-8 bytes of a name, a key or a prefix. Throws INVALID_ARGUMENT if the string is not well-formed
+ * Unicode. `what` describes the string in the error message.
  * @internal
  */
 export function utf8Of(text: string, what: string, port: { encode(text: string): Uint8Array }): Uint8Array {

@@ -10,7 +10,10 @@ export { environment, processName } from './browser/this-process.js'
 export { Routes } from './link/routes.js'
 export { secureDial, secureDial as proxyDial } from './browser/web-socket.js'
 
-/** Reports only whether the text contains certificates, because the browser verifies them itself. */
+/**
+ * Finds the certificate headers in a PEM text, so that callers can tell whether it contains any certificates. The
+ * certificates are not parsed, because the browser does the verification itself.
+ */
 export function certificatesIn(pem: string): readonly string[] {
   return pem.match(/-----BEGIN CERTIFICATE-----/g) ?? []
 }

@@ -27,15 +27,15 @@ import { statusOf, type EmbeddedStatus } from './status.js'
 
 /** The options of a clerk of an embedded cluster. */
 export interface EmbeddedConnectOptions extends ConnectOptions {
-  /** The client's name in partitions. Default 'client'. */
+  /** The name by which `partition` refers to this client. Default 'client'. */
   readonly name?: string | undefined
 }
 /** The options of a key-value client of an embedded cluster. */
 export type EmbeddedDbOptions = DbOptions & EmbeddedConnectOptions
 
 /**
- * The time in ms that clients wait for a silent server. It is shorter than in production, because failovers are faster
- * too.
+ * The time in ms that clients wait for a server that does not respond. The time is shorter than in production, because
+ * an embedded cluster also fails over faster.
  */
 const SILENCE = 250
 const CLIENT = 'client'
@@ -80,14 +80,14 @@ export class EmbeddedCluster {
     return `coppice://${this.#configAddresses.join(',')}`
   }
 
-  /** Ids of its servers: c1 … and r1 …. */
+  /** The ids of the cluster's servers: c1, c2, … for config servers and r1, r2, … for replicas. */
   get ids(): readonly NodeId[] {
     return this.#servers.map(({ id }) => id)
   }
 
   /**
-   * Returns a client like that of `connect` in @coppice/vkv, either for the key-value store or for the `machine` (see
-   * `@coppice/machine`) that the cluster hosts. Closing the cluster also closes the client.
+   * Returns a client like the one from `connect` in @coppice/vkv. The client works with the key-value store, or with
+   * the `machine` (see `@coppice/machine`) if the cluster hosts one. Closing the cluster also closes the client.
    */
   async connect(options: EmbeddedDbOptions = {}): Promise<Db> {
     const group = this.#settings.groups.find(({ name }) => name === (options.group ?? DEFAULT_GROUP))
@@ -97,7 +97,10 @@ export class EmbeddedCluster {
     return this.#client(name, more, (all, dial) => connect(this.#configAddresses, all, dial))
   }
 
-  /** Returns an exactly-once clerk for the cluster's state machine. Closing the cluster also closes the clerk. */
+  /**
+   * Returns a clerk, which is a low-level client that executes each operation exactly once on the cluster's state
+   * machine. Closing the cluster also closes the clerk.
+   */
   async clerk(options: EmbeddedConnectOptions = {}): Promise<Clerk> {
     const { name = CLIENT, ...more } = options
     return this.#client(name, more, (all, dial) => connectClerk(this.#configAddresses, all, dial))
@@ -109,8 +112,8 @@ export class EmbeddedCluster {
   }
 
   /**
-   * Restarts a crashed server from its disk. Resolves when it has loaded its data; it then rejoins the group
-   * automatically.
+   * Restarts a crashed server from its disk. Resolves when the server has loaded its data. The server then rejoins the
+   * group automatically.
    */
   async restart(id: NodeId): Promise<void> {
     await this.#server(id).start()
@@ -170,8 +173,8 @@ export class EmbeddedCluster {
   }
 
   /**
-   * Closes all clients and stops all servers, leaving nothing open. Fails with the reason if a server had stopped on
-   * its own.
+   * Closes all clients and stops all servers, leaving nothing open. If a server had stopped unexpectedly before, the
+   * call rejects with that server's error.
    */
   close(): Promise<void> {
     return (this.#closing ??= this.#closeOnce())
@@ -203,7 +206,8 @@ export class EmbeddedCluster {
       throw wrong('INVALID_ARGUMENT', `a client cannot be named ${name}, because a server has that id`)
     this.#clientNames.add(name)
     const { signal } = this.#ending
-    // `open` rejects a signal that is not an AbortSignal.
+    // Combine only a real AbortSignal with the cluster's signal. Any other value is passed on unchanged, so that `open`
+    // rejects it.
     const both = typeof options.signal?.addEventListener === 'function' ? eitherOf(signal, options.signal) : undefined
     try {
       const client = await open(
@@ -269,7 +273,8 @@ function wrong(code: ErrorCode, message: string): CoppiceError {
 }
 
 /**
- * Returns a signal that is aborted as soon as either of the two signals is. `forget` removes the listeners from them.
+ * Returns a signal that is aborted as soon as either input signal is aborted. `forget` removes the listeners from the
+ * input signals.
  */
 function eitherOf(own: AbortSignal, given: AbortSignalLike): { signal: AbortSignal; forget: () => void } {
   const controller = new AbortController()

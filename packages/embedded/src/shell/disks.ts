@@ -12,10 +12,15 @@ import { MemoryStore } from './memory-store.js'
 export interface Disks {
   /** Returns the directory of a server, or undefined if its data is in memory. */
   dirOf(id: NodeId): string | undefined
-  /** Opens the store that the last process with this id left, or a new one. */
+  /**
+   * Opens a replica's store. A restarted replica gets the store that it used before; a new replica gets an empty store.
+   */
   openReplica(id: NodeId, group: GroupName): Promise<ReplicaStorage>
   openRegister(id: NodeId): Promise<RegisterStore>
-  /** The place where a replica records the log's time; undefined for a file beside its store. */
+  /**
+   * Returns the object in which a replica records the log's time. Undefined means that the replica uses a file next to
+   * its store.
+   */
   timesOf(id: NodeId): TimeNotes | undefined
 }
 

@@ -30,7 +30,10 @@ export class Gate {
     return new GuardedChannel(channel, this)
   }
 
-  /** Runs `run` now, or once the gate opens. Returns false if there is no capacity to hold this many bytes. */
+  /**
+   * Runs `run` now if the gate is open, and otherwise when the gate opens. Returns false, and drops `run`, if holding
+   * `bytes` more bytes would exceed the limit.
+   */
   pass(bytes: number, run: () => void): boolean {
     if (!this.#isShut) run()
     else {
@@ -61,7 +64,7 @@ class GuardedChannel implements Channel {
     channel.owner = {
       onOpen: () => owner.onOpen(),
       onFrame: (frame, isBinary) => {
-        // A held frame must not be in the buffer that the next read overwrites.
+        // Copy a frame that will be held back, because the next socket read overwrites its buffer.
         const own = gate.shuts ? frame.slice() : frame
         if (!gate.pass(own.length, () => owner.onFrame(own, isBinary))) channel.cut()
       },

@@ -1,5 +1,5 @@
-// The register of a config server in memory. As on a disk, the promised ballot and the accepted values survive a crash
-// of the server.
+// A config server's Paxos state, kept in memory. As on a disk, the promised ballot and the accepted values survive a
+// simulated crash of the server.
 import type { RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
 import type { RegisterStore } from '@coppice/configsvc/server'
 import { afterSending } from '@coppice/runtime/server'

@@ -1,5 +1,5 @@
-// The store of a replica in memory. It survives a crash of the replica. Writes become durable at
-// the end of a turn, as short writes do on a real disk.
+// The store of a replica, kept in memory. The store survives a simulated crash of the replica. Writes become durable at
+// the end of the event loop turn, as short writes do on a real disk.
 import { assert, CHUNK_BYTES, InvariantError, type Index } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
 import { afterSending } from '@coppice/runtime/server'
@@ -33,7 +33,10 @@ export class MemoryStore implements ReplicaStorage {
     return this.#content.meta
   }
 
-  /** The state after all queued writes. No caller reads it before they are complete. */
+  /**
+   * The snapshot of an unfinished state transfer, if any. Callers read this only after all queued writes have
+   * completed.
+   */
   get unfinished(): UnfinishedSnapshot | undefined {
     return this.#content.unfinished
   }
@@ -76,8 +79,8 @@ export class MemoryStore implements ReplicaStorage {
 
   async recover(sink: RecoverySink, known: string | undefined): Promise<void> {
     const { snapshot, chunksBySnapshot } = this.#content
-    // Drop all other snapshots, because the process that was writing them has crashed. An unfinished state transfer is
-    // kept, so that it can continue.
+    // Keep only the committed snapshot and that of an unfinished state transfer, which can be resumed. Drop all other
+    // snapshots, because the process that was writing them has crashed.
     const kept = [snapshot?.snapshotId, this.unfinished?.snapshotId]
     for (const id of chunksBySnapshot.keys()) if (!kept.includes(id)) chunksBySnapshot.delete(id)
     let bytes = 0

@@ -1,5 +1,6 @@
-// The network of a cluster inside one process. It tracks the listeners and decides which traffic passes. As with TCP, a
-// partition or a pause holds frames back until it ends or the heartbeat closes the connection.
+// The network of a cluster inside one process. The network tracks the listeners and decides which traffic passes. As
+// with TCP, frames are held back during a partition or a pause, not lost. They are delivered when the fault ends,
+// unless a heartbeat timeout has closed the connection.
 import { setImmediate, type Channel, type Dial, type Listener, type Transport } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import { Gate } from './gate.js'
@@ -12,7 +13,7 @@ type Others = Parameters<Transport['listen']> extends [unknown, unknown, ...infe
 export class Network implements PipeNetwork {
   readonly #nameByAddress = new Map<string, string>()
   readonly #listeners = new Map<string, OnChannel>()
-  /** The pairs of names that are partitioned, in both directions. */
+  /** The pairs of servers or clients, by name, between which traffic is blocked in both directions. */
   readonly #cut = new Set<string>()
   readonly #paused = new Set<string>()
   #due: PipeEnd[] = []
@@ -108,7 +109,8 @@ export class Network implements PipeNetwork {
       try {
         end.arrive()
       } catch (error) {
-        // A bug must not hold up other connections, so it is rethrown asynchronously, where the process sees it.
+        // Rethrow the error asynchronously, as an uncaught exception, so that a bug in one connection does not hold up
+        // the other connections.
         queueMicrotask(() => {
           throw error
         })

@@ -25,8 +25,9 @@ export interface EmbeddedOptions {
   /** Config servers, named c1, c2, …: 1, 3 or 5. Default 1. */
   readonly configServers?: number | undefined
   /**
-   * 'memory' (default): the data is discarded with the cluster. Otherwise a directory for production stores, from which
-   * a later cluster continues.
+   * Where the servers keep their data. With 'memory' (default), the data is discarded when the cluster closes. Any
+   * other value is a directory, in which the servers use the production stores. A cluster that is started later on the
+   * same directory continues with that data.
    */
   readonly storage?: string | undefined
   /** The timing of the group. These fields override those of EMBEDDED_PARAMS. */
@@ -37,8 +38,8 @@ export interface EmbeddedOptions {
    */
   readonly election?: Partial<ElectionParams> | undefined
   /**
-   * Creates an empty instance of your own state machine. It is called at each start of each replica. Default: the
-   * key-value store.
+   * A function that creates an empty instance of your own state machine. The function is called whenever a replica
+   * starts. Default: the key-value store.
    */
   readonly machine?: MakeMachine | undefined
   /**
@@ -46,7 +47,7 @@ export interface EmbeddedOptions {
    * example, the members of `bank` are bank-1, bank-2, …. Connect a client with `{ group: 'bank' }`.
    */
   readonly groups?: Readonly<Record<string, MakeMachine>> | undefined
-  /** Other processes reach the cluster over TCP at `cluster.url`, on 127.0.0.1. Default false. */
+  /** If true, other processes can reach the cluster over TCP at `cluster.url`, on 127.0.0.1. Default false. */
   readonly listen?: boolean | undefined
   /** Receives the events and lines that the servers log. */
   readonly onLog?: ((line: EmbeddedLogLine) => void) | undefined
@@ -73,8 +74,8 @@ export const EMBEDDED_ELECTION: ElectionParams = {
   timeoutMs: 60,
 }
 /**
- * The election timing for several config servers. A stall of this process stalls all of them, and must not cause a
- * leader change.
+ * The election timing for several config servers. The timeout is longer, because a stall of this process stalls all
+ * config servers at once and must not cause a leader change.
  */
 export const EMBEDDED_ELECTION_OF_SEVERAL: ElectionParams = { ...EMBEDDED_ELECTION, heartbeatMs: 30, timeoutMs: 400 }
 
@@ -82,7 +83,7 @@ export const EMBEDDED_ELECTION_OF_SEVERAL: ElectionParams = { ...EMBEDDED_ELECTI
 export interface Group {
   readonly name: GroupName
   readonly replicas: readonly NodeId[]
-  /** undefined: the key-value store. */
+  /** The factory of the group's state machine; undefined for the key-value store. */
   readonly machine: MakeMachine | undefined
 }
 
@@ -99,7 +100,7 @@ export interface Settings {
 }
 
 const MAX_SPARES = 15
-/** The ids of a group's members are derived from its name. */
+/** The maximum length of a group's name. The limit leaves space for the suffix in the members' ids, such as bank-1. */
 const MAX_GROUP_CHARS = 60
 const count = (least: number, most: number): z.ZodOptional<z.ZodNumber> =>
   z.number().int().min(least).max(most).optional()

@@ -1,5 +1,6 @@
-// One end of a connection inside this process, which serves as the channel of a link without using sockets. Frames are
-// copied when they are sent. They arrive in order in a later turn, unless the network holds them back.
+// One end of a connection inside this process. It serves as the channel of a link, without using sockets. Frames are
+// copied when they are sent. Frames arrive in order in a later event loop turn, unless a partition or a pause holds
+// them back.
 import type { Channel, ChannelOwner } from '@coppice/runtime'
 
 /** The interface that pipes need from their network. */
@@ -82,7 +83,7 @@ export class PipeEnd implements Channel {
     this.#closed(CLOSE_ABNORMAL, '')
   }
 
-  /** Delivers the frames that were sent to this end and may pass. */
+  /** Delivers the frames that are waiting at this end. The network calls this only when traffic is allowed to pass. */
   arrive(): void {
     const items = this.#inbox
     this.#inbox = []

@@ -11,7 +11,10 @@ export interface Process {
   readonly stopped: Promise<{ readonly exitCode: 0 | 1; readonly reason: string }>
 }
 
-/** The state in which the test left the server. It is also `crashed` if it stopped on its own. */
+/**
+ * The state of a server, as set by the test's calls to `pause`, `crash` and so on. A server that stopped unexpectedly
+ * also counts as `crashed`.
+ */
 export type ServerState = 'running' | 'paused' | 'crashed'
 
 export class Server {
@@ -19,7 +22,7 @@ export class Server {
   readonly kind: 'config' | 'replica'
   readonly address: string
   state: ServerState = 'crashed'
-  /** The reason why the server stopped on its own, which no injected fault should cause. */
+  /** The reason why the server stopped unexpectedly, if it did. No injected fault should cause such a stop. */
   failure: string | undefined
   readonly #network: Network
   readonly #launch: () => Promise<Process>

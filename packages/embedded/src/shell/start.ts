@@ -16,15 +16,18 @@ import { Server, type Process } from './server.js'
 /** Longest time from the start of the servers to a primary, ms. */
 const FORM_MS = 30_000
 const MiB = 1024 * 1024
-/** The log and its snapshot are kept small, because in memory they take space from the application's tests. */
+/**
+ * The log limits of in-memory replicas. The limits are small, because the log and its snapshot share the process's
+ * memory with the application's tests.
+ */
 const MEMORY_LOG = { snapshotEveryBytes: 16 * MiB, minLogBytesKept: 4 * MiB }
 /**
- * The clock error that the servers are configured with, in ms. It is small because they all share this process's clock,
- * which they read ten times a second.
+ * The clock error that the servers are configured with, in ms. The value is small because all servers share this
+ * process's clock, and read that clock ten times a second.
  */
 const ONE_CLOCK_ERROR_MS = 10
 
-/** The number of recent log lines in the error when no primary is elected. */
+/** The number of recent log lines that are quoted in the error message if the cluster fails to start. */
 const KEPT_LINES = 20
 
 /**
@@ -44,7 +47,7 @@ export async function startEmbedded(options: EmbeddedOptions = {}): Promise<Embe
     await all(servers, 'replica')
     await Promise.all(settings.groups.map(({ replicas }) => launcher.told('primaryClaimed', replicas)))
   } catch (error) {
-    // The reason for the failed start is more useful than an error from closing.
+    // Ignore errors from closing, because the error that made the start fail is more useful.
     await cluster.close().catch(() => undefined)
     throw error
   }
@@ -68,7 +71,10 @@ class Launcher {
   readonly #addressById: ReadonlyMap<NodeId, string>
   readonly #disks: Disks
   readonly #lines: string[] = []
-  /** The events that have been logged, as `server name`, and the callers that wait for one. */
+  /**
+   * The events that have been logged so far, each as "SERVER EVENT". The next field holds the callbacks that wait for
+   * such an event.
+   */
   readonly #toldOf = new Set<string>()
   readonly #onTold = new Map<string, () => void>()
 

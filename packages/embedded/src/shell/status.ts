@@ -22,7 +22,7 @@ export interface EmbeddedStatus {
   /** The epoch of the running configuration, according to the config service. */
   readonly epoch: Epoch
   readonly members: readonly NodeId[]
-  /** First of the members. */
+  /** The primary, which is the first element of `members`. */
   readonly primary: NodeId
   /** The leader of the config service; '' if none is known. */
   readonly leader: NodeId | ''
@@ -30,8 +30,8 @@ export interface EmbeddedStatus {
 }
 
 /**
- * Fails with UNAVAILABLE or TIMEOUT if no config server answers. Like any call, it can also be aborted through its
- * signal.
+ * Collects the status of the cluster. Fails with UNAVAILABLE or TIMEOUT if no config server answers. The call can be
+ * aborted through `options.signal`.
  */
 export async function statusOf(
   admin: AdminClient,

@@ -5,11 +5,11 @@ import type { CallerCredentials } from '@coppice/runtime/server'
 /** The identity of a caller. */
 export interface Actor {
   /**
-   * `server` means that the caller presented a server's certificate. An operator on that server's host also uses this
-   * certificate.
+   * The kind of caller. `server` means that the caller presented a server's certificate, which an operator on that
+   * server's host also uses.
    */
   readonly kind: 'server' | 'token' | 'anonymous'
-  /** The id of the server, or the name of the token if this server knows it. */
+  /** The calling server's id, or the name of the caller's token if the recording server knows that name. */
   readonly name?: string | undefined
   /** Identifies the secret of a token: the first 16 hex digits of its SHA-256. */
   readonly fingerprint?: string | undefined
@@ -24,7 +24,10 @@ export interface AuditEntry {
   readonly server: string
   readonly group: string
   readonly actor: Actor
-  /** For example `token.create` or `members.change`; `request` for a refused request that changes no configuration. */
+  /**
+   * The audited action, for example `token.create` or `members.change`. The value is `request` for a refused request
+   * that would not have changed any configuration.
+   */
   readonly action: string
   /** `denied`: the caller was not authorised. `unknown`: the caller disconnected before the result was known. */
   readonly outcome: 'ok' | 'failed' | 'denied' | 'unknown'

@@ -9,11 +9,14 @@ import { hostOf, type AuditEntry } from './audit-entry.js'
 /** A file is rotated at this size, and one older file is kept. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024
 const WINDOW_MS = 60_000
-/** Within one window, refusals are recorded for at most this many different callers and reasons. */
+/**
+ * The maximum number of refusals that are recorded in one rate-limit window. Repeats with the same caller and reason
+ * are recorded only once.
+ */
 const MAX_REFUSALS = 30
 /**
- * Refusals are written to separate files, so that an unauthenticated caller cannot cause so many entries that the
- * record of admin actions is rotated away.
+ * The names of the audit log files. Refusals have their own file, so that a flood of refusals from an unauthenticated
+ * caller cannot push admin actions out of the log by rotation.
  */
 const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
 
@@ -37,7 +40,7 @@ export class AuditLog {
   }
 
   record(entry: NewAuditEntry): void {
-    // Any unauthenticated caller can cause these two outcomes at any rate.
+    // Rate-limit these two outcomes, because any unauthenticated caller can cause them at any rate.
     const isLimited = entry.outcome === 'denied' || entry.outcome === 'unknown'
     if (isLimited && !this.#admits(entry)) return
     const suppressed = this.#suppressed === 0 ? {} : { suppressed: this.#suppressed }
@@ -49,7 +52,7 @@ export class AuditLog {
     this.#append(isLimited ? FILES.refusals : FILES.actions, { time, server: this.#server, ...fields })
   }
 
-  /** The newest `limit` entries from `sinceMs` on, oldest first. */
+  /** Returns the newest `limit` entries whose time is `sinceMs` or later, oldest first. */
   async read(sinceMs: number, limit: number): Promise<AuditEntry[]> {
     const dataDir = this.#dataDir
     if (dataDir === undefined) return []
@@ -84,7 +87,7 @@ export class AuditLog {
       if ((statSync(path, { throwIfNoEntry: false })?.size ?? 0) >= MAX_FILE_BYTES) renameSync(path, `${path}.1`)
       appendFileSync(path, `${JSON.stringify(entry)}\n`, { mode: 0o600 })
     } catch (error) {
-      // A full disk must not keep an operator from repairing the cluster.
+      // Log the error and continue, because a full disk must not keep an operator from repairing the cluster.
       this.#logger()?.error(`cannot write to the audit log ${path}: ${(error as Error).message}`)
     }
   }
@@ -100,8 +103,8 @@ async function textOf(path: string): Promise<string> {
 }
 
 function entriesIn(text: string): AuditEntry[] {
-  // Also split where an entry begins, which is always with its time. A crash can leave a partial line, to which the
-  // next entry is then appended.
+  // Split at line ends, and also before each `{"time":`, with which every entry begins. A crash can leave a partial
+  // line, and the next entry is then appended to that same line.
   return text.split(/\n|(?=\{"time":")/).flatMap((line) => {
     try {
       return [JSON.parse(line) as AuditEntry]

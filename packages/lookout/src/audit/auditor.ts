@@ -31,8 +31,8 @@ export class Auditor implements ClientObserver {
 
   onServed(): void {
     const { shown, trusts = null } = this.#client
-    // Do not register connections of servers or connections without TLS, because they depend on neither a token nor a
-    // CA.
+    // Do not register connections from servers or connections without TLS. The registry tracks the use of tokens and
+    // CAs, and these connections depend on neither.
     if (this.#actor.kind === 'server' || !shown.secure) return
     this.#disconnect ??= this.#registry.connect({ group: shown.group, actor: this.#actor, trusts })
   }
@@ -54,7 +54,8 @@ export class Auditor implements ClientObserver {
     const action = this.#pending.get(message.requestId)
     this.#pending.delete(message.requestId)
     if (message.kind === 'denied') return this.#finish(action ?? request, 'denied', { reason: message.why })
-    // A null result means that the client will repeat the request at the leader, which then records it.
+    // A null result means that this server is not the leader. The client will repeat the request at the leader, and the
+    // leader records the audit entry.
     if (action === undefined || message.result === null) return
     const { ok, message: error } = message.result
     const [token] = message.kind === 'tokensAnswer' ? message.result.tokens : []
@@ -72,7 +73,7 @@ export class Auditor implements ClientObserver {
   }
 }
 
-/** Undefined for a request that changes nothing. */
+/** Returns the audit action for a request, or undefined if the request changes nothing. */
 function actionOf(message: Message, ownGroup: string): Action | undefined {
   if (message.kind === 'changeConfigServers')
     return { group: ownGroup, action: 'config-servers.change', details: message.change }

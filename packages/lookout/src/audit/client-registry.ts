@@ -1,5 +1,6 @@
-// Remembers which clients a server process has served: when each token was last used, and which CAs each
-// client trusts. It is updated when a connection is first served and when it closes, never per request.
+// Remembers which clients a server process has served: when each token was last used, and which CAs each client trusts.
+// For a client connection, the registry is updated when the connection is first served and when it closes, never per
+// request.
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
@@ -8,7 +9,10 @@ import { hostOf, type Actor } from './audit-entry.js'
 const FILE = 'token-uses.json'
 /** Token uses are saved at most this often, and at shutdown. */
 const SAVE_EVERY_MS = 60_000
-/** The least recently seen clients and tokens are forgotten beyond this number. */
+/**
+ * The maximum number of remembered clients, and of remembered tokens. Beyond this number, the least recently seen are
+ * forgotten.
+ */
 const MAX_REMEMBERED = 4_096
 
 /** A client that is connected, or was served since this process started. */
@@ -16,8 +20,8 @@ export interface KnownClient {
   readonly group: string
   readonly actor: Actor
   /**
-   * The fingerprints of the CAs that the client trusts. Null for older clients and HTTP clients, which do not report
-   * them.
+   * The fingerprints of the CAs that the client trusts. Null for older clients and HTTP clients, which do not send
+   * fingerprints.
    */
   readonly trusts: readonly string[] | null
   readonly isConnected: boolean
@@ -39,7 +43,7 @@ export class ClientRegistry {
   readonly #connected = new Set<Client>()
   /** The most recent past connection of each combination of group, token and host. */
   readonly #past = new Map<string, KnownClient>()
-  /** Loaded from the file on first use. */
+  /** The time of each token's last use. The map is loaded from its file when it is first needed. */
   #uses: Map<string, number> | undefined
   #saveAt = 0
 

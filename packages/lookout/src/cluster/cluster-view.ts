@@ -1,5 +1,4 @@
-// One server's view of the whole cluster. While a dashboard is open, it polls all other servers once a
-// second.
+// One server's view of the whole cluster. While a dashboard is open, the server polls all other servers once a second.
 import type {
   ConfigState,
   Configuration,
@@ -18,7 +17,10 @@ import { summaryOf, type Summary, type Heard, type Memory, type ReplicaSummary }
 import { askSummary, KnownServer, type Place } from './known-server.js'
 
 const EVERY_MS = 1_000
-/** Healthy servers respond within this time; for the others, the last known status is shown. */
+/**
+ * The time in ms for which a poll waits for responses. Healthy servers respond within this time; for slower servers,
+ * the last known status is shown.
+ */
 const ANSWERS_MS = 250
 /**
  * The first poll waits for this many ms, which is slightly longer than the timeout after which a server counts as
@@ -50,7 +52,7 @@ export interface ClusterLook {
   readonly clusterId: string | null
   readonly group: GroupName
   readonly epoch: number | null
-  /** Primary first. */
+  /** The members of the current epoch, primary first. */
   readonly members: readonly NodeId[]
   /** The config leader. */
   readonly leader: NodeId | null
@@ -59,7 +61,7 @@ export interface ClusterLook {
   /** All groups of the cluster by name; empty while no config leader responds. */
   readonly groups: readonly (GroupLiveness & { readonly group: GroupName })[]
   readonly servers: readonly SeenServer[]
-  /** Newest first. */
+  /** The group's recent epochs, newest first. */
   readonly epochs: readonly SeenEpoch[]
 }
 
@@ -75,7 +77,10 @@ export class ClusterView {
   #timer: Timer | undefined
   /** The poll that was started for the most recent viewer. */
   #newest: Promise<void> | undefined
-  /** The events of all servers in order of arrival. `#forgotten` is the position of the first one. */
+  /**
+   * The recent events of all servers, in order of arrival. `#forgotten` counts the older events that were dropped, and
+   * so is the position of the first event in this list.
+   */
   #events: ClusterEvent[] = []
   #forgotten = 0
 
@@ -98,7 +103,7 @@ export class ClusterView {
     }
   }
 
-  /** The events from `position` on, and the position after the last of them. */
+  /** Returns the events starting at `position`, and the position to pass in the next call. */
   eventsFrom(position: number): { readonly events: readonly ClusterEvent[]; readonly next: number } {
     const events = this.#events.slice(Math.max(0, position - this.#forgotten))
     return { events, next: this.#forgotten + this.#events.length }
@@ -132,14 +137,20 @@ export class ClusterView {
     for (const tell of [...this.#followers]) tell(look)
   }
 
-  /** The group's configuration as this server knows it, used until a config server returns the register. */
+  /**
+   * The group's configuration as this server knows it. This copy is used until a config server has returned the group's
+   * full state.
+   */
   async #ownConfiguration(): Promise<Configuration | undefined> {
     const question = { kind: 'getConfig', requestId: 1, group: this.#group } as const
     const answer = await this.#server.ask(itself(this.#server), question).catch(() => undefined)
     return answer?.kind === 'config' ? (answer.configuration ?? undefined) : undefined
   }
 
-  /** Updates the list of servers to poll from the register or, until that is known, from this server's own settings. */
+  /**
+   * Updates the list of servers to poll from the group's configuration. Until the configuration is known, the list
+   * comes from this server's own settings.
+   */
   #find(): void {
     const { role, id } = this.#server
     const known = this.#state ?? this.#configuration
@@ -177,7 +188,8 @@ export class ClusterView {
 
   #hear({ place, last }: KnownServer, events: readonly ToldEvent[]): void {
     const server = last?.status.id ?? place.id
-    // A server that was dropped from the list and added again repeats some of its events.
+    // Filter out duplicates, because a server that was dropped from the list and added again sends some of its events a
+    // second time.
     const isKnown = ({ number, atMs }: ToldEvent): boolean =>
       this.#events.some((each) => each.number === number && each.atMs === atMs && each.server === server)
     this.#events.push(...events.filter((each) => !isKnown(each)).map((event) => ({ ...event, server })))
@@ -207,8 +219,8 @@ export class ClusterView {
     }))
     const seen = servers.map((server) => ({
       ...summarize(server, server.silence === null ? (server.status ?? undefined) : undefined),
-      // Omit the epoch. The last status of a new member may predate the epoch that it joined, and it would then look
-      // like a member without data.
+      // Omit the epoch. A new member's last polled status may be from before it joined, and the old epoch number would
+      // make the member look as if it had lost its data.
       epoch: null,
     }))
     const isKnown = servers.some(({ kind, silence }) => kind === 'config' && silence === null)
@@ -225,8 +237,8 @@ export class ClusterView {
       epoch: known?.epoch ?? null,
       members: known?.members ?? [],
       leader: servers.find(({ status, silence }) => silence === null && status?.role === 'leader')?.id ?? null,
-      // Report no problems while the register is still missing but a config server responds, because that server will
-      // return the register in the next poll.
+      // If a config server responds but has not returned the group's state yet, report no problems. That server will
+      // return the state in the next poll.
       problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by, { liveness }),
       groups: groups.sort((x, y) => (x.group < y.group ? -1 : 1)),
       servers,

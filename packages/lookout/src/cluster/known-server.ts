@@ -68,7 +68,7 @@ export function askSummary(address: string, group: GroupName, connect: Connect) 
     )
     const { status, body } = await askHttp(address, path, connect, { withinMs: TIMEOUT_MS })
     if (status === 200) return JSON.parse(body) as Summary
-    // Version 0.1.0 does not have this path.
+    // Status 426 means that the server does not have this HTTP path, as in version 0.1.0.
     throw new Error(status === 426 ? 'is running, but its version is too old for the dashboard' : body.trim())
   }
 }

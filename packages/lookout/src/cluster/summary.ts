@@ -16,16 +16,19 @@ const NEWEST_EVENTS = 100
 /** The response of `/summary`. */
 export interface Summary {
   readonly status: ProcessStatus
-  /** The config leader and the group's register; present only on config servers. */
+  /**
+   * The id of the config leader. This field and `state`, the group's state in the config service, are present only on
+   * config servers.
+   */
   readonly leader?: NodeId | ''
   readonly state?: ConfigState | null
   /** The config leader's view of all groups; present only on the leader. */
   readonly liveness?: Liveness | undefined
-  /** The newest row of the server's history. */
+  /** The newest sample of the server's statistics, as one row of the dashboard's charts. */
   readonly row?: readonly number[] | undefined
-  /** Present on replicas. */
+  /** The replica's lag, watchers and object counts. Absent on config servers. */
   readonly standing?: ReplicaSummary | undefined
-  /** Identifies the process that these events belong to. */
+  /** A random id of the server's process, which changes at each restart. The events belong to this process. */
   readonly run: string
   readonly events: readonly ToldEvent[]
   /** The start times of epochs, by this server's clock. */
@@ -35,7 +38,10 @@ export interface Summary {
 /** The part of a replica's statistics that the dashboard shows outside the charts. */
 export type ReplicaSummary = Pick<ReplicaFigures, 'lag' | 'watchers' | 'slowWatchers' | 'holds'>
 
-/** The newest event that the poller has received. */
+/**
+ * The newest event that the poller has received from a server, identified by the server's process (`run`) and the
+ * event's number.
+ */
 export interface Heard {
   readonly run: string
   readonly number: number
@@ -77,7 +83,10 @@ function replicaSummaryOf({ lag, watchers, slowWatchers, holds }: ReplicaFigures
   return { lag, watchers, slowWatchers, holds }
 }
 
-/** /summary, for other servers. `?run=RUN&after=NUMBER` returns only later events of that process. */
+/**
+ * The route /summary, which other servers poll. With `?run=RUN&after=NUMBER`, the summary contains only the events
+ * after event NUMBER of the process with id RUN.
+ */
 export function summaryRoute(server: ObservedServer, memory: Memory): Route {
   return {
     for: 'readers',

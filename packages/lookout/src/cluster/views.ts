@@ -4,7 +4,7 @@ import type { ObservedServer } from '../observed-server.js'
 import { ClusterView } from './cluster-view.js'
 import type { Memory } from './summary.js'
 
-/** The cache is bounded, because group names come from the callers. */
+/** The maximum number of cached views. A bound is needed because callers can request any group name. */
 const MAX_ENTRIES = 16
 
 export class Views {

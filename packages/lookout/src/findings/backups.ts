@@ -18,7 +18,7 @@ export function backupFindings({ state, servers }: InspectedCluster): Finding[] 
       const next = `Repair the destination that --backup-to names on ${id}; the backup is retried automatically`
       return [{ name: NAME, cause: `the scheduled backups of ${id} fail: ${lastError ?? 'see its log'}`, effect, next }]
     }
-    // A spare has no data to back up.
+    // Only a member's backup can be overdue, because a spare has no data to back up.
     const isOverdue = nowMs - Math.max(lastSuccessAtMs ?? 0, sinceMs) > 2 * everyMs + GRACE_MS
     if (!isOverdue || state?.members.includes(id) !== true) return []
     const next = `Check the log of ${id}, and whether the destination of --backup-to responds`

@@ -2,13 +2,16 @@
 import { listOf, type Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 
-/** Hosts that use NTP are within a few milliseconds of each other. */
+/**
+ * A clock is reported if it is off by more than this many ms. Hosts that use NTP are within a few milliseconds of each
+ * other.
+ */
 const APART_MS = 1_000
 
 export function clockFindings({ servers }: InspectedCluster): Finding[] {
   const known = servers.flatMap(({ id, clockAheadMs }) => (clockAheadMs === undefined ? [] : [{ id, clockAheadMs }]))
   if (known.length === 0) return []
-  // The observer's own clock counts as one of the samples.
+  // The clock of the inspecting host counts as one of the samples, with offset 0.
   const sorted = [0, ...known.map(({ clockAheadMs }) => clockAheadMs)].sort((a, b) => a - b)
   const middle = sorted[Math.floor(sorted.length / 2)]!
   const wrong = known.filter(({ clockAheadMs }) => Math.abs(clockAheadMs - middle) > APART_MS)

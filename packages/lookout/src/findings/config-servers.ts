@@ -30,7 +30,10 @@ export function quorumOf({ ids }: Count): number {
   return Math.floor(ids.length / 2) + 1
 }
 
-/** `hasLeader`: some config server is known to lead, even if the observer cannot reach it. */
+/**
+ * Reports failed config servers. `hasLeader` is true if some config server is known to be the leader, even if the
+ * inspecting client cannot reach that server.
+ */
 export function configServerFindings(
   count: Count,
   hasLeader: boolean,
@@ -122,7 +125,7 @@ export function removedConfigServers({ formerConfigServers }: ConfigState, seen:
     }))
 }
 
-/** Explains why no config server returned the group's register. */
+/** Explains why no config server returned the state of the requested group. */
 export function unknownGroup(all: readonly ServerSummary[], context: Context): Finding[] {
   const seen = all.filter(({ kind }) => kind === 'config')
   const silent = seen

@@ -1,5 +1,5 @@
-// Finds servers that the rest of the cluster can reach although the observer cannot. In that case, the fault is on the
-// observer's side.
+// Finds servers that the rest of the cluster can reach but the inspecting client cannot. In that case, the fault is in
+// the client's network.
 import type { Liveness, NodeId } from '@coppice/protocol'
 import { listOf, type Finding } from './finding.js'
 import { reasonsOf, type ServerSummary } from './server-summary.js'

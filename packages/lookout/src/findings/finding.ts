@@ -9,7 +9,10 @@ export interface Finding {
   readonly effect: string
   /** The operator's next step; '' when the problem resolves itself. */
   readonly next: string
-  /** The commands in `next` that can be run exactly as printed, from the place where the cluster was inspected. */
+  /**
+   * The commands in the advice `next` that can be run exactly as printed, on the host from which the cluster was
+   * inspected.
+   */
   readonly commands?: readonly string[]
   /** The groups that are affected; absent when the problem is not specific to groups. */
   readonly groups?: readonly string[]
@@ -28,7 +31,7 @@ export function listOf(ids: readonly string[]): string {
   return ids.length < 2 ? ids.join('') : `${ids.slice(0, -1).join(', ')} and ${ids.at(-1)}`
 }
 
-/** A merged finding spells out its effect on at most this many groups. */
+/** When findings of several groups are merged, at most this many of their effects are listed. */
 const MAX_EFFECTS = 5
 
 /** Merges findings that share their cause and remedy, so that one failed server is reported once for all groups. */

@@ -2,7 +2,7 @@
 import { shortageOf, type ConfigState, type GroupName, type Liveness, type NodeId } from '@coppice/protocol'
 import { countOf, reconciled, type Count, type ServerSummary } from './server-summary.js'
 
-/** A group's register, and its replicas as the observer saw them. */
+/** A group's state in the config service, and the group's replicas as the inspecting client saw them. */
 export interface SeenGroup {
   readonly state: ConfigState
   readonly seen: readonly ServerSummary[]
@@ -17,7 +17,7 @@ export interface GroupHealth {
   readonly spares: Count
   /** The spares that could become members now. */
   readonly eligible: readonly NodeId[]
-  /** The group's replicas, corrected by the config leader's view. */
+  /** The group's replicas as the inspecting client saw them, corrected by the config leader's view of which are up. */
   readonly seen: readonly ServerSummary[]
 }
 
@@ -26,7 +26,10 @@ export function minReplicasOf({ params }: Pick<ConfigState, 'params'>, wanted: n
   return params.minReplicas ?? Math.floor(wanted / 2) + 1
 }
 
-/** The inspected groups, followed by those that are known only from the config leader. */
+/**
+ * Returns the health of the inspected groups, followed by the health of the groups that are known only from the config
+ * leader's report.
+ */
 export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Liveness | undefined): GroupHealth[] {
   const [first] = inspected
   if (first === undefined) return []
@@ -40,8 +43,8 @@ export function healthOfGroups(inspected: readonly SeenGroup[], liveness: Livene
     }),
     ...others.map(([group, { members, wanted, up, down }]) => {
       const ids = [...new Set([...members, ...up, ...down])]
-      // Derive each server's summary for this group separately, because the status of a process in one group does not
-      // show its role in another.
+      // Build a separate summary of each server for this group, because a server's status in one group does not show
+      // its role in another group.
       const seen = ids.map((id): ServerSummary => {
         const process = first.seen.find((each) => each.id === id)
         if (process?.role === 'unreachable') return process
@@ -75,7 +78,10 @@ function healthOf(
   return { group, wanted, minReplicas, members: countOf(members, seen, empty), spares, eligible, seen }
 }
 
-/** A write needs every member of the epoch, so a group with a failed member accepts none until its failover. */
+/**
+ * Whether the group accepts writes. A write needs every member of the epoch, so a group with a failed member accepts no
+ * writes until it has failed over.
+ */
 export function acceptsWrites({ members }: GroupHealth): boolean {
   return members.ids.length > 0 && members.up.length === members.ids.length
 }

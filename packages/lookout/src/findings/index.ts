@@ -38,12 +38,16 @@ interface Assessment {
   readonly context: Context
 }
 
-/** Findings that already cover the config leader's note. */
+/**
+ * The names of findings that report the same problems as the config leader's status note. If one of these findings is
+ * present, the note is not shown as well.
+ */
 const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'lost-data'])
 
 /**
- * The problems that the servers' status reveals, one line each; empty when the cluster is healthy. `state` is
- * undefined when no config server returned the group. With `more.liveness`, the result covers all groups.
+ * Returns the problems that the servers' status reveals, one line each; the list is empty when the cluster is healthy.
+ * `state` is undefined if no config server returned the group's state. If `more.liveness` (the config leader's view) is
+ * given, the result covers all groups.
  */
 export function problemsOf(
   state: ConfigState | undefined,
@@ -89,8 +93,8 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
 }
 
 /**
- * Returns whether the cluster can serve the observer: the config service has a quorum, and every group has all members
- * of its epoch and a primary that the observer can reach.
+ * Reports whether the cluster can serve the inspecting client. `hasQuorum` is whether the config service has a quorum.
+ * `stopped` lists the groups that have a failed member, or whose primary the client cannot reach.
  * @internal
  */
 export function availabilityOf(looked: InspectedCluster): {

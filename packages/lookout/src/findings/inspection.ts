@@ -4,7 +4,7 @@ import type { PeerLink } from '@coppice/runtime/server'
 import type { LoggedEvent } from '../event-words.js'
 import type { BackupStatus } from '../figures.js'
 
-/** A problem that occurred within this time is assumed to persist. */
+/** A problem that occurred within the last LATELY_MS milliseconds is assumed to persist. */
 export const LATELY_MS = 60_000
 
 /** The response of `/process`. */
@@ -13,12 +13,18 @@ export interface Vitals {
   readonly clusterId: string
   /** The JavaScript heap, which has a limit of its own. */
   readonly heap: { readonly usedBytes: number; readonly limitBytes: number }
-  /** The number of open connections, their limit, and the open-file limit from which that is derived. */
+  /**
+   * The number of open connections (`count`), the limit on connections (`most`), and the open-file limit from which
+   * `most` is derived (`files`).
+   */
   readonly connections: { readonly count: number; readonly most: number; readonly files: number }
   readonly links: readonly PeerLink[]
-  /** Present on replicas. */
+  /** The measurements that only replicas report. Absent on config servers. */
   readonly replica?: ReplicaVitals
-  /** Present when backups are scheduled. `nowMs` is the server's time, to which the other times relate. */
+  /**
+   * The state of scheduled backups; absent if none are scheduled. `nowMs` is the current time by the server's clock,
+   * for comparison with the other times in this object.
+   */
   readonly backups?: BackupStatus & { readonly nowMs: number }
 }
 
@@ -56,9 +62,9 @@ export interface InspectedServer {
   readonly tookMs?: number | undefined
   readonly diagnosis?: Diagnosis | undefined
   readonly vitals?: Vitals | undefined
-  /** The groups that a replica hosts, beginning with the one that it was started for. */
+  /** The groups that a replica hosts. The first is the group for which the replica was started. */
   readonly groups?: readonly GroupHere[] | undefined
-  /** How far the server's clock is ahead of the observer's, in ms. */
+  /** How far the server's clock is ahead of the inspecting host's clock, in ms. */
   readonly clockAheadMs?: number | undefined
   /** The server's recent events. */
   readonly events?: readonly (LoggedEvent & { readonly agoMs: number })[] | undefined
@@ -66,12 +72,12 @@ export interface InspectedServer {
 
 /** The result of inspecting a cluster. */
 export interface InspectedCluster {
-  /** Undefined when no config server returned the group's register. */
+  /** The group's state in the config service; undefined if no config server returned it. */
   readonly state: ConfigState | undefined
-  /** The reason why the cluster refused the observer. */
+  /** The reason why the cluster refused the inspecting client, if it did. */
   readonly refusal?: string | undefined
   readonly servers: readonly InspectedServer[]
-  /** The other groups that the observer may inspect, each with its replicas. */
+  /** The other groups that the inspecting client is allowed to see, each with its replicas. */
   readonly otherGroups?:
     readonly { readonly state: ConfigState; readonly servers: readonly InspectedServer[] }[] | undefined
   /** The config leader's view; undefined when there is no leader or it could not be asked. */

@@ -5,8 +5,8 @@ import { listOf, type Finding } from './finding.js'
 import type { InspectedServer, InspectedCluster } from './inspection.js'
 
 /**
- * Only a failure within this many ms counts. A server redials a peer that it needs immediately, and an attempt takes at
- * most 3 s, so an older failure must have been resolved.
+ * A failed connection attempt is reported only if it happened within this many ms. A server immediately redials any
+ * peer that it needs, and an attempt takes at most 3 s. An older failure must therefore have been resolved.
  */
 const LATELY_MS = 5_000
 const SLOW_ANSWER_MS = 1_000
@@ -18,7 +18,7 @@ interface Cut {
 }
 
 export function linkFindings({ servers }: InspectedCluster): Finding[] {
-  // Servers that do not respond at all have findings of their own.
+  // Consider only servers that respond, because unresponsive servers are reported by other findings.
   const answering = servers.filter(({ status }) => status !== undefined)
   const cuts = new Map<string, Cut>()
   for (const from of answering) {
@@ -27,7 +27,7 @@ export function linkFindings({ servers }: InspectedCluster): Finding[] {
       if (to === undefined || link.failure === undefined) continue
       // A failure while either end was stalled or not yet running is not a partition.
       if (link.failure.agoMs > Math.min(LATELY_MS, awakeMs(from), awakeMs(to))) continue
-      // Both ends report the same partition.
+      // Skip the failure if the other end has already reported the same partition.
       if (cuts.get(from.id)?.from.includes(to) === true) continue
       const known = cuts.get(to.id)
       if (known === undefined) cuts.set(to.id, { to, from: [from], link })

@@ -5,7 +5,10 @@ import { LATELY_MS, type InspectedServer, type InspectedCluster } from './inspec
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
-/** Shorter stalls are harmless, because a member is considered failed only after a second. */
+/**
+ * The shortest stall that is reported, in ms. Shorter stalls are harmless, because a member is considered failed only
+ * after a second.
+ */
 const STALL_MS = 500
 /** This many watches on one connection suggest a leak, because a single watch can cover a whole prefix. */
 const MANY_WATCHES = MAX_WATCHES_PER_CONNECTION / 10

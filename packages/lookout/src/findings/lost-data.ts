@@ -1,5 +1,5 @@
-// Finds servers that respond but no longer have their data. An empty data directory never stands in for
-// a lost one (PROTOCOL P7), so these servers count as failed.
+// Finds servers that respond but no longer have their data. These servers count as failed, because the cluster never
+// accepts an empty data directory in place of a lost one (PROTOCOL P7).
 import { findCondition, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { GroupHealth } from './group-health.js'
@@ -29,8 +29,8 @@ export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }:
 export function emptyMemberFindings({ group, members }: GroupHealth, context: Context): Finding[] {
   const { up, gone, empty } = members
   return empty.map((id) => {
-    // The first command lowers the group's wanted number of members, so the second command must add all the emptied
-    // replicas again.
+    // Suggest two commands: `reconfigure` to the healthy members, then `replica add`. The first command lowers the
+    // group's wanted number of members, so the second must add all replicas that lost their data.
     const rejoin = [`reconfigure --to ${up.join(',')}`, `replica add ${empty.join(' ')}`].map((args) =>
       commandOf(context, args, group),
     )
@@ -51,8 +51,8 @@ export function emptyMemberFindings({ group, members }: GroupHealth, context: Co
 }
 
 /**
- * Finds a cluster whose config servers have all lost their data. They cannot detect the loss themselves. They form a
- * new cluster, which refuses the old replicas.
+ * Finds a cluster whose config servers have all lost their data. Such config servers cannot detect the loss. Instead
+ * they form a new cluster, which refuses the old replicas.
  */
 export function forgottenCluster({ state, servers }: InspectedCluster): Finding[] {
   if (state === undefined || state.epoch > 0) return []

@@ -14,7 +14,7 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
   const { group, members, spares, wanted, minReplicas, eligible, seen } = health
   const size = members.ids.length
   if (size === 0) return []
-  // Without the config service, no member can be left out.
+  // All members are needed while the config service lacks a quorum, because a failed member cannot be removed then.
   const needed = context.hasQuorum ? Math.min(minReplicas, size) : size
   if (members.up.length < needed) return [stopped(health, needed, context)]
   const failed = (ids: readonly string[], name: string, effect: string): Finding[] =>
@@ -81,7 +81,7 @@ export function singleCopyFindings(health: GroupHealth, context: Context): Findi
   ]
 }
 
-/** Failed replicas of a group whose register cannot be read. */
+/** Reports failed replicas when the group's state cannot be read from the config service. */
 export function silentReplicas(seen: readonly ServerSummary[], context: Context): Finding[] {
   const replicas = seen.filter(({ kind }) => kind === 'replica')
   const ids = replicas.map(({ id }) => id)
@@ -101,7 +101,8 @@ function stopped({ group, members, eligible, seen }: GroupHealth, needed: number
       ? 'No member has its data any more'
       : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes`
   const cure = isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : ''
-  // The remedy for a member without its data is given in a finding of its own.
+  // Do not suggest removing hosts if a member has lost its data, because a separate finding gives the remedy for that
+  // case.
   const giveUp = up.length === 0 || empty.length > 0 ? undefined : removeHosts(gone, context, seen)
   const without =
     context.hasQuorum && up.length > 0 && gone.length > 0 && giveUp === undefined && !isCuredBySpares

@@ -2,14 +2,20 @@
 import type { Finding } from './finding.js'
 import { LATELY_MS, type InspectedServer, type InspectedCluster } from './inspection.js'
 
-/** A server normally registers once. Two processes with one id keep replacing each other's registration. */
+/**
+ * This many recent registrations of one id suggest that two processes share the id. A server normally registers once,
+ * but two such processes keep replacing each other's registration.
+ */
 const TURNS = 3
 
 export function nameFindings(looked: InspectedCluster): Finding[] {
   return [...astray(looked), ...elsewhere(looked), ...twice(looked)]
 }
 
-/** Checks the addresses that the observer was given. A wrong registered address is reported as a failed server. */
+/**
+ * Finds addresses that the user supplied and that lead to another cluster. A wrong address in the cluster's own
+ * configuration is reported elsewhere, as a failed server.
+ */
 function astray({ state, servers }: InspectedCluster): Finding[] {
   const known = [...(state?.configServers ?? []), ...(state?.servers ?? [])].map(({ id }) => id)
   return servers
@@ -46,8 +52,8 @@ function twice({ servers }: InspectedCluster): Finding[] {
     const stranger = events.find(({ name, fields }) => name === 'strangerRefused' && fields['id'] === server.id)
     const addresses = new Set(places)
     const takesTurns = places.length >= TURNS && addresses.size > 1
-    // Report a refused store only if the registered server is healthy. Otherwise the refused store may be that same
-    // server, which has lost its data.
+    // Report a refused process with the same id only if the registered server is healthy. Otherwise the refused process
+    // may be the registered server itself, restarted after losing its data.
     if (!takesTurns && (stranger === undefined || !isWell(server))) return []
     if (stranger !== undefined) addresses.add(String(stranger.fields['address'])).add(server.address)
     return [

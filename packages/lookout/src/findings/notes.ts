@@ -1,11 +1,14 @@
-// Turns the notes that servers publish about themselves into findings. Other notes of replicas only
-// describe the progress of a membership change.
+// Turns the notes in the servers' status into findings. A replica's note is used only for a poisoned log entry, a
+// diverged state or a failed upgrade. Its other notes merely describe the progress of a membership change.
 import { findCondition, type ConditionCode, type StatusCondition } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 import { commandOf, type Context } from './remedies.js'
 
-/** `isCovered`: other findings already cover the config leader's note. `eligible`: the group's usable spares. */
+/**
+ * Turns the servers' status notes into findings. `isCovered` is true if other findings already report the problem in
+ * the config leader's note. `eligible` lists the spares that could become members.
+ */
 export function noteFindings(
   { state, servers }: InspectedCluster,
   isCovered: boolean,
@@ -26,7 +29,7 @@ export function noteFindings(
     const upgrade = findCondition(status, 'upgrade-failed')
     if (upgrade !== undefined) return [{ ...notUpgraded(upgrade, command), ...groups }]
     if (kind !== 'config' || note === '' || status?.version === '') return []
-    // These notes have findings of their own.
+    // Skip these conditions, because other findings report them.
     if (has('no-leader') || has('not-formed') || (state !== undefined && has('unknown-store'))) return []
     if ((role === 'leader' && isCovered) || state?.formerConfigServers.includes(id) === true) return []
     return [{ name: 'note', cause: `${id} reports: ${note}`, effect: '', next: '' }]

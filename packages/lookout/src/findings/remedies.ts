@@ -1,5 +1,5 @@
-// Builds the advice of findings. A command is offered only in a state in which it can succeed, and it
-// carries the options that select the inspected cluster and group.
+// Builds the advice that accompanies findings. A command is suggested only if it can succeed in the cluster's current
+// state. Each command includes the options that select the inspected cluster and group.
 import { DEFAULT_GROUP, isName, type GroupName, type NodeId } from '@coppice/protocol'
 import type { Finding } from './finding.js'
 import type { ServerSummary, StartedBy } from './server-summary.js'
@@ -10,8 +10,8 @@ export interface Context {
   /** The command-line options that select this cluster, already quoted for a shell; '' when none are needed. */
   readonly options: string
   /**
-   * The group that the observer selected. The observer's environment may select the same group for the next command
-   * too.
+   * The group that the user selected for the inspection. The user's environment may select this group for a suggested
+   * command too, so commands must then state their group explicitly.
    */
   readonly selected: GroupName
   /** False when the config service cannot change any membership. */
@@ -42,7 +42,9 @@ export function manually(next: string): Remedy {
   return { next, commands: [] }
 }
 
-/** Joins alternatives or steps; those that do not apply are undefined. */
+/**
+ * Joins several remedies, which may be alternatives or consecutive steps, into one. Undefined arguments are skipped.
+ */
 export function together(...remedies: readonly (Remedy | undefined)[]): Remedy {
   const all = remedies.filter((remedy) => remedy !== undefined)
   return {
@@ -79,7 +81,8 @@ export function bringBack(
   const start = `Start ${which} again`
   const known = dead.flatMap(({ id, startWith }) => {
     if (startWith !== undefined) return [startWith]
-    // A server that has never answered is known only by its address.
+    // Suggest the command only if the server's id is known. A server that has never answered is known only by its
+    // address.
     return context.by === 'dev' && isName(id) ? [commandOf(context, `chaos resume ${id}`)] : []
   })
   if (known.length === dead.length) return together(...cures, run(start, ...new Set(known)))

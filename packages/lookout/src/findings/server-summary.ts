@@ -11,9 +11,11 @@ export interface ServerSummary {
   readonly epoch?: number | null
   /** The server's own note about its condition. */
   readonly note?: string
-  /** The conditions of the note, with codes. Read them with `conditionsOf`. */
+  /**
+   * The individual messages that make up the server's note, each with a code. Use `conditionsOf` to read this field.
+   */
   readonly conditions?: readonly StatusCondition[] | undefined
-  /** True when the server withheld its status, because no member could verify the observer's token. */
+  /** True if the server withheld its status, because no member could verify the inspecting client's token. */
   readonly isWithheld?: boolean
   /** The free space on the server's disk, if reported. */
   readonly freeDiskBytes?: number | null
@@ -55,9 +57,9 @@ export function summarize(
 export type StartedBy = 'dev' | 'run' | 'server'
 
 /**
- * Corrects the observer's view with that of the config leader, whose view decides failovers. A server that the leader
- * can reach counts as up even if the observer cannot reach it. A server that the leader cannot reach counts as failed
- * even if the observer can reach it.
+ * Corrects the inspecting client's view of the servers with the config leader's view, because the leader's view decides
+ * failovers. A server that the leader can reach counts as up, even if the client cannot reach it. A server that the
+ * leader cannot reach counts as failed, even if the client can reach it.
  */
 export function reconciled(seen: readonly ServerSummary[], liveness: ServerLiveness | undefined): ServerSummary[] {
   return seen.map((server) => {

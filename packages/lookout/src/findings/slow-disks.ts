@@ -3,7 +3,10 @@ import type { Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 import { commandOf, manually, run, type Context } from './remedies.js'
 
-/** A disk is slow when a small durable write takes SLOW_MS, and SLOW_FACTOR times as long as on any other member. */
+/**
+ * A member's disk counts as slow if a small durable write takes at least SLOW_MS. The write must also take at least
+ * SLOW_FACTOR times as long as on any other member.
+ */
 const SLOW_MS = 30
 const SLOW_FACTOR = 4
 

@@ -1,4 +1,4 @@
-// The finding for an observer that the cluster refuses.
+// The finding that is reported when the cluster refuses the inspecting client.
 import type { Finding } from './finding.js'
 
 /** `refusal`: the server's error message. */

@@ -11,8 +11,8 @@ export function versionFindings({ servers }: InspectedCluster): Finding[] {
   if (old.length === 0) return []
   const versions = listOf([...new Set(old.map(({ status }) => status.version))])
   const ofOthers = known.find((server) => speaks(server) === newest)!.status.version
-  // Omit the version if it equals that of the other servers. This can happen because a build between two releases has
-  // the version number of the next release.
+  // Omit the older servers' version number if it equals that of the newer servers. The numbers can be equal because a
+  // development build already has the number of the next release.
   const which = versions === ofOthers ? '' : ` (${versions})`
   return [
     {

@@ -3,9 +3,12 @@ import type { Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 import { commandOf, run, together, type Context } from './remedies.js'
 
-/** The other zone must send this many times the writes of the primary's zone. */
+/**
+ * Moving the primary is suggested only if another zone sends at least this many times as many writes as the primary's
+ * zone.
+ */
 const FACTOR = 3
-/** The other zone must have sent at least this many writes. */
+/** Moving the primary to another zone is suggested only if that zone has sent at least this many writes. */
 const MIN_WRITES = 100
 
 export function writerFindings({ state, servers }: InspectedCluster, context: Context): Finding[] {

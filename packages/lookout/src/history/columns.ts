@@ -32,7 +32,10 @@ export function rowOf(atMs: number, now: ReplicaFigures, before: ReplicaFigures 
   return [atMs, ...OF_FIGURES.map(({ value }) => value(now, before))]
 }
 
-/** The upper bound of the bucket that contains the p99 of the samples since `before`; 0 when there were none. */
+/**
+ * Estimates the p99 of the samples that were added since `before`, as the upper bound of the histogram bucket that
+ * contains it. Returns 0 if no samples were added.
+ */
 function slowest(now: CountedDurations, before: CountedDurations | undefined): number {
   const since = now.buckets.map((count, i) => count - (before?.buckets[i] ?? 0))
   let left = (now.count - (before?.count ?? 0)) * P99_QUANTILE

@@ -1,4 +1,5 @@
-// Records when epochs began, from a server's events. The register stores only their order.
+// Records the start times of epochs from a server's events. This is needed because the config service stores only the
+// order of epochs.
 import type { GroupName } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
 import type { LogFields, Logger } from '@coppice/runtime/server'
@@ -9,7 +10,7 @@ export class EpochTimes {
   readonly #begun = new Map<string, readonly [epoch: number, atMs: number]>()
   readonly #own: GroupName
 
-  /** `own`: the group of events that name none. */
+  /** `own` is the default for events that have no `group` field. */
   constructor(own: GroupName) {
     this.#own = own
   }
@@ -32,7 +33,7 @@ export class EpochTimes {
 
   #note({ epoch, group = this.#own }: LogFields): void {
     const key = `${String(group)} ${String(epoch)}`
-    // A restarted server logs its current epoch again.
+    // Keep the first time that was recorded for an epoch, because a restarted server logs its current epoch again.
     if (typeof epoch !== 'number' || this.#begun.has(key)) return
     this.#begun.set(key, [epoch, wallMs()])
     if (this.#begun.size > MAX_ENTRIES) this.#begun.delete(this.#begun.keys().next().value!)

@@ -1,16 +1,16 @@
 // Keeps one day of samples in bounded memory: one row per second for 15 minutes, and fewer rows for older data.
-// Counters stay exact when rows are dropped. A column that holds a maximum keeps the maximum over all rows that were
-// dropped since the previous row.
+// Counters are cumulative, so they stay exact when rows are dropped. For a column that holds a maximum, each kept row
+// includes the maximum of the rows dropped before it.
 const TIERS = [
   { everyMs: 1_000, rows: 900 },
   { everyMs: 15_000, rows: 960 },
   { everyMs: 60_000, rows: 1_500 },
 ] as const
 
-/** How a column is downsampled. */
+/** How a column is downsampled: `newest` keeps the last value of an interval, and `worst` keeps the maximum. */
 export type Thinning = 'newest' | 'worst'
 
-/** The first column is the time, ms since 1970. */
+/** A time series of rows of numbers. The first column of each row is the time, in ms since 1970. */
 export class History {
   readonly #tiers: readonly Tier[]
 
@@ -57,9 +57,9 @@ class Tier {
         ? [...row]
         : row.map((value, i) => (this.#columns[i] === 'worst' ? Math.max(value, worst[i]!) : value))
     const before = this.#ring.at(this.#next - 1)
-    // If the clock was set back, the difference counts as elapsed time, so that sampling continues.
+    // Use the absolute difference, so that sampling continues even if the clock was set back.
     const sinceMs = before === undefined ? Infinity : Math.abs(merged[0]! - before[0]!)
-    // Samples arrive every second or slightly later, so half a second early counts as on time.
+    // Keep a row that is due within half a second, because samples arrive only about once a second.
     if (sinceMs < this.#everyMs - 500) {
       this.#worst = merged
       return

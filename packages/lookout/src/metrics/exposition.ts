@@ -11,7 +11,10 @@ interface Sample {
   readonly value: number
 }
 
-/** The text format requires all samples of a metric to be adjacent, so the parts are merged by metric name. */
+/**
+ * Serialises metrics in the Prometheus text format. That format requires all samples of a metric to be adjacent, so
+ * samples from different parts are merged by metric name.
+ */
 export function expositionOf(parts: readonly LabelledMetrics[]): Promise<string> {
   const families = new Map<string, Pick<Metric, 'name' | 'help' | 'type'> & { readonly values: Sample[] }>()
   for (const { metrics, labels } of parts) {
@@ -26,7 +29,7 @@ export function expositionOf(parts: readonly LabelledMetrics[]): Promise<string>
   const registry = new Registry()
   for (const family of families.values()) {
     if (family.values.length === 0) continue
-    // A registry needs only `name` and `get` of a metric.
+    // A plain object is enough, because a prom-client registry uses only a metric's `name` and `get`.
     const get = (): Promise<object> => Promise.resolve({ ...family, aggregator: 'sum' })
     registry.registerMetric({ name: family.name, get } as unknown as RegistryMetric)
   }

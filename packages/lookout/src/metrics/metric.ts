@@ -18,7 +18,10 @@ export interface LabelledMetrics {
   readonly labels: Labels
 }
 
-/** Config servers and replicas share this metric, so they must describe it alike. */
+/**
+ * The help text of the fsync metric. Config servers and replicas both export this metric, so they must use the same
+ * text.
+ */
 export const FSYNC_HELP = 'Latency of durable disk writes.'
 
 export function gauge(name: string, help: string, value: number | undefined, labels: Labels = {}): Metric {

@@ -66,7 +66,8 @@ export function replicaMetrics(r: ReplicaFigures): Metric[] {
 }
 
 /**
- * The free space of each resource, as a multiple of its watermark. Below 1, a server rejects writes that need space.
+ * The free disk space and the free memory, each divided by its watermark (the minimum that must stay free). Below 1, a
+ * server rejects writes that need space.
  */
 function headroomOf({ freeDiskBytes, memory }: ReplicaFigures): Record<string, number> {
   const disk = roomOf({ freeDiskBytes })

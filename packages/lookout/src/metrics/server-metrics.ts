@@ -5,9 +5,12 @@ import { configMetrics, epochMetrics } from './config-metrics.js'
 import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
 import { replicaMetrics } from './replica-metrics.js'
 
-/** The metrics of a process: those of its first group and of the process itself, then those of each additional group. */
+/**
+ * Returns the metrics of a process. The first element covers the process itself and its first group, and one element
+ * follows for each additional group.
+ */
 export function labelledMetricsOf(first: Figures, additionalGroups: readonly Figures[]): LabelledMetrics[] {
-  // An additional group learns the cluster's id later than the first one.
+  // Take the cluster label from the first group, because an additional group learns the cluster's id later.
   const labelsOf = ({ id, group }: Figures): Labels => ({
     // Use the cluster's name instead of its id. The name stays the same after restores and recoveries, so alert rules
     // and dashboards keep working.

@@ -32,8 +32,8 @@ export function actionRoute(supervisor: ServerSupervisor | undefined): Route {
 }
 
 /**
- * Whether the request comes from the dashboard itself, which protects against cross-site requests. A page that
- * --allow-origin names may query this server, but may not perform the dashboard's actions. The JSON content type is
+ * Whether the request comes from the dashboard itself. This check protects against cross-site requests. A page that is
+ * listed in --allow-origin may query this server, but may not perform the dashboard's actions. The JSON content type is
  * required because it makes a browser send a preflight request.
  */
 function isOwnPage({ headers }: IncomingMessage): boolean {

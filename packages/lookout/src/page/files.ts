@@ -37,7 +37,10 @@ export function startRoute(server: ObservedServer): Route {
   }
 }
 
-/** `others`: the servers to which the dashboard may switch when this one fails. */
+/**
+ * Builds the dashboard's content security policy. `others` lists the servers to which the dashboard may switch when
+ * this server fails.
+ */
 function policy(others: readonly string[]): string {
   const connect = ["'self'", ...others].join(' ')
   return `default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src ${connect}; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`

@@ -29,7 +29,7 @@ export function streamRoute(server: ObservedServer, views: Views): Route {
         position = next
         response.write(`data: ${JSON.stringify({ from, ...look, events })}\n\n`)
       }
-      // The last header keeps a reverse proxy from buffering the stream.
+      // The header `x-accel-buffering` keeps a reverse proxy from buffering the stream.
       response.writeHead(200, {
         'content-type': 'text/event-stream',
         'cache-control': 'no-store',

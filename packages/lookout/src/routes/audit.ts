@@ -16,8 +16,8 @@ export interface TokenFingerprints {
 }
 
 /**
- * Serves the audit log, with the query `?since=MS&limit=N`. In a secured cluster the route requires a server's
- * certificate instead of a token, because only the primary can verify that a token has the scope `admin`.
+ * Serves the audit log, with the query `?since=MS&limit=N`. In a secured cluster, the route requires a server's
+ * certificate and accepts no token. The reason is that only the primary can verify that a token has the scope `admin`.
  */
 export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   return {
@@ -38,7 +38,10 @@ export function clientsRoute(registry: ClientRegistry): Route {
   return { for: 'readers', answer: ({ response }) => sendJson(response, registry.known) }
 }
 
-/** Lists the tokens in the same order as the admin client does, for callers that may list them. */
+/**
+ * The route /tokens, which lists a group's tokens in the same order as the admin client does. The caller must be
+ * authorised to list tokens.
+ */
 export function tokensRoute(server: ObservedServer): Route {
   return {
     for: 'readers',

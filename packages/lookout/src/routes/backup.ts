@@ -4,7 +4,7 @@ import { monotonicMs, setTimeout } from '@coppice/runtime'
 import type { ObservedServer } from '../observed-server.js'
 import { sendText, type Route } from '../route.js'
 
-/** About 1 GiB in two minutes. */
+/** The maximum rate at which a backup is sent, in bytes per ms. This is about 1 GiB in two minutes. */
 const BYTES_PER_MS = 8 * 1024
 
 /** `taken` is called when a complete backup has been sent. */
@@ -18,7 +18,7 @@ export function backupRoute(server: ObservedServer, taken: () => void): Route {
         return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)
       response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' })
-      // A stream that ends early lacks its last block, which the reader detects.
+      // If the stream fails partway, the backup file lacks its final block, so a reader can detect the truncation.
       await pipeline(paced(backup), response)
       taken()
     },
@@ -30,7 +30,7 @@ async function* paced(parts: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Arr
   for await (const part of parts) {
     yield part
     const now = monotonicMs()
-    // Idle time does not build up credit for a burst.
+    // Count from the current time if the schedule has fallen behind, so that a pause does not allow a later burst.
     nextAt = Math.max(nextAt, now) + part.length / BYTES_PER_MS
     if (nextAt - now >= 1) await new Promise<void>((resolve) => setTimeout(resolve, nextAt - now))
   }

@@ -1,5 +1,5 @@
-// /events: the server's recent events, as JSON. `?after=NUMBER&run=RUN` returns only later events of that
-// process, and `&wait` waits up to 30 seconds for one.
+// /events: the server's recent events, as JSON. `?after=NUMBER&run=RUN` returns only the events after event NUMBER of
+// the process with id RUN. `&wait` waits up to 30 seconds for a new event.
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
 import type { EventRing, HappenedEvent } from '../event-ring.js'
 import { wordsOfEvent } from '../event-words.js'

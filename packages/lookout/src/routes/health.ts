@@ -11,9 +11,9 @@ export const liveRoute: Route = {
 }
 
 /**
- * Succeeds when the server can serve reads. With `?all`, the check covers every group of the process, and also succeeds
- * for a spare that its group does not need. A rolling restart waits for `?all` to succeed before it restarts the next
- * host.
+ * The route /readyz, which succeeds when the server can serve reads. With `?all`, the check covers every group of the
+ * process. A spare then also counts as ready if its group already has enough members. A rolling restart waits for
+ * `?all` to succeed before restarting the next host.
  */
 export function readyRoute(server: ObservedServer, allGroups: () => readonly ObservedServer[]): Route {
   return {
@@ -48,6 +48,6 @@ async function problemOfAll(server: ObservedServer, hosted: readonly ObservedSer
   const isReady = groups.every(
     ([, { members, wanted, up }]) => up.includes(id) && (members.includes(id) || members.length >= wanted),
   )
-  // The path needs no token, so the response names no group.
+  // Do not mention any group in the response, because this route needs no token.
   return isReady && groups.length > 0 ? undefined : 'the server has not joined all of its groups yet'
 }

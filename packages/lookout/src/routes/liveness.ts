@@ -19,7 +19,9 @@ export function livenessRoute(server: ObservedServer): Route {
   }
 }
 
-/** Undefined when this server cannot reach a config leader. */
+/**
+ * Returns the config leader's view of which servers are up, or undefined if this server cannot reach a config leader.
+ */
 export async function livenessOf(server: ObservedServer): Promise<Liveness | undefined> {
   const own = server.figures().config?.liveness
   const { connect } = server

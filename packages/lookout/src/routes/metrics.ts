@@ -7,7 +7,7 @@ export function metricsRoute(figures: () => Figures, additionalGroups: () => rea
   return {
     for: 'readers',
     answer: async ({ response, url }) => {
-      // A server that is never scraped does not load the library.
+      // Import the metrics library on demand, so that a server that is never scraped does not load it.
       const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
       const others = url.searchParams.has('group') ? [] : additionalGroups()
       const text = await expositionOf(labelledMetricsOf(figures(), others))

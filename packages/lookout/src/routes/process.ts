@@ -6,7 +6,10 @@ import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../route.js'
 import type { Vitals } from '../findings/inspection.js'
 
-/** V8's heap limit includes this space, which only the young generation may use. */
+/**
+ * The part of V8's heap limit that only the young generation may use, in bytes. It is subtracted from the reported
+ * limit.
+ */
 const YOUNG_BYTES = 48 * 1024 * 1024
 
 export function processRoute(server: ObservedServer): Route {

@@ -75,9 +75,9 @@ import {
 } from './kinds.js'
 
 /**
- * Whether the receiver keeps no reference to the bytes of this message: it either processes them synchronously or, for
- * a message of up to FRAGMENT_BYTES, copies them. All other messages, and values that an application keeps, may remain
- * views of the received bytes indefinitely.
+ * Whether the receiver keeps no reference to the bytes of this message. That is the case if the receiver processes the
+ * bytes synchronously, or copies them (only for a message of up to FRAGMENT_BYTES). For all other messages, the decoded
+ * message and the values that an application keeps may refer to the received bytes indefinitely.
  */
 export function isUsedAtOnce(bytes: Uint8Array): boolean {
   switch (bytes[0]) {
@@ -114,8 +114,8 @@ export function tailOf(message: Message): Uint8Array | undefined {
 }
 
 /**
- * Encodes a bulk message without its trailing payload (the tail). A large tail is sent separately after this head,
- * because copying it into one buffer would block the event loop.
+ * Encodes the head of a bulk message, which is everything except the trailing payload (the tail). A large tail is sent
+ * separately after the head, because copying both into one buffer would block the event loop.
  */
 export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
   switch (message.kind) {

@@ -18,8 +18,8 @@ import { KIND_CONTROL } from './kinds.js'
 /** The roles of a link's two ends, which determine the messages that are valid on it. */
 export type LinkKind = 'config-config' | 'replica-config' | 'replica-replica' | 'client-config' | 'client-replica'
 
-// The schema of the control messages for each kind of link. The receiver decodes messages of both directions, and its
-// core then rejects the messages that are not meant for it.
+// The schema of the control messages for each kind of link. Each schema accepts the messages of both directions. The
+// receiver's protocol core then rejects any message that was sent in the wrong direction.
 const CONTROL: Record<LinkKind, z.ZodType> = {
   'config-config': configToConfigSchema,
   'replica-config': z.union([replicaToConfigSchema, configToReplicaSchema]),

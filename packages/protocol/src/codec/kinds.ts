@@ -1,5 +1,6 @@
-// The first byte of a message is its kind. Kinds 1–3 are the run kinds of record.ts, because requests, register and
-// skip have the same layout on the wire as in a record. A layout never changes; a new layout gets a new kind.
+// The first byte of a message is its kind. Kinds 1–3 (requests, register and skip) are defined in record.ts, because
+// these messages have the same layout on the wire as inside a log record. A layout never changes; a new layout gets a
+// new kind.
 export const KIND_CONTROL = 0
 export const KIND_READS = 16
 export const KIND_REPLIES = 17
@@ -11,16 +12,19 @@ export const KIND_UNWATCH = 22
 export const KIND_CREDIT = 23
 export const KIND_CHANGES = 24
 export const KIND_WATCH_END = 25
-/** Requests of an ordered session, in the layout of RUN_REQUESTS. Since protocol 8. */
+/**
+ * Requests of a client session whose requests must execute in order. The layout is that of RUN_REQUESTS. Since protocol
+ * 8.
+ */
 export const KIND_ORDERED_REQUESTS = 26
 export const KIND_APPEND = 32
 export const KIND_APPEND_ACK = 33
 export const KIND_COMMIT = 34
 export const KIND_PING = 35
 export const KIND_PONG = 36
-/** A commit that also carries the time. */
+/** A commit message that also carries the log's time and a lower bound of true time. */
 export const KIND_COMMIT_AT = 37
 export const KIND_LOG_CHUNK = 48
 export const KIND_SNAPSHOT_CHUNK = 49
-/** A snapshot chunk that also carries a version. Since protocol 4. */
+/** A snapshot chunk that also carries the group's state machine version. Since protocol 4. */
 export const KIND_VERSIONED_SNAPSHOT_CHUNK = 50

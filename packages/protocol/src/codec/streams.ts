@@ -18,8 +18,8 @@ import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_W
 export const NO_STREAM = 0
 
 /**
- * Identifies the stream of an encoded message within one direction of a connection: positive for a
- * client session, negative for a watch.
+ * Returns the id of the ordered stream to which an encoded message belongs. The id is positive for a client session and
+ * negative for a watch, and is unique within one direction of a connection.
  * @internal
  */
 export function streamOf(encoded: Uint8Array): number {

@@ -27,7 +27,9 @@ const tokenSchema = z.strictObject({
   scopes,
   /** The allowed prefixes of keys and names; empty for no restriction. */
   prefixes,
-  /** The remaining lifetime by the log's time; null if the token never expires. */
+  /**
+   * The token's remaining lifetime in ms, measured by the time recorded in the log; null if the token never expires.
+   */
   expiresInMs: index.nullable(),
   /** The number of remaining uses; null for unlimited. */
   usesLeft: index.nullable(),
@@ -45,7 +47,8 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     kind: z.literal('create'),
     id: tokenId,
     hash,
-    // `metrics` is sent and stored in the form that metrics-scope.ts describes.
+    // The scope `metrics` is excluded here, because it is sent and stored as `read` on a reserved prefix (see
+    // metrics-scope.ts).
     scopes: z
       .array(scope.exclude(['metrics']))
       .min(1)
@@ -54,13 +57,13 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     ttlMs: index.min(1).nullable(),
     uses: index.min(1).nullable(),
   }),
-  /** Adds a secret. Only the newest of the earlier secrets stays valid. */
+  /** Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. */
   z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash }),
   /** Revokes the token. Once this request has been answered, no server accepts the token. */
   z.strictObject({ kind: z.literal('revoke'), id: tokenId }),
   /**
-   * Consumes one use of the token with this secret. Only servers send this change. `use` identifies the request, so
-   * that a retry is not counted again.
+   * Consumes one of the remaining uses of the token whose secret has this hash. Only servers send this change. The
+   * field `use` identifies the request, so that a retry is not counted again.
    */
   z.strictObject({ kind: z.literal('use'), hash, use: z.string().min(1).max(64) }),
 ])
@@ -85,11 +88,17 @@ export const tokensAnswer = z.strictObject({
   result: z
     .strictObject({
       ok: z.boolean(),
-      /** The reason for a failure. A retry can succeed only if this message says so. */
+      /**
+       * The reason for a failure. The text states whether a retry can succeed; if it does not mention a retry, none
+       * can.
+       */
       message: text,
       /** All tokens, or for a change only the affected one. */
       tokens: z.array(tokenSchema),
-      /** For a change of kind `use`, the number of this use among all uses in the group, starting at 1. Otherwise 0. */
+      /**
+       * For a change of kind `use`, a counter of all token uses in the group: 1 for the first use, 2 for the second,
+       * and so on. For other changes, 0.
+       */
       ordinal: index,
     })
     .nullable(),
@@ -103,8 +112,8 @@ export type Denial = (typeof DENIALS)[number]
 export const NO_TOKEN =
   'this cluster is secured and requires a token: create one with "coppice token create", then set COPPICE_TOKEN or pass --token-file'
 /**
- * Any server -> client: the answer to a control request that the client's token does not allow. Operations, reads and
- * watches are denied with their own refusal messages. Since protocol 5.
+ * Any server -> client: rejects a control request because the client's token does not allow the request. Operations,
+ * reads and watches are rejected with other message kinds. Since protocol 5.
  */
 export const denied = z.strictObject({
   kind: z.literal('denied'),
@@ -116,15 +125,16 @@ export const denied = z.strictObject({
 
 // ---- config server or spare -> member, and back. Since protocol 5.
 /**
- * Asks whether the secret with this hash currently grants this scope. A member answers under the same condition as for
- * a read: it holds a lease that is valid after the request arrived, or it has completed a ping round.
+ * Asks a member whether the token secret with this hash currently grants this scope. The member answers only when it
+ * could also serve a read. It must hold a lease that is valid after the request arrived, or must have confirmed its
+ * epoch by pinging the other members.
  */
 export const askAccess = z.strictObject({
   kind: z.literal('askAccess'),
   group,
   question: index,
   hash: z.union([hash, z.literal('')]),
-  /** null for any scope. */
+  /** The required scope, or null if any scope is sufficient. */
   scope: z.enum(SCOPES).nullable(),
 })
 export const access = z.strictObject({

@@ -17,11 +17,17 @@ export const acceptedSchema = z.strictObject({ ballot: ballotSchema, version: in
 /** An acceptor's accepted value of one group's register. */
 export type Accepted = z.infer<typeof acceptedSchema>
 
-/** The ballot, version and voters of a candidate's newest accepted value of `main`; null if it has accepted none. */
+/**
+ * The ballot, version and voting config servers in the newest value that an election candidate has accepted for group
+ * `main`. Null if the candidate has accepted no value.
+ */
 const standing = z
   .strictObject({ ballot: ballotSchema, version: index, configServers: z.array(configServerSchema) })
   .nullable()
-/** The ballot, version and voters of a candidate's newest accepted value of `main`; null if it has accepted none. */
+/**
+ * The ballot, version and voting config servers in the newest value that an election candidate has accepted for group
+ * `main`. Null if the candidate has accepted no value.
+ */
 export type LatestVoters = z.infer<typeof standing>
 /** @deprecated Use `LatestVoters`. */
 export type Standing = LatestVoters
@@ -49,8 +55,8 @@ const accepted = z.strictObject({ kind: z.literal('accepted'), ballot: ballotSch
 /** The answer to a prepare, propose or confirm whose ballot is below `promised`. */
 const ballotRefused = z.strictObject({ kind: z.literal('ballotRefused'), ballot: ballotSchema, promised: ballotSchema })
 /**
- * The leader's heartbeat, which is also a confirm round (P4). `chosen` lists the newest chosen version of each group,
- * so that followers learn which values are chosen.
+ * The leader's heartbeat, which also asks the followers to confirm that the sender is still the leader (P4). `chosen`
+ * lists the newest chosen version of each group, so that followers learn which values are chosen.
  */
 const confirm = z.strictObject({
   kind: z.literal('confirm'),
@@ -73,11 +79,14 @@ const confirmed = z.strictObject({
  * (P5).
  */
 const stand = z.strictObject({ kind: z.literal('stand'), ballot: ballotSchema })
-/** A non-voting server requests the chosen values. `known` lists the versions that it has. */
+/**
+ * A non-voting config server requests the values that Paxos has chosen. `known` lists the version that the server
+ * already has for each group.
+ */
 const askChosen = z.strictObject({ kind: z.literal('askChosen'), known: z.array(z.tuple([group, index])) })
 /**
- * The chosen values, sent to a non-voting server. From them, the server learns either that it was removed or which
- * cluster it is joining.
+ * The values that Paxos has chosen, sent to a non-voting config server. From these values, a removed server learns of
+ * its removal, and a new server learns which cluster it is joining.
  */
 const chosen = z.strictObject({
   kind: z.literal('chosen'),

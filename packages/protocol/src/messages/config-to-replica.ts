@@ -15,7 +15,10 @@ const grant = z.strictObject({
   configuration: configurationSchema,
   noSpace,
 })
-/** The reply to a report when no lease is granted. The reply names the leader and the chosen configuration. */
+/**
+ * The reply to a replica's report when no lease is granted. The reply contains the id of the config leader and the
+ * chosen configuration.
+ */
 const answer = z.strictObject({
   kind: z.literal('answer'),
   group,
@@ -24,7 +27,10 @@ const answer = z.strictObject({
   leader: nobodyOrNode,
   configuration: configurationSchema.nullable(),
   noSpace,
-  /** The group was removed. A server that hosts it as an additional group moves its data aside. */
+  /**
+   * Set if the group was removed. A server that hosts the group as an additional group then moves the group's data
+   * aside.
+   */
   ended: z.literal(true).optional(),
 })
 /** Announces the activation of an epoch as soon as it is chosen (PROTOCOL 2.7). */
@@ -45,26 +51,30 @@ const enter = z.strictObject({
   prev: index,
   checkpointId: tag,
   start: index,
-  /** Lineage of the source up to `start`, without (epoch, start). */
+  /**
+   * The source's lineage (its epochs and their start indexes) up to `start`. The list does not include the new epoch's
+   * own pair (epoch, start).
+   */
   lineage,
   digest: tag,
   /**
-   * The sealed members that can send the entries [base, start), with the source first. Empty for epoch 1, because every
-   * store is then at genesis.
+   * The sealed members that can send the entries [base, start), with the preferred source first. The list is empty for
+   * epoch 1, because every log then holds only the genesis entry.
    */
   sources: z.array(z.strictObject({ server: serverSchema, base: index })),
   /** Members of the new epoch, primary first, with their addresses. */
   members: z.array(serverSchema),
   params: configurationSchema.shape.params,
   /**
-   * Lower bounds of the log's time and of true time, as the members of `prev` jointly confirm them. Since protocol 4.
+   * Lower bounds of the log's time and of true time. The bounds are derived from the seal replies of the members of
+   * epoch `prev`. Since protocol 4.
    */
   time: z.strictObject({ elapsedMs: index, wordMs: index, earliestMs: index }).optional(),
 })
 const relinquish = z.strictObject({ kind: z.literal('relinquish'), group, epoch: index })
 /**
- * Announces the members of `epoch`, primary first. It is sent only in planned changes, while epoch `prev` is still
- * running, and it does not stop that epoch.
+ * Announces the members of the upcoming `epoch`, primary first. The message is sent only in planned changes, while
+ * epoch `prev` is still running. Epoch `prev` continues to run.
  */
 const announce = z.strictObject({
   kind: z.literal('announce'),
@@ -74,8 +84,8 @@ const announce = z.strictObject({
   members: z.array(serverSchema),
 })
 /**
- * Starts the drain of a planned change. The primary of `prev` stops admitting writes and redirects clients to the
- * primary of `epoch`, which holds their requests until it leads.
+ * Starts the drain of a planned change. The old primary (of epoch `prev`) stops admitting writes and redirects clients
+ * to the new primary (of `epoch`). The new primary queues the clients' requests until it can execute them.
  */
 const drain = z.strictObject({
   kind: z.literal('drain'),
@@ -87,8 +97,8 @@ const drain = z.strictObject({
 /** Reports that the attempt at `epoch` was abandoned. The receiver admits writes again and stops holding requests. */
 const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index })
 /**
- * Allows a server that is shutting down to exit. Either the group now continues without that server, or the group
- * cannot do so; in both cases the server has nothing left to wait for.
+ * Allows a server that is shutting down to exit. The message is sent when the group has continued without that server,
+ * or when the group cannot continue without it. In both cases the server has no reason to wait longer.
  */
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
 export const configToReplicaSchema = z.discriminatedUnion('kind', [

@@ -1,10 +1,11 @@
-// Data-plane messages, which clerks, the primary and backups exchange for operations and reads (PROTOCOL 4–6). They are
-// encoded by codec/. A batch travels as a byte range and is decoded once, by the code that processes its operations.
+// Data-plane messages, which clients, the primary and backups exchange for operations and reads (PROTOCOL 4–6). The
+// encoders are in codec/. A batch of operations travels as a byte range, and only the code that processes the
+// operations decodes it.
 import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../ids.js'
 
 /**
- * A batch of operations in `buffer` at [start, end), in the layout count × (u32 length · operation). It is a view of a
- * received frame, and is valid only during the current step.
+ * A batch of operations in `buffer` at [start, end), in the layout count × (u32 length · operation). The batch is a
+ * view of a received frame, and is valid only during the current `step` call of the protocol core.
  */
 export interface Ops {
   readonly buffer: Uint8Array
@@ -12,12 +13,12 @@ export interface Ops {
   readonly end: number
 }
 
-/** Copies the operations, for a receiver that keeps them beyond the current step. */
+/** Copies a batch of operations, for a receiver that keeps the batch after the current `step` call has returned. */
 export function ownOps({ buffer, start, end }: Ops): Ops {
   return { buffer: buffer.slice(start, end), start: 0, end: end - start }
 }
 
-/** Clerk → primary: a run of consecutive requests of one client session. */
+/** Clerk → primary: a batch of consecutive requests of one client session. */
 export interface RequestsMessage {
   readonly kind: 'requests'
   readonly clerkId: ClerkId
@@ -27,19 +28,21 @@ export interface RequestsMessage {
   readonly count: number
   readonly ops: Ops
   /**
-   * If set, and the clerk has to repeat a request, the primary refuses the later requests with `wait` (rule O3). Since
-   * protocol 8.
+   * If set, the requests must execute in order. While the clerk has to resend one request, the primary refuses all
+   * later requests with the reason `wait` (rule O3). Since protocol 8.
    */
   readonly ordered?: true | undefined
 }
-/** Clerk → primary: requests a clerkId. The same nonce gets the same id. */
+/**
+ * Clerk → primary: registers a client session and requests its clerkId. A retry with the same nonce gets the same id.
+ */
 export interface RegisterMessage {
   readonly kind: 'register'
   readonly nonce: Uint8Array
 }
 /**
- * Clerk → primary: the ids in this inclusive range will not be sent again. Executed requests are answered, and the rest
- * become no-ops.
+ * Clerk → primary: the clerk will not resend the requests with ids `from` to `to`, inclusive. The primary answers those
+ * requests that it has already executed, and turns the others into no-ops.
  */
 export interface SkipMessage {
   readonly kind: 'skip'
@@ -64,8 +67,8 @@ export interface ReadsMessage {
   readonly ops: Ops
 }
 /**
- * Clerk → any replica of the epoch: subscribes to the committed changes of `stream` whose topic equals `topic` (if
- * `exact`) or starts with it, in order. A watchId that is already in use restarts that watch.
+ * Clerk → any replica of the epoch: subscribes to the committed changes of `stream`, in order. With `exact`, a change's
+ * topic must equal `topic`; otherwise `topic` is a prefix. If the watchId is already in use, that watch is restarted.
  */
 export interface WatchMessage {
   readonly kind: 'watch'
@@ -84,7 +87,9 @@ export interface UnwatchMessage {
   readonly kind: 'unwatch'
   readonly watchId: number
 }
-/** Clerk → replica: this many bytes of the watch's changes were consumed. */
+/**
+ * Clerk → replica: the clerk has consumed `bytes` bytes of the watch's changes, so the replica may send that many more.
+ */
 export interface CreditMessage {
   readonly kind: 'credit'
   readonly watchId: number
@@ -96,7 +101,10 @@ export type ClerkToReplica =
 
 /** Status of a request in `replies`: executed. */
 export const REPLY_OK = 0 // the bytes are the state machine's reply
-/** Status of a request in `replies`: a Skip arrived first, so it was not applied and never will be. */
+/**
+ * Status of a request in `replies`: the clerk gave the request up with a Skip message, and the Skip arrived first. The
+ * request was not applied and never will be.
+ */
 export const REPLY_SKIPPED = 1
 /** Status of a request in `replies`: executed, but its reply was too large to store. */
 export const REPLY_FORGOTTEN = 2
@@ -108,8 +116,8 @@ export interface RepliesMessage {
   readonly firstRequestId: RequestId
   readonly count: number
   /**
-   * The epoch of the replying primary, and an index above the entries of all these requests. The clerk sends both as
-   * minEpoch and minIndex in later reads.
+   * The epoch of the replying primary. The next field, `minIndex`, is an index above the log entries of all the
+   * answered requests. The clerk sends both values with later reads, so that those reads see its writes.
    */
   readonly epoch: Epoch
   readonly minIndex: Index
@@ -168,7 +176,10 @@ export interface RefusedMessage {
   readonly primary: NodeId | ''
   readonly message: string
 }
-/** Replica → clerk: answers of some reads of a frame: count × (u32 offset from firstReadId · u32 length · bytes). */
+/**
+ * Replica → clerk: the answers to some of the reads in one `reads` message. The layout is count × (u32 offset from
+ * firstReadId · u32 length · bytes).
+ */
 export interface ReadRepliesMessage {
   readonly kind: 'readReplies'
   readonly firstReadId: number
@@ -181,9 +192,9 @@ export interface ReadRepliesMessage {
   readonly replies: Ops
 }
 /**
- * Replica → clerk: changes of a watch, in the layout of changes.ts. With this message, all changes below `next` have
- * been sent. The message may also contain the first changes of entry `next`. A message without changes means that the
- * watch has caught up with the commit index.
+ * Replica → clerk: changes of a watch, in the layout of changes.ts. This message and its predecessors contain all
+ * changes of the entries below index `next`. The message may also contain the first changes of entry `next`. A message
+ * without changes means that the watch has caught up with the commit index.
  */
 export interface ChangesMessage {
   readonly kind: 'changes'
@@ -246,7 +257,7 @@ export interface CommitMessage {
 }
 /**
  * Any member → every member: asks whether the receiver is in this epoch, is unsealed, and knows that the epoch is
- * active. It is used for reads without a lease.
+ * active. A member without a lease sends pings before it answers a read.
  */
 export interface PingMessage {
   readonly kind: 'ping'

@@ -5,7 +5,7 @@ import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../limits.js'
 import { access } from './access.js'
 import { group, index, lineage, memory, tag, text, versions } from './fields.js'
 
-/** Why a member asks to be replaced, or to have another replaced. */
+/** The reason why a member asks the config service to replace either this member or another member. */
 const trouble = z.strictObject({
   kind: z.enum(['fsync', 'uncommitted']),
   /** The duration of the problem, in ms. */
@@ -14,16 +14,16 @@ const trouble = z.strictObject({
   waitingFor: z.array(nodeIdSchema),
 })
 /**
- * The index at which this store truncated its log because of an ENTER for an epoch after `epoch`. The entries that it
- * removed do not count as lost data.
+ * The index at which the replica truncated its log when it was told to enter an epoch after `epoch`. The entries that
+ * this truncation removed do not count as lost data.
  */
 const cut = z.strictObject({ epoch: index, at: index })
 /**
- * The number of operations from one zone that the primary has admitted since it began to lead. Only zones that contain
+ * The number of operations from one zone that the primary has admitted since it became primary. Only zones that contain
  * a member are counted.
  */
 const zoneWrites = z.strictObject({ zone: z.string().min(1).max(MAX_ZONE_CHARS), operations: index })
-/** The number of operations from one zone that the primary has admitted since it began to lead. */
+/** The number of operations from one zone that the primary has admitted since it became primary. */
 export type ZoneWrites = z.infer<typeof zoneWrites>
 /**
  * A report serves as registration, heartbeat and lease request. A replica sends one every renewMs to the config leader,
@@ -37,15 +37,15 @@ export const reportSchema = z.strictObject({
   checkpointId: tag,
   sealedFor: index,
   /**
-   * True if the replica had durably claimed this epoch before the current process started. The replica will then never
-   * propose in this epoch again.
+   * True if the replica was already the primary of this epoch, according to its durable claim, before its process
+   * restarted. A restarted primary never proposes entries in the same epoch again.
    */
   cannotLead: z.boolean(),
   /** Whether the replica has learned, since its process started, that its epoch is active. */
   activated: z.boolean(),
   /**
-   * Whether the replica's claim of `epoch` is durable and the replica admits operations. The replica reports this
-   * immediately.
+   * Whether the replica is acting as primary: it has durably recorded that it leads `epoch`, and it admits operations.
+   * The replica sends a report as soon as this becomes true.
    */
   leading: z.boolean(),
   nextIndex: index,
@@ -56,22 +56,28 @@ export const reportSchema = z.strictObject({
   cut: cut.optional(),
   digest: tag,
   /**
-   * All versions that the program supports, if there are several. The field `digest` names the version that the state
-   * uses.
+   * All state machine versions that the replica's program supports, if there are several. The field `digest` holds the
+   * version that the replica's state currently uses.
    */
   versions: versions.optional(),
   /** If not empty, the replica requests a lease for `epoch` under this nonce (L1). */
   nonce: tag,
   trouble: trouble.optional(),
-  /** The process is about to exit, so the group should continue without it now rather than after T_fail. */
+  /**
+   * Set if the replica's process is about to exit. The group should then replace the replica now, instead of waiting
+   * for the failure timeout T_fail.
+   */
   leaving: z.literal(true).optional(),
-  /** The group is quiescent, and the next report comes when it wakes. Only for additional groups. Since protocol 7. */
+  /**
+   * Set if the group is quiescent (idle). The replica sends its next report only when the group wakes. Only additional
+   * groups set this field. Since protocol 7.
+   */
   rests: z.literal(true).optional(),
   /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
   idle: z.literal(true).optional(),
   /** Writes by zone, which a primary reports periodically while affinity is on. */
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
-  /** Free disk space for writes, less the space for the next snapshot. */
+  /** The free disk space for writes in bytes, minus the space needed for the next snapshot. */
   freeDiskBytes: index,
   /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
   memory: memory.optional(),
@@ -82,23 +88,23 @@ export const reportSchema = z.strictObject({
 })
 /** A replica's report, which serves as its registration, heartbeat and lease request. */
 export type Report = z.infer<typeof reportSchema>
-/** The log's time at a sealed member, when it answered. */
+/** A member's estimate of the log's time, taken when the member answered the seal request. */
 const logTime = z.strictObject({
   /**
    * The epoch of the last primary from which this member received a message. If the log has entries of a later epoch,
-   * the other fields are meaningless.
+   * the other time fields must be ignored.
    */
   epoch: index,
   /** A lower bound of the log's time, by the clock of this process. */
   sureMs: index,
   /**
-   * The time that the primary last sent to this member, from which `sureMs` is counted. If the primary wrote later
-   * times into entries that this member lacks, those times may lower the bound.
+   * The last time value that this member received from the primary; `sureMs` is counted from this value. The primary
+   * may have written later times into entries that this member lacks, and those times may lower the bound `sureMs`.
    */
   sureWordMs: index,
   /**
-   * Like `sureMs`, but includes the time that the host's clocks measured before this process started. This value is
-   * used only if several members confirm it.
+   * Like `sureMs`, a lower bound of the log's time, but including the time that passed on the host's clocks before this
+   * process started. This value is used only if several members confirm it.
    */
   keptMs: index,
   keptWordMs: index,
@@ -125,7 +131,7 @@ const sealReply = z.strictObject({
   lineage,
   cut: cut.optional(),
   digest: tag,
-  /** Since protocol 4. */
+  /** The member's estimate of the log's time. Since protocol 4. */
   time: logTime.optional(),
 })
 const learnReply = z.strictObject({
@@ -145,23 +151,23 @@ const enterReply = z.strictObject({
   checkpointId: tag,
   ok: z.boolean(),
   /**
-   * True if the member is still installing the state, in which case the leader asks again. Otherwise `reason` explains
-   * a rejection.
+   * True if the member is still installing the state; the config leader then repeats the request. If `busy` is false
+   * and the request was rejected, `reason` explains why.
    */
   busy: z.boolean(),
   reason: text,
   how: z.enum(['none', 'delta', 'full']),
   bytes: index,
   /**
-   * The nonce of a lease request for the epoch that was entered. The leader answers the request in the round that
-   * activates the epoch.
+   * The nonce of a lease request for the new epoch. The config leader answers this lease request in the same Paxos
+   * round that activates the epoch.
    */
   nonce: tag,
 })
 const relinquished = z.strictObject({ kind: z.literal('relinquished'), group, epoch: index })
 /**
- * The reply to a drain. No write is in flight and the primary admits no more, so all members are sealed at the same
- * nextIndex.
+ * The primary's reply to a drain request. No write is in flight and the primary admits no new writes. All members
+ * therefore have the same nextIndex when they are sealed.
  */
 const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index, nextIndex: index })
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [

@@ -21,7 +21,7 @@ const fetchSnapshot = z.strictObject({
   kind: z.literal('fetchSnapshot'),
   group,
   token: index,
-  /** '' asks for the newest usable one. */
+  /** The id of the requested snapshot, or '' for the newest usable snapshot. */
   snapshotId: tag,
   chunk: index,
   /** Only a snapshot at or above this index is acceptable. The source takes a new snapshot if necessary. */
@@ -32,7 +32,8 @@ const fetchRefused = z.strictObject({
   group,
   token: index,
   /**
-   * `onItsWay` means that the request is a repetition, and that the answer to the original is still being read or sent.
+   * The reason `onItsWay` means that the request is a duplicate, and that the source is still reading or sending its
+   * answer to the first request.
    */
   reason: z.enum(['compacted', 'mismatch', 'noSnapshot', 'notServing', 'onItsWay']),
 })
@@ -41,7 +42,10 @@ const fetchRefused = z.strictObject({
  * index.
  */
 const hashAt = z.strictObject({ kind: z.literal('hashAt'), group, epoch: index, index })
-/** Checksums of the effects of these entries at the primary, one for each block. */
+/**
+ * The primary's checksums of the effects of the entries [from, to). There is one checksum for each block of DEED_BLOCK
+ * entries.
+ */
 const deeds = z.strictObject({
   kind: z.literal('deeds'),
   group,
@@ -63,7 +67,7 @@ const otherDeeds = z.strictObject({
   from: index,
   hashes: z.array(index).max(DEED_BLOCK),
 })
-/** A member's checksums match the primary's up to `to`. */
+/** Reports that a member's checksums of entry effects match the primary's checksums up to index `to`. */
 const sameDeeds = z.strictObject({ kind: z.literal('sameDeeds'), group, epoch: index, to: index })
 /**
  * The primary notifies a member that the member's state has diverged since `index`. `rebuild` is true if a majority of
@@ -77,7 +81,7 @@ const diverged = z.strictObject({
   command: z.string().max(64),
   rebuild: z.boolean(),
 })
-/** The primary asks its members which versions their programs have. */
+/** The primary asks the other members which state machine versions their programs support. */
 const askVersions = z.strictObject({ kind: z.literal('askVersions'), group, epoch: index, round: index })
 const versionsAnswer = z.strictObject({ kind: z.literal('versions'), group, epoch: index, round: index, versions })
 export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
@@ -94,5 +98,5 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   askAccess,
   access,
 ])
-/** Requests of a transfer between replicas (PROTOCOL 5), and for a hash (I9). */
+/** A control message between replicas, such as a request for a state transfer (PROTOCOL 5) or for a state hash (I9). */
 export type ReplicaToReplicaControl = z.infer<typeof replicaToReplicaControlSchema>

@@ -27,8 +27,8 @@ export interface SnapshotChunkMessage {
   readonly chunks: number
   readonly totalBytes: number
   /**
-   * The version that the group uses at `index`. Not exchanged with servers before protocol 4, whose groups never
-   * switched versions.
+   * The state machine version that the group uses at `index`. Servers before protocol 4 neither send nor receive this
+   * field, because their groups never switched versions.
    */
   readonly version?: string
   readonly crc: number

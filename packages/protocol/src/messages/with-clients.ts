@@ -32,15 +32,18 @@ export const processStatusSchema = z.strictObject({
   lease: z.union([z.literal('none'), z.number()]),
   sealedFor: index,
   /**
-   * The first index that the replica can send from its log, the size of the log from that index on, and the size of a
-   * full state transfer (the snapshot and the log after it). Sizes are in bytes.
+   * The first index that the replica can send from its log. The next field, `logBytes`, is the size of the log starting
+   * at that index. `fullBytes` is the size of a full state transfer: the snapshot and the log after the snapshot.
    */
   base: index,
   logBytes: index,
   fullBytes: index,
   /** A message about anything that an operator should know; '' if all is well. */
   note: text,
-  /** The parts of `note`, each with a code. Read them with `conditionsOf`. Since protocol 8. */
+  /**
+   * The individual messages that make up `note`, each with a code. Use `conditionsOf` to read this field. Since
+   * protocol 8.
+   */
   conditions: z
     .array(z.strictObject({ code: tag, message: text, server: nodeIdSchema.optional(), index: index.optional() }))
     .optional(),
@@ -53,7 +56,7 @@ export const processStatusSchema = z.strictObject({
   lacking: index.optional(),
   /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
   memory: memory.optional(),
-  /** Since protocol 6. */
+  /** The projected time until the server's disk and memory are full. Since protocol 6. */
   fullIn: fullIn.optional(),
   /** The state machine version that the group uses. Sent by replicas since protocol 7. */
   machine: tag.optional(),
@@ -110,8 +113,8 @@ const config = z.strictObject({
   ended: z.literal(true).optional(),
 })
 /**
- * Requests the whole register of a group. The leader returns the current value, and any other server returns the newest
- * value that it has learned.
+ * Requests everything that the config service stores about a group (its Paxos register). The config leader returns the
+ * current value. Any other config server returns the newest value that it has learned.
  */
 const getGroup = z.strictObject({ kind: z.literal('getGroup'), requestId: index, group })
 const groupAnswer = z.strictObject({
@@ -134,8 +137,9 @@ const admin = z.strictObject({
   /** Removes the group instead of changing members. Its name is never reused. Since protocol 7. */
   remove: z.literal(true).optional(),
   /**
-   * Unregisters these lost replicas instead of changing members. If one is a member, the request only starts an epoch
-   * without them, and a second request unregisters them. Since protocol 8.
+   * If set, the request unregisters these lost replicas instead of changing members. If any of the replicas is still a
+   * member, the request only starts an epoch without the replicas. A second request is then needed to unregister them.
+   * Since protocol 8.
    */
   unregister: z.array(nodeIdSchema).min(1).max(MAX_MEMBERS).optional(),
 })

@@ -54,8 +54,8 @@ export function isFragment(kind: number | undefined): boolean {
  */
 export class Fragmenter {
   /**
-   * The trailing payload, which many messages may share. A message with the same tail object is a retransmission rather
-   * than a new message.
+   * The message's trailing payload, which many messages may share. If a connection is asked to send the same tail
+   * object again, the second message is a retransmission of the first.
    */
   readonly tail: Uint8Array
   readonly #bytes: Uint8Array

@@ -1,6 +1,6 @@
 // Decides in which order the frames of one connection are sent. Large messages are sent in fragments, one message at a
-// time and subject to the socket's backpressure. A small message overtakes the waiting large messages (rule R6), unless
-// one of them belongs to the same ordered stream as the small message (rule O1).
+// time and subject to the socket's backpressure. A small message normally overtakes the waiting large messages (rule
+// R6), but never a large message of its own ordered stream (rule O1).
 import { assert } from '../assert.js'
 import { NO_STREAM, streamOf } from '../codec/streams.js'
 import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.js'
@@ -20,7 +20,8 @@ interface LargeMessage {
   readonly fragmenter: Fragmenter
   readonly stream: number
   /**
-   * The small messages of the same stream that were sent after this message and before the stream's next large message.
+   * The small messages of the same stream that must wait for this large message. They were submitted after this message
+   * and before the stream's next large message.
    */
   readonly followers: Uint8Array[]
 }
@@ -36,7 +37,7 @@ export class FrameScheduler {
   readonly #onTaken: () => void
   readonly #framing: Framing
   #large: LargeMessage[] = []
-  /** The newest element of `#large` for each stream that has one. */
+  /** For each ordered stream, the newest of its large messages that are still waiting in `#large`. */
   readonly #lastByStream = new Map<number, LargeMessage>()
   #nextId = 1
 
@@ -97,8 +98,8 @@ export class FrameScheduler {
     if (this.#lastByStream.get(large.stream) === large) this.#lastByStream.delete(large.stream)
     for (const follower of large.followers) {
       this.waitingBytes -= follower.length
-      // The followers may fill the socket's window. Pass the callback, so that the next fragment is sent once the
-      // kernel has taken them.
+      // The small messages that waited for the large one may fill the socket's window. Pass the callback, so that
+      // sending resumes with the next fragment once the kernel has taken these messages.
       this.#sink.send(follower, this.#onTaken)
     }
   }

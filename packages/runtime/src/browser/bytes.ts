@@ -5,7 +5,7 @@ const encoder = new TextEncoder()
 // A leading byte order mark stays part of the string, as in Node.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
-/** UTF-8. */
+/** Converts between strings and UTF-8 bytes. */
 export const nodeText: TextPort = {
   encode: (text) => encoder.encode(text),
   decode: (bytes) => decoder.decode(bytes),

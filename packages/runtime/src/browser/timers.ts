@@ -37,7 +37,10 @@ const nextTurns: (() => void)[] = []
 const { port1, port2 } = new MessageChannel()
 Object.assign(port1, { onmessage: () => nextTurns.shift()!() })
 
-/** Uses a message channel, because browsers delay timers by 4 ms, and by seconds in a hidden page. */
+/**
+ * Runs `run` in the next event loop turn. A message channel is used instead of a timer, because browsers delay timers
+ * by 4 ms, and by seconds in a hidden page.
+ */
 export function setImmediate(run: () => void): void {
   nextTurns.push(run)
   port2.postMessage(undefined)

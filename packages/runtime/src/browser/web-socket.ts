@@ -23,9 +23,12 @@ interface Page {
 
 const page = globalThis as unknown as Page
 
-/** No event reports that the send buffer has drained, so the channel polls at this interval. */
+/**
+ * The interval in ms at which the channel checks whether its send buffer has drained. Polling is needed because the
+ * browser has no event for this.
+ */
 const LOOK_EVERY_MS = 5
-/** Closed without a close frame (RFC 6455, 7.1.5). */
+/** The close code of a connection that closed without a close frame (RFC 6455, 7.1.5). */
 const CLOSE_ABNORMAL = 1006
 
 class PageChannel implements Channel {
@@ -66,7 +69,7 @@ class PageChannel implements Channel {
     this.#look ??= setInterval(this.#lookWhetherSent, LOOK_EVERY_MS)
   }
 
-  /** The browser batches writes on its own. */
+  /** Does nothing, because the browser batches writes automatically. */
   cork(): void {}
   uncork(): void {}
 

@@ -24,7 +24,10 @@ function filledUp(name: string): string {
   return `\0${name}`.padEnd(ADDRESS_BYTES, '\0')
 }
 
-/** Whether this version of Node pads names with zeros, in which case the padded and the unpadded name are the same. */
+/**
+ * Whether this version of Node pads abstract socket names with zeros. If it does, the padded and the unpadded name
+ * refer to the same socket.
+ */
 async function fillsUp(name: string): Promise<boolean> {
   const tried = `${name}-${process.pid}-${process.hrtime.bigint()}`
   const short = await listening(`\0${tried}`)

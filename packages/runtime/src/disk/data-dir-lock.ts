@@ -20,11 +20,14 @@ import { lockBySocket } from './socket-lock.js'
 /** The lock of this process on a data directory. */
 export interface DataDirLock {
   /**
-   * Called when the directory has been deleted or replaced, in which case writes would be lost. It is called repeatedly
-   * until the lock is released. The code that writes to the directory sets this callback.
+   * Called when the data directory has been deleted or replaced, so that further writes would be lost. The callback is
+   * repeated until the lock is released. The code that writes to the directory sets this callback.
    */
   onLost: (reason: string) => void
-  /** `onLost` is also called when one of these files is deleted or replaced. `files` is called for every check. */
+  /**
+   * Makes the lock also call `onLost` when one of the given files is deleted or replaced. The function `files` is
+   * called before every check, to get the current list.
+   */
   watchFiles(files: () => readonly OpenFile[]): void
   release(): void
 }
@@ -68,7 +71,8 @@ export async function lockDataDir(dir: string, what: string): Promise<DataDirLoc
   try {
     writeFileSync(file, words)
   } catch (error) {
-    // A server must be able to start on a full disk. The holder's name is then not recorded.
+    // Ignore a full disk, because a server must still be able to start. The lock file then does not record which
+    // process holds the lock.
     if (!NO_SPACE.has((error as NodeJS.ErrnoException).code!)) {
       held.release()
       throw unusable('written', error)
@@ -98,8 +102,8 @@ async function take(dir: string, file: string, identity: string): Promise<Held> 
     if (bySocket === undefined) byName.release()
     return bySocket && { release: () => [bySocket, byName].forEach((each) => each.release()) }
   } catch (error) {
-    // Continue without this lock if the socket cannot be created. Some file systems do not support sockets, and a full
-    // file system has no space for one.
+    // Continue without the socket lock if its socket cannot be created. Some file systems do not support sockets, and a
+    // full file system has no space for one.
     if (NO_SOCKETS.has((error as NodeJS.ErrnoException).code!)) return byName
     byName.release()
     throw error
@@ -123,7 +127,7 @@ function holderOf(file: string): string {
     const { pid, what } = JSON.parse(readFileSync(file, 'utf8')) as { pid: number; what: string }
     return `${what} (pid ${pid})`
   } catch {
-    // The holder has not written its name yet.
+    // The process that holds the lock has not written its name to the lock file yet.
     return 'another process'
   }
 }

@@ -6,13 +6,17 @@ import { readFile, stat } from 'node:fs/promises'
 import { Housekeeping } from '../time/housekeeping.js'
 
 /**
- * The base interval between checks, in ms. The first directory of a process is checked every second, the second one
- * every two seconds, and so on. The first is the server's own directory, which contains the directories of its groups.
+ * The base interval between checks, in ms. The first directory that a process watches is checked every second, the
+ * second directory every two seconds, and so on. The first directory is the server's own data directory, which contains
+ * the directories of its groups.
  */
 const EVERY_MS = 1_000
 let watched = 0
 
-/** A file that a store has open. An open file keeps its inode number, even on file systems that synthesize them. */
+/**
+ * A file that a store has open, with its inode number. An open file keeps its inode number, even on file systems that
+ * synthesize inode numbers.
+ */
 export interface OpenFile {
   readonly path: string
   readonly inode: bigint
@@ -29,7 +33,8 @@ export class DirectoryWatch {
   #timer: Housekeeping | undefined
 
   /**
-   * `file` exists in `dir` as long as the directory is in use. `words` is the content that this process wrote to it.
+   * `file` is a file that exists in `dir` as long as the directory is in use. `words` is the content that this process
+   * wrote to that file.
    */
   constructor(dir: string, file: string, words: string) {
     this.#dir = dir
@@ -39,8 +44,8 @@ export class DirectoryWatch {
   }
 
   /**
-   * Reports a loss repeatedly until the watch is stopped, because a store that is still being opened has no listener
-   * yet.
+   * Starts the checks. If the directory or a file is lost, `onLost` is called after every check until the watch is
+   * stopped. The call is repeated because a store that is still being opened has no listener yet.
    */
   start(onLost: (reason: string) => void): void {
     watched++
@@ -68,7 +73,7 @@ export class DirectoryWatch {
     if (await this.#isLost().catch(isMissing)) return `data directory ${this.#dir}`
     for (const file of this.files()) {
       const isGone = await stat(file.path, { bigint: true }).then(({ ino }) => ino !== file.inode, isMissing)
-      // The store itself may have released the file in the meantime.
+      // Check the list again, because the store itself may have stopped using the file during the `stat` call.
       if (isGone && this.files().includes(file)) return file.path
     }
     return undefined
@@ -76,13 +81,17 @@ export class DirectoryWatch {
 
   async #isLost(): Promise<boolean> {
     if ((await readFile(this.#file, 'utf8')) === this.#words) return false
-    // The directory counts as replaced only if both the file's content and the directory's inode have changed. A
-    // process that was refused the lock can change the content alone, and the file system can change the inode alone.
+    // The directory counts as replaced only if both the file's content and the directory's inode have changed. Either
+    // change alone can be harmless: a process that failed to get the lock can change the content, and the file system
+    // can change the inode.
     return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
   }
 }
 
-/** The store itself reports all other disk errors. */
+/**
+ * Whether the error means that the file does not exist. Other disk errors are ignored here, because the store reports
+ * them.
+ */
 function isMissing(error: unknown): boolean {
   return (error as NodeJS.ErrnoException).code === 'ENOENT'
 }

@@ -1,4 +1,5 @@
-// The file FENCED in a data directory keeps its server from starting, and gives the reason (PROTOCOL P8).
+// A data directory is fenced if it contains a file named FENCED (PROTOCOL P8). No server can start on a fenced
+// directory. The file's content is the reason.
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '../process/startup-error.js'
@@ -6,7 +7,8 @@ import { StartupError } from '../process/startup-error.js'
 const FENCE_FILE = 'FENCED'
 
 /**
- * The reason why the directory is fenced, or undefined.
+ * Returns the reason why the data directory is fenced (barred from use by a FENCED file), or undefined if it is not
+ * fenced.
  * @internal
  */
 export function fenceOf(dataDir: string): string | undefined {
@@ -15,7 +17,7 @@ export function fenceOf(dataDir: string): string | undefined {
 }
 
 /**
- * Throws a StartupError if the directory is fenced.
+ * Throws a StartupError if the data directory is fenced, that is, if it contains a FENCED file.
  * @internal
  */
 export function refuseFenced(dataDir: string): void {
@@ -24,7 +26,8 @@ export function refuseFenced(dataDir: string): void {
 }
 
 /**
- * Fences the directory, or removes its fence if `reason` is undefined.
+ * Writes the FENCED file, which keeps any server from starting on this data directory. Removes the file if `reason` is
+ * undefined.
  * @internal
  */
 export function setFence(dataDir: string, reason: string | undefined): void {

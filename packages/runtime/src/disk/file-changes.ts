@@ -6,7 +6,8 @@ import { dirname } from 'node:path'
 import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
 /**
- * The delay between a change and the check, in ms. It allows time for the other files of the same update to be written.
+ * The delay between a file change and the check, in ms. The delay allows time for the other files of the same update to
+ * be written.
  */
 const SETTLE_MS = 500
 const POLL_MS = 15_000
@@ -17,7 +18,9 @@ export class FileChanges {
   readonly #check: () => Promise<boolean>
   readonly #watchers: FSWatcher[] = []
   #pollMs = POLL_MS
-  /** Undefined while a check runs. Checks run one at a time, because a disk may hang. */
+  /**
+   * The timer of the next check; undefined while a check is running. Checks run one at a time, because a disk may hang.
+   */
   #timer: Timer | undefined
   #hasChanged = false
   #isClosed = false
@@ -36,7 +39,7 @@ export class FileChanges {
         pollOften()
       }
     }
-    // The files may have changed between the caller's last read and now.
+    // Schedule an early first check, because the files may have changed since the caller last read them.
     this.#hasChanged = true
     this.#schedule()
   }

@@ -1,9 +1,10 @@
-// Validates an lmdb file before lmdb opens it. lmdb-js 3.5.6 kills the process with a signal, instead of throwing, when
-// the first pages are corrupt or the file is shorter than its page count. When one of the two meta pages is lost, it
-// silently uses the older one.
+// Validates an lmdb file before lmdb opens it. If the first pages are corrupt or the file is shorter than its page
+// count, lmdb-js 3.5.6 kills the process with a signal instead of throwing. If one of the two meta pages is lost,
+// lmdb-js silently uses the older page.
 //
-// A separate file (`-written`) therefore records the last durable transaction. A store that has lost transactions is
-// rejected, and a missing store is not mistaken for a new one. Other versions of this package ignore that file.
+// A separate file (`-written`) therefore records the last durable transaction. With this record, a store that has lost
+// transactions is rejected, and a missing store is not mistaken for a new one. Other versions of this package ignore
+// the `-written` file.
 import {
   closeSync,
   existsSync,
@@ -29,25 +30,29 @@ const MAGIC = 0xbeefc0de
 const VERSION_AT = 28
 const VERSION = 2
 const PAGE_SIZE_AT = 48
-/** The offsets of the roots of the two trees: free pages and tables. */
+/**
+ * The offsets, in a meta page, of the root page numbers of lmdb's two trees: the tree of free pages and the tree of
+ * tables.
+ */
 const ROOTS_AT = [88, 136]
 const LAST_PAGE_AT = 144
 const TXN_AT = 152
 const HEADER_BYTES = 168
 const LARGEST_PAGE = 65_536
-/** The space that a new environment needs immediately, with a margin. */
+/** The disk space in bytes that a new lmdb environment needs immediately, with a margin. */
 const FIRST_BYTES = 32_768
 
-/** u64 transaction · u32 CRC. */
+/** The size of the `-written` file, whose layout is u64 transaction id · u32 CRC. */
 const WRITTEN_BYTES = 12
 const CHECKED_BYTES = 8
 
 /**
- * The paths of the files of the environment at `path`. They are in a directory, or siblings if the path has an
- * extension.
+ * The paths of the files of the lmdb environment at `path`. If `path` has no extension, it is a directory that contains
+ * the data and lock files. Otherwise `path` is the data file, and the lock file is next to it.
  */
 export function lmdbPaths(path: string): { readonly data: string; readonly lock: string; readonly written: string } {
-  // This file is outside the environment, so that it is not lost or restored together with the data that it describes.
+  // The `-written` file is stored outside the environment, so that it is not lost or restored together with the data
+  // that it describes.
   const written = `${path}-written`
   if (extname(path) !== '') return { data: path, lock: `${path}-lock`, written }
   return { data: join(path, 'data.mdb'), lock: join(path, 'lock.mdb'), written }
@@ -60,13 +65,13 @@ interface Meta {
   readonly txn: bigint
 }
 
-/** The file on disk is corrupt, or older than lmdb's last write. */
+/** Thrown when an lmdb file is corrupt, or lacks transactions that lmdb had already committed. */
 export class LmdbDamaged extends Error {}
 
 /**
- * Throws an LmdbDamaged unless lmdb can open the environment at `path` and no durable transaction is missing. `used`
- * returns the reason why the environment cannot be new, if there is one. An environment that a first start left
- * unfinished is recreated.
+ * Throws an LmdbDamaged unless lmdb can open the environment at `path` and no durable transaction is missing. The
+ * callback `used` returns evidence that the environment was used before, if there is any; a missing file is then an
+ * error. If the server's first start exited before the environment was complete, the environment is recreated.
  */
 export function checkLmdbFile(path: string, used: () => string | undefined): void {
   const { data, written } = lmdbPaths(path)
@@ -81,7 +86,8 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
     const { size } = fstatSync(fd)
     if (!isUnmade(fd, size)) return checkPages(fd, size, readWritten(written))
     if (there !== undefined) refuseLost('the file is empty')
-    // lmdb kills the process with a signal if the disk has no space for the first pages.
+    // Write zeros first to check for disk space, because lmdb kills the process with a signal if its first pages do not
+    // fit.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
     ftruncateSync(fd, 0)
   } finally {
@@ -102,8 +108,8 @@ function checkPages(fd: number, size: number, written: bigint): void {
   const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
   const need = (lastPage + 1) * pageSize
   if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`the file header is damaged (last page ${lastPage})`)
-  // Trailing pages may be unused and unwritten. A used page that is all zeros is detected as corrupt, but a missing one
-  // causes SIGBUS.
+  // Extend a short file with zeros, because its last pages may be unused and so never written. If one of those pages is
+  // in use, the zeros are detected as corruption, whereas a missing page would cause SIGBUS.
   if (size < need) ftruncateSync(fd, need)
   for (const at of ROOTS_AT) {
     const pages = { fd, pageSize, lastPage: Number(newest.lastPage) }
@@ -155,8 +161,8 @@ export class WrittenMark {
 
   async #write(): Promise<void> {
     try {
-      // Create the file only after the first durable commit. Otherwise it could claim that a store existed although
-      // nothing was durable.
+      // Create the `-written` file only after the first durable commit. If the file existed earlier, a later start
+      // could report a lost store although nothing had been durable.
       this.#file ??= await open(this.#path, existsSync(this.#path) ? 'r+' : 'w+')
       for (let said = -1n; said !== this.#txn;) {
         said = this.#txn
@@ -195,7 +201,8 @@ function openIfThere(path: string): number | undefined {
 }
 
 /**
- * Whether a first start exited before lmdb had written both meta pages: the file is too short for them, or all zeros.
+ * Whether the server's first start exited before lmdb had written both meta pages. In that case the file is too short
+ * for the two pages, or contains only zeros.
  */
 function isUnmade(fd: number, size: number): boolean {
   if (size > 2 * LARGEST_PAGE) return false

@@ -15,8 +15,9 @@ const MAGIC_BYTES = 4
 const TXN_AT = 8
 const SLOTS_AT = 16
 /**
- * The marker, which is written as the number of reader slots that were ever used. It is harmless, because it is below
- * the real number of slots and unused slots read as empty.
+ * The marker that shows whether another process has the environment open. It is written into the lock file's count of
+ * reader slots ever used. The value is harmless, because it is below the real number of slots and unused slots read as
+ * empty.
  */
 const MANY_SLOTS = 100
 /** The size of the lock file, which is more than lmdb needs. lmdb accepts the size of an existing file. */
@@ -26,22 +27,24 @@ export class LmdbLockFile {
   readonly #fd: number
 
   /**
-   * The environment must not be open in this process. The file stays open as long as the environment, because closing
-   * any descriptor of a file releases all of the process's locks on it.
+   * Opens lmdb's lock file. The environment must not be open in this process yet. The descriptor stays open for as long
+   * as the environment is open, because closing any descriptor of a file releases all of the process's locks on that
+   * file.
    */
   constructor(path: string) {
     this.#fd = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o664)
-    // lmdb maps the file, and would kill the process with a signal if the disk had no space for it.
+    // Allocate the whole lock file now. lmdb maps the file into memory, and would kill the process with a signal if the
+    // disk had no space for the file.
     const { size } = fstatSync(this.#fd)
     if (size < WHOLE_BYTES) writeSync(this.#fd, Buffer.alloc(WHOLE_BYTES - size), 0, WHOLE_BYTES - size, size)
   }
 
-  /** Whether anything was ever committed to the environment, as far as this file knows. */
+  /** Whether the lock file records that a transaction was ever committed to the environment. */
   get wasUsed(): boolean {
     return this.#read(TXN_AT) > 0 || this.#read(TXN_AT + 4) > 0
   }
 
-  /** Writes the marker. Call this before opening the environment. */
+  /** Writes the marker by which `isShared` later detects another process. Call this before opening the environment. */
   mark(): void {
     const slots = Buffer.alloc(4)
     slots.writeUInt32LE(MANY_SLOTS)

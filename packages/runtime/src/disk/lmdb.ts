@@ -31,7 +31,10 @@ export type LmdbKey = string | number | LmdbKey[]
 export interface LmdbOptions {
   /** Names of the tables this environment holds. */
   readonly tables: readonly string[]
-  /** Returns a description of other files that prove that the environment is not new, if there are any. */
+  /**
+   * Returns a description of any other files whose existence proves that the environment was used before, or undefined
+   * if there are none.
+   */
   readonly used?: () => string | undefined
   /** The operator's remedy for a corrupt environment: a sentence that is appended to the error message. */
   readonly remedy?: string
@@ -41,9 +44,9 @@ export interface LmdbOptions {
   onFailure(reason: string): void
 }
 
-/** A table of byte strings in key order. Reads see all durable commits, and none that is in flight. */
+/** A table of byte strings in key order. Reads see all durable commits, but no commit that is still in flight. */
 export interface LmdbTable {
-  /** A copy of the value. */
+  /** Returns a copy of the key's value, or undefined if the key does not exist. */
   get(key: LmdbKey): Uint8Array | undefined
   /**
    * Stores a value. It may be called only inside the `writes` callback of a commit. The caller may reuse `value` once
@@ -61,10 +64,13 @@ export interface LmdbTable {
   keys(options?: { start?: LmdbKey; end?: LmdbKey; reverse?: boolean; limit?: number }): Iterable<LmdbKey>
 }
 
-/** An environment that commits durably, in order, in groups. */
+/**
+ * An lmdb environment whose commits are durable and ordered. Concurrent commits share one transaction (group commit).
+ */
 export interface Lmdb {
   /**
-   * Whether a transaction was committed before the environment was opened. If so, it is not new, even if it is empty.
+   * Whether a transaction was committed before this process opened the environment. If so, the environment is not new,
+   * even if it is empty.
    */
   readonly wasWritten: boolean
   /** The data file. */
@@ -95,8 +101,8 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
   let lockFile: LmdbLockFile | undefined
   try {
     makeDirectory(dirname(paths.data))
-    // The marker is used only on Linux. Other systems lock either the part of the file to which the marker would be
-    // written, or the whole directory.
+    // The marker in lmdb's lock file, which detects a second process, is used only on Linux. Other systems lock either
+    // the part of the file to which the marker would be written, or the whole directory.
     if (process.platform === 'linux') lockFile = new LmdbLockFile(paths.lock)
     const lockKnows = (): string | undefined =>
       lockFile?.wasUsed === true ? 'its lock file records committed transactions' : undefined
@@ -116,8 +122,8 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
     const { remedy } = options
     throw new StartupError('STORE_UNUSABLE', `${paths.data}: ${message}.${remedy === undefined ? '' : ` ${remedy}`}`)
   }
-  // Leave the environment open. Closing it would also release the reader slots of the other process, if that process
-  // has the same pid in its own container.
+  // Leave the environment open. The other process may have the same pid in its own container, and closing the
+  // environment would then release that process's reader slots too.
   throw new StartupError('DIRECTORY_IN_USE', `store ${path} is in use by another process, perhaps in another container`)
 }
 
@@ -145,7 +151,8 @@ class LmdbEnvironment implements Lmdb {
       useWritemap: false,
       cache: false,
       maxDbs: options.tables.length + 1,
-      // `next` passes each transaction's writes to lmdb at once, so lmdb need not wait for more.
+      // Disable lmdb's own batching. `#next` passes all writes of a transaction to lmdb at once, so lmdb need not wait
+      // for more writes.
       eventTurnBatching: false,
     } as Parameters<typeof open>[0])
     for (const name of options.tables)
@@ -177,7 +184,8 @@ class LmdbEnvironment implements Lmdb {
     }
     // A put outside the batch callback could end up in another transaction.
     const committed: Promise<unknown> = this.#root.batch(run)
-    // lmdb writes a commit's header with O_DSYNC, which on macOS leaves it in the drive's cache.
+    // On macOS, flush explicitly. lmdb writes a commit's header with O_DSYNC, which on macOS leaves the header in the
+    // drive's cache.
     const flushed = process.platform === 'darwin' ? committed.then(() => this.#written.flushData()) : committed
     flushed.then(
       () => this.#onDurable(group),

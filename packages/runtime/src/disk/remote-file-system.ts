@@ -26,7 +26,7 @@ export async function remoteFileSystem(dir: string): Promise<string | undefined>
     // Some platforms return the type as a signed number.
     return REMOTE.get((await statfs(dir)).type >>> 0)
   } catch {
-    // The code that uses the disk reports its errors.
+    // Ignore the error here, because the code that actually uses the disk reports disk errors.
     return undefined
   }
 }

@@ -94,8 +94,8 @@ async function removeLeftOvers(dir: string): Promise<void> {
         if (!(await withAddress(path, name, answers))) rmSync(join(path, name), { force: true })
       rmdirSync(path)
     } catch (error) {
-      // If the directory is not empty, another process is trying to lock and will be refused. If it is gone, that
-      // process has cleaned up.
+      // Both errors are harmless. A directory that is not empty belongs to another process that is trying to get the
+      // lock and will fail. A missing directory has already been removed by that process.
       if (!['ENOTEMPTY', 'EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code!)) throw error
     }
   }
@@ -105,7 +105,7 @@ function namesIn(dir: string): string[] {
   try {
     return readdirSync(dir)
   } catch (error) {
-    // The owner of the directory has removed it first.
+    // The process that owns the directory has already removed it.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
     throw error
   }

@@ -4,7 +4,7 @@ import { StartupError } from '../process/startup-error.js'
 import { lockDataDir } from './data-dir-lock.js'
 import { openLmdb, type Lmdb, type LmdbOptions } from './lmdb.js'
 
-/** The store of a stopped server. The server cannot start until this is closed. */
+/** The open store of a stopped server. The server cannot start until `close` has been called. */
 export interface StoredCluster {
   /** '' if the server has not learned its cluster id yet. */
   readonly clusterId: ClusterId
@@ -17,7 +17,7 @@ export interface StoredCluster {
 export interface ClusterMark {
   /** Throws a StartupError when the store cannot be trusted. */
   read(lmdb: Lmdb): ClusterId
-  /** Called inside a commit. */
+  /** Writes the cluster id. Must be called inside an lmdb commit. */
   write(lmdb: Lmdb, to: ClusterId): void
 }
 

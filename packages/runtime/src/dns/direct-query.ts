@@ -7,7 +7,7 @@ import { isIP } from 'node:net'
 
 const QUERY_TIMEOUT_MS = 1_000
 
-/** Returns no address when the name is not found in time. */
+/** Resolves a host name to its addresses. Returns an empty list if the name is not found in time. */
 export async function queryDirectly(name: string): Promise<LookupAddress[]> {
   const listed = linesOf('/etc/hosts').filter(([address, ...names]) => isIP(address!) !== 0 && names.includes(name))
   if (listed.length > 0) return listed.map(([address]) => withFamily(address!))

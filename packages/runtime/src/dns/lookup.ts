@@ -10,18 +10,24 @@ import type { LookupFunction } from 'node:net'
 import { clearTimeout, monotonicMs, setTimeout } from '../time/timers.js'
 import { queryDirectly } from './direct-query.js'
 
-/** libuv gives look-ups half of its four threads. */
+/** The number of DNS look-ups that can run at once: libuv gives them half of its four threads. */
 const THREADS = 2
 /** A look-up that fails after this many ms is considered to have timed out. */
 const TIMED_OUT_MS = 1_000
-/** The time that a name waits for a thread before it is queried directly. */
+/**
+ * The time in ms that a look-up waits for a resolver thread. After this time, the name servers are also queried
+ * directly.
+ */
 const MAX_WAIT_MS = 100
 
 const open = new Map<string, Promise<LookupAddress[]>>()
 const timedOut = new Set<string>()
 /** The number of look-ups that the system's resolver has been given and has not finished. */
 let running = 0
-/** Settles when the last look-up in the queue of timed-out names has ended. */
+/**
+ * The queue of look-ups for names that timed out last time. The promise settles when the last look-up in the queue has
+ * ended.
+ */
 let slowQueue: Promise<unknown> = Promise.resolve()
 
 /** The `lookup` option of `net.connect` and `tls.connect`. */

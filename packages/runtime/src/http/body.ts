@@ -2,7 +2,8 @@
 import type { IncomingMessage } from '../process/node-types.js'
 
 /**
- * The body as UTF-8 text, or undefined if it is longer than `maxBytes`. The rest of such a body is not read.
+ * Returns the body as UTF-8 text, or undefined if the body is longer than `maxBytes`. In that case the rest of the body
+ * is not read.
  * @internal
  */
 export async function readBody(message: IncomingMessage, maxBytes: number): Promise<string | undefined> {

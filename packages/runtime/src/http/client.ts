@@ -6,7 +6,7 @@ import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
 import { lookup } from '../dns/lookup.js'
 
-/** Opens a connection for a purpose other than a link, such as HTTP. Rejects with a descriptive error. */
+/** Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error. */
 export type Connect = (address: string) => Promise<Socket>
 
 /** The body and headers of a request. */
@@ -31,7 +31,8 @@ export const plainConnect: Connect = (address) => {
     const socket = connectPlain({ ...at, lookup })
     socket.once('error', reject)
     socket.once('connect', () => {
-      // The new owner of the socket adds its error handler a little later.
+      // Ignore socket errors for now, because the caller adds its own error handler only after this promise has
+      // resolved.
       socket.off('error', reject).on('error', () => undefined)
       resolve(socket)
     })
@@ -61,7 +62,8 @@ export async function openHttp(
   const body = question === undefined ? bytes : JSON.stringify(question)
   const type = question === undefined ? 'application/octet-stream' : 'application/json'
   const all = {
-    // The server rejects host names that it does not know, so the Host header does not use the name from the address.
+    // Send `localhost` as the Host header instead of the real host name, because the server rejects host names that it
+    // does not know.
     host: `localhost:${parseHostPort(address)!.port}`,
     ...headers,
     ...(body === undefined ? {} : { 'content-type': type, 'content-length': Buffer.byteLength(body) }),

@@ -1,8 +1,9 @@
-// The path with which a request asks a server to pass it on to another server of the cluster: /via/HOST:PORT/REST.
+// Relay paths, of the form /via/HOST:PORT/REST. A server that receives a request with such a path forwards the request
+// to the cluster's server at HOST:PORT.
 
-/** The version of the wire protocol from which servers relay. */
+/** The first wire protocol version whose servers can relay requests to other servers. */
 export const RELAY_PROTOCOL = 8
-/** Stands in place of an address for any config server that the relay can reach. */
+/** A placeholder for the address in a relay path. It selects any config server that the relaying server can reach. */
 export const ANY_CONFIG_SERVER = 'config'
 
 /**

@@ -8,8 +8,8 @@ export interface Asker {
   readonly peer?: CertificateName | undefined
   readonly secure: boolean
   /**
-   * Whether the Host header is an IP address or a name that the server knows. With any other name, the request may come
-   * from a malicious page in the browser of a user who can reach this server (DNS rebinding).
+   * Whether the Host header is an IP address or a name that the server knows. A request with any other name may be a
+   * DNS rebinding attack, in which a malicious web page reaches this server through a user's browser.
    */
   readonly byOwnName: boolean
 }
@@ -23,7 +23,10 @@ export interface OnRequest {
 
 /** An accepted connection that has begun with the HTTP/2 preface. */
 export interface Http2Connection {
-  /** The preface is still unread. The listener destroys the socket when it closes. */
+  /**
+   * The connection's socket, from which the HTTP/2 preface has not been read yet. The listener destroys the socket when
+   * the listener is closed.
+   */
   readonly socket: Socket
   /** The name in the client's certificate, if the cluster's CA has signed it. */
   readonly peer: CertificateName | undefined

@@ -7,7 +7,7 @@ import type { Asker, OnRequest } from './request.js'
 import { sendJson, sendText } from './responses.js'
 import { urlOf } from './url.js'
 
-/** The largest request that a JSON endpoint accepts. It has space for a few certificates. */
+/** The largest request that a JSON endpoint accepts, in bytes. The limit is large enough for a few certificates. */
 const MAX_JSON_BYTES = 100_000
 
 /** An error that rejects an HTTP request with a status and a message. */
@@ -35,16 +35,17 @@ export interface Exchange {
  * @internal
  */
 export interface Endpoint {
-  /** Any other method gets status 405. */
+  /** The HTTP methods that the endpoint accepts. Any other method gets status 405. */
   readonly methods: readonly string[]
   /** A thrown HttpError is sent with its status, and any other error with status 500. */
   handle(exchange: Exchange): void | Promise<void>
-  /** Default: the message as plain text. */
+  /** Sends an error response. By default, the message is sent as plain text. */
   readonly sendError?: (response: ServerResponse, message: string, status: number) => void
 }
 
 /**
- * Returns a request handler for the endpoints that `find` returns. It leaves other paths to the next handler.
+ * Returns a request handler that serves the endpoint which `find` returns for a path. If `find` returns undefined, the
+ * request is left to the next handler.
  * @internal
  */
 export function router(find: (path: string) => Endpoint | undefined): OnRequest {

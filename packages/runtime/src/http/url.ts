@@ -1,8 +1,8 @@
 // Parses the target of an HTTP request.
 
 /**
- * The request's target as a URL, in which only the path and the query come from the caller. Undefined for a target that
- * is not a path, such as `*`.
+ * Parses the target of an HTTP request as a URL. Only the URL's path and query come from the request; the host is a
+ * placeholder. Returns undefined for a target that is not a path, such as `*`.
  * @internal
  */
 export function urlOf(target = ''): URL | undefined {

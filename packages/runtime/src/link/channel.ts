@@ -9,10 +9,11 @@ import type { Door } from '../tls/credentials.js'
 /** The connection that carries a link. It transmits whole frames in both directions, in order. */
 export interface Channel {
   /**
-   * The receiver of the channel's events. The link sets it in the same event loop turn in which it gets the channel.
+   * The receiver of the channel's events. The link must set this field in the same event loop turn in which it gets the
+   * channel.
    */
   owner: ChannelOwner
-  /** Whether the channel is encrypted. For a dialed channel, this is known once it is open. */
+  /** Whether the channel is encrypted. For a dialed channel, the value is known only after the channel has opened. */
   readonly secure?: boolean | undefined
   /** The name in the verified certificate of the other end. */
   readonly peer?: CertificateName | undefined
@@ -26,13 +27,16 @@ export interface Channel {
   cork(): void
   uncork(): void
   /**
-   * Closes gracefully. Frames that were sent still arrive, and frames that the other end sends before it confirms are
-   * still received.
+   * Closes the channel gracefully. Frames that this end has already sent still arrive. This end also continues to
+   * receive frames until the other end confirms the close.
    */
   close(code: number, reason: string): void
   /** Closes immediately. */
   cut(): void
-  /** Marks an accepted channel as authenticated, so that it is no longer evicted for new connections. */
+  /**
+   * Marks an accepted channel as authenticated. At the connection limit, only unauthenticated channels are evicted to
+   * make room for new connections.
+   */
   admit?(): void
 }
 
@@ -40,9 +44,12 @@ export interface Channel {
 export interface ChannelOwner {
   /** Called when a dialed channel is ready to send. An accepted channel is open from the start. */
   onOpen(): void
-  /** The frame is valid only during the call, unless the receiver may keep frames of its kind (see `isUsedAtOnce`). */
+  /**
+   * Called for each received frame. A frame of a kind that is processed at once (see `isUsedAtOnce`) is valid only
+   * during the call. The receiver may keep other messages.
+   */
   onFrame(frame: Uint8Array, isBinary: boolean): void
-  /** The kernel has taken what was buffered. */
+  /** Called when the kernel has accepted all buffered bytes. */
   onDrain(): void
   /**
    * Gives the reason for the `onClose` that follows. `refused` is true if one end does not trust or admit the other.
@@ -59,12 +66,12 @@ export interface ChannelOwner {
 export type Dial = (address: string, path?: string) => Channel
 
 /**
- * Returns the addresses to try when a client asks this server to relay to `address`, or `self` if that is the server's
- * own address. The list is empty for an address that belongs to no server of the cluster.
+ * Returns the addresses to try when a client asks this server to relay to `address`. Returns `self` if `address` is
+ * this server's own address, and an empty list if `address` belongs to no server of the cluster.
  */
 export type RelayTargets = (address: string) => readonly string[] | 'self'
 
-/** Called for a connection that was refused before its hello, with the reason. */
+/** Called with the reason when a connection is refused before its handshake. */
 export type OnRefused = (from: string, reason: string) => void
 
 /** A socket that accepts connections. */
@@ -81,7 +88,10 @@ export interface Doorkeeper {
   readonly door: Door
   /** The validity period of the server's certificate, in ms since 1970; undefined without a certificate. */
   readonly certificate?: { readonly notBeforeMs: number; readonly notAfterMs: number } | undefined
-  /** The reason why the latest change to the credentials is not in use. */
+  /**
+   * The reason why the server could not load its changed TLS credentials; undefined if the newest credentials are in
+   * use.
+   */
   readonly problem?: string | undefined
   /** Calls `run` after each change. Returns a function that unsubscribes. */
   onChange(run: () => void): () => void
@@ -102,8 +112,9 @@ export interface Transport {
   /** Undefined if every client is admitted. */
   readonly doorkeeper?: Doorkeeper | undefined
   /**
-   * Passes each connection to `onChannel`, with a description of its origin, and reports rejected ones to `onRefused`.
-   * `onRequest` handles HTTP requests, if the transport has any. Rejects with a StartupError if the port is in use.
+   * Starts to listen. Each accepted connection is passed to `onChannel`, with a description of its origin. Rejected
+   * connections are reported to `onRefused`. `onRequest` handles HTTP requests, if the transport supports HTTP. Rejects
+   * with a StartupError if the port is in use.
    */
   listen(
     address: string,

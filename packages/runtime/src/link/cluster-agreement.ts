@@ -1,21 +1,26 @@
 // Checks whether the two ends of a link belong to the same cluster (PROTOCOL 0). A new or restored server learns its
-// cluster id only after it has begun to accept connections, so the hellos alone cannot decide this. Until both ids are
-// known, the link compares them again for every message.
+// cluster id only after it has begun to accept connections, so the handshake alone is not enough. The link therefore
+// repeats the check for every message until both cluster ids are known.
 import type { ClusterId, Message } from '@coppice/protocol'
 
 /**
- * Client messages that a server accepts before it knows its cluster. They change nothing and read no
- * user data, and operators need them to see why a server has not joined.
+ * The client messages that a server accepts before it knows its cluster id. These messages change nothing and read no
+ * user data. Operators need them to find out why a server has not joined.
  */
 const ALLOWED_BEFORE_JOINING: ReadonlySet<Message['kind']> = new Set(['status', 'getConfig', 'getGroup', 'zone'])
 
 export class ClusterAgreement {
-  /** Both ids are known and equal. An id never changes, so this is final. */
+  /** True once both cluster ids are known and equal. A cluster id never changes, so no further check is needed. */
   settled = false
-  /** The id that the other end has sent in its hello or in a ping; '' until it has sent one. */
+  /**
+   * The cluster id that the other end has sent in its handshake or in a ping; '' until the other end has sent an id.
+   */
   theirs: ClusterId = ''
 
-  /** The reason to close the link if the ids differ. `own` is '' while this end does not know its id. */
+  /**
+   * Returns the reason to close the link if the two cluster ids differ. `own` is this end's cluster id, or '' while
+   * that id is unknown.
+   */
   mismatch(own: ClusterId): string | undefined {
     if (own === '' || this.theirs === '') return undefined
     this.settled = own === this.theirs
@@ -24,7 +29,10 @@ export class ClusterAgreement {
       : `cluster mismatch: one end belongs to cluster ${this.theirs}, the other to cluster ${own}`
   }
 
-  /** The reason to close the link instead of accepting this message from a client. */
+  /**
+   * Returns a reason to close the link if this client message is not allowed because the server has not joined a
+   * cluster yet. Otherwise returns undefined.
+   */
   rejection(own: ClusterId, message: Message): string | undefined {
     const isEarly = own === '' && this.theirs !== '' && !ALLOWED_BEFORE_JOINING.has(message.kind)
     return isEarly ? NOT_JOINED : undefined

@@ -22,15 +22,18 @@ import { nodeText } from '../process/node-bytes.js'
 import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 import { dialWs } from '../websocket/ws-channel.js'
 
-/** A relayed link tries the direct route again after this long, then at doubling intervals. */
+/** A link that goes through a relay tries the direct route again after this many ms, and then at doubling intervals. */
 const FIRST_RECHECK_MS = 5_000
 const MAX_RECHECK_MS = 300_000
 
-/** The contents of a client's hello, and how it connects. */
+/** The values that a client sends in its handshake, and the settings with which the client connects. */
 export interface WsDialerOptions {
   readonly role?: 'client'
   readonly linkKind: 'client-config' | 'client-replica'
-  /** '' while the id is unknown. Any cluster is then accepted, and `onClusterId` reports its id. */
+  /**
+   * Returns the expected cluster id, or '' while the id is unknown. With '', a server of any cluster is accepted, and
+   * `onClusterId` reports that server's cluster id.
+   */
   readonly clusterId: () => ClusterId
   readonly onClusterId?: (clusterId: ClusterId) => void
   /** True: a server that does not know its cluster id yet is treated as unreachable. */
@@ -79,7 +82,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   readonly #way: Omit<RaceOptions, 'owner'>
   readonly #greeting: Pick<LinkOwner, 'hello' | 'refuse' | 'onClusterId'>
   #race: RouteRace
-  /** Undefined until a route has led to the server. */
+  /** The open link; undefined until one of the routes has reached the server. */
   #link: Link | undefined
   /** The encoded messages that wait until the link exists. */
   #pending: Uint8Array[] = []
@@ -101,7 +104,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
       ...this.#greeting,
       onOpen: (link, route) => {
         this.#link = link
-        // The direct route may have failed only because the server was starting.
+        // Try the direct route again later, because it may have failed only while the server was starting.
         if (route.kind === 'relay') this.#recheckAfter(wasDetoured ? FIRST_RECHECK_MS : 0)
         this.onOpen?.()
         link.sendPending(this.#takePending())
@@ -157,7 +160,10 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
     return this.#pending.splice(0)
   }
 
-  /** Ends a relayed link as soon as the direct route works, so that the owner dials again without the extra hop. */
+  /**
+   * Probes the direct route after `delayMs`. As soon as that route works, the relayed link is closed, so that the
+   * link's owner dials again without the extra hop.
+   */
   #recheckAfter(delayMs: number): void {
     const only = this.#way.routes.direct(this.#way.target)
     if (only === undefined) return

@@ -10,10 +10,10 @@ import { uninitialized } from '../process/node-bytes.js'
 export const FRAME_HELLO = 0xf0
 export const FRAME_REFUSED = 0xf1
 export const FRAME_PING = 0xf2
-/** Message kinds of the codec are below this. */
+/** The lowest first byte of a transport frame. All message kinds of the codec are below this value. */
 export const FIRST_TRANSPORT_KIND = 0xf0
 
-/** The production sizes, with memory that is not zeroed first. */
+/** The fragment and window sizes that are used in production. Buffers are allocated without being zeroed. */
 export const FRAMING: Framing = { ...DEFAULT_FRAMING, allocate: uninitialized }
 
 /** Returns a frame that consists of the byte `kind` followed by `body`. */

@@ -6,8 +6,8 @@ import { DecodeError, GROUPS_PROTOCOL, type GroupName, type StoreId } from '@cop
 import { nodeText } from '../process/node-bytes.js'
 
 /**
- * This byte is above the message kinds and below the transport frames, so a large message with a header can be
- * fragmented.
+ * The first byte of a group header. The value is above all message kinds and below the kinds of transport frames. The
+ * transport therefore treats a message with a header as an ordinary message, and can fragment it.
  */
 const FRAME_OF_GROUP = 0xe0
 
@@ -17,13 +17,16 @@ export interface GroupAddress {
   readonly storeId: StoreId
 }
 
-/** The header of each message of an additional group. */
+/** Builds the header that precedes each message of an additional group and identifies that group. */
 export function groupHeader({ group, storeId }: GroupAddress): Uint8Array {
   const names = [group, storeId].map((name) => nodeText.encode(name))
   return Uint8Array.from([FRAME_OF_GROUP, ...names.flatMap((name) => [name.length, ...name])])
 }
 
-/** The length of the header, or 0 for a message of the first group. */
+/**
+ * Returns the length of a message's group header, or 0 if there is no header. Messages of the server's first group have
+ * no header.
+ */
 export function headerLength(bytes: Uint8Array): number {
   if (bytes[0] !== FRAME_OF_GROUP) return 0
   const storeAt = 2 + (bytes[1] ?? 0)
@@ -32,7 +35,10 @@ export function headerLength(bytes: Uint8Array): number {
   return end
 }
 
-/** Reads the header. `length` is its length, which must not be 0. */
+/**
+ * Reads the group name and store id from a message's group header. `length` is the header's length, which must not be
+ * 0.
+ */
 export function speakerIn(bytes: Uint8Array, length: number): GroupAddress {
   const storeAt = 2 + bytes[1]!
   return {

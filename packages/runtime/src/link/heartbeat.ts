@@ -1,12 +1,13 @@
-// The heartbeat timer that all links of a process share. Links count the timer's beats instead of milliseconds, so that
-// a process does not consider all its peers dead after it has itself stalled.
+// The heartbeat timer that all links of a process share. A link measures silence in ticks of this timer (beats) instead
+// of in milliseconds. The timer does not tick while the process is stalled, so a stall does not make the process
+// consider all its peers dead.
 import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 
 /** The interval at which links check their state. */
 const BEAT_MS = 500
-/** The number of beats without a frame after which a link is closed: 3 s. */
+/** A link is closed after this many heartbeat ticks without a received frame, which is 3 s. */
 export const DEAD_BEATS = 6
-/** The number of beats between pings. */
+/** The number of heartbeat ticks between two pings. */
 export const PING_BEATS = 2
 
 export interface Beating {

@@ -1,5 +1,5 @@
-// The handshake. The first frame of each end of a link gives its identity, cluster and group (PROTOCOL 0). These are
-// validated once, here, so no message repeats them.
+// The handshake of a link (PROTOCOL 0). Each end first sends a hello frame with its identity, cluster and group. These
+// values are validated once, here, so later messages do not repeat them.
 import {
   commonVersion,
   DecodeError,
@@ -22,14 +22,14 @@ export interface Hello {
   /** The highest protocol version that this end supports. Version 0.1.0 neither sends nor reads this field. */
   readonly speaks: number
   readonly role: LinkRole
-  /** '' for a client. */
+  /** The server's id; '' for a client. */
   readonly id: NodeId
   readonly storeId: StoreId
   /**
    * A random id for each process start. It distinguishes a restarted peer from a second connection of the same process.
    */
   readonly incarnation: string
-  /** '' while not yet known. */
+  /** The sender's cluster id; '' while the sender does not know it. */
   readonly clusterId: ClusterId
   readonly group: GroupName
   readonly token: string
@@ -66,14 +66,16 @@ export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
       reason: `protocol version mismatch: one end uses version ${theirs.version}, the other version ${own.version}`,
     }
   }
-  // '' comes from a server that has not learned its cluster id yet, or from a client that asks for it.
+  // An empty cluster id matches any cluster. It comes from a server that has not learned its cluster id yet, or from a
+  // client that is asking for the id.
   if (own.clusterId !== '' && theirs.clusterId !== '' && own.clusterId !== theirs.clusterId) {
     return {
       code: 'WRONG_CLUSTER',
       reason: `cluster mismatch: one end belongs to cluster ${theirs.clusterId}, the other to cluster ${own.clusterId}`,
     }
   }
-  // One config service serves many groups, and replicas that host several groups name the group in each message.
+  // The groups need not match in two cases. A config server serves all groups, and replicas that can host several
+  // groups specify the group in each message.
   const grouped = own.role !== 'config' && theirs.role !== 'config'
   const several = own.role === theirs.role && knowsGroups(commonVersion(own.speaks, theirs.speaks))
   if (grouped && !several && own.group !== theirs.group) {
@@ -86,8 +88,8 @@ export function refusalOf(own: Hello, theirs: Hello): Refusal | undefined {
 }
 
 /**
- * Refuses a hello that does not match the name in the certificate. A client may use a server's certificate, as the CLI
- * does when an operator runs it on that server's host.
+ * Refuses a handshake whose claimed role and id differ from those in the peer's certificate. Clients are exempt,
+ * because a client may use a server's certificate. The CLI does so when an operator runs it on that server's host.
  */
 export function certificateRefusal(peer: CertificateName | undefined, theirs: Hello): Refusal | undefined {
   if (peer === undefined || theirs.role === 'client') return undefined
@@ -116,8 +118,8 @@ export const MAX_TRUSTED_CAS = 8
 const MAX_FIELD_LENGTH = 255
 
 /**
- * Decodes the body of a hello frame. If the hello has another protocol version, only the version is read, so that the
- * refusal can name it.
+ * Decodes the body of a hello (handshake) frame. If the hello has a different protocol version, only the version is
+ * read, so that the refusal can mention that version.
  */
 export function decodeHello(body: Uint8Array): Hello {
   const json = jsonOf(body, 'hello')

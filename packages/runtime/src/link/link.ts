@@ -47,20 +47,26 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 
 export interface LinkOwner {
   /**
-   * True if a client dials through a relay. The certificate then belongs to the relay, which has itself verified the
-   * target server's certificate.
+   * True if a client connects through a relay. The link's certificate then belongs to the relay, not to the target
+   * server. The relay has itself verified the target server's certificate.
    */
   readonly isRelayed?: boolean
-  /** Returns this end's current hello. `theirs` is the hello of the other end, if it has arrived. */
+  /**
+   * Returns the hello (the handshake message) that this end would send now. `theirs` is the other end's hello, if that
+   * has arrived.
+   */
   hello(theirs?: Hello): Hello
   /** Lets the owner refuse the other end for reasons beyond those in hello.ts. */
   refuse(theirs: Hello): Refusal | undefined
   onOpen(link: Link): void
-  /** `speaker` is the group on whose behalf a server sent the message; undefined for the group in its hello. */
+  /**
+   * Called for each received message. `speaker` is the additional group on whose behalf a server sent the message. It
+   * is undefined for the group that the sender gave in its handshake.
+   */
   onMessage(link: Link, message: Message, speaker: GroupAddress | undefined): void
   /** Called once. `refusal` is set if one end refused the hello of the other. */
   onClose(link: Link, reason: string, refusal: Refusal | undefined): void
-  /** Called when the other end sends its cluster id while this end does not know its own. */
+  /** Called when the other end sends its cluster id, if this end does not know its own cluster id yet. */
   onClusterId?(clusterId: ClusterId): void
 }
 
@@ -70,15 +76,20 @@ interface Said {
   readonly speaker: GroupAddress | undefined
 }
 
-/** A socket is destroyed if the other end has not confirmed its close within this time. */
+/**
+ * After a link starts to close, its socket is destroyed unless the other end confirms the close within this many ms.
+ */
 const CLOSE_TIMEOUT_MS = 1_000
 
 export class Link {
   /** Whether this end opened the connection. */
   readonly dialed: boolean
-  /** The other end's hello, once it is accepted. */
+  /** The other end's hello (handshake message), once this end has accepted it. */
   theirs: Hello | undefined
-  /** The protocol version that both ends support. It is the newest until the other end's hello has arrived. */
+  /**
+   * The highest protocol version that both ends support. Until the other end's handshake arrives, the value is the
+   * newest version.
+   */
   version = NEWEST_PROTOCOL
   readonly #channel: Channel
   readonly #owner: LinkOwner
@@ -99,7 +110,7 @@ export class Link {
   receivedBytes = 0
   #silentBeats = 0
   #beats = 0
-  /** Whether a message was sent since the last beat, which makes a ping unnecessary. */
+  /** Whether a message was sent since the last heartbeat tick. If so, no ping is needed. */
   #hasSent = false
   #failure = ''
   #isRefused = false
@@ -149,7 +160,10 @@ export class Link {
     return this.#channel.peer
   }
 
-  /** Marks the link as authenticated, so that it is no longer evicted for new connections. */
+  /**
+   * Marks the link as authenticated. At the connection limit, only unauthenticated links are evicted to make room for
+   * new connections.
+   */
   admit(): void {
     this.#channel.admit?.()
   }
@@ -158,7 +172,10 @@ export class Link {
     return this.#pendingBytes + this.#queue.queuedBytes
   }
 
-  /** Sends a message in the other end's protocol version, or drops it if that version lacks it. */
+  /**
+   * Sends a message, converted to the other end's protocol version. The message is dropped if that version does not
+   * know this kind of message.
+   */
   send(message: Message): void {
     const known = asKnownBy(message, this.version)
     if (known !== undefined) this.sendBytes(encodeMessage(known, nodeText))
@@ -181,12 +198,15 @@ export class Link {
     this.#pendingBytes += length
   }
 
-  /** Whether a large message with this same tail object is still being sent. */
+  /** Whether a large message with this same trailing payload (compared by identity) is still being sent. */
   isSending(tail: Uint8Array): boolean {
     return this.#queue.isSending(tail)
   }
 
-  /** Sends messages that were queued before this link opened. They are encoded for the newest version. */
+  /**
+   * Sends the messages that were queued before this link opened. Those messages were encoded for the newest protocol
+   * version, and are converted if the other end is older.
+   */
   sendPending(pending: readonly Uint8Array[]): void {
     for (const bytes of pending) {
       if (this.version === NEWEST_PROTOCOL) this.sendBytes(bytes)
@@ -246,8 +266,9 @@ export class Link {
   }
 
   /**
-   * Returns false if the two ends belong to different clusters. If this end has learned its cluster id since the hello,
-   * it first announces the id in a ping. On a mismatch, that ping makes the other end close the link.
+   * Whether a message may be sent; false if the two ends belong to different clusters. If this end has learned its
+   * cluster id since the handshake, the method first sends the id in a ping. If the ids differ, that ping makes the
+   * other end close the link.
    */
   #maySend(): boolean {
     const own = this.#owner.hello().clusterId
@@ -255,7 +276,7 @@ export class Link {
     return this.#cluster.mismatch(own) === undefined
   }
 
-  /** Closes the link if the message must not be delivered. */
+  /** Whether a received message may be delivered, given the cluster ids of the two ends. If not, the link is closed. */
   #mayDeliver(message: Message): boolean {
     const own = this.#owner.hello().clusterId
     const isRequest = this.theirs!.role === 'client'
@@ -273,7 +294,8 @@ export class Link {
     try {
       said = this.#messageOf(frame)
     } catch (error) {
-      // Only a decoding error is the other end's fault. A bug in this process must stop it.
+      // Only a decoding error is the other end's fault. Any other error is a bug here, and is rethrown to stop this
+      // process.
       if (!(error instanceof DecodeError)) throw error
       return this.close(`bad frame: ${error.message}`, CLOSE_MALFORMED)
     }
@@ -299,7 +321,8 @@ export class Link {
   }
 
   #decode(bytes: Uint8Array): Said {
-    // Only servers use group headers. On a client's link, that byte is an unknown message kind.
+    // Only servers send group headers. On a client's link, the first byte of such a header is rejected as an unknown
+    // message kind.
     const length = this.#hearsGroups ? headerLength(bytes) : 0
     const message = decodeMessage(length === 0 ? bytes : bytes.subarray(length), this.#kind!, nodeText)
     const speaker = length === 0 ? undefined : speakerIn(bytes, length)
@@ -340,7 +363,8 @@ export class Link {
     this.#finish(refusal.reason, refusal, CLOSE_POLICY)
   }
 
-  // Handles the cluster id in a ping. Either end may learn its id after the hello, and the ids must then still match.
+  // Handles the cluster id in a ping. Either end may learn its cluster id only after the handshake, so the two ids are
+  // compared again here.
   #onPing(clusterId: ClusterId): void {
     if (clusterId === '') return
     this.#cluster.theirs = clusterId

@@ -1,6 +1,6 @@
-// The connection from this process to another server. The server is dialed, with backoff, when there is something to
-// send. If the server has connected to this process, that inbound link is used as well. When both ends dial at once,
-// the link that the server with the lower id dialed is kept.
+// The connection from this process to another server. This process dials the server, with backoff, when there is
+// something to send. If the server has connected to this process, that inbound link is used as well. When both servers
+// dial at once, they keep the link that was opened by the server with the lower id.
 import { backoffMs, NEWEST_PROTOCOL, type NodeId } from '@coppice/protocol'
 import type { Dial } from './channel.js'
 import { Link, type LinkOwner } from './link.js'
@@ -10,12 +10,18 @@ import type { LinkRole } from './hello.js'
 
 const FIRST_BACKOFF_MS = 20
 const MAX_BACKOFF_MS = 500
-/** The bytes of messages that are queued while a peer is dialed. The cores retransmit what they need. */
+/**
+ * The maximum number of message bytes that are queued while a peer is being dialed. Further messages are dropped, and
+ * the protocol cores retransmit them if necessary.
+ */
 const DIAL_QUEUE_BYTES = 4 * 1024 * 1024
 /** The number of addresses that are remembered for a peer. */
 const MAX_ADDRESSES = 4
 
-/** Creates the owner of a dialed link. ServerWire provides it, to validate hellos and receive messages. */
+/**
+ * Creates the callbacks for a link that this server dials. ServerWire provides this function, so that it can validate
+ * handshakes and receive messages.
+ */
 export type OwnerOfDialed = (peer: Peer) => LinkOwner
 
 /** The state of this server's connection to another server. */
@@ -34,8 +40,8 @@ export class Peer {
   readonly #dialChannel: Dial
   readonly #ownerOf: OwnerOfDialed
   /**
-   * The peer's addresses, with the most likely one first. That is the address that was learned last or, after a failed
-   * dial, the next one in the list.
+   * The peer's known addresses, in the order in which they are tried. A newly learned address goes to the front. After
+   * a failed dial, the front address moves to the end.
    */
   #addresses: readonly string[] = []
   #outbound: Link | undefined
@@ -66,7 +72,7 @@ export class Peer {
     return this.#addresses
   }
 
-  /** The role in the hello of the open link; undefined without one. */
+  /** The role that the peer declared in its handshake; undefined if no link is open. */
   get role(): LinkRole | undefined {
     return this.#openLink()?.theirs?.role
   }
@@ -84,17 +90,21 @@ export class Peer {
   }
 
   setAddress(address: string): void {
-    // Reports of addresses can arrive out of order, so a new address does not immediately replace the known ones.
+    // Keep the known addresses when a new one is added, because reports of addresses can arrive out of order.
     if (this.#addresses.includes(address)) return
-    // Abort a pending dial, because a dial of the old address may hang. An open link is kept, because its hello has
-    // verified it. The dial is aborted before the list changes, so that the new address is tried next.
+    // Abort a pending dial, because a dial to the old address may hang. An open link is kept, because its handshake has
+    // proved that it leads to this peer. Abort before changing the list of addresses, so that the new address is tried
+    // next.
     if (this.#outbound?.open === false) this.#outbound.close('the address changed')
     this.#addresses = [address, ...this.#addresses].slice(0, MAX_ADDRESSES)
     this.#backoffMs = FIRST_BACKOFF_MS
     this.#dialNotBefore = 0
   }
 
-  /** Whether the last dial failed for a new reason. The addresses are tried in turn, and each has its own reason. */
+  /**
+   * Whether the last dial failed for a reason that has not been seen recently at that address. Reasons are remembered
+   * per address, because the addresses are tried in turn.
+   */
   isNews(reason: string): boolean {
     const problem = `${this.dialedAt}: ${reason}`
     if (this.#problems.includes(problem)) return false
@@ -102,7 +112,7 @@ export class Peer {
     return true
   }
 
-  /** Sends a message that was encoded for `version`. */
+  /** Sends a message that is already encoded for the protocol version `this.version`. */
   send(bytes: Uint8Array, tail?: Uint8Array): void {
     const link = this.#openLink() ?? this.#outbound ?? this.#dial()
     link?.sendBytes(bytes, tail)
@@ -123,12 +133,12 @@ export class Peer {
     this.#inbound?.close(reason, code)
   }
 
-  /** Closes links whose other end has presented no certificate. The next dial requests one. */
+  /** Closes the links on which the peer has presented no certificate. The next dial will require a certificate. */
   closeUnproved(reason: string, code: number): void {
     for (const link of [this.#outbound, this.#inbound]) if (link?.peer === undefined) link?.close(reason, code)
   }
 
-  /** A link of this peer has exchanged hellos. */
+  /** Called when a link to this peer has completed its handshake. */
   onOpen(link: Link): void {
     const previous = link.dialed ? this.#outbound : this.#inbound
     if (link.dialed) this.#outbound = link
@@ -140,7 +150,7 @@ export class Peer {
     const outbound = this.#outbound
     const inbound = this.#inbound
     if (outbound?.open === true && inbound?.open === true) this.#resolveTwo(link, outbound, inbound)
-    // Messages that wait for the dial can use the inbound link.
+    // Messages that were queued for the unfinished outbound link can be sent on the new inbound link instead.
     else if (!link.dialed && outbound !== undefined) link.sendPending(outbound.takePending())
   }
 
@@ -170,12 +180,14 @@ export class Peer {
   }
 
   #resolveTwo(newest: Link, outbound: Link, inbound: Link): void {
-    // The older link leads to a process that has exited.
+    // If the two links lead to different processes, the peer has restarted, and the older link leads to the exited
+    // process.
     if (outbound.theirs?.incarnation !== inbound.theirs?.incarnation) {
       const stale = newest === outbound ? inbound : outbound
       stale.close('replaced by a newer process')
     } else if (!this.#keepsOutbound) {
-      // The end that dialed the surplus link closes it. The other end reads it until then, so no message is lost.
+      // Of two duplicate links, the unwanted one is closed by the end that dialed it. The other end continues to read
+      // from that link until it closes, so no message is lost.
       outbound.drain('duplicate connection: both ends connected at the same time')
     }
   }

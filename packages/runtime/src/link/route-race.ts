@@ -19,7 +19,7 @@ export interface RaceOptions {
   readonly target: Target
   readonly routes: Routes
   readonly dial: Dial
-  /** The only route to try. Default: all that `routes` knows. */
+  /** If set, only this route is tried. By default, all routes that `routes` offers are tried. */
   readonly only?: Route
   /** Receives the events of the winning link, or `onFailed` if no route leads to the target. */
   readonly owner: Omit<LinkOwner, 'onOpen'> & {
@@ -33,7 +33,7 @@ export class RouteRace {
   readonly #tried = new Set<string>()
   readonly #running = new Set<Link>()
   readonly #failures: Failure[] = []
-  /** An address from the client's URL whose server was asked to relay, but is too old to do so. */
+  /** The address of a server in the client's URL that was asked to relay, but whose release is too old to relay. */
   #tooOld: string | undefined
   #timer: Timer | undefined
   #isOver = false
@@ -43,7 +43,7 @@ export class RouteRace {
     this.#advance()
   }
 
-  /** Ends the attempts that have not won. */
+  /** Closes all connection attempts that are still in progress. A link that has already opened is not affected. */
   cancel(): void {
     this.#isOver = true
     clearTimeout(this.#timer)
@@ -58,7 +58,7 @@ export class RouteRace {
     const isFirst = this.#tried.size === 0
     for (const route of batch) this.#try(route)
     if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#advance, STAGGER_MS) : undefined
-    // The owner sets its callbacks after the constructor has returned.
+    // Continue asynchronously, because the owner sets its callbacks only after the constructor has returned.
     else if (batch.length > 0) setImmediate(this.#advance)
     else if (isFirst) setImmediate(() => this.#fail())
     else this.#fail()
@@ -112,8 +112,9 @@ export class RouteRace {
     if (this.#isOver) return
     this.#isOver = true
     const { target, routes, owner } = this.#options
-    // If the target was last reached by another route, ignore failures of the direct route. The advertised address may
-    // then lead to a different server, such as one of a local cluster, whose refusal does not concern the target.
+    // If the target was last reached by an indirect route, ignore failures of the direct route. On the client's
+    // network, the advertised address may then belong to an unrelated server, such as one of a local cluster. A refusal
+    // by that server says nothing about the target.
     const isDetoured = routes.isDetoured(target)
     const failures = this.#failures.filter(({ route }) => !isDetoured || route.kind !== 'direct')
     const refused = failures.find(

@@ -22,7 +22,9 @@ export interface RoutesOptions {
   readonly entries: readonly string[]
   /** Maps an advertised address to the address to dial instead. */
   readonly addressMap?: Readonly<Record<string, string>> | undefined
-  /** True: advertised addresses are never dialed, because only the entries are known to be safe. */
+  /**
+   * If true, the client never dials advertised addresses, because only the addresses in its URL are known to be safe.
+   */
   readonly entriesOnly?: boolean | undefined
 }
 
@@ -30,7 +32,7 @@ export interface RoutesOptions {
 export interface Target {
   readonly address: string
   readonly role: 'config' | 'replica'
-  /** Undefined to accept whichever server has the address. */
+  /** The server's id, or undefined to accept whichever server has the address. */
   readonly id: NodeId | undefined
 }
 
@@ -42,7 +44,10 @@ export interface Route {
 }
 
 interface Entry {
-  /** The hello of the server that this entry led to last. Behind a load balancer it varies. */
+  /**
+   * The handshake of the server that last answered at this address from the client's URL. Behind a load balancer, the
+   * server can differ each time.
+   */
   hello?: Hello
   failedAtMs?: number
 }
@@ -59,8 +64,8 @@ export class Routes {
   readonly #entriesOnly: boolean
   readonly #entries = new Map<string, Entry>()
   /**
-   * For each address that was once reached directly, the time since which the direct route has been failing, or
-   * undefined if it works.
+   * The addresses that were reached directly at least once. The value is the time at which the direct route began to
+   * fail, or undefined if the route works.
    */
   readonly #direct = new Map<string, number | undefined>()
   /** For each address that was last reached indirectly, the route that was used. */
@@ -96,7 +101,7 @@ export class Routes {
   leadsTo(target: Target, route: Route, hello: Hello): boolean {
     const entry = this.#entries.get(route.address)
     if (entry !== undefined && route.kind !== 'relay') this.#entries.set(route.address, { hello })
-    // An older server ignores the path and answers as itself.
+    // A server that is too old to relay ignores the relay path and answers the connection itself.
     const isAddressed = route.kind === 'direct' || (route.kind === 'relay' && hello.speaks >= RELAY_PROTOCOL)
     const isTarget = is(target, hello, isAddressed || route.path === relayPath(ANY_CONFIG_SERVER))
     if (!isTarget && route.kind === 'direct') this.#direct.delete(target.address)
@@ -119,8 +124,8 @@ export class Routes {
 
   *#batches(target: Target): Generator<readonly Route[]> {
     const detour = this.#detours.get(target.address)
-    // A relay to an arbitrary config server is reused only if any server will do, because it need not lead to the
-    // server that has this address.
+    // A relay route to "any config server" need not lead to the server at this address. Such a route is therefore
+    // reused only if the caller accepts any server.
     if (detour !== undefined && (target.id === ANY_SERVER || detour.path !== relayPath(ANY_CONFIG_SERVER)))
       yield [detour]
     const direct = this.direct(target)
@@ -133,7 +138,8 @@ export class Routes {
     const entries = [...this.#entries].filter(([, { failedAtMs = -Infinity }]) => now - failedAtMs >= ENTRY_BACKOFF_MS)
     const at = (address: string): Route => ({ kind: 'entry', address, path: '/' })
     for (const [address, { hello }] of entries) if (hello !== undefined && is(target, hello, false)) yield [at(address)]
-    // Skip the untried entries if any server will do, because the caller then tries the entries itself.
+    // If the caller accepts any server, skip the untried addresses from the client's URL, because that caller tries
+    // those addresses itself.
     if (own === undefined || target.id !== ANY_SERVER)
       yield entries.filter(([, { hello }]) => hello === undefined).map(([address]) => at(address))
     for (const [address, { hello }] of entries)
@@ -145,7 +151,10 @@ export class Routes {
   }
 }
 
-/** `isAddressed`: the connection is known to have gone to the target's address. */
+/**
+ * Whether the server that sent `hello` is the target. `isAddressed` is true if the connection is known to have gone to
+ * the target's address.
+ */
 function is({ address, role, id }: Target, hello: Hello, isAddressed: boolean): boolean {
   if (hello.role !== role) return false
   return id === undefined || id === ANY_SERVER ? isAddressed || hello.address === address : hello.id === id

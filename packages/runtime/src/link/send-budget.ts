@@ -1,13 +1,14 @@
-// Bounds the total bytes that are queued for the clients of this process. A client that requests much and reads nothing
-// would exhaust the server's memory, so the connection that has been stalled longest is closed first.
+// Bounds the total bytes that are queued for the clients of this process. Without a bound, a client that requests much
+// and reads nothing would exhaust the server's memory. When the bound is exceeded, the connection that has been stalled
+// longest is closed first.
 import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '../time/timers.js'
 
 /** A connection counts against the budget once it has this many bytes queued. */
 const COUNTED_FROM = 1024 * 1024
 /**
- * A connection whose client has read data within this many ms is not closed, unless the queued bytes reach twice the
- * bound.
+ * A connection whose client has read data within this many ms is not closed, unless the total of queued bytes exceeds
+ * twice the budget.
  */
 const STALLED_MS = 500
 
@@ -23,10 +24,15 @@ export class SendBudget {
   readonly #most: number
   readonly #now: () => number
   readonly #above: SendBudget | undefined
-  /** The connections that count against the budget, each with the time since which it has counted. */
+  /**
+   * The connections that have enough queued bytes to count against the budget, each with the time at which it began to
+   * count.
+   */
   readonly #large = new Map<Waiting, number>()
 
-  /** `above` is a larger budget that covers these connections and others. */
+  /**
+   * `most` is the budget in bytes. `above` is an optional larger budget, against which these connections count as well.
+   */
   constructor(most = MAX_SEND_QUEUE_BYTES, now = monotonicMs, above?: SendBudget) {
     this.#most = most
     this.#now = now

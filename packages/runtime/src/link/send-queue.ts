@@ -30,14 +30,14 @@ export class SendQueue implements Waiting {
     return this.#scheduler.waitingBytes + this.#channel.bufferedBytes
   }
 
-  /** Whether a large message with this same tail object is still being sent. */
+  /** Whether a large message with this same trailing payload (compared by identity) is still being sent. */
   isSending(tail: Uint8Array): boolean {
     return this.#scheduler.isSending(tail)
   }
 
   /**
-   * Sends one encoded message. A large message may end in a `tail`, which other messages share and which is sent after
-   * `message`.
+   * Sends one encoded message. For a large message, `tail` may hold the trailing payload, which is sent after
+   * `message`. Several messages may share one tail.
    */
   send(message: Uint8Array, tail?: Uint8Array): void {
     assert(message[0]! < FIRST_TRANSPORT_KIND, 'message kinds are below the transport kinds')
@@ -46,14 +46,14 @@ export class SendQueue implements Waiting {
     this.#scheduler.send(message, tail)
   }
 
-  /** Sends one transport frame ahead of any fragments that are still waiting. */
+  /** Sends one transport frame, such as a hello or a ping, ahead of any fragments that are still waiting. */
   frame(frame: Uint8Array): void {
     if (this.#ended) return
     this.#cork()
     this.#channel.send(frame)
   }
 
-  /** Passes the corked frames to the kernel. Nothing is sent afterwards. */
+  /** Passes the frames that were buffered in this event loop turn to the kernel. Nothing is sent afterwards. */
   end(): void {
     this.#ended = true
     this.#scheduler.clear()

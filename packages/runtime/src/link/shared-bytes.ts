@@ -13,7 +13,10 @@ export class SharedBytes<M extends Message> {
 
   readonly #header: Uint8Array | undefined
 
-  /** `isSame` tells whether two messages have the same encoding in one version. `header` is prepended to each. */
+  /**
+   * `isSame` returns whether two messages have the same encoding, given the same protocol version. `header` is
+   * prepended to each encoded message.
+   */
   constructor(isSame: (a: M, b: M) => boolean, header?: Uint8Array) {
     this.#isSame = isSame
     this.#header = header

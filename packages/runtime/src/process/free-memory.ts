@@ -14,7 +14,10 @@ const TAKEN_V1 = ['total_rss', 'total_shmem']
 const V2 = 'sys/fs/cgroup'
 const V1 = 'sys/fs/cgroup/memory'
 
-/** Returns undefined if the system does not report it. `root` is the root of the file system, which tests replace. */
+/**
+ * Returns the free memory and the memory limit of this process, or undefined if the system does not report them. `root`
+ * is the root of the file system, which tests replace.
+ */
 export function freeMemory(root = '/'): MemoryRoom | undefined {
   const all = [ofMachine(root), ...ofCgroups(root)].filter((room) => room !== undefined)
   return all.toSorted((a, b) => a.freeBytes - b.freeBytes)[0]
@@ -28,7 +31,10 @@ function ofMachine(root: string): MemoryRoom | undefined {
   return freeBytes >= 0 && limitBytes > 0 ? { freeBytes, limitBytes } : undefined
 }
 
-/** One entry for each cgroup limit above this process. In a container, only its own limits are visible. */
+/**
+ * Returns the free memory and the limit for this process's cgroup and each of its ancestors. Inside a container, only
+ * the container's own limits are visible.
+ */
 function ofCgroups(root: string): (MemoryRoom | undefined)[] {
   const found: (MemoryRoom | undefined)[] = []
   for (const line of textOf(join(root, 'proc/self/cgroup')).split('\n')) {
@@ -47,7 +53,7 @@ function upFrom(path: string): string[] {
 }
 
 function ofCgroup(dir: string, limitFile: string, taken: readonly string[]): MemoryRoom | undefined {
-  // The file is empty if it does not exist, and contains "max" if there is no limit.
+  // The text is '' if the file does not exist, and "max" if there is no limit. Both parse as NaN.
   const limitBytes = Number.parseInt(textOf(join(dir, limitFile)))
   if (!(limitBytes < NO_LIMIT)) return undefined
   let used = 0

@@ -19,7 +19,7 @@ export interface Logger {
 
 /** The options of `createLogger`. */
 export interface LoggerOptions {
-  /** Written into every line. */
+  /** The id of the process, which is written into every log line. */
   readonly id: string
   readonly role: 'config' | 'replica' | 'client'
   readonly group?: string

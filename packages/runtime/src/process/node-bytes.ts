@@ -1,4 +1,4 @@
-// Bytes and strings through Buffer's native methods, behind BytesPort and TextPort.
+// Implements BytesPort and TextPort, the conversions between bytes and strings, with Buffer's native methods.
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort, TextPort } from '@coppice/protocol'
 
@@ -14,7 +14,7 @@ interface NativeMethods {
 }
 const { latin1Slice, utf8Slice, latin1Write, utf8Write } = Buffer.prototype as unknown as NativeMethods
 
-/** Up to this length, a loop is several times faster than a call into native code. */
+/** For strings up to this length, a JavaScript loop is several times faster than a call into native code. */
 const SHORT = 32
 
 /** The BytesPort of Node: native methods of Buffer and zlib. */

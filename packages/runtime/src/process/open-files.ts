@@ -1,6 +1,6 @@
-// Divides the process's limit of open files. A part is reserved for the servers' log segments, stores and peers, and
-// client connections get the rest, however many servers the process runs. A margin above the clients' share allows the
-// server to accept further connections only to report that it is full.
+// Divides the process's limit of open files. One part is reserved for the servers' log segments, stores and links to
+// peers. Client connections get the rest, however many servers the process runs. A few connections beyond the clients'
+// share are still accepted, only to tell those clients that the server is full.
 import { readFileSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { monotonicMs } from '../time/timers.js'
@@ -12,13 +12,16 @@ import { monotonicMs } from '../time/timers.js'
 const RESERVED_PART = 1 / 4
 const MIN_RESERVED = 64
 const MAX_RESERVED = 1_024
-/** Opening a file is retried for this long when descriptors have run out, because connections close in the meantime. */
+/**
+ * When file descriptors have run out, opening a file is retried for this many ms. A retry can succeed because
+ * connections close in the meantime.
+ */
 const TIMEOUT_MS = 10_000
 const AGAIN_MS = 50
 
 /**
- * The connection limits of this process. Above `clients` connections, a client is refused after its hello. Above `all`
- * connections, a connection is refused before anything is read from it.
+ * The connection limits of this process. With more than `clients` connections, a new client is refused after its
+ * handshake. With more than `all` connections, a new connection is refused before anything is read from it.
  */
 export interface ConnectionLimits {
   readonly files: number
@@ -58,15 +61,18 @@ let limits: ConnectionLimits | undefined
 export const accepted = {
   count: 0,
   /**
-   * The limits are computed once, preferably before there are connections. The computation may use the process report,
-   * which lists every connection and so gets slower as they grow in number.
+   * The limits are computed once, preferably before any connection is accepted. The computation may use Node's process
+   * report, which lists every connection and is therefore slow when there are many.
    */
   get limits(): ConnectionLimits {
     return (limits ??= connectionLimits(mostOpenFiles()))
   },
 }
 
-/** The number of accepted connections, its limit, and the limit of open files from which that is derived. */
+/**
+ * Returns the number of accepted connections (`count`) and the limit on client connections (`most`). `files` is the
+ * limit of open files, from which `most` is derived.
+ */
 export function acceptedConnections(): { readonly count: number; readonly most: number; readonly files: number } {
   const { clients: most, files } = accepted.limits
   return { count: accepted.count, most, files }

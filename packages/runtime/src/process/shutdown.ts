@@ -9,8 +9,8 @@ export interface ShutdownOptions {
   /** The process exits after this long even if `stop` has not finished. Default: 10 s. */
   readonly deadlineMs?: number
   /**
-   * A second signal exits the process immediately, unless it comes within this time of the first. Under npm, one Ctrl-C
-   * arrives twice: from the terminal and from npm. Default: 1 s.
+   * A second signal within this many ms of the first is ignored; a later one exits the process immediately. The delay
+   * is needed because under npm one Ctrl-C arrives twice, from the terminal and from npm. Default: 1 s.
    */
   readonly echoMs?: number
   /** Ends the process; replaced in tests. */
@@ -23,8 +23,8 @@ const EXIT_FAILED = 1
 const EXIT_INTERRUPTED = 130
 
 /**
- * Runs `stop` at the first signal. Exits with 0 when it has finished, and with 1 when it fails or times out. Returns a
- * function that removes the handlers.
+ * Runs `stop` at the first SIGTERM or SIGINT. The process exits with 0 when `stop` has finished, and with 1 when `stop`
+ * fails or times out. Returns a function that removes the signal handlers.
  */
 export function onShutdownSignals(
   stop: (signal: ShutdownSignal) => Promise<void>,

@@ -22,8 +22,9 @@ export interface CallerCredentials {
 export function callerWho({ peer, secure, token, group }: CallerCredentials, door: Door): Caller {
   if (door === 'open') return ANYBODY
   const isServer = peer !== undefined && peer.role !== 'client'
-  // A certificate token is valid only if a server presents it on behalf of a client, and it then grants that client's
-  // rights. From any other caller it proves nothing.
+  // A certificate token stands for a client's certificate and is not a secret. It is therefore valid only when a server
+  // presents it on behalf of that client, and it then grants the client's rights. From any other caller it grants
+  // nothing.
   if (isCertificateToken(token))
     return door === 'closed' ? { kind: 'token', hash: tokenHash(isServer ? token : ''), group } : WITHOUT_TOKEN
   // A server's certificate is accepted in every authentication mode, because an operator must be able to create tokens

@@ -8,8 +8,8 @@ export interface ObservedClient {
   /** The remote host:port. */
   readonly address: string
   /**
-   * The fingerprints of the CAs that the client reports that it trusts. Undefined for older clients, which do not
-   * report them.
+   * The fingerprints of the CAs that the client trusts, according to its handshake. Undefined for older clients, which
+   * do not send the fingerprints.
    */
   readonly trusts: readonly string[] | undefined
 }
@@ -20,7 +20,7 @@ export interface ClientObserver {
   onServed(): void
   /** The client sent a request that may change the cluster's configuration or its tokens. */
   onAdminRequest(message: Message): void
-  /** The server sent the result of such a request, or refused a request for lack of authorisation. */
+  /** The server sent the result of an admin or token request, or refused any request for lack of authorisation. */
   onOutcome(message: Message): void
   onClose(): void
 }

@@ -15,7 +15,7 @@ export interface GroupBinding<R extends ServerRole> extends GroupAddress {
 }
 
 export class GroupBindings<R extends ServerRole> {
-  /** The group in the server's hello. */
+  /** The server's first group, which is the group that the server gives in its handshake. */
   readonly #first: GroupBinding<R>
   readonly #role: R
   readonly #additional = new Map<GroupName, GroupBinding<R>>()
@@ -52,23 +52,23 @@ export class GroupBindings<R extends ServerRole> {
   }
 
   /**
-   * A request for an unknown group goes to the first group, which authorizes the caller before it reports that the
-   * group is unknown.
+   * Routes an HTTP request to its group. A request for an unknown group goes to the first group's handler, which
+   * authorizes the caller before reporting that the requested group is unknown.
    */
   readonly #onRequest: OnRequest = (request, response, asker) => {
     const binding = this.of(groupInPath(request.url) ?? this.#first.group) ?? this.#first
     return binding.requests?.(request, response, asker) ?? false
   }
 
-  /** An HTTP/2 connection names no group, so it belongs to the first one. */
+  /** An HTTP/2 connection does not select a group, so the server's first group handles it. */
   readonly onRequest: OnRequest = Object.assign(this.#onRequest, {
     http2: (connection: Http2Connection) => this.#first.requests?.http2?.(connection) ?? false,
   })
 }
 
 /**
- * Returns the group that a message is for. A config server serves all groups, so its messages name the group
- * themselves.
+ * Returns the group that a message is for. A config server serves all groups, so each of its messages has a `group`
+ * field.
  */
 function groupOf(theirs: Hello, message: Message, speaker: GroupAddress | undefined): GroupName | undefined {
   if (theirs.role !== 'config') return speaker?.group ?? theirs.group

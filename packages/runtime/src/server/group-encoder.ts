@@ -1,5 +1,5 @@
-// Encodes the messages that one group sends to other servers, in each peer's protocol version and only once for peers
-// that get the same bytes.
+// Encodes the messages that one group sends to other servers, in each peer's protocol version. A message that is
+// identical for several peers is encoded only once.
 import {
   asKnownBy,
   encodeHead,
@@ -23,7 +23,9 @@ export class GroupEncoder {
   readonly #appends: SharedBytes<Append>
   readonly #proposals: SharedBytes<Message>
 
-  /** `speaker` is undefined for the group in the server's hello. */
+  /**
+   * `speaker` identifies the additional group whose messages are encoded. It is undefined for the server's first group.
+   */
   constructor(speaker?: GroupAddress) {
     this.#header = speaker === undefined ? undefined : groupHeader(speaker)
     this.#appends = new SharedBytes<Append>(isSameAppend, this.#header)
@@ -49,8 +51,8 @@ export class GroupEncoder {
   #encode(message: Message, version: number): Uint8Array {
     // Encode an append only once, because the same record goes to every backup in this turn.
     if (message.kind === 'append') return this.#appends.of(message, version)
-    // Encode a proposal only once. It holds a whole register with its history, so it is the largest control message,
-    // and it goes to all config servers while writes are paused.
+    // Encode a Paxos proposal only once. A proposal is the largest control message, because it holds a group's whole
+    // register with its history. It is also urgent, because it goes to all config servers while writes are paused.
     if (message.kind === 'propose') return this.#proposals.of(message, version)
     return this.#headed(encodeMessage(message, nodeText))
   }

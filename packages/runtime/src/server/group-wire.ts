@@ -27,7 +27,7 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
   readonly #leave: () => void
   #closed = false
 
-  /** `leave` removes the group's binding. */
+  /** `leave` is called on close, and unregisters the group from the server process. */
   constructor(shared: SharedWire, binding: GroupBinding<R>, leave: () => void) {
     this.#shared = shared
     this.#binding = binding
@@ -35,7 +35,7 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
     this.#leave = leave
   }
 
-  /** The process listens already. */
+  /** Only returns the address, because the process is already listening. */
   async listen(): Promise<string> {
     return this.#shared.address
   }

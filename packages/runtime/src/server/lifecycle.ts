@@ -15,7 +15,7 @@ export interface ServerStopped {
 export interface RunningServer {
   /** The host:port that the server listens on. */
   readonly address: string
-  /** The host:port that it advertises to clients and other servers. */
+  /** The host:port that the server advertises to clients and other servers. */
   readonly advertised?: string | undefined
   /**
    * Asks the cluster to continue without this server. Resolves when the cluster has done so, when no change is needed,
@@ -25,7 +25,10 @@ export interface RunningServer {
   leave(withinMs: number): Promise<void>
   /** Stops gracefully: accepts no new work, makes queued writes durable, and closes the store. */
   stop(): Promise<void>
-  /** Settles once, after `stop` or after a halt. A halt does not wait for the disk, which may never respond. */
+  /**
+   * Settles once, after `stop` or after the server has halted on a fatal error. After a fatal error the promise settles
+   * without waiting for the disk, which may never respond.
+   */
   readonly stopped: Promise<ServerStopped>
 }
 
@@ -48,13 +51,13 @@ export interface LivingServer {
   /** The data directory; undefined for a server in memory. */
   readonly dataDir: string | undefined
   readonly store: { close(): Promise<void>; abandon(): Promise<void> }
-  /** The address that it advertises, once it has started. */
+  /** The address that the server advertises; undefined until the server has started. */
   readonly advertised?: string | undefined
   /** Starts to listen and to take part in the cluster. Resolves to the bound address. */
   start(): Promise<string>
   /**
-   * Asks the core to leave; the core calls `left` later. Returns false if no core is running, so that other servers are
-   * not waiting for this one.
+   * Asks the protocol core to leave the cluster; the core calls `left` when it is done. Returns false if no core is
+   * running, in which case no other server depends on this one.
    */
   leave(): boolean
   suspend(): void
@@ -81,7 +84,10 @@ export class ServerLife {
     return this.#ending !== undefined
   }
 
-  /** Whether the server was asked to leave. A core that is loaded later must leave too. */
+  /**
+   * Whether the server was asked to leave the cluster. If the protocol core is loaded only after that request, the core
+   * must then leave too.
+   */
   get leaving(): boolean {
     return this.#onLeft !== undefined
   }
@@ -99,7 +105,7 @@ export class ServerLife {
     }
   }
 
-  /** The core has left. */
+  /** Called when the protocol core has finished leaving the cluster. */
   left(): void {
     this.#onLeft?.()
   }
@@ -112,7 +118,10 @@ export class ServerLife {
     this.#settle({ exitCode: 0, reason: 'stopped' })
   }
 
-  /** Stops after a fatal error. Does not wait for the store, because its disk may be the cause. */
+  /**
+   * Stops the server after a fatal error. The method does not wait for the store to close, because the disk may have
+   * caused the error.
+   */
   halt(reason: string): void {
     if (this.ended) return
     const { logger } = this.#server

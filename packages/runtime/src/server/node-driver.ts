@@ -8,15 +8,21 @@ import { afterSending } from '../time/turn.js'
 
 /** A core as the driver sees it. The fields that only some cores have are optional. */
 export interface DrivenCore<I, E> extends Core<I, E> {
-  /** The core has an open batch, and needs `flush` at the end of this turn. */
+  /** True if the core has an unfinished batch, and needs a `flush` input at the end of this event loop turn. */
   readonly wantsFlush?: boolean
-  /** The core has background work, and needs `apply` after this turn's messages have been sent. */
+  /**
+   * True if the core has background work, and needs an `apply` input after the messages of this event loop turn have
+   * been sent.
+   */
   readonly wantsApply?: boolean
-  /** The core has a capture in progress, and needs `capture` when there is time. */
+  /**
+   * True if the core is capturing its state piece by piece, as for a snapshot, and needs a `capture` input when there
+   * is time.
+   */
   readonly wantsCapture?: boolean
   /**
-   * The core is quiescent: it needs no input and no health check before `wakeAt`. With a shared timer it then costs
-   * nothing.
+   * True if the core is quiescent: it needs no input and no health check before `wakeAt`. A core that uses the shared
+   * timer is then skipped by that timer.
    */
   readonly resting?: boolean
   /** The core has no work and relies on no lease. The driver then checks the process only when it wakes the core. */
@@ -28,7 +34,10 @@ type MessageOf<E> = Extract<E, { readonly kind: 'send' }> extends { readonly mes
 type AnswerOf<E> = Extract<E, { readonly kind: 'reply' }> extends { readonly message: infer C } ? C : never
 type WriteOf<E> = Extract<E, { readonly kind: 'write' }> extends { readonly writes: readonly (infer W)[] } ? W : never
 type Common<E> = CommonEffect<MessageOf<E>, AnswerOf<E>, WriteOf<E>>
-/** The effects of E that only its own host can execute. */
+/**
+ * The effects in `E` that are specific to one kind of core. The driver passes them to its `other` option instead of
+ * executing them.
+ */
 export type OtherEffect<E> = Exclude<E, { readonly kind: Common<E>['kind'] }>
 
 /** The part of ServerWire the driver uses. */
@@ -38,14 +47,14 @@ export interface DriverWire<E> {
   reply(connection: ConnectionId, message: AnswerOf<E>): void
 }
 
-/** A core and what executes its effects. */
+/** A protocol core, and the objects and callbacks that execute its effects. */
 export interface NodeDriverOptions<I, E> {
   readonly core: DrivenCore<I, E>
   readonly clock: Clock
   readonly wire: DriverWire<E>
   /**
-   * Makes `writes` durable, then calls `durable` (or gives the `written` input itself), in the order of the calls (R2).
-   * `durable` does nothing if the core has been replaced in the meantime.
+   * Makes `writes` durable, in the order of the calls (R2). The implementation then either calls `durable` or passes
+   * the `written` input to the core itself. `durable` does nothing if the core has been replaced in the meantime.
    */
   write(token: number, writes: readonly WriteOf<E>[], durable: () => void): void
   /** Effects that are not common to all cores. */
@@ -54,14 +63,15 @@ export interface NodeDriverOptions<I, E> {
   onHalt(reason: string): void
   onEvent(name: EventName, fields: Readonly<Record<string, unknown>>): void
   /**
-   * Returns the input that reports the process's health to the core, or undefined. It is called every 100 ms, and
-   * before any other input after a stall or a clock jump. `sleptMs` is the event loop's delay, or 0 if the loop was on
-   * time.
+   * Returns the input that reports the process's health to the core, or undefined. The driver calls this function every
+   * 100 ms. After a stall or a clock jump, the driver also calls it before delivering any other input. `sleptMs` is the
+   * event loop's delay, or 0 if the loop was on time.
    */
   readonly health?: (sleptMs: Millis) => I | undefined
   /**
-   * True if the core is one of many in this process that share one timer. A wake-up that is not due soon may then be up
-   * to 100 ms late, and health is reported only once a second unless something has changed.
+   * True if the core shares one timer with many other cores in this process. A wake-up may then be up to 100 ms late,
+   * unless it was requested at short notice. Health is then reported only once a second, or after a stall or a clock
+   * jump.
    */
   readonly pulsed?: boolean | undefined
 }
@@ -75,7 +85,7 @@ const IDLE_HEALTH_MS = 400
 const STALL_MS = 100
 /** The number of ticks of the shared timer between two health reports to a core that uses that timer. */
 const HEALTH_PULSES = 10
-/** Even under load, a capture gets time for one piece at this interval, in ms. */
+/** Even under load, a core that is capturing its state may capture one piece at least this often, in ms. */
 const MAX_CAPTURE_INTERVAL_MS = 10
 
 const TICK = { kind: 'tick' } as const
@@ -100,7 +110,7 @@ export class NodeDriver<I, E> {
   #suspended = false
   #cancelWake: (() => void) | undefined
   #wakeSetFor: Millis = Infinity
-  /** The wake-up time that the shared timer is responsible for. */
+  /** The core's wake-up time, if the shared timer rather than a dedicated timer will wake the core. */
   #pulseFor: Millis = Infinity
   #pulses = 0
   /** The shared timer skips this core, because it is quiescent. */
@@ -114,7 +124,7 @@ export class NodeDriver<I, E> {
   #applySet = false
   #inputsThisTurn = 0
   #capturedAt: Millis = -Infinity
-  /** Distinguishes the write completions of a replaced core from those of the current one. */
+  /** Incremented whenever the core is replaced. A write completion from an earlier generation is ignored. */
   #generation = 0
 
   constructor(options: NodeDriverOptions<I, E>) {
@@ -147,7 +157,8 @@ export class NodeDriver<I, E> {
   input(input: I): void {
     if (this.#stopped || this.#core === undefined) return
     this.#inputsThisTurn++
-    // No health check was due while the core was quiescent, so that time is not a stall.
+    // No health checks run while the core is quiescent. Reset their schedule, so that the gap is not mistaken for a
+    // stall.
     if (this.#resting) this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
     if (this.#stepping || this.#suspended) {
       this.#queue.push(input)
@@ -158,7 +169,9 @@ export class NodeDriver<I, E> {
     this.#run(input)
   }
 
-  /** Sets the core. With undefined, as while a core is being loaded, inputs are dropped like lost messages. */
+  /**
+   * Replaces the core. While the core is undefined, for example during loading, inputs are dropped like lost messages.
+   */
   replaceCore(core: DrivenCore<I, E> | undefined): void {
     this.#core = core
     this.#doubtTold = 0
@@ -177,8 +190,8 @@ export class NodeDriver<I, E> {
   }
 
   /**
-   * The core gets no input until `resume`, as under SIGSTOP: timers are skipped and inputs are queued. The caller must
-   * bound the inputs in the meantime.
+   * Suspends the core until `resume`, like SIGSTOP: timers are skipped and inputs are queued. The queue is unbounded,
+   * so the caller must limit the inputs in the meantime.
    */
   suspend(): void {
     this.#suspended = true
@@ -279,7 +292,8 @@ export class NodeDriver<I, E> {
     this.#applySet = false
     const core = this.#core
     if (core === undefined || this.#stopped || this.#suspended) return
-    // A write that completed in this turn may release messages, which are sent first.
+    // Postpone `apply` if the core wants a flush. A disk write that completed in this turn may have released messages,
+    // and those must be sent first.
     if (core.wantsFlush !== true && core.wantsApply === true) this.#run(APPLY as I)
     else this.#afterStep()
   }
@@ -301,8 +315,8 @@ export class NodeDriver<I, E> {
     this.#afterStep()
   }
 
-  // Sets the core's single wake-up timer. If the wake-up is only postponed, the timer is not reset until the old time
-  // is reached.
+  // Sets the core's single wake-up timer. If the core moves its wake-up to a later time, the timer is left unchanged
+  // and is set again when it fires.
   #armWake(at: Millis): void {
     if (
       this.#options.pulsed === true &&
@@ -345,8 +359,8 @@ export class NodeDriver<I, E> {
   }
 
   /**
-   * Sets the timer of an idle core. One timer serves both its ticks and its health checks, and is moved after every
-   * step.
+   * Sets the timer of an idle core. This one timer triggers both the core's ticks and its health checks, and is
+   * rescheduled after every step.
    */
   #armIdleWake(wakeAt: Millis): void {
     const now = this.#clock.now()
@@ -365,7 +379,10 @@ export class NodeDriver<I, E> {
     if (!this.#stopped && !this.#idle) this.#armHealth()
   }
 
-  /** The clocks are compared for each input, because any input may be the first one after the host was suspended. */
+  /**
+   * Whether a clock has jumped or the process has stalled since the last health check. This is checked for every input,
+   * because any input may be the first one after the host was suspended.
+   */
   #hasNews(): boolean {
     const latest = latestOf(this.#clock)
     const doubt = this.#clock.doubtMs ?? 0

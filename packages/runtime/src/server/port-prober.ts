@@ -5,8 +5,8 @@ import type { PortState } from '../websocket/probe-port.js'
 import { setTimeout } from '../time/timers.js'
 
 /**
- * The delays between probes, in ms. Several probes are needed because an exiting process closes its sockets one by one,
- * and may close the listening socket last.
+ * The delays between probes of a server's port, in ms. Several probes are needed because an exiting process closes its
+ * sockets one by one, and may close the listening socket last.
  */
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 

@@ -10,12 +10,13 @@ const TIMEOUT_MS = 10_000
 const PAUSE_MS = 500
 
 /**
- * Returns `bound`, or for a wildcard address the source address of the route to one of `others`. Rejects with a
- * StartupError that names the flag if there is no such route.
+ * Returns the address that a server should advertise. That is `bound`, unless `bound` is a wildcard address. In that
+ * case it is this host's source address on the route to one of `others`. If there is no such route, rejects with a
+ * StartupError that suggests --advertise.
  */
 export async function reachableAddress(bound: string, others: readonly string[]): Promise<string> {
   const at = parseHostPort(bound)
-  // A transport without TCP has addresses of its own.
+  // Return an address that is not host:port unchanged, because a transport without TCP has its own address format.
   if (at === undefined || !isEveryInterface(at.host)) return bound
   const { port } = at
   const hosts = others.flatMap((address) => parseHostPort(address) ?? [])

@@ -24,7 +24,7 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 import { TokenShares } from './token-shares.js'
 import type { InboundRole, ServerRole, WireHandlers, WireMessages } from './wire-types.js'
 
-/** The timeout of a request that has no link of its own. */
+/** The timeout in ms for a single request that arrives without a client link, such as over HTTP. */
 const VISIT_MS = 5_000
 
 const REFUSALS: ReadonlySet<Message['kind']> = new Set(['denied', 'refused', 'watchEnd'])
@@ -35,9 +35,12 @@ export class ServerClients<R extends ServerRole> {
   readonly #links = new Map<ConnectionId, Link>()
   readonly #observers = new Map<ConnectionId, ClientObserver>()
   readonly #shares = new TokenShares()
-  /** Connections that need a token and have not been served yet, so that their token may be invalid. */
+  /**
+   * Connections that need a token and have not yet received a successful reply. Their tokens may still turn out to be
+   * invalid.
+   */
   readonly #unverified = new Set<ConnectionId>()
-  /** The callbacks of single requests without a link, such as those over HTTP. */
+  /** The reply callbacks of single requests that arrived without a client link, such as over HTTP. */
   readonly #visitors = new Map<ConnectionId, (answer: WireMessages[R]['answer']) => void>()
   #door: Door
   #nextConnection = 1
@@ -48,7 +51,7 @@ export class ServerClients<R extends ServerRole> {
     this.#door = door
   }
 
-  /** The reason why a client with this hello exceeds a limit, or undefined. */
+  /** Returns a refusal if the client's token has reached its limit of connections; otherwise undefined. */
   refuse({ token }: Hello): Refusal | undefined {
     const reason = token === '' || this.#door === 'open' ? undefined : this.#shares.problem(tokenHash(token))
     return reason === undefined ? undefined : { code: 'OVERLOADED', reason }
@@ -113,7 +116,8 @@ export class ServerClients<R extends ServerRole> {
     const known = asKnownBy(message as Message, link.version)
     if (known === undefined) return
     const tail = tailOf(known)
-    // A large change may go to many watchers, so its bytes are sent without a copy.
+    // A large change may go to many watchers, so the change's bytes are shared instead of being copied into each
+    // message.
     if (tail === undefined || tail.length <= FRAGMENT_BYTES) link.sendBytes(encodeMessage(known, nodeText))
     else link.sendBytes(encodeHead(known as BulkMessage, nodeText), tail)
   }

@@ -36,7 +36,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   /** The groups hosted here, and their clients. */
   readonly #bindings: GroupBindings<R>
   readonly #first: GroupBinding<R>
-  /** Connections that have not finished their hello. */
+  /** Connections that have not finished their handshake. */
   readonly #unidentified = new Set<Link>()
   #listener: Listener | undefined
   #closed = false
@@ -75,7 +75,10 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return this.#listener.address
   }
 
-  /** Adds an additional group to this process, and returns its connections. Throws if the group is already hosted. */
+  /**
+   * Adds an additional group to this process, and returns the object through which that group sends and receives.
+   * Throws if the group is already hosted.
+   */
   join(group: GroupOnWire<R>): HostWire<R> {
     const binding = this.#bindingOf(group)
     this.#bindings.add(binding)
@@ -154,7 +157,10 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     await this.#listener?.close()
   }
 
-  /** The server relays only to servers of the cluster, so a client cannot use it to reach anything else. */
+  /**
+   * Returns the addresses to which a client's request for `address` may be relayed. Only servers of the cluster
+   * qualify, so a client cannot use the relay to reach any other host.
+   */
   #relayTargets(address: string): readonly string[] | 'self' {
     const peers = [...this.#peers.values()]
     if (address === this.#options.address?.()) return 'self'
@@ -172,7 +178,9 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return { group, storeId, handlers, requests, clients: new ServerClients(handlers, logger, this.#door) }
   }
 
-  /** A client gets the hello of the group that it asked for. */
+  /**
+   * Builds this server's handshake message. For a client, the message describes the group that the client asked for.
+   */
   #hello(theirs?: Hello): Hello {
     const { role, id, clusterId } = this.#options
     const { group, storeId } = (theirs?.role === 'client' ? this.#bindings.of(theirs.group) : undefined) ?? this.#first
@@ -280,7 +288,10 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     }
   }
 
-  /** A config server keeps the clients of all groups in one set. */
+  /**
+   * Returns the client connections of the group in a client's handshake. A config server keeps the clients of all
+   * groups in one set.
+   */
   #clientsOf({ group }: Hello): ServerClients<R> {
     return (this.#bindings.of(group) ?? this.#first).clients
   }
@@ -311,7 +322,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   #refuseServer(theirs: Hello): Refusal | undefined {
     if (!isName(theirs.id)) return { code: 'BAD_HELLO', reason: 'a server must send its id' }
-    // Another process has this server's id, and must not be mistaken for it.
+    // Refuse a peer that claims this server's own id, so that the two processes are not confused.
     if (theirs.id === this.#options.id)
       return { code: 'WRONG_SERVER', reason: `the peer uses the id of this server, ${theirs.id}` }
     const reason = this.#options.refuseStore?.({ id: theirs.id, storeId: theirs.storeId })

@@ -1,7 +1,7 @@
-// Fences a server whose cluster has been replaced by a restore or a recovery (PROTOCOL P8). Two such servers could
-// otherwise form a quorum and serve old data to clients that still have their addresses. The server is fenced only if
-// the newer cluster answers at an address that the server dials as one of its peers. A copy of the cluster that was
-// restored elsewhere therefore fences no server.
+// Fences a server (stops it and bars it from restarting) if its cluster has been replaced by a restore or a recovery
+// (PROTOCOL P8). Two such servers could otherwise form a quorum and serve old data to clients that still have their
+// addresses. A server is fenced only if the newer cluster answers at the address of one of the server's peers. A copy
+// of the cluster that was restored elsewhere therefore fences no server.
 import { supersedes, type ClusterId } from '@coppice/protocol'
 import { fenceOf, setFence } from '../disk/fence.js'
 import { askHttp, type Connect } from '../http/client.js'
@@ -11,11 +11,11 @@ const ASK_TIMEOUT_MS = 5_000
 
 /** @internal */
 export interface SuccessorCheckOptions {
-  /** Undefined for a server in memory, which is never fenced. */
+  /** The server's data directory. Undefined for an in-memory server, which is never fenced. */
   readonly dataDir: string | undefined
   readonly connect: Connect | undefined
   readonly clusterId: () => ClusterId
-  /** Stops the server. The fence is on the disk by then. */
+  /** Stops the server. It is called after the FENCED file, which prevents a restart, has been written. */
   readonly halt: (reason: string) => void
 }
 
@@ -27,14 +27,17 @@ export class SuccessorCheck {
     this.#options = options
   }
 
-  /** Takes the fields of a `linkRefused` event. */
+  /**
+   * Handles a `linkRefused` event, given its fields. If the peer belongs to another cluster, checks whether that
+   * cluster has replaced this server's cluster.
+   */
   async onRefused({ code, address }: LogFields): Promise<void> {
     if (code === 'WRONG_CLUSTER' && typeof address === 'string') await this.ask(address)
   }
 
   /**
-   * Asks the server at `address` for its cluster id, and fences the local server if that cluster has replaced the local
-   * server's cluster.
+   * Asks the server at `address` for its cluster id. If the remote cluster has replaced the local server's cluster, the
+   * local server is stopped and barred from restarting.
    */
   async ask(address: string, withinMs = ASK_TIMEOUT_MS): Promise<void> {
     const { dataDir, connect, clusterId, halt } = this.#options
@@ -53,7 +56,9 @@ export class SuccessorCheck {
   }
 }
 
-/** A peer that is down, or is not a server of Coppice, proves nothing; the result is then undefined. */
+/**
+ * Returns the cluster id of the server at `address`, or undefined if that server is down or is not a Coppice server.
+ */
 async function clusterAt(address: string, connect: Connect, withinMs: number): Promise<ClusterId | undefined> {
   try {
     const { body } = await askHttp(address, '/process', connect, { withinMs })

@@ -4,7 +4,10 @@ import { MAX_SEND_QUEUE_BYTES } from '@coppice/protocol'
 import { accepted } from '../process/open-files.js'
 import { clientBudget, SendBudget } from '../link/send-budget.js'
 
-/** One token's fraction of the client connections, and of the bytes that may be queued. */
+/**
+ * The fraction of all client connections that one access token may use. BYTES_PART is the token's fraction of the
+ * queued bytes.
+ */
 const CONNECTIONS_PART = 3 / 4
 const BYTES_PART = 1 / 2
 

@@ -45,10 +45,11 @@ export interface WireHandlers<R extends ServerRole> {
   onMessage(from: Sender, message: WireMessages[R]['hears']): void
   onClient(connection: ConnectionId, message: WireMessages[R]['client'], version: number): void
   /**
-   * Reports a client's identity before its first message, and again when it changes. Not called without authentication.
+   * Reports a client's identity before the client's first message, and again when the identity changes. Not called
+   * while authentication is disabled.
    */
   onCaller(connection: ConnectionId, caller: Caller): void
-  /** Called once when a client's connection has closed. No message from it follows. */
+  /** Called once when a client's connection has closed. No further message from that client connection is delivered. */
   onClientGone(connection: ConnectionId): void
   /** Creates the observer that audits a new client connection. */
   observe?(client: ObservedClient): ClientObserver
@@ -59,13 +60,16 @@ export interface WireHandlers<R extends ServerRole> {
   onServerGone?(server: ServerStore): void
 }
 
-/** The handlers of an accepted connection, chosen by the role in its hello. */
+/**
+ * The handlers of an accepted connection, chosen by the role (client or server) that the other end gave in its
+ * handshake.
+ */
 export interface InboundRole {
   onMessage(message: Message, speaker: GroupAddress | undefined): void
   onClose(reason: string): void
 }
 
-/** The connections of a server, as its shell uses them. */
+/** The interface through which a server's I/O layer uses the server's connections. */
 export interface HostWire<R extends ServerRole> {
   /** Starts to accept connections, and returns the bound host:port. */
   listen(): Promise<string>
@@ -89,10 +93,10 @@ export interface HostWire<R extends ServerRole> {
 /** The identity and the handlers of one group in a process. */
 export interface GroupOnWire<R extends ServerRole> {
   readonly storeId: StoreId
-  /** A config server serves all groups, and gives the default group here. */
+  /** The group's name. A config server serves all groups, and sets this field to the default group. */
   readonly group: GroupName
   readonly handlers: WireHandlers<R>
-  /** Answers HTTP requests that come to its port. */
+  /** Handles the group's HTTP requests on the server's port. */
   readonly requests?: OnRequest | undefined
   readonly logger: Logger
 }
@@ -105,11 +109,13 @@ export interface ServerWireOptions<R extends ServerRole> extends GroupOnWire<R> 
   readonly listen: string
   /** The address that this server advertises; undefined while it is not known. */
   readonly address?: () => string | undefined
-  /** Returns the cluster id, or '' while it is unknown. Peers of any cluster are accepted until it is known. */
+  /**
+   * Returns the cluster id, or '' while the id is unknown. Until the id is known, peers of any cluster are accepted.
+   */
   readonly clusterId: () => ClusterId
   /**
-   * Returns the reason why this store may not connect under this id, or undefined. By default every store may connect,
-   * and the core checks each sender's storeId.
+   * Returns the reason why a peer with this server id and storeId may not connect, or undefined if it may. By default
+   * every peer may connect, and the protocol core checks each sender's storeId.
    */
   readonly refuseStore?: (peer: ServerStore) => string | undefined
   /** The highest protocol version that this server supports. Default: the newest. */

@@ -1,5 +1,6 @@
-// Clocks that keep running while no Coppice process does, so that a restarted server has a lower bound for the age of
-// an event. Two readings of one boot are compared by monotonic clocks; across boots only the wall clock is available.
+// Clocks that keep running while no Coppice process is running. They give a restarted server a lower bound for the age
+// of an event. Two readings from the same boot are compared by monotonic clocks. For readings from different boots,
+// only the wall clock is available.
 import { readFileSync } from 'node:fs'
 import type { Millis } from '@coppice/protocol'
 import { bootMs, wallMs } from './timers.js'
@@ -9,8 +10,8 @@ export interface MachineTime {
   /** The id of the current boot, or '' if the system provides none. */
   readonly boot: string
   /**
-   * The time since boot, excluding suspension. The next field includes suspension, where the system reports it. In a
-   * container, these times may count from the container's start.
+   * The time since boot, excluding any time for which the host was suspended. The next field, `bootMs`, includes that
+   * time where the system reports it. In a container, both times may count from the container's start.
    */
   readonly awakeMs: Millis
   readonly bootMs: Millis

@@ -2,7 +2,10 @@
 // are consistent with all readings. A reading outside those bounds shows that one clock has jumped.
 import type { Millis } from '@coppice/protocol'
 
-/** The lower and upper bound of a jump of one clock against the other. Both are negative for a jump backwards. */
+/**
+ * The lower and upper bound of the amount by which one clock jumped relative to the other. Both bounds are negative for
+ * a jump backwards.
+ */
 export interface Jump {
   readonly least: Millis
   readonly most: Millis
@@ -14,7 +17,8 @@ export class ClockDistance {
   #high: Millis = Infinity
 
   /**
-   * Records that the offset is between `low` and `high`. Returns undefined if that is consistent with earlier readings.
+   * Records that the offset between the two clocks is between `low` and `high`. Returns undefined if this range is
+   * consistent with earlier readings; otherwise returns the size of the jump.
    */
   observe(low: Millis, high: Millis): Jump | undefined {
     const before = { low: this.#low, high: this.#high }

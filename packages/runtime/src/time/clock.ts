@@ -5,7 +5,7 @@ import { MachineClock } from './host-clock.js'
 import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
 import { atEndOfTurn } from './turn.js'
 
-// Node treats larger delays as 1 ms.
+// The longest timer delay that Node supports. Node treats larger delays as 1 ms.
 const MAX_TIMER_MS = 2 ** 31 - 1
 
 const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
@@ -27,9 +27,9 @@ export const systemClock: Required<Clock> = {
 }
 
 /**
- * Keeps the process alive until the returned function is called. The timers of `systemClock` do not keep it alive. Code
- * that must still deliver a result while no socket is open therefore needs this function; an example is a call that
- * waits to reconnect.
+ * Keeps the process alive until the returned function is called. This is needed because the timers of `systemClock` do
+ * not keep the process alive. Use it in code that must still deliver a result while no socket is open, such as a call
+ * that waits to reconnect.
  */
 export function holdProcess(): () => void {
   const timer = setInterval(() => undefined, MAX_TIMER_MS)

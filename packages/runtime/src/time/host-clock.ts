@@ -18,8 +18,8 @@ export interface MachineClocks {
 }
 
 /**
- * The polling interval in ms. Listeners learn of a jump within this time. If the wall clock is set back within the same
- * interval as a suspension, the suspension can go undetected.
+ * The interval in ms at which the clocks are compared. Listeners learn of a clock jump within this time. A suspension
+ * of the host can go undetected if the wall clock is set back during the same interval.
  */
 const LOOK_EVERY_MS = 50
 /** The resolution of the time since boot, in ms. Some systems report whole seconds. */
@@ -41,7 +41,10 @@ export class MachineClock {
   #slept: Millis = 0
   #doubt: Millis = 0
   #bootDue: Millis = -Infinity
-  /** The last comparison: the wall clock's value, since when it had that value, and the result of `latest`. */
+  /**
+   * The wall clock's value at the last comparison of the clocks. `#wallSince` is the time at which that value was first
+   * seen, and `#latestAt` is the upper bound that the comparison computed.
+   */
   #wallAt: Millis = Number.NaN
   #wallSince: Millis = 0
   #latestAt: Millis = 0
@@ -70,8 +73,9 @@ export class MachineClock {
   }
 
   /**
-   * An upper bound of the current time, to the millisecond. Each call checks for a suspension. A suspension always
-   * advances the wall clock, so the other clocks are not read as long as the wall clock shows the same millisecond.
+   * An upper bound of the current time, to the millisecond. Each call checks whether the host was suspended. A
+   * suspension always advances the wall clock. The other clocks are therefore read only if the wall clock has changed
+   * since the last call.
    */
   latest(): Millis {
     return this.#wallGoes && this.#clocks.wall() === this.#wallAt ? this.#latestAt : this.#compare()
@@ -98,8 +102,8 @@ export class MachineClock {
     const wallAt = wall()
     let at = monotonic()
     const stepped = this.#wallApart.observe(wallAt - at, wallAt + 1 - before)
-    // A step of the wall clock in either direction may mean that time has passed, because the wall clock of a paused
-    // virtual machine is set when the machine resumes.
+    // A jump of the wall clock in either direction may mean that time has passed. For example, when a paused virtual
+    // machine resumes, its wall clock is set to the correct time.
     let passed = stepped === undefined ? 0 : Math.abs(stepped.most)
     let slept = 0
     if (boot !== undefined && (passed > 0 || at >= this.#bootDue)) {

@@ -1,5 +1,5 @@
 // The timers and clocks of this process, captured when this module is loaded. An application's tests may later replace
-// Node's timers with fakes, and links, elections and leases must keep working when they do.
+// Node's timers with fakes. Links, elections and leases use the captured timers, and so keep working during such tests.
 import { uptime } from 'node:os'
 import { performance } from 'node:perf_hooks'
 import * as timers from 'node:timers'

@@ -9,8 +9,8 @@ import { setImmediate } from './timers.js'
 
 const PHASES = 3
 /**
- * The maximum number of times that the phases run in one turn. Later callbacks wait for the next turn, so that sockets
- * are read in between.
+ * The maximum number of times that the end-of-turn phases repeat in one event loop turn. Callbacks that are added later
+ * wait for the next turn, so that sockets are read in between.
  */
 const MAX_ROUNDS = 3
 
@@ -54,7 +54,8 @@ function isDone(): boolean {
   return lists[0]!.length === 0 && lists[1]!.length === 0 && lists[2]!.length === 0
 }
 
-// One failing callback must not prevent the others. Its error is rethrown asynchronously, where the process sees it.
+// Runs the callbacks of one phase. A callback that throws must not prevent the others from running, so its error is
+// rethrown asynchronously as an uncaught exception.
 function runAll(phase: number): void {
   const list = lists[phase]!
   if (list.length === 0) return

@@ -6,7 +6,8 @@ import type { X509Certificate } from '../process/node-types.js'
 /** The identity in a certificate. */
 export interface CertificateName {
   /**
-   * The name that `coppice init` or `coppice secure` gave the cluster. It differs from the cluster id in the register.
+   * The cluster's name, as chosen by `coppice init` or `coppice secure`. This name is not the cluster id that the
+   * config service stores.
    */
   readonly cluster: string
   readonly role: 'config' | 'replica' | 'client'
@@ -32,7 +33,7 @@ export function parseCertificateName(text: string): CertificateName | undefined 
 /** The identity in a certificate, or undefined if it has none or more than one. */
 export function nameIn(certificate: X509Certificate): CertificateName | undefined {
   const names = certificate.subjectAltName ?? ''
-  // Node quotes a name that could be mistaken for several names.
+  // Reject a list with a quoted name. Node quotes a name if its characters could make it look like several names.
   if (names.includes('"')) return undefined
   const found = names.split(', ').filter((each) => each.startsWith('URI:coppice:'))
   return found.length === 1 ? parseCertificateName(found[0]!.slice('URI:'.length)) : undefined

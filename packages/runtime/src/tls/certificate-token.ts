@@ -1,6 +1,6 @@
-// Access tokens that correspond to a client certificate (PROTOCOL 10). Such a token is derived from the certificate's
-// public key, so it is not a secret. A replica therefore accepts the token only from another server, to which the
-// client has proved possession of the private key in a TLS handshake.
+// Access tokens that stand for a client certificate (PROTOCOL 10). Such a token is derived from the certificate's
+// public key, so it is not a secret. A replica therefore accepts the token only from another server. That server has
+// verified in a TLS handshake that the client holds the private key.
 import { createHash } from 'node:crypto'
 
 const PREFIX = 'certificate:'

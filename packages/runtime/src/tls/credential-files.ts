@@ -32,7 +32,7 @@ export function filesBelow(dataDir: string): CredentialPaths {
 export class CredentialFiles {
   readonly paths: CredentialPaths
   #known: CredentialTexts | undefined
-  /** The contents that the last check found, if they were new. */
+  /** File contents that the last check found to be changed. They are used if the next check finds the same contents. */
   #found: CredentialTexts | undefined
   #changes: FileChanges | undefined
 
@@ -57,10 +57,12 @@ export class CredentialFiles {
     const writeDoor = (): void => {
       if (door !== undefined) put(door, texts.door === '' ? '' : `${texts.door}\n`)
     }
-    // Write the mode `closed` first, so that a crash partway through does not leave authentication disabled.
+    // If the new authentication mode is `closed` (enforced), write the mode first, so that a crash partway through does
+    // not leave authentication disabled.
     if (texts.door === 'closed') writeDoor()
     const keyBefore = readSecret(key) ?? ''
-    // The old key is needed until the new certificate has been written.
+    // Keep the old key in the file next to the new key, because the old key is needed until the new certificate has
+    // been written.
     if (keyBefore !== texts.key) put(key, texts.key + keyBefore)
     put(roots, texts.roots)
     put(chain, texts.chain)
@@ -85,7 +87,7 @@ export class CredentialFiles {
     const texts = await this.#readNow(before.door)
     const last = this.#found
     this.#found = undefined
-    // This process may have written meanwhile.
+    // Check again if a file was unreadable, or if this process itself changed the files during the read.
     if (texts === undefined || before !== this.#known) return true
     if (isSame(before, texts)) return false
     // The files change one after the other, so new contents are used only after two consecutive checks have found the

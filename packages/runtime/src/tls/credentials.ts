@@ -1,5 +1,5 @@
 // A server's key, certificate, trusted CAs and authentication mode. All listeners and dialers of a process share one
-// object. It reloads its files when they change, and open connections are not affected.
+// Credentials object. The object reloads its files when they change, without affecting open connections.
 import { createSecureContext } from 'node:tls'
 import type { SecureContext, SecureContextOptions } from '../process/node-types.js'
 import { StartupError } from '../process/startup-error.js'
@@ -64,7 +64,10 @@ export class Credentials {
     return new Credentials(files, texts)
   }
 
-  /** Loads certificates from an external CA, given the paths of their PEM files. The mode is `closed`. */
+  /**
+   * Loads certificates that an external CA has issued, given the paths of their PEM files. The authentication mode is
+   * `closed`, which enforces TLS and authentication.
+   */
   static ofFiles(paths: { readonly ca: string; readonly cert: string; readonly key: string }): Credentials {
     const files = new CredentialFiles({ roots: paths.ca, chain: paths.cert, key: paths.key, door: undefined })
     return new Credentials(files, files.read()!)
@@ -74,7 +77,7 @@ export class Credentials {
     return this.#loaded.door
   }
 
-  /** The reason why the current files are not in use, or undefined if they are. */
+  /** The reason why the credential files on disk could not be loaded, or undefined if they are in use. */
   get problem(): string | undefined {
     return this.#problem
   }
@@ -102,7 +105,7 @@ export class Credentials {
     return { notBeforeMs, notAfterMs }
   }
 
-  /** `sha256:…` of each trusted CA, as URLs name them. */
+  /** The fingerprint (`sha256:…`) of each trusted CA, in the form in which it appears in cluster URLs. */
   get rootFingerprints(): readonly string[] {
     return this.#loaded.rootFingerprints
   }
@@ -132,7 +135,10 @@ export class Credentials {
     return this.#loaded.callerContext
   }
 
-  /** Writes the new parts and starts to use them. Throws if the parts do not match. */
+  /**
+   * Writes the given key, chain or roots to disk and starts to use them. Throws if the resulting credentials are
+   * inconsistent, for example if the key does not match the certificate.
+   */
   replace(parts: NewCredentials): void {
     this.#write({ ...this.#loaded.texts, ...parts })
   }
@@ -197,8 +203,8 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
   if (key === undefined) throw unusable(`${paths.key} has no key for the certificate in ${paths.chain}`)
   if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)
   const ca = trustAnchors(roots)
-  // Complete the chain only for an external CA, which often leaves out its root. The cluster's own CA issues complete
-  // chains.
+  // Append the missing CA certificates only if an external CA issued the chain, because such a chain often lacks its
+  // root. The cluster's own CA issues complete chains.
   const cert = paths.door === undefined ? completeChain(chain, roots) : texts.chain
   const contextOptions = { key, cert, ca, minVersion: 'TLSv1.3' } as const
   return {

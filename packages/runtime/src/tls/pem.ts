@@ -10,7 +10,7 @@ export function certificatesIn(text: string): X509Certificate[] {
   return (text.match(CERTIFICATE) ?? []).map((each) => new Certificate(each))
 }
 
-/** The key in a text that belongs to a certificate. */
+/** Returns the private key in the PEM `text` that matches the certificate, or undefined if no key matches. */
 export function keyFor(certificate: X509Certificate, text: string): string | undefined {
   return (text.match(KEY) ?? []).find((each) => certificate.checkPrivateKey(keyOf(each)))
 }
@@ -19,7 +19,7 @@ function keyOf(pem: string): KeyObject {
   return createPrivateKey(pem)
 }
 
-/** The SHA-256 fingerprint of a certificate, by which a URL names a CA. */
+/** The SHA-256 fingerprint of a certificate. A cluster URL identifies a CA by this fingerprint. */
 export function fingerprintOf(certificate: X509Certificate): string {
   return `sha256:${certificate.fingerprint256.replaceAll(':', '').toLowerCase()}`
 }
@@ -28,8 +28,9 @@ export function fingerprintOf(certificate: X509Certificate): string {
 const TRUSTED_FOR_TLS = Buffer.from('3016301406082b0601050507030106082b06010505070302', 'hex')
 
 /**
- * Converts CAs to the form that the TLS option `ca` takes. Each CA is explicitly marked as trusted, because OpenSSL
- * otherwise does not end a chain at an intermediate CA, and Node's `allowPartialTrustChain` is missing before 20.18.
+ * Converts CA certificates to the form that the TLS option `ca` takes. An intermediate CA is explicitly marked as
+ * trusted, because OpenSSL would otherwise not accept it as the end of a chain. Node's `allowPartialTrustChain` does
+ * the same, but is missing before Node 20.18.
  */
 export function trustAnchors(cas: readonly X509Certificate[]): string[] {
   return cas.map((ca) => {
@@ -42,8 +43,8 @@ export function trustAnchors(cas: readonly X509Certificate[]): string[] {
 }
 
 /**
- * Returns the chain, followed by those of `cas` that issued it. A client that knows only a CA's fingerprint needs to
- * receive the CA's certificate.
+ * Returns the certificate chain as PEM, extended by its issuers from `cas`. The issuers are included because a client
+ * that knows only a CA's fingerprint must receive the CA's certificate.
  */
 export function completeChain(chain: readonly X509Certificate[], cas: readonly X509Certificate[]): string {
   const complete = [...chain]

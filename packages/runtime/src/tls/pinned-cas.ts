@@ -21,7 +21,10 @@ export class PinnedCas {
     if (this.#wanted.size === 0) throw new RangeError('no CA fingerprint was given')
   }
 
-  /** Looks for the pinned CAs in a server's chain. Returns whether it found a new one. */
+  /**
+   * Searches a server's certificate chain for the CAs whose fingerprints are pinned. Returns whether it found a pinned
+   * CA whose certificate was not known before.
+   */
   learn(socket: TLSSocket): boolean {
     const before = this.#pems.length
     for (const certificate of chainOf(socket)) {

@@ -12,7 +12,10 @@ export function readSecret(path: string): string | undefined {
   }
 }
 
-/** The new file is durable before it replaces the old one. */
+/**
+ * Replaces a file atomically with one that only its owner may read. The new content is flushed to disk before the
+ * rename.
+ */
 export function replaceSecret(path: string, text: string): void {
   const next = `${path}.new`
   const file = openSync(next, 'w', 0o600)

@@ -38,13 +38,14 @@ export class FrameReader {
   #have = 0
   /** The start of a frame header that was split between two reads. */
   #head: Uint8Array | undefined
-  /** All further bytes go to ws. */
+  /** True once the reader has met a frame that it does not handle. All further bytes then go to the library ws. */
   #givenUp = false
   #ended = false
 
   /**
-   * `masked` is whether the other end must mask its frames, which is the case if it dialed. `onFrame` gets the payload
-   * of each frame, which is valid only during the call. `toWs` gets bytes that it may keep.
+   * `masked` is whether the other end must mask its frames, which is the case if the other end dialed. `onFrame` gets
+   * the payload of each frame; the payload is valid only during the call. `toWs` passes bytes to the library ws, which
+   * may keep them.
    */
   constructor(masked: boolean, onFrame: (frame: Uint8Array) => void, toWs: (bytes: Uint8Array) => void) {
     this.#masked = masked
@@ -58,7 +59,7 @@ export class FrameReader {
     this.#whole = this.#head = undefined
   }
 
-  /** Takes the bytes of one read; they may be overwritten afterwards. */
+  /** Processes the bytes of one socket read. The caller may overwrite the bytes after this method returns. */
   push(read: Uint8Array): void {
     if (this.#givenUp) return this.#pass(read, 0)
     let bytes = read
@@ -83,8 +84,8 @@ export class FrameReader {
   }
 
   /**
-   * Reads the frame at `at`, and returns the next offset. Returns `at` if the header is incomplete or the frame is for
-   * ws.
+   * Reads the frame at offset `at`, and returns the next offset to read. Returns `at` unchanged if the frame's header
+   * is incomplete, or if the library ws must handle the frame.
    */
   #frameAt(bytes: Uint8Array, at: number): number {
     const left = bytes.length - at
@@ -109,7 +110,7 @@ export class FrameReader {
       if (left < headBytes + MASK_BYTES) return at
       const mask = at + headBytes
       headBytes += MASK_BYTES
-      // A mask of zeros changes nothing.
+      // Only an all-zero mask is handled here, because it leaves the payload unchanged.
       const isZero = bytes[mask] === 0 && bytes[mask + 1] === 0 && bytes[mask + 2] === 0 && bytes[mask + 3] === 0
       if (!isZero) return this.#giveUp(at)
     }

@@ -13,7 +13,8 @@ export function divertHttp2(http: Server, onHttp2: (socket: Socket) => void): vo
     const look = (): void => {
       const head = socket.read(PREFACE.length) as Buffer | null
       if (head === null) return
-      // Read the remaining buffered bytes too, so that they are put back together with the head as one chunk.
+      // Read the remaining buffered bytes too, so that they and the first bytes are put back into the socket as one
+      // chunk.
       socket.unshift(Buffer.concat([head, (socket.read() as Buffer | null) ?? Buffer.alloc(0)]))
       socket.off('readable', look).off('end', destroy)
       if (head.equals(PREFACE)) onHttp2(socket)

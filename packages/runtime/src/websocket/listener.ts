@@ -24,8 +24,8 @@ import { Relay } from './relay.js'
 const REQUEST_MS = 5_000
 const LOOK_EVERY_MS = 1_000
 /**
- * A connection that a route has kept open is closed after this many ms without a request. The connection pools of
- * clients close idle connections sooner.
+ * A connection that an HTTP handler has kept open is closed after this many ms without a request. Clients' connection
+ * pools close their idle connections sooner.
  */
 const KEEP_ALIVE_MS = 120_000
 
@@ -39,10 +39,15 @@ export interface ListenOptions {
   readonly allowOrigins?: readonly string[] | undefined
 }
 
-/** A server that accepts connections in front of a listener's HTTP server, and passes them on. */
+/**
+ * A server that accepts connections and passes them on to a listener's HTTP server, for example after terminating TLS.
+ */
 export interface Entrance {
   readonly server: Server
-  /** The reason why a request on this socket is refused, in one line. The refusal has already been logged. */
+  /**
+   * Returns the one-line reason why requests on this socket are refused, or undefined if they are allowed. A refusal
+   * has already been logged.
+   */
   refuse(socket: Socket): string | undefined
 }
 
@@ -136,8 +141,8 @@ function nameOf(socket: Socket): string {
 }
 
 /**
- * Above the limit, a connection is refused before anything is read from it, because each connection uses a file
- * descriptor that a server may need.
+ * Counts a new connection against the process's limit. Above the limit, the connection is refused before anything is
+ * read from it, because each connection uses a file descriptor that a server may need.
  */
 function takePlace(socket: Socket): void {
   accepted.count++
@@ -147,7 +152,7 @@ function takePlace(socket: Socket): void {
 }
 
 function turnAway(socket: Socket, status: number, reason: string): void {
-  // Node leaves an upgraded socket, including its errors, to the upgrade handler.
+  // Handle socket errors here, because Node no longer handles them after an upgrade request.
   socket.on('error', () => socket.destroy())
   socket.end(`HTTP/1.1 ${status} ${reason}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`)
   socket.destroySoon()

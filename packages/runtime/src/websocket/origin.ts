@@ -10,7 +10,7 @@ export function originRefusal(headers: IncomingHttpHeaders, allowed: readonly st
   return `the origin ${origin.slice(0, 100)} may not connect to this server unless --allow-origin lists it`
 }
 
-/** Whether the Host header is an IP address, or the name of an allowed origin. */
+/** Whether the Host header is an IP address, `localhost`, or the host name of an allowed origin. */
 export function isOwnName({ host }: IncomingHttpHeaders, allowed: readonly string[] = []): boolean {
   if (host === undefined || !URL.canParse(`http://${host}`)) return false
   return isAddress(host) || allowed.some((origin) => URL.canParse(origin) && new URL(origin).host === host)
@@ -20,7 +20,10 @@ function isOwn(origin: string, host: string | undefined): boolean {
   return URL.canParse(origin) && host !== undefined && new URL(origin).host === host && isAddress(host)
 }
 
-/** A host name proves nothing: its owner can point it at this server after the page has loaded (DNS rebinding). */
+/**
+ * Whether `host` is an IP address or `localhost`. Any other host name cannot be trusted, because its owner can point
+ * the name at this server after a web page has loaded (DNS rebinding).
+ */
 function isAddress(host: string): boolean {
   const name = new URL(`http://${host}`).hostname.replace(/^\[|\]$/g, '')
   return name === 'localhost' || isIP(name) !== 0

@@ -1,5 +1,5 @@
-// Connects to a proxy that terminates TLS. Its certificate is verified as a browser would do it: by host name,
-// against the CAs that Node trusts.
+// Connects to a proxy that terminates TLS. The proxy's certificate is verified as a browser would verify it: by host
+// name, against the CAs that Node trusts.
 import { isIP } from 'node:net'
 import { connect } from 'node:tls'
 import { parseHostPort } from '@coppice/protocol'
@@ -34,7 +34,7 @@ export function proxyConnect(ca?: string): Connect {
     })
 }
 
-/** @internal Dials WebSockets through such connections. */
+/** @internal Dials WebSockets over TLS connections to proxies (see `proxyConnect`). */
 export function proxyDial(ca?: string): Dial {
   const connectTo = proxyConnect(ca)
   return (address, path) => dialWs(address, path, connectTo)

@@ -12,7 +12,10 @@ import { proofOf } from '../tls/proof.js'
 import { unauthenticated } from './unauthenticated.js'
 
 const CONNECT_TIMEOUT_MS = 1_000
-/** The relay cannot tell whether a client is authorized, so relayed clients get only this share of the connections. */
+/**
+ * The fraction of the client connections that may be relayed. The share is limited because a relay cannot tell whether
+ * a client is authorized.
+ */
 const MAX_SHARE = 1 / 4
 
 type Reject = (status: number, reason: string) => void
@@ -30,7 +33,10 @@ export class Relay {
     this.#connectSecure = connectSecure
   }
 
-  /** Returns false when the request is for this server. */
+  /**
+   * Relays an HTTP request to another server. Returns false, without handling the request, if the request is for this
+   * server.
+   */
   takeRequest(request: IncomingMessage, response: ServerResponse): boolean {
     const reject: Reject = (status, reason) => void response.writeHead(status).end(`${reason}\n`)
     return this.#take(request, reject, (upstream, path) => {
@@ -44,7 +50,10 @@ export class Relay {
     })
   }
 
-  /** Returns false when the upgrade is for this server. After the handshake, bytes are copied unread. */
+  /**
+   * Relays a WebSocket upgrade to another server, and then copies bytes in both directions without parsing them.
+   * Returns false, without handling the upgrade, if the upgrade is for this server.
+   */
   takeUpgrade(request: IncomingMessage, head: Uint8Array, reject: Reject): boolean {
     const { socket, method, rawHeaders } = request
     return this.#take(request, reject, (upstream, path) => {
@@ -86,7 +95,8 @@ export class Relay {
       accepted.count--
     })
     unauthenticated.hears(client)
-    // A client without TLS must not look like one with TLS to the other server.
+    // Use TLS for the onward connection only if the client used TLS. Otherwise the target server would mistake a
+    // plaintext client for a TLS client.
     const connect = proofOf(client) === undefined ? plainConnect : this.#connectSecure
     const problems: string[] = []
     for (const address of addresses) {
@@ -99,7 +109,7 @@ export class Relay {
       client.once('close', () => upstream.destroy())
       return pass(upstream.setNoDelay())
     }
-    // The reason becomes part of a status line.
+    // Replace all characters outside printable ASCII, because the reason becomes part of an HTTP status line.
     reject(502, `the relay cannot reach ${problems.join(', ')}`.replaceAll(/[^ -~]/g, ' '))
   }
 }

@@ -15,8 +15,8 @@ import { lookup } from '../dns/lookup.js'
 import type { Connect } from '../http/client.js'
 
 /**
- * The trust and the identity of a dialer. `ca`: the `sha256:…` fingerprints or the PEM of trusted CAs. `credentials`:
- * those of a server on this host.
+ * The CAs that a dialer trusts, and its own identity. `ca` holds the `sha256:…` fingerprints or the PEM of the trusted
+ * CAs. `credentials` holds the key, certificate and trusted CAs of a server on this host.
  */
 export type Trust = { readonly ca: string | readonly string[] } | { readonly credentials: Credentials }
 
@@ -27,7 +27,10 @@ interface Belief {
   readonly cluster?: string
   /** Whether servers without TLS are accepted too. */
   readonly alsoPlain?: boolean
-  /** Learns CAs from an unverified connection. Returns whether the next attempt may succeed. */
+  /**
+   * Extracts pinned CA certificates from a connection that failed verification. Returns whether another connection
+   * attempt may now succeed.
+   */
   learn?(socket: TLSSocket): boolean
 }
 
@@ -44,15 +47,15 @@ export function secureDial(trust: Trust): Dial {
     )
 }
 
-/** Undefined for a bundle of many CAs, which would not fit into the handshake. */
+/** Returns the fingerprints of the trusted CAs, or undefined if there are too many to fit into the handshake. */
 function fingerprintsOf(ca: string | readonly string[]): readonly string[] | undefined {
   const all = typeof ca === 'string' ? certificatesIn(ca).map(fingerprintOf) : ca.map(parseFingerprint)
   return all.length > MAX_TRUSTED_CAS ? undefined : all
 }
 
 /**
- * Like `secureDial`, for a server that acts on behalf of a client. It presents no certificate, so the client's token
- * decides.
+ * Like `secureDial`, but for a server that acts on behalf of a client. The server presents no certificate, so only the
+ * client's token determines what is allowed.
  */
 export function secureDialForCallers(credentials: Credentials): Dial {
   const connect = secureConnectForCallers(credentials)
@@ -65,7 +68,9 @@ export function secureConnectForCallers(credentials: Credentials): Connect {
   return (address) => secureSocket(address, belief)
 }
 
-/** Opens a TLS connection for a purpose other than a link, such as HTTP. Rejects with a descriptive error. */
+/**
+ * Opens a TLS socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
+ */
 export function secureConnect(address: string, trust: Trust): Promise<Socket> {
   return secureSocket(address, beliefIn(trust))
 }
@@ -111,7 +116,8 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
       lookup,
       secureContext,
       servername: isIP(host) === 0 ? host : '',
-      // `prove` verifies the certificate, with better messages. Host names are not checked.
+      // Turn off Node's own rejection, because `prove` checks the certificate afterwards and gives better error
+      // messages. Host names are not checked.
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
@@ -125,7 +131,8 @@ function shakeHands({ host, port }: HostPort, secureContext: SecureContext): Pro
     socket.once('error', onError)
     socket.once('secureConnect', () => {
       clearTimeout(timer)
-      // The new owner of the socket adds its error handler a little later.
+      // Ignore socket errors for now, because the caller adds its own error handler only after this promise has
+      // resolved.
       socket.off('error', onError).on('error', () => undefined)
       resolve(socket)
     })

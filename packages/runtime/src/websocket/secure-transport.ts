@@ -49,13 +49,13 @@ function entranceTo(http: Server, credentials: Credentials, onRefused: OnRefused
     const from = `${socket.remoteAddress}`
     const problem = proveClient(socket, from, credentials.name.cluster)
     if (problem !== undefined) problems.set(socket, problem)
-    // A client that rejects this server's certificate disconnects without giving a reason, so also log any known
-    // problem with this server's own certificate.
+    // Also log any known problem with this server's own certificate. A client that rejects the certificate disconnects
+    // without giving a reason.
     const told = problem ?? ownProblem(credentials)
     if (told !== undefined) onRefused(`${from}:${socket.remotePort}`, told)
     http.emit('connection', socket)
   })
-  // HTTP clients may end their side first.
+  // Allow half-open connections, because an HTTP client may close its sending side before it has read the response.
   const server = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy())
     onFirstByte(socket, (first) => (first === TLS_HANDSHAKE ? tls : http).emit('connection', socket))

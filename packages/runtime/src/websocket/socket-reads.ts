@@ -17,7 +17,7 @@ export function takeReads(socket: Socket, masked: boolean, onFrame: (frame: Uint
   const onData = (chunk: Buffer): void => reader.push(plain(chunk))
   let isGivenUp = false
   const reader = new FrameReader(masked, onFrame, (bytes) => {
-    // From here on, ws reads the socket again, until a close frame or an error.
+    // From now on, the library ws reads the socket again, until a close frame or an error ends the connection.
     if (!isGivenUp) socket.off('data', onData).on('data', ofWs)
     isGivenUp = true
     socket.emit('data', Buffer.from(bytes.buffer))

@@ -4,7 +4,10 @@ import { WebSocket, type ClientOptions } from './ws.js'
 import { CLOSE_NORMAL, CLOSE_TOO_BIG, shortReason } from '../link/close-codes.js'
 import { lookup } from '../dns/lookup.js'
 
-/** Adds a reason when ws closes with only a code, which it does when its receiver rejects a frame. */
+/**
+ * A WebSocket that adds a reason text when the library ws closes it with only a code. The library does that when it
+ * rejects a received frame.
+ */
 export class CoppiceSocket extends WebSocket {
   override close(code?: number, reason?: string | Buffer): void {
     if (code === undefined) return super.close()
@@ -21,7 +24,7 @@ function wordsOf(code: number): string {
 export const SOCKET_LIMITS = {
   perMessageDeflate: false,
   maxPayload: MAX_FRAME_BYTES,
-  // All frames of one read are handled in one turn, so that they share its batch.
+  // Handle all frames of one socket read in the same event loop turn, so that their requests go into the same batch.
   allowSynchronousEvents: true,
   // Text frames are always rejected, so there is no need to validate their UTF-8.
   skipUTF8Validation: true,
@@ -33,7 +36,7 @@ export const CLIENT_OPTIONS: ClientOptions = {
   ...SOCKET_LIMITS,
   ...{ lookup },
   handshakeTimeout: HANDSHAKE_MS,
-  // A zero mask lets ws skip masking at both ends. Masks exist to protect proxies from hostile scripts in browsers, and
-  // this code does not run in a browser.
+  // An all-zero mask lets the library ws skip masking at both ends. This is safe because masks only protect proxies
+  // from hostile scripts in browsers, and this code does not run in a browser.
   generateMask: (mask) => void mask.fill(0),
 }

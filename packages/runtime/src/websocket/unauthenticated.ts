@@ -8,7 +8,10 @@ import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
 
 /** A connection that has sent no complete request within this time is closed. */
 const TIMEOUT_MS = 5_000
-/** The limit per remote address. It exceeds the number of clients that reconnect at once. */
+/**
+ * The maximum number of unauthenticated connections from one remote address. The limit is above the number of clients
+ * that are expected to reconnect at once.
+ */
 const MAX_PER_ADDRESS = 4_096
 
 interface Pending {
@@ -22,7 +25,7 @@ export class UnauthenticatedConnections {
   /** Keyed by the connection's endpoints, in the order of arrival. */
   readonly #all = new Map<string, Pending>()
   readonly #byAddress = new Map<string, number>()
-  /** Connections that have identified themselves and have not been served yet. */
+  /** Connections that have sent their handshake, but whose credentials have not been verified yet. */
   readonly #unverified = new Map<string, Socket>()
 
   constructor(mostOfOne = () => Math.min(MAX_PER_ADDRESS, accepted.limits.clients / 2)) {
@@ -71,7 +74,10 @@ export class UnauthenticatedConnections {
     this.#forget(keyOf(socket))
   }
 
-  /** Closes the oldest connection. Returns false if there is none. */
+  /**
+   * Closes the oldest unauthenticated connection, to make room for a new connection. Returns false if there is no such
+   * connection.
+   */
   makeRoom(): boolean {
     if (this.#cutFirst(() => true)) return true
     for (const [key, socket] of this.#unverified) {
@@ -82,7 +88,10 @@ export class UnauthenticatedConnections {
     return false
   }
 
-  /** Closes the connections of a server that stops listening on this port. */
+  /**
+   * Closes all connections on this local port that have not identified themselves. Called when a server stops listening
+   * on the port.
+   */
   leave(port: number): void {
     while (this.#cutFirst(({ socket }) => socket.localPort === port)) continue
   }

@@ -100,9 +100,8 @@ export class WsChannel implements Channel {
       this.#awaitsHello = false
       unauthenticated.hears(this.#socket!)
     }
-    // Copy the frame unless the receiver is known to use it immediately. The receiver may keep a reference to any other
-    // frame, and the next read would overwrite it. A fragment needs no copy here, because it is copied into its
-    // message.
+    // Copy the frame unless the receiver is known to use it immediately. The receiver may keep other frames, and the
+    // next socket read would overwrite their memory. A fragment needs no copy here, because reassembly copies it.
     const isLent = isFragment(frame[0]) || (frame.length <= FRAGMENT_BYTES && isUsedAtOnce(frame))
     this.owner.onFrame(isLent ? frame : frame.slice(), true)
   }
@@ -120,7 +119,10 @@ export function dialWs(address: string, path = '/', connect?: (address: string) 
 
 type Connected = (error: Error | null, socket?: Socket) => void
 
-/** Node also accepts a connection that is created asynchronously, which the types of ws do not declare. */
+/**
+ * Returns ws options that use `connect` to create the socket. Node accepts a socket that is created asynchronously, but
+ * the types of ws do not declare this, so a cast is needed.
+ */
 function by(connect: () => Promise<Socket>): ClientOptions {
   const createConnection = (_: unknown, done: Connected): void => {
     connect().then((socket) => done(null, socket), done)
