@@ -30,8 +30,8 @@ import { ZONES } from './zones.js'
 /** The time until a refused connection is noticed. */
 const NOTICE_MS = 2
 /**
- * The idle time in ms after which a group quiesces. Clients pause for about this long, so that quiescence occurs in the
- * runs that allow it.
+ * The idle time in ms after which a group quiesces. Simulated clients pause for about this long, so that groups really
+ * do quiesce in runs where quiescence is enabled.
  */
 const REST_AFTER_MS = 60
 
@@ -41,13 +41,16 @@ export interface SimPorts {
   readonly text: TextPort
 }
 
-/** The ways in which the nemesis can act on the clients of a run. */
+/** The ways in which the nemesis (the fault injector) can act on the clients of a run. */
 export interface ClientLoad {
   /** The zone that most load comes from, or undefined if all zones are alike. */
   busyZone: string | undefined
   crashSomeClient(): void
   pauseSomeClient(ms: number): void
-  /** Suspends the host of one client. If `told` is true, one of the host's clocks reveals the sleep afterwards. */
+  /**
+   * Suspends the host of one client. If `told` is true, the client can afterwards detect the suspension from its host's
+   * clocks.
+   */
   putSomeClientToSleep(ms: number, told: boolean): void
   /** Called for every acknowledged write. */
   onWritten: (() => void) | undefined
@@ -132,7 +135,7 @@ export class Cluster {
     return leaders.sort((a, b) => round(b) - round(a))[0]
   }
 
-  /** A rate within ±ρ, or close to 1. */
+  /** Returns a random clock rate: exactly 1, or within the drift bound ρ of 1. */
   clockRate(): number {
     const { drift } = this.plan.params
     return this.random.chance(0.3) ? 1 : 1 + this.random.between(-drift, drift)
@@ -143,15 +146,19 @@ export class Cluster {
   }
 
   /**
-   * Whether this client may be relying on something that has expired, without any way to detect it. This happens in two
-   * cases: the client's host slept and none of its clocks revealed that, or the log's time ran on a clock that was
-   * stopped. The log's time matters because the client's locks, sessions and cached values expire by it.
+   * Whether this client may be relying on an expired lock, session or cached value, without any way to detect that.
+   * There are two causes. Either the client's host was suspended and none of its clocks revealed that, or a replica's
+   * clock was stopped. A stopped replica clock affects the log's time, by which locks, sessions and cached values
+   * expire.
    */
   deceives(client: ClientHost): boolean {
     return client.deceived || this.oracle.times.stoodStill
   }
 
-  /** `caller` is the client's identity, which only newer programs can present. Without it the client is anonymous. */
+  /**
+   * Creates a simulated client. `caller` is the client's identity; a client with an identity always uses the newest
+   * protocol version. Without `caller`, the client is anonymous.
+   */
   newClient(name: string, caller?: Caller): ClientHost {
     return new ClientHost(
       name,
@@ -170,7 +177,7 @@ export class Cluster {
     this.healed = true
   }
 
-  /** An operator asks some config server to move the group. */
+  /** Simulates an operator who asks a config server to change the group's members to `to`. */
   requestReconfiguration(to: readonly ReplicaHost[]): void {
     this.#requestChange(to.map((r) => r.id))
   }
@@ -198,8 +205,8 @@ export class Cluster {
   }
 
   /**
-   * Creates another config server with an empty store, which waits to be added. It is given the cluster's initial
-   * config servers.
+   * Starts another config server with an empty store. The new server knows the cluster's initial config servers, and
+   * waits to be added.
    */
   newConfigServer(): ConfigHost {
     const host = this.#makeConfig(`c${this.configs.length + 1}`)
@@ -251,8 +258,8 @@ export class Cluster {
   }
 
   /**
-   * Returns a random error for a wall clock. A fifth of the configured bound is reserved for drift between two
-   * readings.
+   * Returns a random error for a wall clock, within 80 % of the configured bound. The other 20 % are reserved for drift
+   * between two readings.
    */
   wallError(): number {
     const { clockErrorMs } = this.plan

@@ -1,5 +1,5 @@
-// Counts the situations that a run reached. Each situation must occur within a few hundred seeds. If one does not, the
-// simulator has stopped exercising it.
+// Counts the situations, such as failovers, that a run reached. Each situation must occur within a few hundred seeds. A
+// situation that does not occur shows that the simulator has stopped exercising it.
 import type { Cluster } from './cluster.js'
 import type { Workload } from './workload/workload.js'
 
@@ -71,7 +71,7 @@ export const EXPECTED_COVERAGE = [
 ] as const
 /** A situation that a large set of seeds must reach. */
 export type CoverageName = (typeof EXPECTED_COVERAGE)[number]
-/** How often a run reached each of these situations. */
+/** How often a run reached each of the situations in EXPECTED_COVERAGE. */
 export type Coverage = Readonly<Record<CoverageName, number>>
 
 export function coverageOf(cluster: Cluster, workload: Workload): Coverage {

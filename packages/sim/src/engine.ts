@@ -1,4 +1,4 @@
-// The parts of the simulator that the command and `coppice/simulate` run. This entry point leaves out the scenarios and
+// The parts of the simulator that the CLI and `coppice/simulate` use. This entry point leaves out the scenarios and
 // mutants, so that they are not part of the program that servers run.
 export { checkHistory, HistoryError, parseHistory } from './checker/index.js'
 export { EXPECTED_COVERAGE } from './coverage.js'

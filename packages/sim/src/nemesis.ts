@@ -1,5 +1,6 @@
-// The nemesis injects faults at random times, undoes each fault after a while, and heals everything at the end. It
-// never destroys what the protocol needs to recover: one intact store of the active epoch, and enough hosts.
+// The nemesis is the simulator's fault injector. It injects faults at random times, undoes each fault after a while,
+// and heals everything at the end. The nemesis never destroys what the protocol needs to recover: one intact store of
+// the active epoch, and enough hosts.
 import type { Cluster } from './cluster.js'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import type { ConfigServerEntry } from '@coppice/protocol'
@@ -36,7 +37,7 @@ export class Nemesis {
     if (plan.zoned) kernel.at(plan.faultsFromMs, () => this.#moveLoadAgainAndAgain())
   }
 
-  /** From now on most load comes from another zone. */
+  /** Picks another zone, from which most of the load comes from now on. */
   moveLoad(): void {
     const { workload, random, trace, kernel } = this.#cluster
     const zone = random.pick(ZONES.filter((other) => other !== workload?.busyZone))
@@ -213,7 +214,8 @@ export class Nemesis {
 
   /** Crashes a host and starts it again after a while. */
   crash(host: Host | undefined): void {
-    // A crash that was scheduled before the healing must not happen after it, because nothing would restart the host.
+    // Do nothing once all faults have been healed, because nothing would restart the host. A crash that was scheduled
+    // earlier can still arrive at that time.
     if (host === undefined || !host.alive || this.#healed) return
     host.crash()
     this.#cluster.crashes++
@@ -235,8 +237,8 @@ export class Nemesis {
     if (host === undefined || !host.alive || this.#healed) return
     host.leave(this.#cluster.random.between(200, 1_500))
     this.#cluster.crashes++
-    // The restart is also scheduled after the healing, because the server may not exit until then, and nothing else
-    // would restart it.
+    // Restart the server even if all faults have been healed by then. The server may exit only after the healing, and
+    // nothing else would restart it.
     this.#cluster.kernel.after(this.#duration(1_500, 3_500), () => {
       if (!host.retired) host.start()
     })
@@ -307,7 +309,7 @@ export class Nemesis {
     this.#afterwards(200, 4_500, () => disk.release())
   }
 
-  /** Waits until the leader is in the middle of an attempt, then acts at a random moment of it. */
+  /** Waits until the config leader is in the middle of a reconfiguration, and then calls `act` after a random delay. */
   #whenInAttempt(act: () => void): void {
     const { kernel, random } = this.#cluster
     const giveUp = kernel.now + 3_000
@@ -338,7 +340,7 @@ export class Nemesis {
     this.#afterwards(50, 2_000, () => host.start())
   }
 
-  /** Picks a current voter, preferring one whose store was lost. */
+  /** Picks one of the voting config servers, preferring one whose store was lost. */
   #someConfig(): ConfigHost | undefined {
     const { configs, random } = this.#cluster
     const voters = configs.filter((h) => this.#votersOf(h) !== undefined)
@@ -350,7 +352,10 @@ export class Nemesis {
     return this.#cluster.oracle.registers.newest?.configServers.find((s) => s.id === host.id)
   }
 
-  /** An operator starts another config server to replace `old`, which is switched off permanently some time later. */
+  /**
+   * Simulates an operator who starts another config server to replace `old`. Some time later, `old` is switched off
+   * permanently.
+   */
   #replaceConfig(old: ConfigHost | undefined): void {
     const c = this.#cluster
     if (old === undefined || c.configs.length >= MAX_CONFIGS) return
@@ -362,7 +367,10 @@ export class Nemesis {
     })
   }
 
-  /** Destroys the disk of a config server, if all other voters have theirs, so that a majority keeps its state. */
+  /**
+   * Destroys the disk of one config server, but only if all voting config servers still have their disks. A majority
+   * thus keeps its state.
+   */
   #wipeConfig(): void {
     const c = this.#cluster
     const voters = c.configs.filter((h) => this.#votersOf(h) !== undefined)

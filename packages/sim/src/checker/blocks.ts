@@ -1,18 +1,18 @@
-// The polynomial check for histories in which the source of every observed value is known (Gibbons and Korach, "Testing
+// The polynomial check for histories in which the writer of every observed value is known (Gibbons and Korach, "Testing
 // shared memories", 1997). A mutation, the operations that observed its value, and the next mutation that built on that
-// value must be contiguous in any linearization. Together they form a block. Block A must precede block B if an
-// operation of A returned before an operation of B was invoked. This relation has a cycle only if some two blocks must
-// each precede the other, and such a pair can be found with two sorted lists.
+// value must be contiguous in any linearization. Together these operations form a block. Block A must precede block B
+// if an operation of A returned before an operation of B was invoked. This relation has a cycle only if two blocks must
+// each precede the other. Such a pair can be found with two sorted lists.
 import { APPEND, INITIAL, NONE, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Sources } from './sources.js'
 
 /**
- * A block, with the operation in it that returned first and the one that was invoked last. INITIAL stands for the state
- * before the first write.
+ * A block: a group of operations that must be contiguous in any linearization. The fields record which of its
+ * operations returned first, and which was invoked last.
  */
 export interface Block {
-  /** The block's first mutation, or INITIAL. */
+  /** The block's first mutation, or INITIAL if the block starts from the state before the first write. */
   readonly root: number
   firstReturn: number
   firstReturned: number
@@ -20,7 +20,10 @@ export interface Block {
   lastCalled: number
 }
 
-/** The successors of each operation: those that observed its value, and the mutation that built on it. */
+/**
+ * For each mutation, the operations that depend on it. `readers` holds the reads that observed its value, and `builder`
+ * holds the next mutation that built on that value.
+ */
 export interface Following {
   readonly readers: ReadonlyMap<number, readonly number[]>
   readonly builder: ReadonlyMap<number, number>
@@ -30,8 +33,9 @@ export type BlockResult =
   { readonly blocks: readonly Block[]; readonly following: Following } | { readonly offending: readonly number[] }
 
 /**
- * Orders the blocks, ignoring failed comparisons. If the history has failed comparisons, a successful result means only
- * that the history is not refuted, not that it is linearizable.
+ * Groups the operations into blocks that must be contiguous, and checks that the blocks can be ordered. Failed
+ * compare-and-swap operations are ignored. If the history contains any, success therefore does not prove that the
+ * history is linearizable.
  */
 export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
   const readers = new Map<number, number[]>()
@@ -55,7 +59,8 @@ export function checkBlocks(h: Encoded, sources: Sources): BlockResult {
     const offending = fill(h, following, block, placed)
     if (offending !== undefined) return { offending: withSources(sources, offending) }
   }
-  // Mutations that are in no block build only on each other, in a cycle, so none of them can be the first.
+  // A mutation that is in no block belongs to a cycle of mutations that build on each other. No member of such a cycle
+  // can come first, so the history is illegal.
   for (const op of builder.values()) if (placed[op] === 0) return { offending: withSources(sources, [op]) }
   const pair = conflict(blocks)
   if (pair === undefined) return { blocks, following }
@@ -79,8 +84,8 @@ export function* membersOf({ root }: Block, { readers, builder }: Following): Ge
   }
 }
 
-// Adds all operations to a block. Returns the offending ones if an operation returned before one of its predecessors in
-// the block was invoked.
+// Records a block's operations as placed, and computes the block's first response and last invocation. If an operation
+// returned before one of its predecessors in the block was invoked, returns those two operations.
 function fill(h: Encoded, following: Following, block: Block, placed: Uint8Array): readonly number[] | undefined {
   for (const group of membersOf(block, following)) {
     for (const op of group) if (h.returns[op]! < block.lastCall) return [op, block.lastCalled]
@@ -107,7 +112,10 @@ export function forwardBlocks(blocks: readonly Block[]): Block[] {
   return blocks.filter((x) => x.firstReturn < x.lastCall).sort((x, y) => x.firstReturn - y.firstReturn)
 }
 
-/** The last of these blocks whose zone begins before `line`. */
+/**
+ * Returns the last block in `forward` whose zone begins before `line`. A block's zone is the interval from its first
+ * response to its last invocation.
+ */
 export function zoneBefore(forward: readonly Block[], line: number): Block | undefined {
   let low = 0
   let high = forward.length
@@ -119,8 +127,8 @@ export function zoneBefore(forward: readonly Block[], line: number): Block | und
   return forward[low - 1]
 }
 
-// Finds two blocks that must each precede the other: either their zones overlap, or one block must lie entirely inside
-// the other's zone.
+// Finds two blocks that must each precede the other. That is the case if their zones overlap, or if one block must lie
+// entirely inside the other's zone. A block's zone is the interval from its first response to its last invocation.
 function conflict(blocks: readonly Block[]): readonly [Block, Block] | undefined {
   const forward = forwardBlocks(blocks)
   for (let i = 1; i < forward.length; i++)
@@ -133,7 +141,7 @@ function conflict(blocks: readonly Block[]): readonly [Block, Block] | undefined
   return undefined
 }
 
-// The operations and, transitively, their sources.
+// Returns the operations together with the operations that wrote the values they observed, transitively.
 function withSources(sources: Sources, ops: readonly number[]): number[] {
   const all = new Set<number>(ops.filter((op) => op >= 0))
   for (const op of all) if (sources.of[op]! >= 0) all.add(sources.of[op]!)

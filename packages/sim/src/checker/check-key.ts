@@ -1,5 +1,5 @@
-// Checks the history of one key, with the polynomial check if the source of every observed value is known, and
-// otherwise by search.
+// Checks the history of one key. If the writer of every observed value is known, a polynomial-time check is used.
+// Otherwise a linearization is searched for.
 import { checkBlocks } from './blocks.js'
 import { encode } from './encode.js'
 import type { Encoded } from './encode.js'
@@ -16,7 +16,7 @@ export type KeyResult =
       readonly verdict: 'illegal'
       /** Operations that contradict each other; empty when the search gives no such hint. */
       readonly among: readonly Operation[]
-      /** A lower bound for the end of the contradiction: the history up to this line is consistent. */
+      /** The history is known to be consistent before this line, so the contradiction cannot end earlier. */
       readonly notBefore: number
     }
 

@@ -8,8 +8,8 @@ import type { Operation } from './history.js'
 /** The options of `checkHistory`. */
 export interface CheckOptions {
   /**
-   * Called every thousand steps, and returns whether to continue. Without a budget the search runs until it has a
-   * verdict.
+   * A function that the search calls every thousand steps, and that returns whether to continue. Without this function,
+   * the search runs until it has a verdict.
    */
   readonly budget?: Budget
 }
@@ -23,9 +23,9 @@ export type CheckResult =
       readonly verdict: 'illegal'
       /** Canonical text of the key. */
       readonly key: string
-      /** The smallest part of the history that was found to have no linearization. */
+      /** The smallest subset of the history's operations that was found not to be linearizable. */
       readonly part: readonly Operation[]
-      /** A description of that part for people, in several lines. */
+      /** A human-readable description of the operations in `part`, in several lines. */
       readonly message: string
     }
 

@@ -1,6 +1,6 @@
-// Groups mutations into classes. Mutations with the same effect are interchangeable and form one class. Open mutations,
-// which may take effect at any later time or never, are only counted per class, so even a thousand of them cost nothing
-// until the search needs one.
+// Groups mutations into classes. Mutations with the same effect are interchangeable and form one class. An open
+// mutation is one without a response, which may take effect at any later time or never. Open mutations are only counted
+// per class, so even a thousand of them cost nothing until the search needs one.
 import { APPEND, CAS, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
@@ -8,14 +8,22 @@ export class Classes {
   /** Class of each mutation; -1 for reads. */
   readonly of: Int32Array
   readonly count: number
-  /** Whether some mutation depends on the state it finds. */
+  /**
+   * Whether the history contains a mutation whose effect depends on the current state: a compare-and-swap or an append.
+   */
   readonly stateful: boolean
-  /** Two random 32-bit words for each class. */
+  /** Two pseudo-random 32-bit words for each class of mutations (`high` and `low`), which are used for hashing. */
   readonly high: Int32Array
   readonly low: Int32Array
-  /** For each class that has open operations, one of those operations; -1 for the other classes. */
+  /**
+   * For each class of mutations, one open operation (one without a response) of that class, or -1 if the class has
+   * none.
+   */
   readonly openSample: Int32Array
-  /** The classes that have open operations, indexed by their effect. */
+  /**
+   * Maps a state to the class of open writes (writes without a response) that produce it. The next three fields index
+   * the other open mutations in a similar way.
+   */
   readonly openWriteTo = new Map<number, number>()
   readonly openCasFrom = new Map<number, number[]>()
   readonly openCasTo = new Map<number, number[]>()
@@ -51,13 +59,16 @@ export class Classes {
     this.low = Int32Array.from(samples, (_, id) => mix(2 * id + 0x5bd1_e995))
   }
 
-  /** Whether an open mutation other than one of class `except` could act on the state `to`. */
+  /**
+   * Whether an unused open mutation (one without a response) could act on the state `to`. `left` counts the unused
+   * mutations per class, and one mutation of class `except` is not counted.
+   */
   openSees(left: Int32Array, except: number, to: number): boolean {
     const usable = (id: number): boolean => left[id]! > (id === except ? 1 : 0)
     return (this.openCasFrom.get(to)?.some(usable) ?? false) || this.openAppends.some(usable)
   }
 
-  /** The number of times that open mutations could produce the state. */
+  /** The number of unused open mutations (those without a response) that could produce the state. */
   openMakes(left: Int32Array, state: number): number {
     let count = 0
     const write = this.openWriteTo.get(state)

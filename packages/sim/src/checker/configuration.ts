@@ -1,11 +1,11 @@
-// One configuration of the search: the position in the events, the state, and the operations that were invoked but have
-// not taken effect. Every change is recorded in an undo log, called the trail, so backtracking costs only as much as
-// the forward steps did.
+// One configuration of the search. It consists of the position in the list of events, the register's state, and the
+// operations that were invoked but have not taken effect. Every change is recorded in an undo log, called the trail, so
+// backtracking costs only as much as the forward steps did.
 import { ABSENT, APPEND, CAS, DIFFERS, READ, WRITE, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import type { Classes } from './classes.js'
 
-// The kinds of field that a trail entry restores.
+// The kinds of entries in the undo log (the trail). Each kind identifies the field that the entry restores.
 const POSITION = 0
 const STATE = 1
 const PHASE = 2
@@ -16,8 +16,8 @@ const OPENED = 6
 const OPEN_USED = 7
 
 /**
- * The phases of a configuration. FRESH: nothing has taken effect yet for the current response. SEEN: the last mutation
- * was observed. UNSEEN: the last mutation was not observed.
+ * The phases of the search while it explains one response. FRESH: no mutation has been applied yet for this response.
+ * SEEN: some operation observed the last applied mutation. UNSEEN: no operation observed it.
  */
 export const FRESH = 0
 export const SEEN = 1
@@ -29,20 +29,23 @@ export class Configuration {
   state = ABSENT
   phase = FRESH
   /**
-   * Marks the pending operations that may be dropped when their response is reached, because they could have taken
-   * effect at some earlier moment without being observed.
+   * For each pending operation, 1 if the operation could already have taken effect without being observed. The search
+   * may drop such an operation when it reaches the operation's response.
    */
   readonly discharged: Uint8Array
-  /** The number of open mutations in each class that were invoked and are still unused. */
+  /**
+   * For each class of equal mutations, the number of open mutations (those without a response) that were invoked and
+   * have not been applied.
+   */
   readonly openLeft: Int32Array
   readonly #done: Uint8Array
-  // A linked list of the pending operations that have a response but have not taken effect, in order of invocation. `n`
-  // is the head.
+  // A linked list of the pending operations, in order of invocation. An operation is pending if it was invoked, will
+  // get a response, and has not taken effect yet. Index `n` is the list's head.
   readonly #next: Int32Array
   readonly #previous: Int32Array
   readonly #trail: number[] = []
-  // A hash of the multiset of open mutations that were used, for the configuration's key. It is the sum of their
-  // classes' two random words.
+  // A hash of the open mutations (those without a response) that have been applied, for the memoization key.
+  // `#usedHigh` and `#usedLow` are the sums of the two random words of those mutations' classes.
   #usedHigh = 0
   #usedLow = 0
   readonly #h: Encoded
@@ -58,7 +61,10 @@ export class Configuration {
     this.openLeft = new Int32Array(classes.count)
   }
 
-  /** Advances to the first response that is not explained yet, and returns its operation, or -1 at the end. */
+  /**
+   * Advances to the next response whose operation has not taken effect yet, and returns that operation. Returns -1 at
+   * the end of the history.
+   */
   advance(): number {
     const h = this.#h
     const { events } = h
@@ -94,14 +100,16 @@ export class Configuration {
     this.phase = seen || (!open && h.kind[op] !== WRITE) ? SEEN : UNSEEN
   }
 
-  /** Treats the waiting mutation as having taken effect earlier, unobserved. */
+  /**
+   * Treats the mutation `op`, whose response has been reached, as having taken effect earlier without being observed.
+   */
   drop(op: number): void {
     this.#take(op)
   }
 
   /**
-   * The pending operation after `op`, in order of invocation. `after(end)` is the first one, and `end` follows the last
-   * one.
+   * Returns the pending operation that follows `op` in order of invocation. The list is circular: `after(end)` returns
+   * the first operation, and the last operation is followed by `end`.
    */
   after(op: number): number {
     return this.#next[op]!
@@ -227,7 +235,8 @@ export class Configuration {
         return
       case TAKEN:
         this.#done[value] = 0
-        // The entry's neighbours are the same as when it was removed.
+        // Reinsert the operation into the linked list. Its own links are still valid, because changes are undone in
+        // reverse order.
         this.#next[this.#previous[value]!] = value
         this.#previous[this.#next[value]!] = value
         return
@@ -256,9 +265,9 @@ export class Configuration {
   }
 
   /**
-   * Whether applying `op`, a write that does not change the current state, is still useful because another pending
-   * write could be hidden before it. If the history has no cas or append, this is considered only for the write whose
-   * response is being explained (`waiting`).
+   * Whether a write `op` that does not change the current state is still worth applying. It is if another pending write
+   * could be placed directly before `op`, where that write would never be observed. If the history has no cas or
+   * append, this is considered only for the write whose response is being explained (`waiting`).
    */
   wouldHide(op: number, waiting: boolean): boolean {
     const h = this.#h

@@ -1,6 +1,6 @@
-// Tracks which operations will require a state, and which operations can still produce it. The search must not leave a
-// state, or drop a write, if an operation requires that value and nothing can produce the value again in time. Every
-// linearization satisfies this condition, so pruning by it loses no solution.
+// Tracks which operations will require a state, and which operations can still produce that state. The search must not
+// overwrite a value, or drop a write of it, if an operation requires the value and nothing can produce it again in
+// time. Every linearization satisfies this condition, so the pruning loses no solution.
 import { CAS, DEAD, DIFFERS, READ, WRITE, makes } from './encode.js'
 import { Windows, firstAbove } from './windows.js'
 import type { Encoded } from './encode.js'
@@ -9,8 +9,8 @@ import type { Configuration } from './configuration.js'
 
 interface Askers {
   /**
-   * The invocation lines in ascending order and, for each of them, the earliest response among the operations that were
-   * invoked at or after that line.
+   * The invocation lines of the operations that require a state, in ascending order. `earliestFrom[i]` is the earliest
+   * response among the operations that were invoked at or after `calls[i]`.
    */
   readonly calls: number[]
   readonly returns: number[]
@@ -20,12 +20,12 @@ interface Askers {
 export class Demand {
   readonly #askers = new Map<number, Askers>()
   /**
-   * For each state, the invocation lines of the open cas operations that expect this state. Those operations may
-   * observe the state, but need not.
+   * For each state, the invocation lines of the open cas operations (those without a response) that expect this state.
+   * Such an operation may observe the state, but need not.
    */
   readonly #openComparerCalls = new Map<number, number[]>()
   readonly #makerCalls = new Map<number, number[]>()
-  // True if there are only appends and reads. States then only grow, so a state that was left never returns.
+  // True if the history has only appends and reads. The value then only grows, so an earlier value never returns.
   readonly #growsOnly: boolean
   readonly #lastRead: number
   readonly #windows: Windows
@@ -34,8 +34,8 @@ export class Demand {
   readonly #classes: Classes
 
   /**
-   * With `strict`, open operations are not counted as producers of a state. The condition is then stronger than
-   * necessary, and may prune solutions.
+   * With `strict`, open operations (those without a response) do not count as able to produce a state. The pruning is
+   * then stronger than necessary, and may lose solutions.
    */
   constructor(h: Encoded, classes: Classes, strict = false) {
     this.#h = h
@@ -71,8 +71,8 @@ export class Demand {
   }
 
   /**
-   * Returns a predicate that tells whether a mutation `op` may change the current state to `to`, at the response on
-   * line `now`.
+   * Returns a predicate for whether a mutation `op` may replace the current state with `to`. The decision is made at
+   * the response on line `now`.
    */
   leaving(c: Configuration, now: number): (op: number, to: number) => boolean {
     const h = this.#h
@@ -85,11 +85,14 @@ export class Demand {
     }
     const { needed, made } = this.#tokens(c, state, now, -1)
     if (made >= needed) return () => true
-    // A cas may still leave this state, because the cas is itself one of the operations that require the state.
+    // A cas may still replace this state, because the cas is itself one of the operations that require the state.
     return (op) => h.kind[op] === CAS && made >= this.#tokens(c, state, now, op).needed
   }
 
-  /** Whether the waiting write or append may stay unobserved. */
+  /**
+   * Whether the write or append `waiting`, whose response has been reached, may take effect without any operation
+   * observing it.
+   */
   canDrop(c: Configuration, waiting: number): boolean {
     const made = makes(this.#h, waiting)
     if (this.#h.states.appends || made === c.state) return true
@@ -98,10 +101,10 @@ export class Demand {
   }
 
   /**
-   * Compares the demand for a state with its supply. `needed` is how often the state must be produced again for the
-   * operations that require it and that return before any later operation can produce it. `made` is how often the
-   * pending and open operations other than `without` can produce the state. Each cas needs its own occurrence of the
-   * state, while reads can share one.
+   * Compares the demand for a state with its supply. `needed` is how often the state must be produced again. It counts
+   * only the operations that require the state and that return before any later operation can produce it. Each cas
+   * needs its own occurrence of the state, while reads can share one. `made` is how often the pending and open
+   * operations, except `without`, can produce the state.
    */
   #tokens(c: Configuration, state: number, now: number, without: number): { needed: number; made: number } {
     const h = this.#h
@@ -120,8 +123,8 @@ export class Demand {
   }
 
   /**
-   * Whether the pending write `op` could be needed later by an operation that would not observe it now. Such an
-   * operation is either a cas, or is invoked after `now` at a time when the written value can still be current.
+   * Whether the pending write `op` should be saved for an operation that would not observe it now. That operation is
+   * either a cas, or is invoked after `now` but while the written value can still be current.
    */
   isWorthKeeping(c: Configuration, op: number, now: number): boolean {
     const h = this.#h
@@ -135,8 +138,8 @@ export class Demand {
   }
 
   /**
-   * Returns the line until which the state must remain current if it is produced at `now`. The state must remain
-   * because later operations that require it return before anything could produce it again.
+   * Returns the line until which a state that is produced at `now` must remain current. The state must remain if later
+   * operations require it and return before anything could produce it again.
    */
   holdUntil(c: Configuration, state: number, now: number, maker: number): number {
     const h = this.#h

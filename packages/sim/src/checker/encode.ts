@@ -4,22 +4,26 @@ import { ABSENT, DEAD, DEAD_OTHER, States, wantedValues } from './states.js'
 import type { Operation } from './history.js'
 import type { Json } from './json.js'
 
-/** A source (see sources.ts) that stands for the state before the first write. */
+/**
+ * Stands for the state before the first write, where the operation that wrote an observed value is expected (see
+ * sources.ts).
+ */
 export const INITIAL = -1
 /**
- * The source of an operation that observed no particular value: a write, a failed comparison, or an unobserved append.
+ * Used in place of the operation that wrote an observed value, when no particular value was observed. That applies to a
+ * write, a failed comparison, and an append that no read has seen.
  */
 export const NONE = -2
 
-/** Requires state == a. */
+/** The kind of an operation that requires the state to equal `a`. */
 export const READ = 0
-/** Requires state != a (a comparison that failed). */
+/** The kind of a failed compare-and-swap, which requires the state to differ from `a`. */
 export const DIFFERS = 1
-/** state := a */
+/** The kind of an operation that sets the state to `a`. */
 export const WRITE = 2
-/** Requires state == a; state := b. */
+/** The kind of a successful compare-and-swap, which requires the state to equal `a` and sets it to `b`. */
 export const CAS = 3
-/** state := state + text */
+/** The kind of an operation that appends a text to the state. */
 export const APPEND = 4
 
 /**
@@ -40,8 +44,8 @@ export interface Encoded {
   /** Calls and returns in order: operation i as 2i (call) and 2i + 1 (return). */
   readonly events: Int32Array
   /**
-   * Whether the history has a failed comparison. If so, the search must also consider when a state is left, and not
-   * only when it is reached.
+   * Whether the history has a failed compare-and-swap. If so, the search must also consider when a value is
+   * overwritten, and not only when a value is written.
    */
   readonly hasDiffers: boolean
 }
@@ -52,7 +56,7 @@ export function encode(all: readonly Operation[]): Encoded {
     ({ f, outcome, value }) =>
       !(outcome === 'fail' && f !== 'cas') &&
       !(outcome === 'open' && f === 'read') &&
-      // An open cas from a value to itself changes nothing.
+      // Drop an unanswered cas whose old and new values are equal, because it changes nothing.
       !(outcome === 'open' && f === 'cas' && sameEnds(value)),
   )
   const states = new States(
@@ -127,7 +131,7 @@ function order(calls: Float64Array, returns: Float64Array): Int32Array {
   return Int32Array.from(events.sort((x, y) => at[x]! - at[y]!))
 }
 
-/** State after a mutation, -1 when it cannot take effect in `state`. */
+/** Returns the state after the mutation `op`, or -1 if the mutation cannot take effect in `state`. */
 export function after(h: Encoded, op: number, state: number): number {
   switch (h.kind[op]) {
     case WRITE:

@@ -10,8 +10,8 @@ import type { Json } from './json.js'
 /** The total number of operations that may be checked, over all attempts to find a smaller part. */
 const MAX_WORK = 1_500_000
 /**
- * The base budget of one such check, in calls of the budget function. A longer part gets more, because traversing it
- * takes longer.
+ * The base budget for checking one candidate part of the history, in calls of the budget function. A longer part gets a
+ * larger budget, because traversing it takes longer.
  */
 const SLICES = 64
 const OPERATIONS_PER_SLICE = 128
@@ -20,7 +20,10 @@ const MAX_LISTED = 24
 
 type Contradicts = (part: readonly Operation[]) => boolean
 
-/** `own` holds all operations of the key, and `refuted` is the result of the check. */
+/**
+ * Finds a small contradictory part of a key's history, and describes that part. `own` holds all operations of the key,
+ * and `refuted` is the result of the failed check.
+ */
 export function explain(
   own: readonly Operation[],
   refuted: Extract<KeyResult, { verdict: 'illegal' }>,
@@ -60,8 +63,8 @@ function earliestPrefix(own: readonly Operation[], notBefore: number, contradict
 }
 
 /**
- * The history as it was known at line `end`. Operations that returned later are still open, and open reads and failed
- * comparisons constrain nothing.
+ * Returns the history as it was known at line `end`. Operations that returned later count as unanswered. Unanswered
+ * reads and failed comparisons are left out, because they constrain nothing.
  */
 function prefix(own: readonly Operation[], end: number): Operation[] {
   return own

@@ -1,7 +1,7 @@
 // A randomized search for a linearization. The search advances until it is stuck, backtracks some distance, and
-// continues with other random choices. It backtracks further after each failure. It can find an order but can never
-// refute a history. If thousands of operations overlap, it finds an order long before an exhaustive search has left its
-// first dead end.
+// continues with other random choices. The distance grows after each failure. This search can find an order, but can
+// never refute a history. If thousands of operations overlap, it finds an order long before an exhaustive search has
+// left its first dead end.
 import { CAS, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { Classes } from './classes.js'
@@ -12,29 +12,38 @@ import type { Noise } from './moves.js'
 import type { Budget } from './search.js'
 
 /**
- * The initial number of events to backtrack. The next constants give its growth after each failure and its maximum, at
- * which the search restarts.
+ * The number of events by which the search backtracks at first. BACK_GROWTH multiplies the distance after each failure.
+ * Beyond MAX_BACK, the distance starts again from this value.
  */
 const FIRST_BACK = 40
 const BACK_GROWTH = 1.04
 const MAX_BACK = 800
 /**
- * The maximum number of attempts at one position. The next constant limits the steps that each attempt may take in
- * addition to the events that it must traverse.
+ * The maximum number of attempts to get past one position in the history. EXTRA_STEPS limits the steps that each
+ * attempt may take, in addition to the events that the attempt must traverse.
  */
 const MAX_ATTEMPTS = 1_500
 const EXTRA_STEPS = 600
-/** The weight of randomness relative to the ranks of moves. */
+/**
+ * The lower bound of the random noise that is added to the ranks by which moves are ordered. MAX_NOISE is the upper
+ * bound.
+ */
 const MIN_NOISE = 0.3
 const MAX_NOISE = 3
 
-/** The probability of trying only the move that is almost always best. */
+/** The probability that a search step tries only the heuristically best move, without alternatives. */
 const COMMIT = 0.8
-/** The probability of trying open operations before completed ones. It grows with every attempt. */
+/**
+ * The maximum probability of trying an unanswered operation before the completed ones. The actual probability grows
+ * with every attempt.
+ */
 const MAX_OPEN = 0.3
 const MAX_OPEN_AFTER = 300
 
-/** The rank that an operation gains each time it cannot be explained, and the maximum gain. */
+/**
+ * Each time the search gets stuck at an operation's response, that operation's priority rises by this amount.
+ * MAX_URGENCY caps the total rise.
+ */
 const URGENCY = 0.1
 const MAX_URGENCY = 3
 const MAX_URGENT = 60_000
@@ -47,10 +56,14 @@ interface Choice {
   triedOpen: boolean
 }
 
-/** Returns true if an order was found. A later `round` makes other choices, tries longer and backtracks further. */
+/**
+ * Returns true if a linearization was found. With a higher `round`, the search makes other random choices, tries longer
+ * and backtracks further.
+ */
 export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
   const classes = new Classes(h)
-  // Open operations are used only for responses that nothing else explains.
+  // With the strict rules, unanswered operations are not relied on. They are used only for responses that nothing else
+  // explains.
   const strict = new Demand(h, classes, true)
   const lenient = new Demand(h, classes)
   const c = new Configuration(h, classes)
@@ -77,8 +90,8 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
       weight === 0
         ? undefined
         : (op, to) => random() * weight - Math.min(urgencyOf(h, c, urgency, op, to) * URGENCY, MAX_URGENCY)
-    // Sometimes try other moves too. The move that is usually best can be wrong if the history has failed comparisons,
-    // or if open operations are needed.
+    // Sometimes also try alternatives to the heuristically best move. That move can be wrong if the history has failed
+    // comparisons, or if unanswered operations are needed.
     const commit = weight === 0 || random() < COMMIT
     const forced = commit ? forcedMove(h, c, strict, waiting) : -1
     const moves = forced >= 0 ? [forced] : movesOf(h, c, strict, classes, waiting, commit, noise)
@@ -114,7 +127,8 @@ export function findOrder(h: Encoded, budget: Budget, round = 1): boolean {
   }
 }
 
-// The urgency of the operation itself and of the operations that would observe its value.
+// The highest urgency among `op` and the pending operations that would observe its value. An operation's urgency counts
+// how often the search got stuck at it.
 function urgencyOf(h: Encoded, c: Configuration, urgency: Uint16Array, op: number, to: number): number {
   let most = op >= 0 ? urgency[op]! : 0
   for (let other = c.after(c.end); other !== c.end; other = c.after(other))
@@ -122,13 +136,13 @@ function urgencyOf(h: Encoded, c: Configuration, urgency: Uint16Array, op: numbe
   return most
 }
 
-// Returns 0 for an operation that directly explains the current response.
+// Returns 0 if `op` produces the value that the operation `waiting` observed, and 1 otherwise.
 function serves(h: Encoded, c: Configuration, waiting: number, op: number): number {
   const wants = h.kind[waiting] === READ || h.kind[waiting] === CAS ? h.a[waiting] : -1
   return after(h, op, c.state) === wants ? 0 : 1
 }
 
-// Returns the next move of the newest choice that has one left, and restores the configuration of that choice.
+// Backtracks to the most recent choice point that has an untried move, and returns that move.
 function nextMove(choices: Choice[], c: Configuration): number | undefined {
   for (let choice = choices[choices.length - 1]; choice !== undefined; choice = choices[choices.length - 1]) {
     c.undoTo(choice.mark)

@@ -21,11 +21,15 @@ export interface Operation {
   readonly f: HistoryFunction
   /** Canonical text of the key. */
   readonly key: string
-  /** write: the value; append: the text; cas: [old, new]; read: what it returned (when ok). */
+  /**
+   * The operation's value, which depends on `f`. For a write it is the written value, for an append the appended text,
+   * and for a cas the pair [old, new]. For a successful read it is the returned value.
+   */
   readonly value: Json
   /**
-   * `ok`: the operation took effect between its two lines. `fail`: a cas failed its comparison between those lines; any
-   * other failed operation did not happen. `open`: the operation may take effect at any time after `invoked`, or never.
+   * The outcome of the operation. `ok`: the operation took effect between its invocation and its response. `fail`: a
+   * cas failed its comparison in that interval; any other failed operation did not happen. `open`: there was no
+   * response, so the operation may take effect at any time after `invoked`, or never.
    */
   readonly outcome: 'ok' | 'fail' | 'open'
   /** Line of the invocation. */
@@ -100,7 +104,8 @@ class Pairing {
   add(event: HistoryEvent, line: number): void {
     if (event.type === 'invoke') {
       checkArgument(event, line)
-      // A process that invokes again without a response has given up, so its earlier operation stays open.
+      // If a process invokes a new operation before the previous one has a response, the process has given up on the
+      // previous operation. The outcome of that operation stays unknown.
       this.#close(event.process, 'open', Infinity, undefined)
       const at = this.#operations.push(undefined) - 1
       this.#openByProcess.set(event.process, { event, line, at, key: canonical(event.key) })

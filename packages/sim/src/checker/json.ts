@@ -44,8 +44,8 @@ const VANISHING = /\d[eE]-\d{3}/
 export function parseJson(text: string): Json {
   const value: Json = JSON.parse(text)
   if (!mayHaveLost(value) && !VANISHING.test(text)) return value
-  // The text is valid JSON, so one regular expression can find the numbers outside of strings. They are marked with a
-  // string that does not occur in the input.
+  // The text is valid JSON, so one regular expression can find the numbers outside of strings. Each number at risk is
+  // turned into a string with a prefix that does not occur in the input.
   const mark = freeMark(text)
   const marked = text.replace(/"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g, (token) =>
     token.startsWith('"') || !RISKY.test(token) ? token : JSON.stringify(mark + token),
@@ -79,7 +79,10 @@ function exactNumber(text: string): Json {
   return Number.isFinite(double) && decimalForm(String(double)) === form ? double : new ExactNumber(form)
 }
 
-/** Returns the digits without trailing zeros and a power of ten, which is the same for 1e3, 1000 and 1000.0. */
+/**
+ * Normalizes a number's text to its digits without trailing zeros, followed by a power of ten. For example, 1e3, 1000
+ * and 1000.0 all give the same result.
+ */
 function decimalForm(text: string): string {
   const match = /^(-?)(\d+)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/.exec(text)
   if (match === null) return text

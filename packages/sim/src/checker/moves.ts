@@ -12,18 +12,21 @@ import { FRESH, UNSEEN } from './configuration.js'
 import type { Configuration } from './configuration.js'
 import type { Demand } from './demand.js'
 
-/** The move that drops the waiting mutation as unobserved. */
+/**
+ * The search move that treats the mutation whose response has been reached as having taken effect earlier, unobserved.
+ */
 export const DROP = -1
 
 /**
- * Returns a number that is added to the rank of a move, to vary their order. `to` is the state that the operation
- * produces, or -1 for a drop.
+ * Returns a random amount that is added to the rank of a move, to vary the order in which moves are tried. `to` is the
+ * state that the operation produces, or -1 for the move DROP.
  */
 export type Noise = (op: number, to: number) => number
 
 /**
- * Returns a write that can safely take effect now, or -1 if there is none. A write is safe if the reads of its value
- * are pending, no other operation can use that value, and the next mutation is a write anyway.
+ * Returns a write that can take effect now without losing a solution, or -1 if there is none. Three conditions must
+ * hold: reads of the write's value are pending, no other operation can use that value, and the next mutation must be a
+ * write anyway.
  */
 export function forcedMove(h: Encoded, c: Configuration, demand: Demand, waiting: number): number {
   if (h.states.appends || c.phase === UNSEEN || c.discharged[waiting] === 1) return -1
@@ -40,8 +43,8 @@ export function forcedMove(h: Encoded, c: Configuration, demand: Demand, waiting
 }
 
 /**
- * The completed operations that may take effect next so that `waiting` is eventually explained, the most promising
- * first.
+ * Returns the operations that may take effect next on the way to explaining the response of `waiting`, the most
+ * promising first. Unanswered operations are not included.
  */
 export function movesOf(
   h: Encoded,
@@ -59,8 +62,8 @@ export function movesOf(
     if (other === undefined || h.returns[op]! < h.returns[other]!) firstOfClass.set(classes.of[op]!, op)
   }
   const ranked: [op: number, rank: number][] = []
-  // If moves were already made for this response, drop the waiting mutation only if it changes nothing. Any other
-  // mutation could have been dropped before those moves, and that case is explored separately.
+  // If the search has already applied mutations for this response, drop the mutation `waiting` only if it changes
+  // nothing. Otherwise it could have been dropped before those mutations, and that case is explored separately.
   const droppable = c.discharged[waiting] === 1 && (c.phase === FRESH || after(h, waiting, c.state) === c.state)
   if (droppable && demand.canDrop(c, waiting)) {
     // If no operation requires its value, now or later, the mutation need not be observed.
@@ -71,8 +74,8 @@ export function movesOf(
   const until = holdOf(h, c, demand, waiting)
   for (const op of firstOfClass.values()) {
     const to = after(h, op, c.state)
-    // Skip a write that would follow an unobserved write. It would only make the unobserved write droppable, and that
-    // case is explored separately.
+    // Skip a write that would directly follow an unobserved write. Its only effect would be to hide the earlier write,
+    // and that case is explored separately.
     if (to < 0 || (c.phase === UNSEEN && h.kind[op] === WRITE)) continue
     if (to === c.state ? !c.wouldHide(op, op === waiting) : !mayLeave(op, to)) continue
     if (op !== waiting && h.kind[op] === WRITE && !c.wouldBeSeen(op, to)) continue
@@ -101,7 +104,7 @@ function rankOf(h: Encoded, c: Configuration, waiting: number, op: number, to: n
   return asked <= until ? 1 : asked < Infinity ? 2.8 : 3
 }
 
-// The line until which the state that explains the current response has to stay.
+// Returns the history line until which the state that explains the current response must remain current.
 function holdOf(h: Encoded, c: Configuration, demand: Demand, waiting: number): number {
   const kind = h.kind[waiting]
   const now = h.returns[waiting]!
@@ -109,7 +112,10 @@ function holdOf(h: Encoded, c: Configuration, demand: Demand, waiting: number): 
   return demand.holdUntil(c, kind === READ ? h.a[waiting]! : makes(h, waiting), now, waiting)
 }
 
-/** The open operations that may take effect next, which are those that a pending operation would observe. */
+/**
+ * Returns the unanswered operations that may take effect next. These are the ones whose result a pending operation
+ * would observe.
+ */
 export function openMovesOf(h: Encoded, c: Configuration, demand: Demand, classes: Classes, waiting: number): number[] {
   const mayLeave = demand.leaving(c, h.returns[waiting]!)
   const candidates = new Set<number>(classes.openCasFrom.get(c.state) ?? [])

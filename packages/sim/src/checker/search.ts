@@ -28,7 +28,10 @@ const MAX_REMEMBERED = 2_000_000
 const FIRST_STEPS = 100_000
 const STEPS_GROWTH = 4
 
-/** A configuration to backtrack to. Moves of open operations are generated only after the others have failed. */
+/**
+ * A point in the search to backtrack to, with its remaining moves. Moves that apply unanswered operations are generated
+ * only after all other moves have failed.
+ */
 interface Choice {
   readonly mark: number
   readonly waiting: number
@@ -47,8 +50,8 @@ export function search(h: Encoded, budget: Budget): SearchResult {
 }
 
 /**
- * With `commit`, no alternative to the move that is almost always best is tried. If the history has failed comparisons,
- * this can lose solutions.
+ * The exhaustive search, limited to `maxSteps`. With `commit`, a heuristically best move is taken without trying its
+ * alternatives. That shortcut can lose solutions if the history has failed comparisons.
  */
 function exhaust(h: Encoded, budget: Budget, commit: boolean, maxSteps: number): SearchResult {
   const classes = new Classes(h)
@@ -58,7 +61,7 @@ function exhaust(h: Encoded, budget: Budget, commit: boolean, maxSteps: number):
   const choices: Choice[] = []
   let stuckAt = -1
   let stuckPosition = -1
-  // False when this configuration was explored before.
+  // Memoizes the current configuration. Returns false if that configuration was explored before.
   const remember = (choice: Choice): boolean => {
     if (choice.remembered) return true
     choice.remembered = true

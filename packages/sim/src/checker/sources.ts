@@ -6,15 +6,16 @@ import type { Encoded } from './encode.js'
 import { TextChains } from './text-chains.js'
 
 export interface Sources {
-  /** The source of each operation: another operation, INITIAL or NONE. */
+  /** For each operation, its source: the operation that wrote the value it observed, or INITIAL or NONE. */
   readonly of: Int32Array
   /** 1 if the operation must have taken effect, because it completed or because a completed operation depends on it. */
   readonly required: Uint8Array
 }
 
 /**
- * Returns the sources if they are unique, the offending operations if some have no possible source, or undefined if
- * there is a choice.
+ * Determines for each operation which operation wrote the value that it observed. Returns these sources if they are
+ * unique, and undefined if any is ambiguous. If an observed value has no possible writer, returns the offending
+ * operations.
  */
 export function uniqueSources(h: Encoded): Sources | { readonly offending: readonly number[] } | undefined {
   const writerOf = new Map<number, number>()
@@ -37,14 +38,15 @@ export function uniqueSources(h: Encoded): Sources | { readonly offending: reado
     const wants = h.a[op]!
     const source = wants === ABSENT ? INITIAL : writerOf.get(wants)
     if (source !== undefined) of[op] = source
-    // If an operation's expected value was never written, an open cas simply did not take effect, but a completed
-    // operation contradicts the history.
+    // The expected value was never written. For an unanswered cas, that only means that the cas did not take effect.
+    // For a completed operation, it is a contradiction.
     else if (h.returns[op] !== Infinity) return h.states.appends ? undefined : { offending: [op] }
   }
   return { of, required: requiredOps(h, of) }
 }
 
-// Marks all completed operations, and the open sources of marked operations.
+// Marks the operations that must have taken effect: all completed operations and, transitively, the unanswered
+// operations whose values they observed.
 function requiredOps(h: Encoded, of: Int32Array): Uint8Array {
   const required = new Uint8Array(h.n)
   const queue: number[] = []

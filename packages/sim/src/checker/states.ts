@@ -1,19 +1,19 @@
-// Maps the states of a register to small integers. Values that no read or comparison ever requires are
+// Maps the values of a register to small integers, called states. Values that no read or comparison ever requires are
 // indistinguishable, so they share the state DEAD. In a history with appends, a string has its own state only if it is
 // a prefix of some required string.
 import { canonical } from './json.js'
 import type { Json } from './json.js'
 import type { Operation } from './history.js'
 
-/** Any string that no operation requires. Null never maps to this state. */
+/** The state shared by all strings that no operation requires. Null never maps to this state. */
 export const DEAD = 0
 /** Like DEAD, for values that are neither strings nor null, to which nothing can be appended. */
 export const DEAD_OTHER = 1
 /** Absent: the state before the first write. */
 export const ABSENT = 2
 
-// The meaning of a string state: the first `length` code units of texts[low … high). Exactly those texts have this
-// prefix.
+// The string that a state stands for: the first `length` code units of any of `texts[low]` to `texts[high - 1]`. No
+// other text has this prefix.
 interface Prefix {
   readonly low: number
   readonly high: number
@@ -21,14 +21,19 @@ interface Prefix {
 }
 
 /**
- * Interns the states of one key. `wanted` are the values that reads return and comparisons name.
+ * Assigns state numbers to the values of one key. `wanted` lists the values that reads return and that comparisons
+ * expect.
  */
 export class States {
-  /** True if the key has appends, so that string states are prefixes of wanted strings. */
+  /**
+   * True if the key's history has appends. Each string state is then a prefix of a string that some operation observed
+   * or expected.
+   */
   readonly appends: boolean
   readonly #idByCanon = new Map<string, number>([['null', ABSENT]])
   readonly #idByPrefix = new Map<string, number>()
-  // The wanted strings that are not a prefix of another. They are sorted, so strings with a common prefix are adjacent.
+  // The strings that operations observed or expected, except those that are a prefix of another. The list is sorted, so
+  // strings with a common prefix are adjacent.
   readonly #texts: string[] = []
   readonly #prefixes = new Map<number, Prefix>()
   readonly #appendCache = new Map<number, Map<string, number>>()
@@ -61,7 +66,7 @@ export class States {
     return this.#idByCanon.get(canonical(value)) ?? dead
   }
 
-  /** State after appending; -1 when nothing can be appended to it. */
+  /** Returns the state after appending `text` to `state`, or -1 if `state` is not a string or absent. */
   append(state: number, text: string): number {
     if (state === DEAD) return DEAD
     if (state === ABSENT) return this.#extend(this.#empty, text)
@@ -80,7 +85,7 @@ export class States {
     return id
   }
 
-  // The state of the prefix that texts[low … high) share up to `length`, followed by `text`.
+  // Returns the state of the string that consists of the given prefix followed by `text`.
   #extend({ low, high, length }: Prefix, text: string): number {
     const first = this.#partition(low, high, (candidate) => candidate.slice(length, length + text.length) < text)
     const end = this.#partition(first, high, (candidate) => candidate.startsWith(text, length))
@@ -112,7 +117,10 @@ function byUnits(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** The values of one key that reads return and comparisons name. Among open operations, only a cas requires a value. */
+/**
+ * Yields the values of one key that reads return and that comparisons expect. Among unanswered operations, only a cas
+ * expects a value.
+ */
 export function* wantedValues(operations: readonly Operation[]): Generator<Json> {
   for (const { f, outcome, value } of operations) {
     if (f === 'read' && outcome === 'ok') yield value

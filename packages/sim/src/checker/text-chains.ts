@@ -3,7 +3,10 @@
 import { ABSENT, APPEND, CAS, INITIAL, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
-/** A position in a string at which an operation ended, with the state there and the operation that produced it. */
+/**
+ * A position in a string at which an append or a write ended. It holds the state at that position, and the operation
+ * that produced the state.
+ */
 interface Place {
   readonly state: number
   readonly maker: number
@@ -38,7 +41,10 @@ export class TextChains {
     this.#lengths = [...new Set([...this.#appendsByText.keys()].map((text) => text.length))]
   }
 
-  /** Returns false if some step fits several operations, or none that this method can find. */
+  /**
+   * Splits every string that was read into the appends that produced it. Returns false if the split is ambiguous or
+   * cannot be determined by this method.
+   */
   follow(): boolean {
     if (this.#lengths.includes(0)) return false
     let before = ''
@@ -60,8 +66,8 @@ export class TextChains {
     return true
   }
 
-  // The sorted strings that completed operations observed and that are not a prefix of another, each with one operation
-  // that observed it.
+  // Returns the longest strings that completed operations observed, sorted. A string that is a prefix of another is
+  // left out. Each string comes with one operation that observed it.
   #longestRead(): [text: string, reader: number][] {
     const h = this.#h
     const readers = new Map<string, number>()
@@ -75,8 +81,8 @@ export class TextChains {
     return sorted.filter(([text], i) => !(sorted[i + 1]?.[0].startsWith(text) ?? false))
   }
 
-  // The positions in `text` whose prefix some sequence of operations can have produced. `known` holds those already
-  // found in a shared prefix.
+  // Returns the lengths of those prefixes of `text` that some sequence of operations could have produced. `known` holds
+  // the lengths that were already found for a prefix shared with the previous text.
   #reachable(text: string, known: Set<number>): Set<number> {
     known.add(0)
     for (const length of this.#writtenLengths)

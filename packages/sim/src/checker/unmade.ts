@@ -1,5 +1,6 @@
-// A refutation that needs no search. An observed value must have been written by an operation that was invoked before
-// the observation returned, and it must not have been definitely overwritten before the observation was invoked.
+// A refutation that needs no search, based on two rules. First, an observed value must have been written by an
+// operation that was invoked before the observing operation returned. Second, the value must not have been certainly
+// overwritten before the observing operation was invoked.
 import { ABSENT } from './states.js'
 import { CAS, READ, makes } from './encode.js'
 import { Windows, firstAbove } from './windows.js'
@@ -7,16 +8,16 @@ import type { Encoded } from './encode.js'
 
 interface Makers {
   /**
-   * The invocation lines in ascending order and, for each of them, the latest response among the operations that were
-   * invoked up to that line.
+   * The invocation lines of the operations that write a value, in ascending order. `latestTo[i]` is the latest response
+   * among the operations that were invoked up to `calls[i]`.
    */
   readonly calls: number[]
   readonly latestTo: number[]
 }
 
 /**
- * Finds an operation that observed an impossible value. `alone` means that no operation ever produces it. Does not
- * apply to histories with appends.
+ * Finds an operation that observed a value which cannot have been current at that time. `alone` is true if no operation
+ * writes that value at all. Histories with appends are not checked.
  */
 export function foundUnmade(h: Encoded): { readonly op: number; readonly alone: boolean } | undefined {
   if (h.states.appends) return undefined

@@ -1,13 +1,14 @@
-// Computes the latest time until which a value can stay current. Suppose that the value is current at some moment. It
-// has certainly been replaced once an operation has returned that was invoked after that moment and that writes or
-// observes another value.
+// Computes the latest time until which a value can stay current. Suppose that the value is current at some moment, and
+// that an operation invoked after that moment writes or observes another value. The first value has then certainly been
+// replaced by the time that operation returns.
 import { APPEND, DIFFERS, READ, WRITE } from './encode.js'
 import type { Encoded } from './encode.js'
 
 export class Windows {
   readonly #calls: number[] = []
-  // For each operation in order of invocation, three facts about that operation and all later ones: the earliest
-  // response, the value of the operation with that response, and the earliest response with any other value.
+  // Three arrays, indexed by operation in order of invocation. Each element describes that operation and all later
+  // ones. `#ends` holds their earliest response, and `#values` the value of the operation with that response.
+  // `#otherEnds` holds the earliest response with any other value.
   readonly #ends: Float64Array
   readonly #values: Int32Array
   readonly #otherEnds: Float64Array
@@ -43,7 +44,8 @@ export class Windows {
   }
 }
 
-// A cas or an append changes whatever it finds, so it replaces every value.
+// Returns the state that a read or a write involves. A cas or an append gets a number that matches no state, because it
+// replaces whatever value it finds.
 function valueOf(h: Encoded, op: number): number {
   const kind = h.kind[op]
   if (kind === READ || kind === WRITE) return h.a[op]!

@@ -1,5 +1,6 @@
-// Builds a linearization from ordered blocks, inserts the failed comparisons where they fit, and replays the result. An
-// order that replays correctly proves that the history is linearizable, no matter how the order was found.
+// Builds a linearization from ordered blocks of operations (see blocks.ts), inserts the failed comparisons where they
+// fit, and replays the result. An order that replays correctly proves that the history is linearizable, no matter how
+// the order was found.
 import { ABSENT, DIFFERS, INITIAL, READ, after } from './encode.js'
 import type { Encoded } from './encode.js'
 import { forwardBlocks, membersOf, zoneBefore } from './blocks.js'
@@ -8,10 +9,7 @@ import type { Block, Following } from './blocks.js'
 /** The number of times that blocks are moved to make a place for a failed comparison. */
 const ROUNDS = 16
 
-/**
- * True when the blocks, with all failed comparisons between them, were put into an order that
- * explains every answer.
- */
+/** Returns true if an order was found for the blocks and the failed comparisons that explains every response. */
 export function findWitness(h: Encoded, blocks: readonly Block[], following: Following): boolean {
   const schedule = new Schedule(blocks)
   for (let round = 0; round < ROUNDS; round++) {
@@ -29,7 +27,8 @@ class Schedule {
 
   constructor(blocks: readonly Block[]) {
     this.#forward = forwardBlocks(blocks)
-    // A block with a zone is placed at the zone's start, and any other block as early as possible outside of zones.
+    // A block whose first response precedes its last invocation must span that interval (its zone), and is placed at
+    // the zone's start. Any other block is placed as early as possible outside of all zones.
     this.#places = blocks.map((block) => ({
       block,
       moment: block.firstReturn < block.lastCall ? block.firstReturn : this.#outsideZones(block.lastCall),
@@ -46,7 +45,10 @@ class Schedule {
     return order
   }
 
-  /** Moves a block to where it changes the state while the failed comparison is pending. */
+  /**
+   * Makes room for the failed comparison `differs`, by moving a block so that the state changes while the comparison is
+   * pending. Returns false if no block can be moved.
+   */
   makeRoom(h: Encoded, differs: number): boolean {
     for (const place of this.#places) {
       const { firstReturn, lastCall } = place.block
@@ -67,9 +69,9 @@ class Schedule {
   }
 }
 
-// Inserts the failed comparisons into the order. Each goes into the last gap between its invocation and its response in
-// which the state differs from its expected value; there it delays no other operation. `homeless` lists the comparisons
-// for which there is no such gap.
+// Inserts the failed comparisons into the order. A comparison needs a gap between two operations in which the state
+// differs from its expected value. The last such gap between its invocation and its response is used, because it delays
+// no other operation. `homeless` lists the comparisons for which there is no such gap.
 function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; homeless: number[] } {
   const n = order.length
   // Gap i follows the first i operations. It starts no earlier than `from[i]` and ends no later than `to[i]`.
@@ -105,7 +107,7 @@ function withDiffers(h: Encoded, order: readonly number[]): { whole: number[]; h
   return { whole, homeless }
 }
 
-// Returns the last gap that starts before line `answer`.
+// Returns the last gap between operations that starts before the history line `answer`.
 function lastGap(from: Float64Array, answer: number): number {
   let low = 0
   let high = from.length - 1
@@ -117,7 +119,10 @@ function lastGap(from: Float64Array, answer: number): number {
   return low
 }
 
-/** Whether this order explains all responses and respects real time. Operations that it omits must be open. */
+/**
+ * Whether this order explains all responses and respects real time. Only unanswered operations may be missing from the
+ * order.
+ */
 function playsThrough(h: Encoded, order: readonly number[]): boolean {
   const done = new Uint8Array(h.n)
   let state = ABSENT

@@ -1,5 +1,5 @@
-// One simulated client process. It provides the ports for portable client code, and after a crash none of its code runs
-// any more.
+// One simulated client process. It provides the clock, randomness and dialers that portable client code needs. After a
+// crash, none of the client's code runs any more.
 import type { ClerkPorts } from '@coppice/clerk/core'
 import type { Caller, ClientLink, Clock, Dialer } from '@coppice/protocol'
 import type { NodeClock } from '../kernel/clock.js'
@@ -99,14 +99,16 @@ export class ClientHost implements LinkClient {
   }
 
   /**
-   * Suspends the host, which stops its monotonic clock. If `told` is true, its wall clock reveals the sleep afterwards.
+   * Suspends the host, which stops its monotonic clock. If `told` is true, the host's wall clock reveals the suspension
+   * afterwards.
    */
   sleeps(ms: number, told: boolean): void {
     if (!this.alive || this.#kernel.now < this.#pausedUntil) return
     this.pause(ms)
     this.#kernel.after(ms, () => {
       this.#nodeClock.wake(ms, told, MAX_BELIEF_MS)
-      // Code that reads the clocks before this notification detects the jump itself.
+      // Notify the client of the clock jump after a short delay. Client code that reads the clocks earlier detects the
+      // jump itself.
       if (told) this.#kernel.after(this.random.between(0, 50), () => this.run(() => this.#jumped()))
     })
   }
@@ -115,7 +117,10 @@ export class ClientHost implements LinkClient {
     for (const run of [...this.#onJump]) run()
   }
 
-  /** Whether the client may rely on something that has expired, while no clock can reveal that. */
+  /**
+   * Whether the client may be relying on an expired lock, session or cached value, because its host was suspended and
+   * no clock revealed that.
+   */
   get deceived(): boolean {
     return this.#nodeClock.deceived
   }

@@ -71,7 +71,7 @@ export class ConfigHost extends Host {
     this.#register = { storeId: this.storeId, promised: { round: 0, node: '' }, accepted: [] }
   }
 
-  /** The content of its disk. */
+  /** The Paxos state on this config server's disk. */
   get register(): RecoveredRegister {
     return this.#register
   }

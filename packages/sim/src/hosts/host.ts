@@ -21,18 +21,24 @@ export interface Surroundings {
   readonly network: Network
   readonly trace: Trace
   readonly random: Prng
-  /** Chooses at random the highest protocol version of a program, at each of its starts. */
+  /**
+   * Returns the highest protocol version that a starting process supports. The version may be chosen at random at each
+   * start.
+   */
   readonly versionOfStart: (isFirst: boolean) => number
   /**
    * Creates the state machine of a starting program. If undefined, hosts run the key-value store, instrumented for the
    * oracle.
    */
   readonly makeMachine: ((id: string) => StateMachine) | undefined
-  /** If true, programs with the newest protocol version also have a second version of the state machine. */
+  /** If true, a process with the newest protocol version also supports a second version of the state machine. */
   readonly hasTwoVersions: boolean
   /** The duration of a granted lease. */
   readonly leaseMs: number
-  /** If true, the bytes of a data message are overwritten after the step during which they were valid. */
+  /**
+   * If true, the bytes of a data message are overwritten after the core has processed the message. This exposes code
+   * that wrongly keeps a reference to those bytes.
+   */
   readonly poison: boolean
   /** Called when a process has exited, or appears to have. */
   readonly onEnd: (host: Host) => void
@@ -56,7 +62,8 @@ interface DrivenCore extends Core<never, unknown> {
 }
 
 /**
- * The fraction of paused processes that appear to have exited, because a proxy in front of them refuses connections.
+ * The fraction of paused processes that appear to have exited. This simulates a proxy that refuses connections while
+ * the process behind it is paused.
  */
 const PROXIES = 0.3
 /** The maximum number of consecutive ticks without progress. This many ticks take 10 ms of simulated time. */
@@ -75,7 +82,7 @@ export abstract class Host implements LinkServer {
   incarnation = 0
   /** The true time until which the process is paused (SIGSTOP) and receives nothing. */
   pausedUntil = 0
-  /** If true, the nemesis does not restart this host when it heals the cluster. */
+  /** If true, this host stays down when the fault injector heals the cluster. */
   retired = false
   protected readonly around: Surroundings
   protected core: DrivenCore | undefined
@@ -102,13 +109,14 @@ export abstract class Host implements LinkServer {
     return this.around.kernel.now < this.pausedUntil
   }
 
-  /** Starts the process on what its disk holds. */
+  /** Starts the process with the data on its disk. */
   start(): void {
     if (this.alive) return
     this.alive = true
     this.incarnation++
     this.pausedUntil = 0
-    // Programs are only ever upgraded, because a group that has switched its version rejects older ones.
+    // Never lower the protocol version at a restart, because a group that has switched to a newer version rejects older
+    // programs.
     this.speaks = Math.max(this.speaks, this.around.versionOfStart(this.incarnation === 1))
     this.#reachable.clear()
     for (const peer of this.#firstPeers) this.#reachable.add(peer)
@@ -137,15 +145,16 @@ export abstract class Host implements LinkServer {
   }
 
   /**
-   * Pauses the process while its clock keeps running. A suspended host whose clock counts the sleep behaves the same
-   * way.
+   * Pauses the process while its clock keeps running. This also models the suspension of a host whose monotonic clock
+   * counts suspended time.
    */
   pause(ms: number, seemsEnded?: boolean): void {
     this.#stand(ms, 'pause', () => this.tellSlept(this.clock.now(), ms), seemsEnded)
   }
 
   /**
-   * Suspends the host, which stops its monotonic clock. If `told` is true, its wall clock reveals the sleep afterwards.
+   * Suspends the host, which stops its monotonic clock. If `told` is true, the host's wall clock reveals the suspension
+   * afterwards.
    */
   sleeps(ms: number, told: boolean): void {
     const beliefMs = this.around.leaseMs
@@ -207,7 +216,7 @@ export abstract class Host implements LinkServer {
   protected abstract load(): void
   /** Applies the effect of a crash to the disk. */
   protected abstract lose(): void
-  /** Notifies the core about its process. */
+  /** Notifies the core that its process was paused for `sleptMs`. */
   protected abstract tellSlept(now: number, sleptMs: number): void
   protected abstract tellHealth(): void
   protected abstract other(effect: { readonly kind: string }): void
@@ -239,7 +248,7 @@ export abstract class Host implements LinkServer {
   /** One step of the core and all its effects. */
   protected input(input: object): void {
     if (this.core === undefined || !this.alive) return
-    // The driver compares the clocks at each input, and reports a jump first.
+    // Like the production driver, report a clock jump to the core before delivering the input.
     if (this.#doubtTold !== this.clock.doubtMs) {
       this.#doubtTold = this.clock.doubtMs
       this.tellHealth()
@@ -318,7 +327,8 @@ export abstract class Host implements LinkServer {
     }
     if (!this.#applySet && core.wantsApply === true) {
       this.#applySet = true
-      // The `apply` input usually follows soon, but a slow process may receive many other inputs first.
+      // Deliver the `apply` input after a short delay. Sometimes use a long delay, because a slow process may receive
+      // many other inputs first.
       const { random } = this.around
       this.later(random.chance(0.1) ? random.between(1, 20) : random.between(0.01, 0.3), () => this.#apply())
     }
@@ -354,7 +364,10 @@ export abstract class Host implements LinkServer {
     })
   }
 
-  /** A tick must handle everything that is due. A core that keeps asking for a time in the past would spin on a CPU. */
+  /**
+   * Delivers a tick, and checks that the core handles everything that is due. A core that keeps asking to be woken at a
+   * time in the past would spin on a CPU.
+   */
   #tick(): void {
     this.input({ kind: 'tick' })
     const isStillDue = this.core !== undefined && this.core.wakeAt <= this.clock.now()
@@ -362,7 +375,10 @@ export abstract class Host implements LinkServer {
     check(this.#ticksInVain < MAX_TICKS_IN_VAIN, 'I10', () => `${this.id} wants to be woken without a pause`)
   }
 
-  /** Arms the timers and the turn of a newly installed core. */
+  /**
+   * Prepares a newly installed core: sets its timers, and delivers the identities of connected clients and the messages
+   * that were held back.
+   */
   protected installed(): void {
     this.#doubtTold = 0
     this.#tickAt = Infinity

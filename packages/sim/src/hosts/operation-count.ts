@@ -1,5 +1,6 @@
-// The second version of the simulated store supports merges, and also counts operations. A replica that applies an
-// entry with the wrong version therefore ends up in a different state, which the oracle detects (I9).
+// The second version of the simulated store supports merges, and also counts operations. Because of the count, a
+// replica that applies an entry with the wrong version ends up in a different state. The oracle detects that difference
+// (I9).
 import { readU53, writeU53 } from '@coppice/protocol'
 import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 
@@ -8,7 +9,7 @@ const COUNTING = 'vkv/7 counting'
 /** Digests of the two versions, oldest first. */
 export const TWO_VERSIONS: readonly string[] = [FIRST, COUNTING]
 
-/** The version of the underlying store for one of these digests. */
+/** Given the name of a simulated version, returns the version of the underlying key-value store. */
 export function versionBelow(version: string): string {
   return version.split(' ')[0]!
 }
@@ -29,7 +30,7 @@ export class OperationCount {
     if (this.digest === COUNTING) this.value++
   }
 
-  /** Prepends the count to a capture, if there is a count. */
+  /** Prepends the operation count to a capture of the state, if the current version counts operations. */
   before(capture: StateCapture): StateCapture {
     if (this.digest !== COUNTING) return capture
     let head: Uint8Array | undefined = new Uint8Array(8)

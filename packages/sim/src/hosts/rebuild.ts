@@ -9,7 +9,7 @@ import { WitnessedMachine } from './witnessed-machine.js'
 
 const NO_WITNESS = { applied: () => undefined, answered: () => undefined, changed: () => undefined }
 
-/** Applies everything that a store holds, committed or not. */
+/** Builds a state by applying the snapshot and all log records in a store, committed or not. */
 export function stateIn(store: StoreContent, bytes: BytesPort): StoredState {
   const machine = new WitnessedMachine(bytes, NO_WITNESS, false, undefined)
   const state = new StoredState({ minLogBytesKept: 0 }, store.meta.lineage, machine, bytes)

@@ -1,6 +1,7 @@
-// The simulated disk of a replica. Like the real store (disk-lanes.ts of the replica), it has two lanes: records go
-// into segments, and everything else into transactions. A change of the durable metadata waits for the earlier records,
-// and later records wait for it. After a crash, a prefix of each lane's writes is durable.
+// The simulated disk of a replica. Like the real store (disk-lanes.ts of the replica), the disk has two write queues,
+// called lanes. Log records go into segment files, and everything else goes into transactions. A write of the durable
+// metadata waits for all earlier records, and later records wait for that write. After a crash, a prefix of each lane's
+// writes is durable.
 import { isBulk } from '@coppice/replica'
 import type { DiskWrite } from '@coppice/replica'
 import { WriteQueue } from '../kernel/disk.js'

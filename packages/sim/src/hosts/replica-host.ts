@@ -23,7 +23,7 @@ import { ReplicaStore } from './replica-store.js'
 import { WitnessedMachine, type ApplyWitness } from './witnessed-machine.js'
 
 const GROUP = 'main'
-/** The interval between two reports of another group. */
+/** The interval in ms between the simulated reports of another group in the same process. */
 const VOICE_MS = 150
 
 export class ReplicaHost extends Host {
@@ -32,7 +32,7 @@ export class ReplicaHost extends Host {
   disk: ReplicaDisk
   /** The free disk space that is reported to the core. */
   freeDiskBytes = FREE_BYTES
-  /** Counts the cores of this host. A reload creates a new one, as a restart does. */
+  /** Incremented whenever this host gets a new replica core, which happens at a reload and at a restart. */
   generation = 0
   readonly #options: Omit<ReplicaOptions, 'seed'>
   readonly #oracle: Oracle
@@ -42,7 +42,10 @@ export class ReplicaHost extends Host {
   onLeft: (() => void) | undefined
   #node: ReplicaNode | undefined
   #stores = 0
-  /** The record of the log's time that survives a restart, and the incarnation that wrote it. */
+  /**
+   * The log's time as the replica last saved it, which survives a restart. `by` is the incarnation of the process that
+   * saved it.
+   */
   #noted: { readonly epoch: Epoch; readonly elapsedMs: number; readonly at: number; readonly by: number } | undefined
 
   constructor(
@@ -101,7 +104,10 @@ export class ReplicaHost extends Host {
     this.#noted = undefined
   }
 
-  /** Stops only this group, as happens when one of several groups in a process fails. The process keeps running. */
+  /**
+   * Stops only this group's replica, as happens when one of several groups in a process fails. The process keeps
+   * running.
+   */
   endAlone(): void {
     this.note('ends alone')
     this.core = undefined
@@ -266,7 +272,7 @@ export class ReplicaHost extends Host {
         this.note('reload')
         this.core = undefined
         this.#node = undefined
-        // The new core starts after the disk has completed all writes of the old one. Messages that arrive meanwhile
+        // The new core starts after the disk has completed all writes of the old core. Messages that arrive meanwhile
         // are lost.
         this.#generationOnly(() => this.#load(own.rebuilt))
         return

@@ -17,7 +17,10 @@ export interface StoreImage {
 export type StoreObserver = (store: ReplicaStore, write: DiskWrite) => void
 
 export class ReplicaStore extends StoreContent {
-  /** True if the host's disk is lost permanently, so that its acknowledgements no longer count. */
+  /**
+   * True if the host's disk is lost permanently. The oracle then no longer expects this store to hold the entries that
+   * it acknowledged.
+   */
   destroyed = false
   /** The highest end index that the log has ever had. */
   highestEnd: Index = 1
@@ -35,8 +38,8 @@ export class ReplicaStore extends StoreContent {
   }
 
   /**
-   * Resets the disk to the image. The acknowledgements that the store has given since the image was taken no longer
-   * count.
+   * Resets the disk to an earlier image. The oracle then no longer expects this store to hold the entries that it
+   * acknowledged.
    */
   restore(image: StoreImage): void {
     this.meta = image.meta

@@ -1,6 +1,6 @@
 // The key-value state machine, instrumented for the oracle. The oracle is notified of every operation that is actually
-// applied, so that it can check exactly-once execution on the committed log. It is also notified of every change that
-// the state machine emits.
+// applied, so that it can check exactly-once execution on the committed log. The oracle is also notified of every
+// change that the state machine emits.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import type {
   Allowed,
@@ -21,7 +21,7 @@ import { Endings, type Told } from '../oracle/endings.js'
 
 export interface ApplyWitness {
   applied(index: Index, operation: string): void
-  /** A query was answered with these bytes, which depend on the entry `version`. */
+  /** Called when a query was answered with these bytes. The answer depends on the log entry at index `version`. */
   answered(answer: string, version: Index): void
   /** The state machine emitted a change. */
   changed(told: Told): void
@@ -32,9 +32,12 @@ export class WitnessedMachine implements StateMachine {
   readonly #witness: ApplyWitness
   readonly #bytes: BytesPort
   readonly #count = new OperationCount()
-  /** The versions of a program that has two, or undefined for a program that has only the first. */
+  /** The two state machine versions that the program supports, or undefined if it supports only the first version. */
   readonly versions?: readonly string[]
-  /** Undefined if this state machine has not seen all entries. */
+  /**
+   * The checker of expiries. Undefined if this state machine was loaded from a snapshot, and so has not seen all
+   * entries.
+   */
   #endings: Endings | undefined
   readonly #told: Told[] = []
   #changes: ChangeSink | undefined
@@ -66,7 +69,10 @@ export class WitnessedMachine implements StateMachine {
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.validateOperation(buffer, start, end)
   }
-  /** Always switch versions in a run whose programs support that, regardless of which operations the clients call. */
+  /**
+   * Makes the group switch to the newer version whenever its members support it, even if no client calls an operation
+   * that needs the newer version.
+   */
   readonly switchesEagerly = true
   needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
     return this.#machine.needsNewer(buffer, start, end)

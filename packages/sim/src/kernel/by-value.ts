@@ -1,6 +1,6 @@
 // Passes messages by value. Data messages are copied when they are sent, as they would be by encoding. Control messages
-// are shared between sender and receiver. In some seeds they are frozen, which catches code that changes a message
-// after sending it. In other seeds every message goes through the real codec.
+// are shared between sender and receiver. With some seeds, the shared messages are frozen, which catches code that
+// changes a message after sending it. With other seeds, every message goes through the real codec.
 import { asKnownBy, decodeMessage, encodeMessage } from '@coppice/protocol'
 import type { LinkKind, Message, Ops, TextPort } from '@coppice/protocol'
 
@@ -13,8 +13,8 @@ export interface Parcel {
 }
 
 /**
- * `version` is the protocol version that both ends support. Returns undefined if the receiver does not know this kind
- * of message.
+ * Prepares a message for delivery over the simulated network. `version` is the protocol version that both ends support.
+ * Returns undefined if the receiver does not know this kind of message.
  */
 export function pack(
   sent: Message,
@@ -70,8 +70,8 @@ function copyData(message: Message): Message | undefined {
 }
 
 /**
- * Overwrites the bytes of a message after the step during which they were valid. This exposes code that keeps a view of
- * them.
+ * Overwrites the bytes of a message after the core has processed it. This exposes code that wrongly keeps a reference
+ * to those bytes.
  */
 export function poison(message: Message): void {
   if (message.kind === 'requests' || message.kind === 'reads') message.ops.buffer.fill(0xaa)

@@ -1,6 +1,6 @@
-// The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs up to ρ too fast or too slow. It stops while the
-// host is suspended, unless a third clock counts that time. The wall clock may jump; a jump is how the host detects
-// that more time may have passed than the monotonic clock shows.
+// The clocks of one host (PROTOCOL 0, A1). The monotonic clock runs too fast or too slow by up to the drift bound ρ.
+// That clock stops while the host is suspended, unless a third clock counts the suspension. The wall clock may jump.
+// From such a jump, the host detects that more time may have passed than the monotonic clock shows.
 import type { Kernel } from './kernel.js'
 
 /** True time when a run begins, ms since 1970. */
@@ -18,8 +18,8 @@ export class NodeClock {
   /** Added to true time for the wall clock. */
   wallOffsetMs: number
   /**
-   * Until this true time, the host may rely on something that has expired, because it slept and none of its clocks
-   * revealed that.
+   * After a suspension that no clock revealed, the host may wrongly rely on an expired lease or lock. That risk lasts
+   * until this true time.
    */
   #deceivedUntil = -Infinity
   /** The number of sleeps in which the monotonic clock was stopped. */
@@ -31,7 +31,7 @@ export class NodeClock {
     this.#baseTrue = kernel.now
     this.#baseLocal = offsetMs
     this.wallOffsetMs = wallOffsetMs
-    // The initial offset counts as an earlier jump of the wall clock.
+    // Treat the wall clock's initial offset as an earlier jump, so that it counts toward the clock uncertainty.
     this.doubtMs = Math.abs(wallOffsetMs)
   }
 
@@ -59,16 +59,16 @@ export class NodeClock {
     return this.now() + this.doubtMs
   }
 
-  /** Sets the wall clock. The host cannot distinguish this from a sleep. */
+  /** Moves the wall clock by `byMs`. The host cannot distinguish this jump from a suspension. */
   setWall(byMs: number): void {
     this.wallOffsetMs += byMs
     this.doubtMs += Math.abs(byMs)
   }
 
   /**
-   * Wakes the host after a sleep of `ms`, during which its monotonic clock was stopped. If `told` is true, the wall
-   * clock reveals the sleep. Otherwise the host may keep relying on an expired grant, such as a lease, for up to
-   * `beliefMs`, which is the duration of such a grant.
+   * Wakes the host after a suspension of `ms`, during which its monotonic clock was stopped. If `told` is true, the
+   * wall clock reveals the suspension. Otherwise the host may keep relying on an expired grant, such as a lease.
+   * `beliefMs` is the duration of such a grant, and so bounds that period.
    */
   wake(ms: number, told: boolean, beliefMs: number): void {
     this.sleeps++
@@ -91,7 +91,7 @@ export class NodeClock {
     return this.#baseTrue + (local - this.#baseLocal) / this.#rate
   }
 
-  /** True duration of `localMs` of this clock. */
+  /** Converts a duration of `localMs`, as measured by this clock, to true time. */
   trueDuration(localMs: number): number {
     return localMs / this.#rate
   }

@@ -1,6 +1,6 @@
 // The simulated disk of one store (PROTOCOL 0, 7). Writes are queued, become durable in groups, and complete in order.
-// A crash keeps an arbitrary prefix of the pending writes, and each effect is atomic. The `apply` function maintains
-// the durable content.
+// A crash keeps an arbitrary prefix of the pending writes, and the writes of one `write` call are kept or lost
+// together. The `apply` function maintains the durable content.
 import type { Kernel } from './kernel.js'
 import type { Prng } from './prng.js'
 
@@ -12,7 +12,7 @@ interface Pending<W> {
 export class WriteQueue<W> {
   /** Mean duration of one durable commit, ms. */
   latencyMs: number
-  /** A factor on the latency, with which the nemesis slows disks down. */
+  /** A factor on the latency, with which the fault injector slows the disk down. */
   slowness = 1
   /** While this is true, no write completes. It simulates an fdatasync that never returns. */
   hanging = false
@@ -45,8 +45,8 @@ export class WriteQueue<W> {
   }
 
   /**
-   * Simulates a crash: an arbitrary prefix of the pending writes is durable, and the rest is lost. `divisible` selects
-   * the effects that may become durable only in part.
+   * Simulates a crash: an arbitrary prefix of the pending writes is durable, and the rest is lost. `divisible` returns
+   * true for a batch of writes that may become durable only in part.
    */
   crash(divisible: (writes: readonly W[]) => boolean = () => false): void {
     const pending = [...this.#running, ...this.#queue]

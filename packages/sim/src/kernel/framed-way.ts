@@ -1,6 +1,6 @@
-// One direction of a client connection with the production codec, send order and reassembly. Frames
-// arrive one by one, so a large message is in flight for several latencies while small ones overtake it.
-// Checks I13: the messages of a watch or of a client session arrive in the order in which they were sent.
+// One direction of a client connection, with the production codec, send order and reassembly. Frames arrive one by one,
+// so a large message takes several network latencies, and small messages overtake it. This class checks invariant I13:
+// the messages of a watch or of a client session arrive in the order in which they were sent.
 import {
   decodeMessage,
   DEFAULT_FRAMING,
@@ -61,7 +61,7 @@ export class FramedWay {
     this.#scheduler.send(bytes)
   }
 
-  /** The scheduler's sink. */
+  /** Transmits one frame. The FrameScheduler calls this method in place of a socket's `send`. */
   send(frame: Uint8Array, taken?: () => void): void {
     this.bufferedBytes += frame.length
     this.#ports.transmit(() => {
@@ -90,8 +90,9 @@ export class FramedWay {
 }
 
 /**
- * Returns the message's stream. It is derived from the decoded message, so that the check is independent of the
- * production code, which reads the stream from the bytes.
+ * Returns the name of the ordered stream (a watch or a client session) that a message belongs to. The name is derived
+ * from the decoded message, whereas production code reads it from the bytes. The check is thus independent of the
+ * production code.
  */
 function streamName(message: Message): string | undefined {
   if ('watchId' in message) return `watch ${message.watchId}`

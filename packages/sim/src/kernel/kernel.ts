@@ -9,12 +9,15 @@ import type { Scheduled } from './event-queue.js'
 import { check } from './violation.js'
 
 /**
- * The number of hops per drain. It is enough for the clients' longest await chain, which was measured as 22, for
- * reading a page of a range after a pause. A longer chain would stall until its client's next event. A higher number
- * only costs time.
+ * The number of microtasks (hops) that the simulator awaits to let the clients' promises settle. The longest measured
+ * await chain has 22, and occurs when a page of a range is read after a pause. A chain that is longer than HOPS would
+ * stall until its client's next event. A higher number only costs time.
  */
 const HOPS = 32
-/** Limits on the steps of a run and on the drains after one event. Exceeding them indicates a livelock (I10). */
+/**
+ * The maximum number of events in a run. MAX_DRAINS limits how often the clients' promises are drained after one event.
+ * Exceeding either limit indicates a livelock (I10).
+ */
 const MAX_STEPS = 500_000
 const MAX_DRAINS = 1_000
 
@@ -36,14 +39,17 @@ export class Kernel {
   }
 
   /**
-   * Records that the current event delivered something to client code, whose promises are then drained before the next
-   * event.
+   * Records that the current event delivered something to client code. The clients' promises are then allowed to settle
+   * before the next event.
    */
   touchClients(): void {
     this.#clientsTouched = true
   }
 
-  /** Schedules the end of a turn for client code, after the drain and before the next event. */
+  /**
+   * Schedules an end-of-turn callback of client code. The callback runs after the clients' promises have settled, and
+   * before the next event.
+   */
   endOfTurn(run: () => void): void {
     this.#clientsTouched = true
     this.#turn.push(run)

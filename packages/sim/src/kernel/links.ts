@@ -1,6 +1,6 @@
-// Client connections, which like TCP are ordered and reliable as long as they are open. A partition stalls a
-// connection, and after a while breaks it at both ends. A dead process refuses new connections and resets existing
-// ones. The nemesis may reset any connection, which loses everything in flight.
+// Simulated client connections. Like TCP connections, they are ordered and reliable as long as they are open. A
+// partition stalls a connection, and after a while breaks it at both ends. A dead process refuses new connections and
+// resets existing ones. The fault injector may reset any connection, which loses everything in flight.
 import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
 import { pack, type Parcel } from './by-value.js'
@@ -60,7 +60,9 @@ export class Link implements ClientLink<Message, Message> {
   #clientTold = false
   readonly #up: Way
   readonly #down: Way
-  /** In runs with a fragment size, messages travel as frames. */
+  /**
+   * The two directions of the connection, if this run splits messages into frames. Undefined if messages travel whole.
+   */
   readonly #framed: { readonly up: FramedWay; readonly down: FramedWay } | undefined
 
   constructor(network: Network, client: LinkClient, server: LinkServer | undefined) {

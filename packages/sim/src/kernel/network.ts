@@ -19,7 +19,7 @@ export interface NetworkNode {
   readonly alive: boolean
   /** The highest protocol version that the process supports. */
   readonly speaks: number
-  /** Grows with every start. */
+  /** A number that grows with every start of the process. */
   readonly incarnation: number
   /** Gives a message to the process (later, if it is paused). */
   receive(from: Sender, message: Message): void
@@ -30,7 +30,7 @@ export interface NetworkOptions {
   readonly text: TextPort
   /** Mean one-way latency, ms. */
   readonly latencyMs: number
-  /** Whether messages of one pair keep their order. */
+  /** Whether the messages from one server to another keep their order. */
   readonly fifo: boolean
   /** Whether a message may reach a later incarnation of the process it was sent to. */
   readonly acrossRestarts: boolean
@@ -42,7 +42,7 @@ export class Network {
   readonly options: NetworkOptions
   readonly kernel: Kernel
   readonly nodes = new Map<NodeId, NetworkNode>()
-  /** Set by the nemesis. */
+  /** The probability that a message is lost. The fault injector sets this field and `duplication`. */
   loss = 0
   duplication = 0
   /** Multiplies latencies. */
@@ -52,7 +52,7 @@ export class Network {
   duplicated = 0
   /** Messages on client connections that arrived before one that was sent earlier. */
   overtaken = 0
-  /** Handles of client connections are numbered per run. */
+  /** The last id that was given to a client connection in this run. */
   connectionSeq = 0
   lost = 0
   readonly #random: Prng

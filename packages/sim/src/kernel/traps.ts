@@ -7,8 +7,8 @@ interface Globals {
 }
 
 /**
- * Installs the traps and returns a function that removes them. A run never leaves its macrotask, so no other code is
- * affected.
+ * Makes Date.now and Math.random throw, and returns a function that restores them. No other code is affected, because a
+ * whole run takes place within one macrotask.
  */
 export function setTraps(): () => void {
   const globals = globalThis as unknown as Globals

@@ -4,7 +4,8 @@ import type { MutantDefinition } from './mutant.js'
 
 export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
   {
-    // Other clients have to wait for the ttl of a lock whose holder closed its connection gracefully.
+    // In this mutant, a holder that closes its connection gracefully does not release its lock, so other clients must
+    // wait for the lock's ttl.
     name: 'lock kept by a closed connection',
     rule: 'PROTOCOL 9 close',
     edits: [
@@ -31,8 +32,8 @@ export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // An update starts from the value that the previous update was going to write, and then writes its result whether
-    // or not the previous update succeeded.
+    // In this mutant, an update starts from the value that the previous update intended to write. It then writes its
+    // own result even if the previous update failed.
     name: 'update that compares nothing',
     rule: 'PROTOCOL 9 update',
     edits: [
@@ -72,8 +73,8 @@ export const CLIENT_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // On close, a waiter normally leaves the lock's queue and also loses its place when its session ends. Either
-    // mechanism alone would be enough, so the mutant disables both.
+    // When its connection closes, a client that waits for a lock leaves the lock's queue explicitly. The end of its
+    // session also removes it from the queue. Either mechanism alone would be enough, so the mutant disables both.
     name: 'place kept by a closed connection',
     rule: 'PROTOCOL 9 close',
     edits: [

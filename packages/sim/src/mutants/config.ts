@@ -45,7 +45,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A refused connection is taken as proof that the replica no longer serves reads.
+    // This mutant takes a refused connection as proof that the replica no longer serves reads.
     name: 'no wait for the lease of one that seems to have ended',
     rule: 'L4',
     edits: [
@@ -64,7 +64,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The attempt stops waiting for its activation to be chosen while the proposal is still in flight.
+    // In this mutant, a reconfiguration attempt is abandoned while the Paxos proposal that activates its epoch is still
+    // in flight.
     name: 'activation abandoned',
     rule: 'PROTOCOL 2.6',
     edits: [
@@ -88,7 +89,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A retry reuses the epoch number that an earlier attempt reserved.
+    // In this mutant, a retried reconfiguration reuses the epoch number that an earlier attempt reserved.
     name: 'two checkpoints per epoch',
     rule: 'PROTOCOL 2.1',
     edits: [
@@ -102,8 +103,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A member has forgotten the epoch that it belonged to, and neither the member nor the controller rejects it as a
-    // source.
+    // In this mutant, a member that has lost the data of its epoch is still used as the source of the next epoch's
+    // state. Neither the member nor the config leader rejects that choice.
     name: 'amnesia as source',
     rule: 'PROTOCOL 2.3',
     edits: [
@@ -114,8 +115,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The value reported in the promises is treated as chosen, so the config servers change before a majority has
-    // accepted it in this ballot.
+    // This mutant treats the value reported in the Paxos promises as already chosen. The set of config servers can then
+    // change before a majority has accepted that value in the new ballot.
     name: 'config servers change before the recommit',
     rule: 'P3, P6',
     edits: [
@@ -134,7 +135,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A different store under a known name may vote, although it remembers no promise.
+    // In this mutant, a config server with a known id but a new, empty store may vote, although it has forgotten its
+    // Paxos promises.
     name: 'empty store votes under its old id',
     rule: 'P6',
     edits: [
@@ -148,7 +150,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // One value both adds the new server and removes the old one, so the old and new majorities need not intersect.
+    // In this mutant, one Paxos value both adds the new config server and removes the old one. The old and new
+    // majorities then need not intersect.
     name: 'two config servers changed at once',
     rule: 'P6',
     edits: [
@@ -162,7 +165,8 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // A server is added as soon as it responds, so its vote counts although it does not hold the chosen value yet.
+    // This mutant adds a config server as soon as it responds. The server's vote then counts although the server does
+    // not hold the chosen value yet.
     name: 'added before it holds what is chosen',
     rule: 'P6',
     edits: [{ file: `${CORE}/config-server-changes.js`, find: '!holdsAll || ', replace: '' }],

@@ -16,7 +16,7 @@ export const DISK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // A clerk retries until its timeout and never learns the reason.
+    // In this mutant, a client of a full group retries until its timeout and never learns that the group lacks space.
     name: 'group without room does not say so',
     rule: 'PROTOCOL 5 R4',
     edits: [
@@ -30,7 +30,7 @@ export const DISK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // Deletes are rejected on a full disk, so the only way to recover is a larger disk.
+    // This mutant rejects deletes on a full disk, so the only way to recover is a larger disk.
     name: 'deletes need room',
     rule: 'PROTOCOL 5 R4',
     edits: [

@@ -5,7 +5,7 @@ const CORE = 'replica/dist/core'
 
 export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
   {
-    // The primary reports the end of its epoch, but admits more writes.
+    // In this mutant, the primary reports that it has drained its epoch, but continues to admit writes.
     name: 'drained primary admits',
     rule: 'PROTOCOL 2',
     edits: [
@@ -40,7 +40,8 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The drain ends and the primary continues to lead, although it was sealed in the meantime.
+    // In this mutant, the primary resumes leading when its drain times out, although its epoch was sealed in the
+    // meantime.
     name: 'sealed primary admits again',
     rule: 'PROTOCOL 2.3',
     edits: [
@@ -65,8 +66,9 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The primary replied before its seal was durable, and has lost the seal in a restart. Only its claim now keeps it
-    // from leading again, and this mutant ignores the claim. It also does not report that it cannot lead.
+    // A drained primary replies before its seal is durable, so a restart can lose the seal. Only the primary's claim
+    // (its durable record of having led the epoch) then keeps it from leading that epoch again. This mutant ignores the
+    // claim, and does not report that the primary cannot lead.
     name: 'drained primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [

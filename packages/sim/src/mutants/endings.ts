@@ -3,7 +3,7 @@ import type { MutantDefinition } from './mutant.js'
 
 export const ENDING_MUTANTS: readonly MutantDefinition[] = [
   {
-    // Expiry is not logged. Each replica uses its own clock instead.
+    // In this mutant, expiry is not driven by the log. Each replica uses its own clock instead.
     name: "ends by the replica's own clock",
     rule: 'PROTOCOL 6',
     edits: [
@@ -128,7 +128,8 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The client's signal fires too late, because the store counts the ttl from the arrival of the request.
+    // In this mutant, the client counts a session's ttl from the reply to its keep-alive. The store counts from the
+    // request's arrival, so the client learns of the expiry too late.
     name: 'session believed from the answer on',
     rule: 'PROTOCOL 9 sessions',
     edits: [

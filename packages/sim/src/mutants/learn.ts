@@ -3,7 +3,8 @@ import type { MutantDefinition } from './mutant.js'
 
 export const LEARN_MUTANTS: readonly MutantDefinition[] = [
   {
-    // The learner keeps asking its first source, although that one is dead and LEARN names another.
+    // In this mutant, a replica that is copying the state keeps asking its first source, although that source is dead
+    // and the config leader has named another.
     name: 'learner keeps its source',
     rule: 'PROTOCOL 2.2',
     edits: [
@@ -18,7 +19,8 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The learner discarded its state for a snapshot that never arrives, and then continues from that incomplete state.
+    // A learner discards its state to receive a snapshot, which never arrives completely. In this mutant, the learner
+    // continues from that incomplete state.
     name: 'learner goes on with half a state',
     rule: 'PROTOCOL 5',
     edits: [
@@ -32,7 +34,8 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The learner keeps the chunks that it has, although the source has a different snapshot by now.
+    // In this mutant, a learner that resumes a transfer keeps its old chunks, although the source now has a different
+    // snapshot.
     name: 'chunks of two snapshots',
     rule: 'PROTOCOL 5',
     edits: [
@@ -46,7 +49,8 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The learner assumes that it has the chunks that it had only requested when it was killed.
+    // In this mutant, a restarted learner assumes that it has all snapshot chunks, including those that it had only
+    // requested before it was killed.
     name: 'resumed with what was only asked for',
     rule: 'PROTOCOL 5',
     edits: [
@@ -60,7 +64,7 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // The state that is rebuilt from an incoming snapshot has no client sessions.
+    // In this mutant, the state that is rebuilt from an incoming snapshot lacks the client sessions.
     name: 'rebuilt without the table',
     rule: 'PROTOCOL 6',
     edits: [

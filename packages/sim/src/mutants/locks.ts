@@ -2,7 +2,7 @@
 import type { MutantDefinition } from './mutant.js'
 
 const TABLE = 'vkv/dist/core/locks/lock-table.js'
-/** The patch that makes a held lock's clock ignore every later sleep of the host. */
+/** A patch that makes the client's deadline for a lock or a session ignore any later suspension of the host. */
 const SLEEPLESS = {
   find: 'new Hold(clerk,',
   replace: 'new Hold(((c, ms) => ({ clock: { ...c, latest: () => c.now() + ms } }))(clerk.clock, clerk.clock.doubtMs),',
@@ -10,7 +10,7 @@ const SLEEPLESS = {
 
 export const LOCK_MUTANTS: readonly MutantDefinition[] = [
   {
-    // The new holder writes with the previous holder's fencing token.
+    // In this mutant, a lock's new holder gets the previous holder's fencing token.
     name: 'grant without a new fence',
     rule: 'PROTOCOL 9',
     edits: [
@@ -41,7 +41,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // The lock is granted to the waiter, but the waiter is not notified.
+    // In this mutant, the lock is granted to the waiter, but the waiter is not notified.
     name: 'wake lost',
     rule: 'PROTOCOL 9',
     edits: [
@@ -55,7 +55,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // A held lock does not expire by time, but only when another client requests it.
+    // In this mutant, a held lock does not expire when its ttl ends, but only when another client requests the lock.
     name: 'holding without an end',
     rule: 'PROTOCOL 9',
     edits: [

@@ -31,7 +31,8 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
-    // Each process drops versions by what it has seen locally, instead of by the log.
+    // In this mutant, each process decides from its own local history, instead of from the log, which old versions to
+    // drop.
     name: 'old versions are dropped by each member on its own',
     rule: 'PROTOCOL 9 merges',
     edits: [

@@ -1,6 +1,6 @@
-// A mutant disables one rule of the protocol by a textual patch of the built packages. It names a directed scenario in
-// which the missing rule causes a violation. If that scenario fails on the mutant, the simulator is proven to check the
-// rule. Production code contains no switches for mutants.
+// A mutant disables one rule of the protocol by a textual patch of the built packages. Each mutant names a hand-written
+// scenario in which the missing rule causes a violation. If that scenario fails with the patch, the simulator is proven
+// to check the rule. Production code contains no switches for mutants.
 
 /** A patch that disables one rule of the protocol. */
 export interface Mutant {
@@ -23,10 +23,12 @@ export interface Mutant {
 export interface Edit {
   /** The path of the built file, relative to packages/. */
   readonly file: string
-  /** Must occur exactly once in the file. Otherwise the mutant is out of date and the run fails. */
+  /**
+   * The text to replace. It must occur exactly once in the file; otherwise the mutant is out of date and the run fails.
+   */
   readonly find: string
   readonly replace: string
 }
 
-/** A mutant as its file defines it. */
+/** A mutant as it is written in the source, without the deprecated field `story`. */
 export type MutantDefinition = Omit<Mutant, 'story'>

@@ -5,7 +5,8 @@ const CORE = 'replica/dist/core'
 
 export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   {
-    // The replica acknowledges a record in the turn in which it appends it.
+    // In this mutant, a backup acknowledges a record as soon as it has appended the record, before the record is
+    // durable.
     name: 'ack before durable',
     rule: 'R2',
     edits: [
@@ -52,7 +53,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The read was waiting for an epoch that never ran.
+    // In this mutant, a read that was waiting for a new epoch is answered without further checks, even if that epoch
+    // never became active.
     name: 'read between epochs answered unasked',
     rule: 'PROTOCOL 4',
     edits: [
@@ -66,7 +68,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The monotonic clock was stopped, so the lease appears to be still valid.
+    // In this mutant, a replica ignores a suspension of its host. Its monotonic clock was stopped, so an expired lease
+    // appears to be still valid.
     name: 'lease outlives a sleep',
     rule: 'PROTOCOL 3 guards',
     edits: [
@@ -97,7 +100,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The replica remembers the last committed answer to each query, and returns that instead of waiting.
+    // In this mutant, the replica returns the last committed answer to a query instead of waiting for a pending write
+    // to commit.
     name: 'last-committed reads',
     rule: 'PROTOCOL 4 (c)',
     edits: [
@@ -185,7 +189,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The primary also does not report that it cannot lead, because it believes that it can.
+    // In this mutant, a restarted primary leads its old epoch again. It also does not tell the config service that it
+    // cannot lead.
     name: 'primary resumes its epoch',
     rule: 'PROTOCOL 2.7',
     edits: [
@@ -222,7 +227,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // The newest request id is taken back when its caller gives up, and the next request reuses it.
+    // In this mutant, when the caller of the newest request gives up, the next request reuses that request's id.
     name: 'skipped id reused',
     rule: 'PROTOCOL 6',
     edits: [
@@ -253,7 +258,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   },
   {
     // A backup acknowledges a record before it has applied the record. A read that arrives in between must still see
-    // the record's effects.
+    // the record's effects, and this mutant breaks that rule.
     name: 'reads before what is due',
     rule: 'PROTOCOL 4 (b)',
     edits: [
@@ -267,7 +272,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // Any completion is attributed to the most recently started write.
+    // This mutant attributes every disk completion to the most recently started write, instead of to the oldest.
     name: 'disk completions reordered',
     rule: 'R2',
     edits: [
@@ -293,7 +298,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    // Both the planner and the source compare only the end indexes of logs.
+    // To find the common prefix of two logs, this mutant compares only their end indexes and ignores their epochs. Both
+    // the planner and the transfer's source are patched.
     name: 'LWM-only delta',
     rule: 'D3',
     edits: [

@@ -1,5 +1,5 @@
-// A mutant that takes the state hash, which operators compare, at the wrong index (I9). Separate tests of the tables
-// check that the hash is correct under concurrent changes.
+// A mutant that computes a member's state hash at the wrong log index (I9). Operators compare these hashes between
+// members. Separate tests of the tables check that the hash is correct under concurrent changes.
 import type { MutantDefinition } from './mutant.js'
 
 const SCENARIO = 'verified-while-written'

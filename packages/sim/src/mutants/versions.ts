@@ -5,7 +5,8 @@ const SCENARIO = 'rolling-upgrade'
 
 export const VERSION_MUTANTS: readonly MutantDefinition[] = [
   {
-    // Members with older programs do not respond, and the primary does not wait for them.
+    // In this mutant, the primary switches the version without waiting for members that have not confirmed the new
+    // version. Members with older programs never confirm it.
     name: 'version changes before all have it',
     rule: 'D1',
     edits: [
@@ -19,7 +20,8 @@ export const VERSION_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    // A restart replays the whole log with the newest available version.
+    // In this mutant, a restarted replica replays the whole log with the newest state machine version, instead of the
+    // version in which each entry was written.
     name: 'replay by the newest version',
     rule: 'I9',
     edits: [

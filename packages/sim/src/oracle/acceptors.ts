@@ -7,7 +7,9 @@ import { check } from '../kernel/violation.js'
 type Position = Pick<Accepted, 'ballot' | 'version'>
 
 export class Acceptors {
-  /** The highest ballot that each store has supported in a reply. */
+  /**
+   * For each config server's store, the highest ballot that the server has promised, accepted or confirmed in a reply.
+   */
   readonly #supported = new Map<StoreId, Ballot>()
   /** The stores that have durably promised each ballot. */
   readonly #promisers = new Map<string, Set<StoreId>>()
@@ -68,8 +70,8 @@ export class Acceptors {
   }
 
   /**
-   * Checks that the leader of a ballot was elected. The ballot's first proposal names the voters, a majority of which
-   * must have promised the ballot.
+   * Checks that the leader of a ballot was properly elected. The ballot's first proposal lists the voting config
+   * servers, and a majority of them must have promised the ballot.
    */
   #checkElected(ballot: Ballot, voters: readonly { readonly storeId: StoreId }[]): void {
     const name = nameOf(ballot)

@@ -1,5 +1,5 @@
-// Computes the changes that watchers should have received, by applying the committed log to a fresh state machine that
-// never stops, restarts or receives a snapshot.
+// Computes the changes that watchers should have received. To do so, it applies the committed log to a fresh state
+// machine that never stops, restarts or receives a snapshot.
 import type { BytesPort, Index, LineageEntry, Millis, Writer } from '@coppice/protocol'
 import { formatMeta, ReplicaLoader } from '@coppice/replica'
 import type { Asker, ChangeSink, StateCapture, StateHashing, StateLoader, StateMachine } from '@coppice/replica'
@@ -9,7 +9,7 @@ import { TWO_VERSIONS, versionBelow } from '../hosts/operation-count.js'
 export interface TrueChange {
   readonly index: Index
   readonly stream: number
-  /** One character per byte. */
+  /** The change's topic, as a string with one character per byte. */
   readonly topic: string
   /** The kind and the payload of the change. */
   readonly what: string

@@ -1,6 +1,6 @@
 // Determines from the disks alone which entries are committed: those that every member of the epoch has (I8). The
 // committed records form one chain, which is kept here. The log of every later epoch must contain this chain (I3). Each
-// committed record is passed to the ledger once.
+// committed record is passed once to the ledger, which checks exactly-once execution.
 import { epochAt, GENESIS_LINEAGE, readRecordHeader } from '@coppice/protocol'
 import type { BytesPort, ConfigState, Epoch, Index, LineageEntry } from '@coppice/protocol'
 import { claimOf } from '@coppice/replica'
@@ -16,7 +16,7 @@ export class Commits {
   readonly #registers: Registers
   readonly #ledger: Ledger
   readonly #stores: ReadonlyMap<string, ReplicaStore>
-  /** All entries below this index are committed and have been read into the ledger. */
+  /** All entries below this index are committed and have been passed to the exactly-once check. */
   chainEnd: Index = 1
   /** Epoch of the last committed entry. */
   chainEpoch: Epoch = 0
@@ -24,9 +24,11 @@ export class Commits {
   readonly #chain: { firstIndex: Index; epoch: Epoch }[] = []
   /** The committed records themselves. */
   readonly #records: Uint8Array[] = []
-  /** Highest index committed in each epoch, with the epoch of the entry below it. */
+  /**
+   * For each epoch, the highest commit index that it reached, and the epoch that wrote the last entry below that index.
+   */
   readonly #tops = new Map<Epoch, { index: Index; entryEpoch: Epoch }>()
-  /** Lowest start with which a store entered each epoch. */
+  /** For each epoch, the lowest start index with which any replica entered that epoch. */
   readonly #starts = new Map<Epoch, Index>()
   #isRestored = false
 
@@ -43,8 +45,8 @@ export class Commits {
   }
 
   /**
-   * Checks I12: if this store were the only survivor, it would hold every committed entry that `coppice recover` claims
-   * it holds.
+   * Checks I12. If this store were the only survivor, `coppice recover` would report that the store is complete up to
+   * some epoch. The store must really hold every entry that was committed up to that epoch.
    */
   checkClaim({ meta, end }: ReplicaStore): void {
     const { completeThrough } = claimOf(meta, 0)
@@ -57,7 +59,8 @@ export class Commits {
   }
 
   /**
-   * Epoch `value.epoch` was chosen. Every member has entered it durably, and the entries below its start are committed.
+   * Called when the config service has activated the epoch `value.epoch`. Checks that every member has durably entered
+   * the epoch, and that the entries below the epoch's start are committed.
    */
   activated(value: ConfigState): void {
     for (const store of this.#storesOf(value)) {
@@ -69,13 +72,13 @@ export class Commits {
     this.committed('the activation', value.epoch, value.start)
   }
 
-  /** `who` claims that all entries below `index` are committed in `epoch`. */
+  /** Checks a claim by `who` that all entries below `index` are committed in `epoch`. */
   committed(who: string, epoch: Epoch, index: Index): void {
     if (index <= 1 || index <= (this.#tops.get(epoch)?.index ?? 0)) return
     const value = this.#registers.activations.get(epoch)
     if (value === undefined) {
-      // The epoch was entered but is not active yet, so anything that the replica regards as committed was committed
-      // earlier.
+      // The replica has entered the epoch, but the epoch is not active yet. Anything that the replica regards as
+      // committed must therefore have been committed in an earlier epoch.
       check(index <= this.chainEnd, 'I8', () => `${who}: ${index} committed in epoch ${epoch}, which was never active`)
       return
     }
@@ -94,7 +97,10 @@ export class Commits {
     }
   }
 
-  /** A store entered an epoch. It must hold all entries that were committed before that epoch. */
+  /**
+   * Called when a replica has durably entered an epoch. Checks that the replica holds all entries that were committed
+   * before that epoch.
+   */
   entered(meta: ReplicaMeta, end: Index): void {
     check(
       end === meta.start,
@@ -124,7 +130,8 @@ export class Commits {
 
   /** The changes of the committed log, computed by applying it to a separate state machine. */
   changes(bytes: BytesPort): readonly TrueChange[] {
-    // Runs that start from a restored state have no watchers, and their log cannot be replayed from genesis.
+    // Return no changes for a run that starts from a restored state. Such a run has no watchers, and its log cannot be
+    // replayed from the first entry.
     return this.#isRestored ? [] : changesOf(this.#records, this.#lineage, bytes)
   }
 

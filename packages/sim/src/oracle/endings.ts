@@ -51,16 +51,19 @@ export class Endings {
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
   readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
-  /** The session of each etcd lease. The workload never uses an ID twice. */
+  /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
-  /** Nothing is due before this time. */
+  /** No key or session expires before this log time. */
   #dueAt: Millis = Infinity
 
   constructor(bytes: BytesPort) {
     this.#bytes = bytes
   }
 
-  /** The operation in [start, end) was applied with the result `reply`, and the state machine emitted these changes. */
+  /**
+   * Checks the expiries after the operation in [start, end) was applied. `reply` is the operation's result, and `told`
+   * lists the changes that the state machine emitted.
+   */
   applied(
     index: Index,
     elapsedMs: Millis,
@@ -151,7 +154,10 @@ export class Endings {
     check(bound <= MAX_SESSION_KEYS, 'endings', () => `entry ${index} binds key ${bound} to the session ${session}`)
   }
 
-  /** The state machine received a tick with the log's time, and emitted these changes. */
+  /**
+   * Checks the expiries after the state machine has received a tick with the log's time. `told` lists the changes that
+   * the state machine emitted.
+   */
   ticked(index: Index, elapsedMs: Millis, told: readonly Told[]): void {
     const now = Math.floor(elapsedMs)
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
@@ -165,7 +171,8 @@ export class Endings {
     const all = [...this.#keys, ...this.#sessions]
     this.#dueAt = all.reduce((least, [, { expiry }]) => Math.min(least, expiry), Infinity)
     const late = all.filter(([, { expiry }]) => expiry <= lateAt)
-    // A tick processes a limited number of expiries, and leaves the rest to the next one.
+    // Allow late expiries if there are very many, because a tick processes a limited number and leaves the rest to the
+    // next tick.
     check(late.length === 0 || all.length >= ENDS_PER_TICK, 'endings', () => {
       return `entry ${index} at ${now} finds what was due: ${list(late.map(([name, { expiry }]) => `${name} at ${expiry}`))}`
     })
@@ -194,7 +201,9 @@ export class Endings {
   }
 }
 
-/** `before` is the key's previous expiry, if it had one. */
+/**
+ * Computes a key's expiry time and session after a write. `before` holds the key's previous values, if there were any.
+ */
 function endingOf(ttlMs: Millis, session: Index, now: Millis, before: Ending | undefined): Ending | undefined {
   if (ttlMs === KEPT_TTL) return session === 0 ? before : { expiry: before?.expiry ?? Infinity, session }
   if (ttlMs === 0 && session === 0) return undefined

@@ -1,5 +1,5 @@
-// The exactly-once ledger (I6). It records which requests were executed in the committed log, and checks that each ran
-// at most once and none after its clerk was removed.
+// The exactly-once ledger (I6). It records which requests were executed in the committed log. It checks that each
+// request ran at most once, and that no request ran after its client session was removed.
 import { Reader, readRecordHeader, readRun, readU32, RECORD_HEADER_BYTES } from '@coppice/protocol'
 import type { BytesPort, Index, TokenChange } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
@@ -12,7 +12,7 @@ interface Request {
 
 export class Ledger {
   readonly #bytes: BytesPort
-  /** The operations that any state machine applied at each index, whether or not that log was committed. */
+  /** For each log index, the operations that any replica applied at that index, whether or not they were committed. */
   readonly #appliedAt = new Map<Index, string | string[]>()
   /** Committed requests that no state machine has applied yet. */
   readonly #unapplied = new Map<Index, Request>()
@@ -126,7 +126,8 @@ export class Ledger {
 }
 
 /**
- * The access token that wrote this operation, recognized by keys that only its holders write, or '' if there is none.
+ * Returns the name of the access token with which this operation was written, or '' if there is none. The token is
+ * recognized from the operation's key, because the workload starts each such key with the token's name.
  */
 function tokenOf(operation: string): string {
   return /token-\d+(?=\/[ab])/.exec(operation)?.[0] ?? ''

@@ -1,13 +1,13 @@
-// Checks the log's time against true time (PROTOCOL 6). Consider the newest entry that a new primary has from the
-// previous epoch. The time that the primary adds since that entry must be at least what its own clock can prove, and at
-// most the true time that has passed.
+// Checks the log's time against true time (PROTOCOL 6). A new primary advances the log's time by the interval since the
+// last entry of the previous epoch. That interval must be at least what the primary's own clock can prove, and at most
+// the true time that has passed.
 import type { Epoch, Index, Millis, NodeId, RecordHeader } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 
 /**
- * The number of records that are remembered per epoch. Only an epoch's last records can lie after the next epoch's
- * start, so older ones are not needed.
+ * The number of log records whose timestamps are remembered per epoch. Older records are not needed, because the next
+ * epoch always starts within an epoch's last records.
  */
 const RECORDS_KEPT = 4_000
 /** Allows for rounding to whole milliseconds at both ends. */
@@ -18,7 +18,7 @@ const SILENCE_MS = 400
 interface Stamped {
   readonly firstIndex: Index
   readonly elapsedMs: Millis
-  /** True time. */
+  /** The true time at which the record got its timestamp. */
   readonly at: Millis
   /** The time at which the record could first be sent. No other replica can know the record's timestamp before then. */
   readonly closedAt: Millis
@@ -26,22 +26,34 @@ interface Stamped {
 
 export class LogTimes {
   readonly #stampedByEpoch = new Map<Epoch, Stamped[]>()
-  /** For each replica: the newest epoch in which it took part, its incarnation in that epoch, and since when. */
+  /**
+   * For each replica: the newest epoch in which the replica took part, the incarnation of its process, and the true
+   * time since which it has taken part.
+   */
   readonly #partOf = new Map<NodeId, { readonly incarnation: number; readonly epoch: Epoch; readonly since: Millis }>()
   /** For each replica: the newest epoch from whose primary it has received entries. */
   readonly #followed = new Map<NodeId, Epoch>()
   #newest: Epoch = 0
-  /** Whether SEAL and ENTER carry the log's time. Between older programs they do not. */
+  /**
+   * Whether the SEAL and ENTER steps of a reconfiguration pass on the log's time. They do not if the run includes older
+   * programs.
+   */
   isHandedOn = true
   /**
-   * True once a replica's monotonic clock was stopped by a sleep. The log's time runs on that clock, so it cannot be
-   * checked after that.
+   * True once a suspension has stopped a replica's monotonic clock. The log's time is measured by that clock, so the
+   * log's time cannot be checked afterwards.
    */
   stoodStill = false
-  /** The number of new primaries whose own clock had run since the previous epoch. */
+  /**
+   * The number of new primaries for which the lower bound of the log's time was checked. That requires a primary whose
+   * process has been running since the previous epoch.
+   */
   wentOn = 0
 
-  /** Called when a primary closes a record. The record carries the log's time from when it was opened. */
+  /**
+   * Called when a primary finishes a log record. The record's timestamp is the log's time at which the primary began
+   * the record.
+   */
   stamped(host: ReplicaHost, { epoch, firstIndex, elapsedMs }: RecordHeader): void {
     const { view, clock } = host
     if (view?.isPrimary !== true || view.meta.epoch !== epoch) return

@@ -1,6 +1,7 @@
-// Checks that each epoch has one history (I2): one proposing incarnation, one checkpoint, and equal records wherever
-// (epoch, index) is equal. Each record is compared once, with the first record that was seen at the same (epoch,
-// index). The epoch of the preceding entry is compared too, so by induction the logs are equal up to that record.
+// Checks that each epoch has one history (I2). Only one process may propose entries in an epoch, and the epoch must
+// have one checkpoint. Records with the same (epoch, index) must be equal. Each record is compared once, with the first
+// record that was seen at the same (epoch, index). The epoch of the preceding entry is compared too, so by induction
+// the logs are equal up to that record.
 import { readRecordHeader, readU32 } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
@@ -39,7 +40,9 @@ export class Logs {
     })
   }
 
-  /** Records that `incarnation` proposes in `epoch`. */
+  /**
+   * Records that the process `incarnation` proposes entries in `epoch`, and checks that no other process has done so.
+   */
   proposes(epoch: Epoch, incarnation: string): void {
     const before = this.#proposers.get(epoch)
     if (before === incarnation) return

@@ -36,11 +36,11 @@ export class Oracle {
   readonly ledger: Ledger
   readonly commits: Commits
   /**
-   * Called for every change that a state machine emits, committed or not, by each replica that applies it in the newest
-   * epoch.
+   * Called for every change that a state machine emits, committed or not. Each replica of the newest epoch that applies
+   * the change causes one call.
    */
   onChange: ((told: Told) => void) | undefined
-  /** Set by the cluster. */
+  /** The simulated replicas. The cluster sets this field. */
   replicas: readonly ReplicaHost[] = []
   readonly #durableEpoch = new Map<string, number>()
   readonly #seenCommit = new Map<string, Index>()
@@ -48,7 +48,10 @@ export class Oracle {
   readonly #bytes: BytesPort
   readonly #versionOfAnswer = new Map<string, Index>()
   readonly #repliedTo = new Map<number, number>()
-  /** For each epoch, the end index that its drained primary reported without waiting for its disk. */
+  /**
+   * For each epoch, the log end that the epoch's primary reported after a drain. The primary sent that report before
+   * its seal was durable.
+   */
   readonly #drainedAt = new Map<Epoch, Index>()
   drains = 0
   undoneDrains = 0
@@ -79,8 +82,8 @@ export class Oracle {
   durable(store: ReplicaStore, write: DiskWrite): void {
     if (write.kind !== 'meta') return
     this.#meta(store, write.meta)
-    // Check the claim when the metadata is written. This covers every write that shortens a log, because such a write
-    // is followed by the metadata in the same transaction.
+    // Check what `coppice recover` would claim about this store whenever its metadata is written. This covers every
+    // write that shortens a log, because such a write is followed by the metadata in the same transaction.
     if (!store.destroyed) this.commits.checkClaim(store)
   }
 
@@ -93,7 +96,7 @@ export class Oracle {
     )
     if (meta.epoch <= before) return
     this.#durableEpoch.set(meta.storeId, meta.epoch)
-    // A store that lost data and then entered a new epoch has been brought up to date.
+    // A store that lost data and then entered a new epoch is up to date again, so it no longer counts as destroyed.
     store.destroyed = store.destroyed && this.replicas.every((r) => r.store !== store)
     this.logs.entered(meta.id, meta.epoch, meta.checkpointId, meta.start)
     this.commits.entered(meta, store.end)
@@ -105,14 +108,17 @@ export class Oracle {
   }
 
   /**
-   * A replica of `epoch` applied a change. A deposed primary still applies its own entries, although they are never
-   * committed.
+   * Called when a replica of `epoch` has applied a change. Changes from older epochs are ignored, because a deposed
+   * primary still applies its own entries although they are never committed.
    */
   changed(told: Told, epoch: Epoch): void {
     if (epoch >= this.registers.epoch) this.onChange?.(told)
   }
 
-  /** A state machine answered a query. Equal answers may depend on different versions, so the lowest one is kept. */
+  /**
+   * Called when a state machine has answered a query. Equal answers may depend on different log entries, so the lowest
+   * index is kept for each answer.
+   */
   answered(answer: string, version: Index): void {
     const known = this.#versionOfAnswer.get(answer)
     if (known === undefined || version < known) this.#versionOfAnswer.set(answer, version)
@@ -154,11 +160,11 @@ export class Oracle {
         break
       case 'sealReply':
         if (!message.ok) break
-        // PROTOCOL 2.3: the only incarnation that proposes in an epoch may reply before its seal is durable, if
-        // everything that it proposed is committed.
+        // Only a drained primary may reply before its seal is durable (PROTOCOL 2.3). It must be the only process that
+        // has proposed in the epoch, and all its entries must be committed.
         if (store.meta.sealedFor < message.epoch) this.#drains(host, message)
-        // Compare with the highest end that the log has ever had. An ENTER may have truncated the log in the same
-        // commit, but the sealed entries must have existed at some time.
+        // Compare with the highest end index that the log has ever had, not with the current end. Entering a new epoch
+        // may have truncated the log in the same disk commit, but the sealed entries must have existed at some time.
         check(
           message.nextIndex <= store.highestEnd,
           'I2',
