@@ -77,16 +77,18 @@ export interface Plan {
   readonly faultEveryMs: number
   readonly faults: readonly Fault[]
   /**
-   * If true, the config service notices immediately when a replica's process has exited. Sometimes it gets the same
-   * signal for a process that is only paused, as it would if a proxy in front of the process refused connections.
+   * If true, the config service notices immediately when a replica's process has exited. A process that is only paused
+   * is then sometimes reported as exited too, as if a proxy in front of it refused connections.
    */
   readonly endsHeard: boolean
   /**
-   * If true, the group is one of several on its servers, and becomes quiescent as soon as it is idle. Another group
-   * proves the liveness of each process.
+   * If true, the simulated group is an additional group on its servers, and becomes quiescent as soon as it is idle.
+   * The reports of another group show that each process is alive.
    */
   readonly rests: boolean
-  /** The group is the first one of its servers, and quiesces as soon as it has no work. */
+  /**
+   * If true, the simulated group is the first group of its servers, and becomes quiescent as soon as it has no work.
+   */
   readonly idles: boolean
   /** Pause between the calls of one client, ms. */
   readonly thinkMs: number
@@ -101,17 +103,17 @@ export interface Plan {
   readonly cache: boolean
   readonly txns: boolean
   /**
-   * If true, copies of a value are edited independently and merged, and the group switches to the version that supports
-   * that.
+   * If true, clients edit copies of a value independently and merge them. The group switches to the state machine
+   * version that supports merges.
    */
   readonly merges: boolean
   /** If true, clients read earlier states of the store and compare them with what they wrote. */
   readonly past: boolean
   /** Whether clients use the etcd operations. */
   readonly etcd: boolean
-  /** If true, clients increment numbers, and the group switches to the version that supports that. */
+  /** If true, clients increment numbers. The group switches to the state machine version that supports increments. */
   readonly counts: boolean
-  /** If true, clients watch keys, and the changes that each one receives are compared with the committed log. */
+  /** If true, clients watch keys, and the changes that each watcher receives are compared with the committed log. */
   readonly watchers: boolean
   /** The bytes that replicas keep of recent changes for watchers, and of earlier versions of keys. */
   readonly changeLogBytes: number
@@ -122,25 +124,29 @@ export interface Plan {
   /** If true, clients have access tokens, which are revoked while they are in use. */
   readonly tokens: boolean
   /**
-   * If true, replicas and clients are placed in zones. Most load comes from one zone at a time, and the primary follows
-   * it.
+   * If true, replicas and clients are placed in zones. Most load comes from one zone at a time, and the primary moves
+   * to that zone.
    */
   readonly zoned: boolean
   /**
-   * The program versions that run. `newest`: only the newest. `mixed`: each start chooses a protocol version at random,
-   * but never an older one than before. `oldAtFirst`: each server's first process runs an old version.
+   * The releases that the servers run. `newest`: only the newest release. `mixed`: each server start picks a protocol
+   * version at random, but never an older one than that server had before. `oldAtFirst`: each server runs an old
+   * release until its first restart.
    */
   readonly programs: 'newest' | 'mixed' | 'oldAtFirst'
   /**
-   * The hosts that are suspended, which stops their monotonic clocks. With `clients` or `all`, wall clocks reveal the
-   * sleep afterwards. With `untold`, all hosts sleep and nothing reveals it.
+   * The hosts that may be suspended, which stops their monotonic clocks. With `clients` or `all`, the wall clocks
+   * reveal each suspension afterwards. With `untold`, any host may be suspended, and no clock reveals that.
    */
   readonly sleeps: 'none' | 'clients' | 'all' | 'untold'
-  /** The bound on the error of wall clocks. Replicas know it, and clients ask them for the time. */
+  /**
+   * The bound on the error of wall clocks, in ms. If set, the replicas are configured with this bound, and clients ask
+   * the replicas for the time.
+   */
   readonly clockErrorMs?: number | undefined
   /** Client connections use the production framing with this fragment size. If undefined, they carry whole messages. */
   readonly fragmentBytes?: number | undefined
-  /** A client begins bursts of writes of every kind and size, and checks their order. */
+  /** If true, a client sends bursts of writes of every kind and size, and checks that they take effect in order. */
   readonly orderedWrites?: boolean | undefined
 }
 
@@ -181,8 +187,8 @@ export function planOf(random: Prng): Plan {
     locks: random.chance(0.08),
     cache: random.chance(0.1),
   }
-  // Derive this from a value that was already drawn. Drawing another random number would change the runs of existing
-  // seeds.
+  // Derive `endsHeard` from a random value that was already drawn. Drawing another random number would change the runs
+  // of existing seeds.
   const endsHeard = plan.healMs % 1 < 0.6
   const zoned = random.chance(0.2)
   const txns = random.chance(0.15)
@@ -197,7 +203,8 @@ export function planOf(random: Prng): Plan {
   const merges = random.chance(0.15) && programs === 'newest'
   const past = random.chance(0.2)
   const counts = random.chance(0.15) && programs === 'newest'
-  // Older programs do not report the time, and an undetected sleep exceeds every error bound.
+  // Let clients ask for the time only if all servers run the newest release and every suspension is detected. Older
+  // releases do not report the time, and an undetected suspension exceeds any error bound.
   const tellsTime = random.chance(0.15) && programs === 'newest' && sleeps !== 'untold'
   const clockErrorMs = tellsTime ? random.pick([100, 1_000]) : undefined
   // Only newer programs can host several groups.
@@ -206,7 +213,8 @@ export function planOf(random: Prng): Plan {
   const fragmentBytes = random.chance(orderedWrites ? 0.7 : 0.15)
     ? random.pick([100, 300, 1_000, FRAGMENT_BYTES])
     : undefined
-  // A lease cannot protect against a sleep that no clock reveals, so such a deployment reads without leases.
+  // Turn off lease reads if hosts can be suspended without any clock revealing it, because leases are unsafe on such
+  // hosts.
   const leaseReads = params.leaseReads && sleeps !== 'untold'
   return {
     ...plan,
@@ -217,7 +225,8 @@ export function planOf(random: Prng): Plan {
     txns,
     merges,
     past,
-    // Derive this from other choices, so that the runs of seeds without etcd clients do not change.
+    // Derive `etcd` from other choices instead of drawing a random number, so that the runs of seeds without etcd
+    // clients do not change.
     etcd: past && programs === 'newest' && !merges,
     counts,
     watchers,

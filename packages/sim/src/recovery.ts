@@ -1,5 +1,6 @@
 // Simulates `coppice recover` (PROTOCOL P8). A cluster runs under random faults until all hosts but one are destroyed.
-// A second cluster is rebuilt from the survivor's disks, and its reads are checked against the history of the first.
+// A second cluster is rebuilt from the survivor's disks. The second cluster's reads are checked against the first
+// cluster's history.
 import { DEFAULT_GROUP, NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { Epoch, Index } from '@coppice/protocol'
 import { claimOf, firstIndexAbove, firstIndexAfter, type StoreContent, type SurvivorClaim } from '@coppice/replica'
@@ -20,8 +21,8 @@ export interface RecoveryResult {
   readonly violation: RunResult['violation']
   readonly standing: SurvivorClaim['standing'] | undefined
   /**
-   * Whether the survivor's claim covered every epoch that ran. If so, the recovered cluster must have every
-   * acknowledged write.
+   * Whether `coppice recover` found the survivor's log complete for every epoch that ran. If so, the recovered cluster
+   * must have every acknowledged write.
    */
   readonly lossless: boolean
 }
@@ -36,7 +37,10 @@ interface Disaster {
   readonly history: readonly Operation[]
 }
 
-/** The kind of survivor that a seed prefers. Consecutive seeds take these kinds in turn. */
+/**
+ * The preferred role of the surviving replica: a member, a former member or a spare. Consecutive seeds take these roles
+ * in turn.
+ */
 const STANDINGS = ['member', 'former', 'member', 'spare'] as const
 const RECOVERED_AT_MS = 1_800_000_000_000
 
@@ -55,7 +59,8 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
     plan: { healMs: atMs + 1, spares: 1 },
     scenario: (cluster, nemesis, workload) => {
       nemesis.start()
-      // Force a member out of its group, because random faults alone seldom keep one out for long.
+      // Crash the primary shortly before the disaster, so that a former member exists. Random faults alone seldom keep
+      // a member out of its group for long.
       if (prefer === 'former') cluster.kernel.at(atMs - 2_000, () => cluster.primary?.crash())
       cluster.kernel.at(atMs, () => (disaster = survivorOf(cluster, workload, random, prefer)))
     },
@@ -67,7 +72,7 @@ export async function runRecovery(seed: number, ports: SimPorts): Promise<Recove
   const verify = async (script: Script): Promise<void> => {
     check(start > highestIndex, 'I12', () => `the new log starts at ${start}, and the old one reached ${highestIndex}`)
     await script.until(() => script.members.length === script.c.plan.wanted)
-    // The reads are served by replicas that got the state from the survivor.
+    // Crash the survivor, so that the reads are served by replicas that copied its state.
     script.c.replicas[0]!.crash()
     if (lossless) await checkNothingLost(script, disaster!)
   }
@@ -111,7 +116,8 @@ async function checkNothingLost(script: Script, { history, keys }: Disaster): Pr
     const read = { process: 'after', f: 'read', key: JSON.stringify(key), value: seen!.value, outcome: 'ok' }
     all.push({ ...read, invoked: place++, completed: place++ } as Operation)
   }
-  // These reads belong to the old history. The new cluster's own history starts with keys that were never written.
+  // Remove these reads from the new cluster's history. They are checked with the old cluster's history, whereas the new
+  // history assumes that all keys start out unwritten.
   script.w.tasks.history.calls.length = 0
   let budget = 400
   const checked = checkHistory(all, { budget: () => budget-- > 0 })

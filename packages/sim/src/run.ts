@@ -18,8 +18,8 @@ import { Workload } from './workload/workload.js'
 export interface RunOptions {
   readonly ports: SimPorts
   /**
-   * If true, the transcript of the whole run is kept. Otherwise a run with a violation is replayed, to get the last few
-   * thousand lines of its transcript.
+   * If true, the transcript of the whole run is kept. Otherwise no transcript is recorded, and a run with a violation
+   * is replayed to get the last few thousand lines.
    */
   readonly trace?: boolean
   /** If true, a violation is not replayed to get its transcript. */
@@ -27,7 +27,7 @@ export interface RunOptions {
   /** Overrides parts of what the seed planned. */
   readonly plan?: Partial<Plan>
   /**
-   * A directed scenario, which replaces the nemesis's random faults. It is called when the cluster is about to start.
+   * A hand-written scenario that replaces the random faults. The function is called when the cluster is about to start.
    */
   readonly scenario?: (cluster: Cluster, nemesis: Nemesis, workload: Workload) => void
   /** @deprecated Use `scenario`. */
@@ -62,7 +62,8 @@ export async function runSeed(seed: number, options: RunOptions): Promise<RunRes
 
 async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise<RunResult> {
   const random = new Prng(seed)
-  // A scenario uses only the register calls, unless its plan enables other workloads.
+  // A scenario's clients make only plain reads, writes and compare-and-swaps, unless the scenario's plan enables other
+  // workloads.
   const quiet =
     options.scenario === undefined
       ? {}
@@ -167,8 +168,8 @@ async function play(cluster: Cluster, workload: Workload, nemesis: Nemesis, opti
 }
 
 /**
- * Returns a budget that ends a linearizability search that takes too long. Little is lost, because the history has
- * already checked the versions that the calls saw.
+ * Returns a budget function that stops a linearizability search if the search takes too long. Stopping loses little,
+ * because the versions that the calls saw were already checked while the history was recorded.
  */
 function budget(): () => boolean {
   let left = 400

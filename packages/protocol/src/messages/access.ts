@@ -88,10 +88,7 @@ export const tokensAnswer = z.strictObject({
   result: z
     .strictObject({
       ok: z.boolean(),
-      /**
-       * The reason for a failure. The text states whether a retry can succeed; if it does not mention a retry, none
-       * can.
-       */
+      /** The reason for a failure. A retry is pointless unless this text says that one can succeed. */
       message: text,
       /** All tokens, or for a change only the affected one. */
       tokens: z.array(tokenSchema),

@@ -186,8 +186,8 @@ export class Peer {
       const stale = newest === outbound ? inbound : outbound
       stale.close('replaced by a newer process')
     } else if (!this.#keepsOutbound) {
-      // Of two duplicate links, the unwanted one is closed by the end that dialed it. The other end continues to read
-      // from that link until it closes, so no message is lost.
+      // The unwanted one of two duplicate links is closed by the end that dialed it. The other end continues to read
+      // from that link until the link closes, so no message is lost.
       outbound.drain('duplicate connection: both ends connected at the same time')
     }
   }

@@ -194,13 +194,16 @@ export class Oracle {
     this.#drainedAt.set(ownEpoch, nextIndex)
   }
 
-  /** A primary that was asked to drain admits writes again. */
+  /**
+   * Called when a primary that was asked to drain admits writes again. That is allowed only if the primary has not
+   * reported the drain as complete.
+   */
   drainUndone(node: NodeId, epoch: Epoch): void {
     this.undoneDrains++
     check(!this.#drainedAt.has(epoch), 'drain', () => `${node} admits again in epoch ${epoch}, in which it was drained`)
   }
 
-  /** A replica replies to a clerk. The reply must not depend on anything uncommitted (I7). */
+  /** Checks a replica's reply to a client. The reply must not depend on any uncommitted entry (I7). */
   replied(host: ReplicaHost, message: Message): void {
     if (message.kind === 'replies') {
       this.#exposes(host, message.epoch, message.minIndex)
@@ -222,7 +225,10 @@ export class Oracle {
     })
   }
 
-  /** A watcher may receive only committed changes, and only committed progress. */
+  /**
+   * Checks a message to a watcher. Both the changes in the message and the index that it reports as reached must be
+   * committed.
+   */
   #tells(host: ReplicaHost, message: ChangesMessage): void {
     this.#exposes(host, message.epoch, message.next)
     const { buffer, start, end } = message.changes
@@ -230,8 +236,8 @@ export class Oracle {
   }
 
   /**
-   * The version on which each answer depends, as the state machine reported it, must be committed regardless of what
-   * the message claims.
+   * Checks the replies to reads. For each answer, the state machine has reported the log entry on which the answer
+   * depends. That entry must be committed, whatever index the reply message states.
    */
   #read(host: ReplicaHost, message: ReadRepliesMessage): void {
     this.#exposes(host, message.epoch, message.minIndex)
@@ -245,7 +251,7 @@ export class Oracle {
   }
 
   // ---- cores
-  /** A core was built from disk. */
+  /** Called when a replica's core was rebuilt from its disk. Checks that the core recovered the whole log. */
   loaded(host: ReplicaHost): void {
     this.#seenCommit.set(host.id, 0)
     const { view } = host
@@ -258,7 +264,7 @@ export class Oracle {
     }
   }
 
-  /** After every step of a replica. */
+  /** Checks a replica's commit index, log time and lease after every step of its core. */
   stepped(host: ReplicaHost): void {
     const { view } = host
     if (view === undefined) return
@@ -266,8 +272,8 @@ export class Oracle {
     if (commit !== this.#seenCommit.get(host.id)) {
       this.#seenCommit.set(host.id, commit)
       check(commit <= view.nextIndex, 'I7', () => `${host.id} knows ${commit} committed, has ${view.nextIndex}`)
-      // A learner can know of commits in an epoch that it does not belong to. Entries that are already on the committed
-      // chain therefore need no check, whichever replica reports them.
+      // Skip the check for entries that are already known to be committed. A replica that is copying the state can know
+      // of commits in an epoch of which it is not a member.
       if (!this.commits.isCommitted(commit, view.epochAt(commit - 1)))
         this.commits.committed(host.id, view.meta.epoch, commit)
     }
@@ -278,11 +284,11 @@ export class Oracle {
     this.#lease(host)
   }
 
-  /** I4: no live lease for an epoch older than the chosen one. */
+  /** Checks I4: no replica holds a valid lease for an epoch older than the active epoch. */
   #lease(host: ReplicaHost): void {
     const { view } = host
-    // Skip a host whose sleep no clock revealed, because its replica cannot know that its lease has expired. Reads must
-    // not rely on leases on such hosts.
+    // Skip a host that was suspended without any clock revealing it, because its replica cannot know that the lease has
+    // expired. Reads must not rely on leases on such hosts.
     if (view === undefined || view.meta.epoch >= this.registers.epoch || host.clock.deceived) return
     check(!view.leaseValid(host.clock.now()), 'I4', () => {
       return `${host.id} holds a lease for epoch ${view.meta.epoch}; chosen is ${this.registers.epoch}`

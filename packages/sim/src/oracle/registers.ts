@@ -1,6 +1,6 @@
-// Determines from the acceptors' disks alone what the config service has chosen. A value is chosen once a majority of
-// the config servers that it names has made it durable in one ballot. Checks agreement on the register while its voters
-// change (P1–P3, P6), and the chain of epochs (I1).
+// Determines from the config servers' disks alone which values Paxos has chosen. Each value lists its voting config
+// servers. The value is chosen once a majority of those servers has durably accepted it in one ballot. This file checks
+// agreement while the voters change (P1–P3, P6), and checks the chain of epochs (I1).
 import type { Accepted, Ballot, ConfigState, Epoch, NodeId, StoreId } from '@coppice/protocol'
 import { compareBallots } from '@coppice/configsvc'
 import { check } from '../kernel/violation.js'
@@ -12,7 +12,7 @@ interface Vote {
 }
 interface Chosen {
   readonly value: string
-  /** Lowest ballot in which it was chosen. */
+  /** The lowest ballot in which the value was chosen. */
   readonly ballot: Ballot
 }
 
@@ -28,7 +28,10 @@ export class Registers {
   changes = 0
   /** First chosen value of each epoch that became active. */
   readonly activations = new Map<Epoch, ConfigState>()
-  /** The field `prev` of each attempt's ENTER, by epoch and checkpointId. */
+  /**
+   * For each reconfiguration attempt, the previous epoch according to the attempt's ENTER message. The key consists of
+   * the new epoch and its checkpointId.
+   */
   readonly #prevByAttempt = new Map<string, Epoch>()
 
   get epoch(): Epoch {
@@ -39,7 +42,7 @@ export class Registers {
     this.#prevByAttempt.set(`${epoch}/${checkpointId}`, prev)
   }
 
-  /** A config server regards this value as chosen. The disks of the voters must confirm that. */
+  /** Called when a config server regards this value as chosen. Checks that the voters' disks confirm the choice. */
   learned(id: NodeId, value: ConfigState): void {
     const { version } = value
     check(this.#chosenByVersion.get(version)?.value === this.#textOf(value), 'P1', () => {
@@ -48,8 +51,8 @@ export class Registers {
   }
 
   /**
-   * A config server made `accepted` durable in this store. Returns the value if this made a new
-   * epoch active.
+   * Called when a config server has durably accepted a value in this store. Returns the value if the acceptance made a
+   * new epoch active.
    */
   accepted(store: StoreId, accepted: Accepted): ConfigState | undefined {
     const { ballot, version, value } = accepted
@@ -74,7 +77,7 @@ export class Registers {
     return this.#chosen(ballot, version, value, text)
   }
 
-  /** P2: the first proposal seen in a ballot must follow everything that was chosen in a lower ballot. */
+  /** Checks P2: a ballot's first proposal must not lose or replace any value that was chosen in a lower ballot. */
   #begins(ballot: Ballot, version: number, text: string): void {
     const name = `${ballot.round}/${ballot.node}`
     if (this.#begun.has(name)) return
@@ -128,8 +131,8 @@ export class Registers {
   }
 
   /**
-   * P6: servers are added or removed one at a time, so that majorities intersect. A new server must hold the chosen
-   * value, and have an id that was never used.
+   * Checks P6: config servers are added or removed one at a time, so that the old and new majorities intersect. A new
+   * server must already hold the chosen value, and must have an id that was never used.
    */
   #changed(old: ConfigState, value: ConfigState): void {
     const has = (s: ConfigState, store: StoreId): boolean => s.configServers.some((c) => c.storeId === store)

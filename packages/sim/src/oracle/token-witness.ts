@@ -1,19 +1,19 @@
-// Checks how servers treat access tokens (I11). No server may accept a request that reaches it after the token's
-// revocation has returned, whatever the server's role and whether or not it has learned of the revocation. No request
-// with a valid token may be rejected.
+// Checks how servers treat access tokens (I11). Once the call that revokes a token has returned, no server may accept a
+// newly arriving request with that token. This holds whatever the server's role, and even if the server has not learned
+// of the revocation. No request with a valid token may be rejected.
 import { readU32, REPLY_SKIPPED } from '@coppice/protocol'
 import type { ConnectionId, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 
 /**
- * The validity of a secret: `good` if it is valid, `over` if it has been revoked, and `open` while its owner cannot
- * know.
+ * The validity of a token's secret. `good`: the secret is valid. `over`: it has been revoked. `open`: its creation or
+ * revocation is still in flight.
  */
 export type Worth = 'open' | 'good' | 'over'
 
 /**
- * A round of pings that started before a revocation returned may authorize a reply that is sent up to this many ms
- * later.
+ * The time in ms for which a watcher may still receive changes after its token's revocation has returned. A round of
+ * pings that started before the revocation can authorize such a late message.
  */
 const ROUND_MS = 300
 
@@ -26,7 +26,7 @@ interface Secret {
 export class TokenWitness {
   readonly #now: () => Millis
   readonly #secretByHash = new Map<string, Secret>()
-  /** For each connection and request, the validity of the secret when the request first arrived. */
+  /** For each connection and request, the validity that the client's token had when the request first arrived. */
   readonly #worthThen = new Map<string, Worth>()
   /** The number of requests that were rejected because their token was revoked. */
   refusals = 0
@@ -35,12 +35,12 @@ export class TokenWitness {
     this.#now = now
   }
 
-  /** Records that the owner of a secret has learned the secret's validity, or has started to change it. */
+  /** Records the validity of a token's secret, as the token's owner knows it. */
   is(hash: string, worth: Worth): void {
     this.#secretByHash.set(hash, { worth, at: this.#now() })
   }
 
-  /** A server receives a message from a client that presents this secret. */
+  /** Called when a server receives a message from a client whose token has this hash. */
   heard(connection: ConnectionId, hash: string, message: Message): void {
     const worth = this.#secretByHash.get(hash)?.worth ?? 'open'
     for (const name of namesIn(message)) {
@@ -49,7 +49,10 @@ export class TokenWitness {
     }
   }
 
-  /** A server sends a reply or a notification to that client. */
+  /**
+   * Called when a server sends a reply or a notification to a client whose token has this hash. Checks that the server
+   * accepted or rejected the token correctly.
+   */
   said(server: NodeId, connection: ConnectionId, hash: string, message: Message): void {
     const secret = this.#secretByHash.get(hash)
     if (secret === undefined || saysNothing(message)) return
@@ -77,7 +80,7 @@ function namesIn(m: Message): string[] {
       return range(`request ${m.clerkId}/`, m.firstRequestId, m.count)
     case 'skip':
       return range(`request ${m.clerkId}/`, m.from, m.to - m.from + 1)
-    // The whole frame has one name, because it may be answered in parts.
+    // All reads of one message share one key, because the server may answer them in several parts.
     case 'reads':
     case 'readReplies':
       return [`reads ${m.firstReadId}`]
@@ -105,14 +108,14 @@ function isDenial(m: Message): boolean {
 }
 
 /**
- * Whether this message is a legitimate denial for a valid token: the denial of one query, or of one operation among
- * several, that the token does not allow.
+ * Whether this denial is legitimate even though the token is valid. That is the case if the token lacks the scope or
+ * key prefix for one particular query or operation.
  */
 function isRight(m: Message): boolean {
   return m.kind === 'denied' ? m.why === 'scope' || m.why === 'prefix' : m.kind === 'refused' && m.expected > 0
 }
 
-/** Recognizes a reply that neither accepts nor rejects, after which the client asks again. */
+/** Whether a reply neither accepts nor rejects the token. After such a reply, the client asks again. */
 function saysNothing(m: Message): boolean {
   switch (m.kind) {
     case 'refused':

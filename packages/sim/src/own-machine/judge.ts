@@ -1,6 +1,6 @@
-// Checks that the answers that clients received are those of a single state machine that executes everything in the
-// order of the committed log. That order is known, so no search is needed: each command has its index, and each query
-// sees the state after some entry.
+// Checks the answers that clients received against a single state machine that executes the committed log in order.
+// That order is known, so no search is needed. Each command has its log index, and each query must match the state
+// after some entry.
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
 import { Writer as Output } from '@coppice/protocol'
 import type { ChangeSink, StateMachine, TimerRun } from '@coppice/replica'
@@ -78,8 +78,8 @@ export class Truth {
   }
 
   /**
-   * Runs the timers for `ms` after the end of the log, with time jumping from each timer to the next. `told` is called
-   * for each timer that runs, with the time since the end of the log.
+   * Runs the timers that are due within `ms` after the end of the log. Time jumps from each timer to the next. `told`
+   * is called for each timer that runs, with the time since the end of the log.
    */
   goOn(ms: Millis, told: (afterMs: Millis, run: TimerRun) => void): void {
     const { elapsedMs } = this.#end
@@ -93,7 +93,10 @@ export class Truth {
     }
   }
 
-  /** Returns the first index, from `from` on, after whose entry the state gives the answer that the query received. */
+  /**
+   * Finds the first log entry, at index `from` or later, after which the query would return the answer that its client
+   * received. Returns that entry's index, or undefined if there is none.
+   */
   whereAnswered(query: RecordedCall, from: Index): Index | undefined {
     const { answer } = query
     const answers = this.#answers.get(query) ?? []
@@ -104,7 +107,7 @@ export class Truth {
   }
 
   #look(index: Index): void {
-    /** The answers in the current state. */
+    /** Caches the answer to each distinct query in the current state. */
     const known = new Map<string, string>()
     this.#open.look((query) => {
       const answer = known.get(query.asked) ?? this.#ask(query.asked)
@@ -137,7 +140,7 @@ export function judge(calls: readonly RecordedCall[], truth: Truth, words: (call
     ...(call.answer === undefined ? [] : [{ at: call.ended, call, isEnd: true }]),
   ])
   moments.sort((a, b) => a.at - b.at)
-  /** All calls that had completed lie at or below this index. */
+  /** The highest log index of any call that has completed so far. */
   let floor = 0
   const above = new Map<RecordedCall, Index>()
   const places = new Map<RecordedCall, Index>()

@@ -1,6 +1,7 @@
-// Tracks the queries that may have seen the state after the newest applied log entry. A query may have seen that state
-// if the log so far contains all commands that completed before the query started, and no command that started after
-// the query completed. Each query is therefore evaluated after only a few entries, instead of after all of them.
+// Tracks the queries that may have seen the state after the newest applied log entry. Two conditions must hold for such
+// a query. The applied log contains all commands that completed before the query started, and it contains no command
+// that started after the query completed. Each query is therefore evaluated after only a few entries, instead of after
+// every entry.
 import type { RecordedCall } from './recorded-clerk.js'
 
 export class OpenQueries {
@@ -13,7 +14,7 @@ export class OpenQueries {
   readonly #open = new Set<RecordedCall>()
   #nextQuery = 0
   #nextCommand = 0
-  /** The latest start among the commands that have been applied. */
+  /** The start position of the applied command that was started last. */
   #latest = -1
 
   /** `calls` must be in order of their start. */
@@ -25,7 +26,7 @@ export class OpenQueries {
     this.#openMore()
   }
 
-  /** The next entry is this command. */
+  /** Records that this command has been applied as the next log entry. */
   did(asked: string): void {
     this.#done.add(asked)
     this.#latest = Math.max(this.#latest, this.#begun.get(asked) ?? -1)
@@ -33,8 +34,9 @@ export class OpenQueries {
   }
 
   /**
-   * `isFound` returns whether a query's answer has been matched to a state. An unmatched query is evaluated until the
-   * end of the log, in case it wrongly saw a later state.
+   * Calls `isFound` for each query that may have seen the current state. `isFound` returns whether the query's answer
+   * has matched some state so far. An unmatched query is evaluated until the end of the log, in case it wrongly saw a
+   * later state.
    */
   look(isFound: (query: RecordedCall) => boolean): void {
     for (const query of this.#open) if (isFound(query) && query.ended < this.#latest) this.#open.delete(query)

@@ -46,7 +46,10 @@ export class Programs {
     }
   }
 
-  /** After an upgrade, replaces a spare by an empty server that has only the newest version, and makes it the primary. */
+  /**
+   * After an upgrade, replaces a spare with an empty server that has only the newest version, and makes that server the
+   * primary.
+   */
   async addNewServer(cluster: Cluster, runUntil: (time: Millis, done: () => boolean) => Promise<void>): Promise<void> {
     const { kernel, oracle, replicas } = cluster
     const members = (): readonly string[] => oracle.registers.newest?.members ?? []

@@ -8,7 +8,7 @@ export interface RecordedCall {
   /** The request, as a string with one character per byte. All bytes in this file are represented in this way. */
   readonly asked: string
   readonly client: string
-  /** The position in the order of all starts and completions. */
+  /** The position of this call's start in the sequence of all starts and completions of calls. */
   readonly begun: number
   ended: number
   /** Undefined if no answer arrived. */

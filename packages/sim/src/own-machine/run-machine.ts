@@ -19,9 +19,15 @@ export interface MachineToSimulate<Calls, State = unknown> {
   (bytes: BytesPort, report?: (words: string) => void): StateMachine
   /** Carries the state's type for the compiler. It is never set. */
   readonly stateType?: State
-  /** The development variant without time limits, which would make runs unrepeatable. */
+  /**
+   * Creates the machine for a simulation. This is the development variant without its time limits, because time limits
+   * would make runs unrepeatable.
+   */
   readonly inSimulation?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
-  /** The simulation variant with only the newest version, which is what a server that joins after an upgrade has. */
+  /**
+   * Like `inSimulation`, but creates the machine with only its newest version, as on a server that joins after an
+   * upgrade.
+   */
   readonly onNewServer?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
   /** The development variant, which rejects nondeterministic commands. */
   readonly inDevelopment?: (bytes: BytesPort, report: (words: string) => void) => StateMachine
@@ -46,9 +52,14 @@ export interface ClientContext {
 export interface MachineRun<Calls> {
   readonly ports: SimPorts
   readonly machine: MachineToSimulate<Calls>
-  /** The version that runs first. The replicas restart with `machine` one by one. */
+  /**
+   * The earlier version of the machine, with which the run starts. The replicas then restart with `machine` one by one.
+   */
   readonly upgradeFrom?: MachineToSimulate<unknown> | undefined
-  /** Each client calls this repeatedly. Any error other than a failed call ends the run. */
+  /**
+   * The function that each client calls repeatedly. If it throws anything other than the error of a failed call, the
+   * run fails.
+   */
   readonly workload: (calls: Calls, context: ClientContext) => Promise<void>
   /** Called after each committed entry. An error ends the run. */
   readonly onEntry: (machine: StateMachine, index: Index) => void
@@ -217,7 +228,10 @@ function formatterFor<Calls>({ machine, ports }: MachineRun<Calls>) {
   }
 }
 
-/** A failed call only ends the client's round. Any other error fails the run. */
+/**
+ * Ignores the error of a failed call, which only ends the client's current round of the workload. Any other error is
+ * rethrown and fails the run.
+ */
 function ignoreFailedCall(error: unknown): void {
   if (!(error instanceof CoppiceError) && (error as { outcome?: unknown }).outcome === undefined) throw error
 }

@@ -23,7 +23,10 @@ export interface SimulateOptions<Calls, State = unknown> {
    * type of its `state` parameter itself.
    */
   readonly check?: ((state: State, index: Index) => void) | CallableFunction
-  /** The version that runs first. The replicas are upgraded one by one, and then a new server joins. */
+  /**
+   * An earlier version of the machine, with which the simulation starts. The replicas are upgraded one by one, and then
+   * a new server joins.
+   */
   readonly upgradeFrom?: MachineToSimulate<unknown>
   /**
    * How long the machine's timers keep running after the clients have finished. Time jumps from each timer to the
@@ -63,10 +66,10 @@ export class SimulationError extends Error {
 }
 
 const DEFAULT_SEEDS = 100
-/** Limits on the attempts to shrink a failure, and on the length of its transcript. */
+/** The maximum number of attempts to shrink a failing run. MAX_LINES limits the length of the run's transcript. */
 const MAX_ATTEMPTS = 16
 const MAX_LINES = 60
-/** A group needs this long to form. */
+/** The shortest run to which a failure is shrunk, in ms. A group needs this long to form. */
 const MIN_RUN_MS = 1_000
 
 /** Rejects with a SimulationError for the first seed that finds a bug. */

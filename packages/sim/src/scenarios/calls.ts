@@ -4,7 +4,8 @@ import { START_MS, scenario } from './scenario.js'
 import type { Scenario } from './scenario.js'
 
 export const CALL_SCENARIOS: readonly Scenario[] = [
-  // No client calls for longer than the clerks' ttl. The next calls must report the expiry, and must not run twice.
+  // Clients are paused for longer than the ttl of their sessions. Their next calls must report the expiry, and must not
+  // be executed twice.
   scenario(
     'sessions-expire',
     (c) => {

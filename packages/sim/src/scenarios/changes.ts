@@ -1,5 +1,5 @@
-// Scenarios about reconfigurations that an operator requests, whose controller is killed at each step, or that overtake
-// each other.
+// Scenarios about reconfigurations. Some are requested by an operator, in some the config leader is killed at a
+// particular step, and some overtake each other.
 import { at, backupOf, cutOff, moveAway, START_MS, scenario } from './scenario.js'
 import type { Scenario } from './scenario.js'
 
@@ -21,7 +21,10 @@ const leaderDies = STAGES.map((stage) =>
   }),
 )
 
-/** A host dies while a server is learning, and returns a while later. */
+/**
+ * A scenario in which a spare is copying the state, and either the spare or its source crashes. The crashed host
+ * restarts a while later.
+ */
 const learningDies = (name: string, which: 'source' | 'learner'): Scenario =>
   scenario(
     name,
@@ -71,7 +74,7 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
     }
     c.kernel.at(START_MS, () => moveAway(c))
   }),
-  // Messages of attempts arrive twice and late, while attempts follow each other.
+  // Reconfigurations follow each other quickly, and their messages arrive twice and late.
   scenario(
     'late-duplicates-of-attempts',
     (c, n) => {
@@ -81,10 +84,10 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
     },
     { fifo: false, acrossRestarts: true, spares: 2 },
   ),
-  // Found by seed 90. An attempt made one member enter a new epoch, and was then abandoned because another member lost
-  // its disk. The primary was partitioned and learned nothing of this. The member that entered the new epoch can no
-  // longer acknowledge entries of the running epoch. The leader must start a new epoch that includes this member
-  // instead of blaming it, because the group can continue with it.
+  // Found by seed 90. A reconfiguration made one member enter a new epoch, and was then abandoned because another
+  // member lost its disk. The primary was partitioned and learned nothing of this. The member that entered the new
+  // epoch can no longer acknowledge entries of the running epoch. That member is still healthy, so the config leader
+  // must include it in a new epoch instead of treating it as failed.
   scenario(
     'half-entered-attempt-and-a-lost-disk',
     (c) => {
@@ -105,9 +108,10 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 0 },
   ),
-  // Found by seed 2736. An attempt asked the primary, whose log was the longest, to truncate its log, and then the
-  // attempt's leader died. The truncation became durable only after the next leader had seen the longer log, so that
-  // leader mistook the truncation for data loss. The group needs this member, because another member has lost its disk.
+  // Found by seed 2736. A reconfiguration asked the primary, whose log was the longest, to truncate its log. Then the
+  // config leader died. The truncation became durable only after the next leader had seen the longer log, so that
+  // leader mistook the truncation for data loss. The group cannot do without the primary, because another member has
+  // lost its disk.
   scenario(
     'ordered-cut-outlives-its-leader',
     (c) => {
@@ -125,8 +129,8 @@ export const CHANGE_SCENARIOS: readonly Scenario[] = [
         if (primary === undefined || near === undefined || gone === undefined) return
         c.network.block(primary.id, near.id)
         gone.wipe()
-        // The primary's reply to SEAL arrives too late for the primary to be the source, and its truncation becomes
-        // durable even later.
+        // Make the primary's disk hang. The primary's reply to SEAL then arrives too late for its log to become the
+        // source of the next epoch, and its log truncation becomes durable even later.
         c.kernel.after(400, () => (primary.disk.hanging = true))
         c.kernel.after(5_000, () => primary.disk.release())
         c.kernel.after(6_000, () => c.network.healAll())

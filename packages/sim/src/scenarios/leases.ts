@@ -17,8 +17,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     n.crash(c.leader)
     c.kernel.after(4_000, () => c.network.healAll())
   }),
-  // The old leader reaches only one member, and does not learn that it was deposed. By its own clock, it would time out
-  // and step down only much later.
+  // A deposed config leader can reach only one member, and does not learn that it was deposed. Its own timeout would
+  // make it step down only much later.
   at(
     'leaseholder-served-by-a-deposed-leader',
     (c) => {
@@ -52,7 +52,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
       diskMs: 0.3,
     },
   ),
-  // A member is dropped. While the next epoch is very slowly being chosen, the member returns and requests a lease.
+  // A member is being removed from the group. While the config service is very slowly activating the next epoch, that
+  // member reconnects and requests a lease.
   scenario('leaseholder-returns-while-the-activation-hangs', (c) => {
     const hang = (hanging: boolean): void => {
       for (const config of c.configs) {
@@ -73,8 +74,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
       if (backup !== undefined) cutOff(c, [backup.id])
     })
   }),
-  // Two members enter an epoch, and then the config leader that started it dies. Those two members can reach only each
-  // other and the clients, while the rest of the cluster continues without them.
+  // Two members enter a new epoch, and then the config leader that started the epoch dies. Those two members can reach
+  // only each other and the clients, while the rest of the cluster continues without them.
   scenario(
     'island-in-an-epoch-that-never-ran',
     (c) => {

@@ -30,8 +30,8 @@ export const MACHINE_SCENARIOS: readonly Scenario[] = [
   at('primary-is-cut-off', (_c, n) => n.inject('isolatePrimary')),
   at('leader-is-cut-off', (_c, n) => n.inject('isolateLeader')),
   at('primary-disk-hangs', (_c, n) => n.inject('hangPrimaryDisk')),
-  // A disk is lost and its host returns under its old name. It must be treated as a new replica, not as a lagging
-  // member.
+  // A backup loses its disk and returns under its old name. The cluster must treat it as a new replica, not as a
+  // lagging member.
   at('wiped-store-returns', (c) => {
     const backup = backupOf(c)
     backup?.wipe()
@@ -42,13 +42,15 @@ export const MACHINE_SCENARIOS: readonly Scenario[] = [
     primary?.wipe()
     c.kernel.after(300, () => primary?.start())
   }),
-  // The primary returns before its failure is detected. It must not propose again in its epoch.
+  // The primary restarts before its failure is detected. The restarted primary must not propose entries in the same
+  // epoch again.
   at('primary-restarts-fast', (c) => {
     const { primary } = c
     primary?.crash()
     c.kernel.after(5, () => primary?.start())
   }),
-  // A backup falls behind the compacted log and returns. Only a full checkpoint can bring it up to date.
+  // A backup is down for so long that the entries it lacks are compacted away. When it returns, only a full snapshot
+  // can bring it up to date.
   at(
     'absent-for-a-long-time',
     (c) => {

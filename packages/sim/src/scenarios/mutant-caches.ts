@@ -18,7 +18,8 @@ export const CACHE_SCENARIOS: readonly Scenario[] = [
       await read(s, cache, 1_000)
     }
   }),
-  // A client that has cached a key is partitioned from everyone. A writer waits for its lease to expire, and writes.
+  // A client that has cached a key is partitioned from all servers. Another client waits for the cache's lease to
+  // expire, and then writes the key.
   scripted('cache-is-cut-off', async (s) => {
     const { client, cache } = await cached(s)
     s.cut(client.host.id, s.c.names)
@@ -30,7 +31,8 @@ export const CACHE_SCENARIOS: readonly Scenario[] = [
     s.join(client.host.id, s.c.names)
     await read(s, cache, 3_000)
   }),
-  // A client's host sleeps, and receives nothing when it wakes. By its monotonic clock, the key was read a moment ago.
+  // A caching client's host is suspended while the key is written, and receives no message when it wakes. By the host's
+  // monotonic clock, the key was read only a moment ago.
   scripted('cache-sleeps-while-its-key-is-written', async (s) => {
     const { client, cache } = await cached(s)
     s.cut(client.host.id, s.c.names)

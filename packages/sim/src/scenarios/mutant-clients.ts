@@ -5,7 +5,7 @@ import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
-/** Far longer than a scenario. */
+/** A ttl in ms that is far longer than any scenario. */
 const TTL_MS = 3_600_000
 const LOCK = 'left'
 
@@ -48,7 +48,7 @@ export const CLIENT_SCENARIOS: readonly Scenario[] = [
     const sum = await dbs[0]!.kv.get('sum')
     check(sum === String(updates.length), 'I6', () => `${updates.length} updates were done, and the sum is ${sum}`)
   }),
-  // One session is open, and another is requested before, during or after the graceful close.
+  // A client has one session open, and requests another before, during or after the graceful close of its connection.
   scripted('connection-closes-with-a-session', async (s) => {
     const next = open(s, 'next')
     for (let ms = 0; ms < 8; ms += 0.5) {

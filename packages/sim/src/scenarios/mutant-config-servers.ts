@@ -19,9 +19,10 @@ function followers(s: Script): ConfigHost[] {
 const count = (s: Script): number => s.c.oracle.registers.newest!.configServers.length
 
 export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
-  // The leader of four config servers adds a fifth without the other servers learning of it, and the leader and the
-  // fifth server are then partitioned from the rest. The next leader is immediately asked to remove the first leader,
-  // before a majority has accepted its recommit. Then the fourth server is reconnected with the two partitioned ones.
+  // The leader of four config servers adds a fifth server, and the other three do not learn of it. The leader and the
+  // fifth server are then partitioned from those three. The three elect a new leader, which is asked to remove the old
+  // leader before a majority has accepted the new leader's first proposal. Finally, one of the three is reconnected
+  // with the two partitioned servers.
   scripted(
     'next-leader-changes-servers-at-once',
     async (s) => {
@@ -56,8 +57,9 @@ export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
     },
     { configServers: 4, healMs: 16_000 },
   ),
-  // The leader and one other server choose a value. That other server loses its disk and returns under its old name. It
-  // could then form a majority only with the third server, which has not seen the value.
+  // The leader and a second config server choose a value. The second server then loses its disk and returns under its
+  // old name, and the leader crashes. The second server could now form a majority only with the third server, which has
+  // not seen the value.
   scripted(
     'lost-store-is-asked-for-its-vote',
     async (s) => {
@@ -92,7 +94,7 @@ export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // A new server receives the leader's heartbeat rounds, but the values arrive late.
+  // A new config server receives the leader's heartbeats, but the Paxos values reach it late.
   scripted(
     'values-reach-the-new-server-late',
     async (s) => {
@@ -105,9 +107,9 @@ export const CONFIG_SERVER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // Two servers join one after the other, and neither is in the other's list of peers. The second server never learns
-  // that any value was chosen, and the first server is down meanwhile. Afterwards, these two are the only majority that
-  // is available.
+  // Two config servers join one after the other, and neither has the other in its initial list of peers. The second
+  // server never learns that any value was chosen, and the first server is down meanwhile. Afterwards, these two
+  // servers are the only available majority.
   scripted(
     'new-servers-must-find-each-other',
     async (s) => {

@@ -44,7 +44,7 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     const refused = await Promise.all([1, 2, 3].map((n) => kv.put('x', `new ${n}`).catch(codeOf)))
     check(refused.join() === 'NO_SPACE,NO_SPACE,NO_SPACE', 'disk', () => `puts end with ${refused.join()}`)
     check(s.c.kernel.now - began < 500, 'disk', () => 'whoever is refused waits for it')
-    // One frame, of which only some operations are accepted.
+    // Send deletes and a put in one message. Only the deletes must be accepted.
     const mixed = await Promise.all([kv.delete('x'), kv.put('y', 'new').catch(codeOf), kv.delete('z')].map(ended))
     check(mixed.join() === 'done,NO_SPACE,done', 'disk', () => `deletes among puts end with ${mixed.join()}`)
     check((await kv.get('y')) === 'old', 'disk', () => 'what was refused was written all the same')
@@ -53,8 +53,8 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     await s.sleep(1_000)
     await client.puts('x', 2)
   }),
-  // A member's disk fills up, and there is no spare. The group removes the member before the member exits, and adds it
-  // again when it has free space.
+  // A member's disk fills up, and there is no spare. The group removes the member before the full disk makes that
+  // member exit, and adds the member again when it has free space.
   scripted('disk-of-a-backup-runs-full', async (s) => {
     const writer = s.client('writer')
     const full = s.members[2]!
@@ -66,7 +66,8 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     const back = await s.until(() => s.running(3) && s.members.includes(full), 3_000)
     check(back, 'disk', () => `${full.id} has room again, and is not taken back`)
   }),
-  // Every write waits for the slowest disk. A spare replaces that member, and then the group makes no further change.
+  // One member's disk is slow, and every write waits for it. A spare must replace that member, and then the group must
+  // make no further change.
   scripted(
     'disk-of-a-member-is-slow',
     async (s) => {
@@ -92,7 +93,8 @@ export const DISK_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1 },
   ),
-  // The group is due to become quiescent while the core waits for its disk in order to be reloaded.
+  // A replica with a slow disk is waiting for that disk before it reloads its core. During that wait, the group is due
+  // to become quiescent.
   scripted(
     'slow-disk-cuts-the-tail-of-an-old-primary',
     async (s) => {

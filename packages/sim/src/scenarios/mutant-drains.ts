@@ -20,8 +20,8 @@ function writeOn(client: Scripted): () => Promise<void> {
 }
 
 export const DRAIN_SCENARIOS: readonly Scenario[] = [
-  // Handovers under load. Each waits only for the drained primary's reply: nothing is transferred, and no lease is
-  // waited for.
+  // Handovers under load. Each handover may wait only for the drained primary's reply. No state may be transferred, and
+  // no lease may be waited for.
   scripted('handed-over-under-load', async (s) => {
     const stops = [1, 2, 3].map((i) => writeOn(s.client(`writer${i}`)))
     s.hear((from, to, { kind }) => {
@@ -42,8 +42,8 @@ export const DRAIN_SCENARIOS: readonly Scenario[] = [
       check((writePauseMs ?? 0) < 100, 'drain', () => `the hand-over to epoch ${epoch} took ${writePauseMs} ms`)
     }
   }),
-  // The drained primary is sealed, and its backups learn of that late. A clerk that knows nothing of the change sends
-  // another write to that primary.
+  // The drained primary is sealed, and its backups learn of the new epoch late. A client that knows nothing of the
+  // handover sends another write to the old primary.
   scripted('drained-and-sealed-and-asked-again', async (s) => {
     const [primary, target, other] = s.members
     const ignorant = s.client('ignorant')
@@ -58,7 +58,8 @@ export const DRAIN_SCENARIOS: readonly Scenario[] = [
     // After this crash, any entry that the backups did not receive is lost.
     s.crash(primary!)
     primary!.start()
-    // Stop dropping messages. The primary's one reply is enough for the next epoch to start where the old one ends.
+    // Stop dropping messages. The old primary's reply to the drain is enough for the next epoch to start where the old
+    // epoch ends.
     found()
     await s.until(() => s.running(2))
     await ignorant.puts('y', 2)

@@ -8,7 +8,10 @@ import { refusalOf, scripted } from './mutant-kit.js'
 import type { Script, Scripted } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
-/** The interval between two ticks in ms of the primary's clock, and the slack for rounding and for network delays. */
+/**
+ * The interval between two ticks, in ms of the primary's clock. ROUNDING_MS is the allowance for rounding and for
+ * network delays.
+ */
 const TICK_MS = 10
 const ROUNDING_MS = 3
 
@@ -20,8 +23,8 @@ function connect(s: Script, client: Scripted): Db {
 const ONCE = { idempotencyKey: 'order 7' }
 
 /**
- * The writing process dies when it gets its reply. Other processes that repeat the write must get the same reply,
- * whatever was written in between.
+ * A process makes a write with an idempotency key and then dies. Other processes repeat the write, and must all get the
+ * same reply, whatever was written in between.
  */
 async function repeated(s: Script, write: (db: Db) => Promise<string>): Promise<void> {
   const first = s.client('first')
@@ -41,7 +44,10 @@ async function repeated(s: Script, write: (db: Db) => Promise<string>): Promise<
   check(answers.size === 1, 'endings', () => `the order is paid and answered with ${[...answers].join(' and ')}`)
 }
 
-/** Makes the request of `call` land in a record that was opened long before and is waiting for a disk. */
+/**
+ * Makes the request of `call` go into a log record that the primary began long before. The record stays open because a
+ * backup's disk hangs.
+ */
 async function besideOldRecord<T>(s: Script, call: () => Promise<T>): Promise<T> {
   const [primary, backup] = s.members
   const writer = s.client('writer')
@@ -76,7 +82,10 @@ async function inOldRecord(s: Script, putLasting: (db: Db) => Promise<void>): Pr
   await s.until(() => s.w.endings.expired === 1)
 }
 
-/** The holder is paused, and another client waits for its lock. */
+/**
+ * Pauses a lock's holder until another client has acquired the lock. Checks that the first holder no longer regards its
+ * lock as valid.
+ */
 async function lastsAsBelieved(s: Script, lock: HeldLock, holder: Scripted): Promise<void> {
   holder.host.pause(3_000)
   await connect(s, s.client('next')).lock('l', { timeout: 5_000 })
@@ -98,19 +107,20 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
       const latest = answered + (120 + TICK_MS + ROUNDING_MS) / (1 - drift)
       const ended = await s.until(() => s.w.endings.expired === i, latest - s.c.kernel.now)
       check(ended, 'endings', () => `${key} has not ended at ${latest}`)
-      // The tick is committed by then.
+      // Wait until the tick that expired the key is committed.
       await s.sleep(20)
       check((await db.kv.get(key)) === undefined, 'endings', () => `${key} is read after its end`)
       check((await db.kv.get(`stays/${i}`)) === 'w', 'endings', () => `stays/${i} has ended`)
     }
   }),
-  // A put with a ttl arrives when the record has been open for longer than that ttl. The next scenario does the same
-  // with a transaction.
+  // A put with a ttl goes into a log record that the primary began more than one ttl ago. The next scenario does the
+  // same with a transaction.
   scripted('ttl-in-a-record-begun-earlier', (s) => inOldRecord(s, (db) => s.w.endings.put(db, 't/1', 60, 5_000))),
   scripted('ttl-of-a-transaction-in-a-record-begun-earlier', (s) =>
     inOldRecord(s, (db) => s.w.endings.putByTxn(db, 't/1', 60, 5_000)),
   ),
-  // The primary is paused past a key's expiry, and the requests that arrived meanwhile are processed before its timer.
+  // The primary is paused until after a key's expiry time. When the primary resumes, it processes the requests that
+  // arrived meanwhile before its timer fires.
   scripted('primary-stands-still-past-a-ttl', async (s) => {
     const writer = s.client('writer')
     const db = connect(s, writer)
@@ -121,9 +131,9 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
       await s.until(() => s.w.endings.expired === 2 * i)
     }
   }),
-  // The log's time advances while the primary's host sleeps, and the next epoch starts with that time. Keys that are
-  // due by then must expire before anything else happens, even though by the primary's own clock the last tick was only
-  // a moment ago.
+  // The log's time advances while the primary's host is suspended, and the next epoch starts with that later time. Keys
+  // that are due by then must expire before anything else happens. By the primary's own clock, however, the last tick
+  // was only a moment ago.
   scripted('primary-sleeps-past-a-ttl-and-leads-on', async (s) => {
     const writer = s.client('writer')
     const db = connect(s, writer)
@@ -161,7 +171,7 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
       check(session.valid && (await other.kv.get('e/1')) === 'v', 'endings', () => 'the session did not live on')
       owner.host.crash()
       await s.until(() => s.w.endings.ended === 1)
-      // The expiry is committed by then.
+      // Wait until the session's expiry is committed.
       await s.sleep(20)
       const left = await other.kv.getMany(['e/1', 'e/2'])
       check(
@@ -172,8 +182,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 12_000 },
   ),
-  // A keep-alive arrives, its reply is late, and no further keep-alive arrives. The client must count the ttl from when
-  // it sent the request.
+  // A session's keep-alive reaches the store, but the reply is delayed, and no later keep-alive gets through. The
+  // client must count the ttl from when it sent the keep-alive.
   scripted(
     'answer-of-a-keep-alive-comes-late',
     async (s) => {
@@ -205,8 +215,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
       return JSON.stringify([version, results])
     }),
   ),
-  // Transactions give keys a ttl in either branch, and bind some to a session. Those keys expire with the session, and
-  // no key can be bound to it afterwards.
+  // Transactions give keys a ttl in either branch, and bind some keys to a session. The bound keys expire with the
+  // session, and no key can be bound to the session afterwards.
   scripted('keys-of-transactions-end', async (s) => {
     const owner = s.client('owner')
     const db = connect(s, owner)
@@ -257,8 +267,8 @@ export const ENDING_SCENARIOS: readonly Scenario[] = [
     await besideOldRecord(s, () => lock.extend())
     await lastsAsBelieved(s, lock, client)
   }),
-  // The cache is sent the key's remaining ttl. It must expire the key by that ttl alone, because the client is paused
-  // meanwhile.
+  // A client caches a key that has a ttl, and receives the remaining ttl with the value. The client is then paused and
+  // gets no notification, so its cache must expire the key from that ttl alone.
   scripted('key-that-ends-is-cached-in-a-record-begun-earlier', async (s) => {
     const { db, client } = await registered(s, 'reader')
     const cache = db.cached({ lease: 10_000 })

@@ -1,5 +1,5 @@
-// Directed scenarios about checkpoints: what an ENTER may change, which replica may be a source, and where two logs
-// agree (PROTOCOL 2.1, 2.3, 2.4, 5 D).
+// Directed scenarios about the state with which an epoch starts (PROTOCOL 2.1, 2.3, 2.4, 5 D). They cover what an ENTER
+// message may change, which replica may be the source of the state, and up to where two logs agree.
 import { NEW_GROUP_PARAMS, type Message } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { ReplicaStore } from '../hosts/replica-store.js'
@@ -28,8 +28,8 @@ function imageOf(s: Script, host: ReplicaHost): () => void {
 }
 
 export const EPOCH_SCENARIOS: readonly Scenario[] = [
-  // Both backups have acknowledged an operation, but have not learned that it is committed. Then a duplicate of their
-  // epoch's ENTER arrives.
+  // Both backups have acknowledged an operation, but have not learned that it is committed. Then they receive a
+  // duplicate of the ENTER message that started their epoch.
   scripted('enter-comes-again', async (s) => {
     const client = s.client('writer')
     await client.puts('x', 2)
@@ -53,8 +53,8 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
     s.crash(s.members[0]!, leader)
     await s.until(() => s.c.oracle.registers.epoch > 2)
   }),
-  // The primary's log ends with an operation that no other replica has. The next epoch writes a different one at that
-  // index, and nothing more.
+  // The primary's log ends with an operation that no other replica has. The next epoch writes a different operation at
+  // that index and nothing after it, so both logs have the same length.
   scripted('old-primary-returns-with-a-tail-of-its-own', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')
@@ -74,8 +74,8 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
     await s.until(() => s.c.oracle.registers.epoch > 2 && s.running(3))
     await other.puts('y', 2)
   }),
-  // One target enters the epoch, the others are not notified, and then the controller dies. The next controller must
-  // use another epoch number.
+  // One of the next members enters the new epoch, the others are not notified, and then the config leader dies. The
+  // next config leader must use another epoch number.
   scripted('controller-dies-between-two-enters', async (s) => {
     const client = s.client('writer')
     await client.puts('x', 2)
@@ -88,8 +88,8 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
     await s.until(() => s.c.oracle.registers.epoch > 1)
     await client.puts('x', 2)
   }),
-  // A member returns from an old image of its disk, in the previous epoch. The others have just restarted, and reply to
-  // SEAL late.
+  // A member restarts from an old image of its disk, which is still in the previous epoch. The other members have just
+  // restarted too, and reply to SEAL late.
   scripted(
     'member-comes-back-from-an-old-image',
     async (s) => {
@@ -111,7 +111,7 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       let sealing = false
       s.c.onEvent = (_node, name, fields) => (sealing ||= name === 'attemptStep' && fields['step'] === 'seal')
       await s.until(() => sealing)
-      // Longer than the controller waits for the members of the next epoch.
+      // Wait for longer than the config leader waits for seal replies from the members of the next epoch.
       await s.sleep(1.3 * NEW_GROUP_PARAMS.failMs)
       found()
       await s.until(() => s.c.oracle.registers.epoch > 2)

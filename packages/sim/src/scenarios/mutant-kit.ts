@@ -1,6 +1,6 @@
-// The toolkit for directed scenarios: a script that waits for states of the simulated cluster, drops chosen messages,
-// and sends requests to chosen replicas. A scenario is one sequential async function in simulated time. Its delays are
-// derived from the protocol's timing parameters, and are never guessed.
+// The toolkit for directed (hand-written) scenarios. A script can wait for states of the simulated cluster, drop chosen
+// messages, and send requests to chosen replicas. A scenario is one sequential async function in simulated time. A
+// scenario's delays are derived from the protocol's timing parameters, and are never guessed.
 import type { Clerk } from '@coppice/clerk/core'
 import { CoppiceError, NEW_GROUP_PARAMS, readU32 } from '@coppice/protocol'
 import type { Epoch, Message, NodeId } from '@coppice/protocol'
@@ -46,7 +46,10 @@ export const QUIET: Partial<Plan> = {
 
 type Sent = (from: NodeId, to: NodeId, message: Message) => boolean
 
-/** Runs `body` once the first epoch is running at all its members. It must finish before the planned healing. */
+/**
+ * Creates a scenario that runs `body` once all members have activated the first epoch. `body` must finish before the
+ * plan's `healMs`.
+ */
 export function scripted(name: string, body: (s: Script) => Promise<void>, plan: Partial<Plan> = {}): Scenario {
   const play = (c: Cluster, _n: Nemesis, w: Workload): void => {
     const script = new Script(c, w)
@@ -55,7 +58,7 @@ export function scripted(name: string, body: (s: Script) => Promise<void>, plan:
   return { name, plan: { ...QUIET, ...plan }, play }
 }
 
-/** Returns the way in which `work` fails, or undefined if it succeeds. */
+/** Returns the error code with which `work` fails, or undefined if it succeeds. */
 export async function refusalOf(work: Promise<unknown>): Promise<string | undefined> {
   try {
     await work
@@ -122,7 +125,8 @@ export class Script {
   }
 
   /**
-   * Whether `epoch` or a later one is running: it is chosen, its members have activated it, and its primary proposes.
+   * Whether `epoch` or a later epoch is running. That means that the config service has chosen the epoch, its members
+   * have activated it, and it has a primary.
    */
   running(epoch: Epoch): boolean {
     const chosen = this.c.oracle.registers.newest
@@ -142,8 +146,8 @@ export class Script {
   }
 
   /**
-   * Drops every message between servers for which `isLost` returns true, until the healing or until the returned
-   * function is called.
+   * Drops every message between servers for which `isLost` returns true. The dropping ends when the returned function
+   * is called, or when all faults are healed.
    */
   lose(isLost: Sent): () => void {
     this.#lost.push(isLost)
@@ -177,15 +181,15 @@ export class Script {
     }
   }
 
-  /** Crashes hosts. They return only at the healing, or when the scenario starts them. */
+  /** Crashes hosts. The hosts stay down until the scenario starts them or all faults are healed. */
   crash(...hosts: readonly { crash(): void }[]): void {
     for (const host of hosts) host.crash()
   }
 
   /**
    * Makes another config server the leader immediately, while the old leader still believes that it leads. To achieve
-   * this, one server is partitioned from the leader and becomes a candidate. The third server, whose vote the candidate
-   * needs, has just restarted and knows of no leader. `atOnce` runs immediately before the election succeeds.
+   * this, one server is partitioned from the leader and becomes a candidate. The third server is restarted, so that it
+   * knows of no leader and votes for the candidate. `atOnce` runs immediately before the election succeeds.
    */
   async coup(atOnce: (newLeader: ConfigHost) => void): Promise<ConfigHost> {
     const old = this.leader
@@ -212,7 +216,10 @@ export class Script {
     return new Scripted(this, host, clerk, new Calls(clerk, name, this.w.tasks.history, this.c.bytes))
   }
 
-  /** Creates a reader that queries one replica, whatever its role, and records the answers in the history. */
+  /**
+   * Creates a reader that sends its reads to one replica, whatever that replica's role. The answers are recorded in the
+   * history.
+   */
   reader(replica: ReplicaHost): Reader {
     return new Reader(this.c, this.w, replica)
   }

@@ -6,8 +6,8 @@ import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
 export const LEARN_SCENARIOS: readonly Scenario[] = [
-  // A spare's source dies before it has sent the first byte. The spare must join anyway, although the source never
-  // returns.
+  // A spare starts to copy the state, and its source dies before sending the first byte. The spare must still join,
+  // although the source never returns.
   scripted(
     'source-of-a-learner-dies',
     async (s) => {
@@ -28,8 +28,8 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 9_000 },
   ),
-  // The log before a snapshot is compacted everywhere. The spare gets the snapshot, and must know every client session
-  // as the others do.
+  // All members have compacted their logs, so a joining spare receives a snapshot. The spare must then know the same
+  // client sessions as the other members.
   scripted(
     'spare-learns-a-snapshot',
     async (s) => {
@@ -45,7 +45,8 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 9_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // A spare is killed when it has all of a snapshot except the last chunk. It resumes with the chunks that it has.
+  // A spare is killed when it has received all chunks of a snapshot except the last. After its restart, the spare
+  // resumes the transfer with the chunks that it has.
   scripted(
     'killed-learner-goes-on',
     async (s) => {
@@ -58,7 +59,8 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 30_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
-  // Like the previous scenario, but all members have a newer snapshot when the spare returns, so the spare starts over.
+  // A spare is killed during a snapshot transfer. When the spare returns, all members have a newer snapshot, so the
+  // transfer starts over.
   scripted(
     'killed-learner-finds-another-snapshot',
     async (s) => {
@@ -75,8 +77,8 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     { spares: 1, healMs: 60_000, snapshotEveryBytes: 1_500, minLogBytesKept: 0 },
   ),
   // One member has compacted its log, and another still has its whole log. The first member sends half of its snapshot
-  // to a spare and dies. The spare must then become a member by applying the second member's log to the state that the
-  // spare had before the transfer.
+  // to a spare and dies. The spare must then go back to the state that it had before the transfer, and become a member
+  // by applying the second member's log.
   scripted(
     'snapshot-ends-halfway',
     async (s) => {
@@ -104,8 +106,8 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
 ]
 
 /**
- * Starts to add a spare, and kills it when its disk has all of a snapshot except the last chunk. That chunk is dropped
- * until `release` is called.
+ * Starts to add a spare, and kills the spare when its disk has all chunks of a snapshot except the last. The last chunk
+ * is dropped until `release` is called.
  */
 async function killHalfway(s: Script): Promise<{ spare: ReplicaHost; release: () => void }> {
   const client = s.client('writer')

@@ -5,8 +5,8 @@ import { scripted } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
 export const LEASE_SCENARIOS: readonly Scenario[] = [
-  // A member that holds a lease is partitioned, and an operator immediately requests an epoch without it. The change
-  // must wait for the lease.
+  // A member that holds a lease is partitioned, and an operator immediately requests an epoch without that member. The
+  // change must wait until the lease has expired.
   scripted('member-is-cut-off-and-left-out', async (s) => {
     const [primary, backup, holder] = s.members
     await s.sleep(800)
@@ -15,8 +15,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     s.c.requestReconfiguration([primary!, backup!])
     await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
   }),
-  // A member that holds a lease is paused, and a proxy in front of it refuses connections. The change to the next epoch
-  // starts immediately, but must still wait until that lease has expired.
+  // A member that holds a lease is paused, and appears to have exited because a proxy refuses connections to it. The
+  // failover starts immediately, but must still wait until the member's lease has expired.
   scripted(
     'holder-seems-to-have-ended',
     async (s) => {
@@ -40,7 +40,7 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     },
     { endsHeard: true },
   ),
-  // A leader is quickly deposed without knowing it. One member can reach no other config server, and keeps asking the
+  // A config leader is deposed without knowing it. One member can reach no other config server, and keeps asking the
   // deposed leader for leases.
   scripted('deposed-leader-is-asked-for-leases', async (s) => {
     const old = s.leader
@@ -58,8 +58,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     await s.until(() => s.c.oracle.registers.epoch > 1)
     await s.sleep(200)
   }),
-  // The host of a member that holds a lease sleeps, and an epoch starts without it. Its monotonic clock has not
-  // advanced when it wakes.
+  // The host of a member that holds a lease is suspended, and a new epoch starts without that member. When the host
+  // wakes, its monotonic clock has not advanced.
   scripted('member-sleeps-and-is-left-out', async (s) => {
     const [primary, backup, holder] = s.members
     await s.until(() => holder!.view!.leaseValid(holder!.clock.now()))
@@ -69,8 +69,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     await s.until(() => !holder!.paused, 3_000)
     await s.sleep(50)
   }),
-  // A new leader is quickly elected, and immediately asked for an epoch without a member that just got a lease from the
-  // old leader.
+  // A member gets a lease from the config leader, and a new leader is elected right afterwards. The new leader is
+  // immediately asked for an epoch without that member.
   scripted('new-leader-is-asked-at-once', async (s) => {
     const old = s.leader
     const [primary, backup, holder] = s.members
@@ -83,8 +83,8 @@ export const LEASE_SCENARIOS: readonly Scenario[] = [
     s.c.requestReconfiguration([primary!, backup!])
     await s.until(() => s.c.oracle.registers.epoch > 1, 3_000)
   }),
-  // The activation is proposed and its messages are lost for a while. A member that was partitioned until then requests
-  // a lease for the old epoch.
+  // The config leader proposes to activate a new epoch, and the proposal's messages are lost for a while. Meanwhile a
+  // member that was partitioned reconnects and requests a lease for the old epoch.
   scripted('activation-on-its-way', async (s) => {
     const [, , away] = s.members
     const found = s.lose((_from, _to, message) => message.kind === 'propose' && message.value.epoch > 1)

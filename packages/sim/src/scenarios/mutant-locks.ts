@@ -16,7 +16,7 @@ import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
 const LOCK = 'told'
-/** A woken waiter holds the lock within this many ms, which is a few round trips. */
+/** A waiter must hold the lock within this many ms of the lock becoming free. The time allows for a few round trips. */
 const WOKEN_MS = 200
 
 interface Waiter {
@@ -27,7 +27,7 @@ function open(s: Script, name: string): Db {
   return new Db(s.client(name).clerk, { text: s.c.text })
 }
 
-/** Waits for the lock in a process of its own. */
+/** Starts a new client process that waits for the lock. */
 function wait(s: Script, name: string, ttlMs: number): Waiter {
   const waiter: Waiter = { lock: undefined }
   void open(s, name)
@@ -79,7 +79,7 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
       return 'a holder whose lock another has has written'
     })
   }),
-  // The lock is released, and its first waiter holds it one message later.
+  // The lock is released, and its first waiter must get the lock after only one message.
   scripted('waiter-is-woken', async (s) => {
     const holder = await open(s, 'holder').lock(LOCK, { ttl: 5_000 })
     const first = wait(s, 'first', 5_000)
@@ -122,7 +122,8 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     const { kind } = await acquire(c, living)
     check(kind === 'acquired', 'lock', () => 'the lock was given to a waiter whose session had ended')
   }),
-  // A process dies while it waits. Its place in the queue expires long before the lock is released.
+  // A process dies while it waits for a lock. The process's place in the lock's queue expires long before the lock is
+  // released.
   scripted(
     'waiter-dies',
     async (s) => {
@@ -140,8 +141,7 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 16_000 },
   ),
-  // A waiter does not own a granted lock until it confirms the grant. If it does not confirm, the lock soon passes to
-  // the next waiter.
+  // A waiter must confirm a lock that it is granted. Without the confirmation, the lock soon passes to the next waiter.
   scripted(
     'grant-is-held-for-long',
     async (s) => {
@@ -158,8 +158,9 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 9_000 },
   ),
-  // A process computes for a long time, so none of its timers run. It holds two locks, because checking the first lock
-  // makes the client notice that lock's expiry.
+  // A lock's holder computes for a long time, so none of its timers run. The holder has two locks, one to test `signal`
+  // and one to test `valid`. One lock would not do, because reading either property makes the client notice that lock's
+  // expiry.
   scripted('holder-computes-for-long', async (s) => {
     const { host, lock, other, session } = await cutOffHolder(s)
     host.pause(3_000)
@@ -167,7 +168,8 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     check(lock.signal.aborted, 'lock', () => 'the signal of a lock that another has is quiet')
     check(!other.valid && !session.valid, 'lock', () => 'something is valid after its time')
   }),
-  // When the holder's host wakes, no time has passed on its monotonic clock.
+  // A lock's holder is suspended until after the lock has expired. When the holder's host wakes, no time has passed on
+  // its monotonic clock.
   scripted('holder-sleeps', async (s) => {
     const { host, lock, session } = await cutOffHolder(s)
     const wakesAt = s.c.kernel.now + 2_500
@@ -177,7 +179,7 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     check(!lock.valid, 'lock', () => 'a lock that another has is valid after a sleep')
     check(!session.valid, 'lock', () => 'a session that has ended is valid after a sleep')
   }),
-  // When the client reads the reply, less than a third of the lock's ttl is left.
+  // The client is paused while it acquires a lock, so it reads the reply late and must renew the lock early.
   scripted('lock-is-answered-late', async (s) => {
     const { host, clerk } = s.client('late')
     const db = new Db(clerk, { text: s.c.text })

@@ -4,7 +4,10 @@ import { check } from '../kernel/violation.js'
 import { scripted, type Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
-/** Repeats the request as `coppice host remove` does, until the replicas are gone from the register. */
+/**
+ * Repeats the request to unregister the replicas, as `coppice host remove` does, until the config service no longer
+ * lists them.
+ */
 async function remove(s: Script, lost: readonly NodeId[]): Promise<void> {
   while (s.c.oracle.registers.newest!.servers.some(({ id }) => lost.includes(id))) {
     let result: AdminResult | undefined
@@ -15,9 +18,9 @@ async function remove(s: Script, lost: readonly NodeId[]): Promise<void> {
 }
 
 export const LOST_HOST_SCENARIOS: readonly Scenario[] = [
-  // Two of three members are lost, possibly including the primary. After they are removed, the group serves again and
-  // has every acknowledged write. When the lost replicas return after all, they register as spares and the group grows
-  // back to three members.
+  // Two of three members are lost, possibly including the primary. After an operator has removed them, the group serves
+  // again and has every acknowledged write. When the lost replicas unexpectedly return, they register as spares, and
+  // the group grows back to three members.
   scripted(
     'lost-members-are-removed-and-return',
     async (s) => {

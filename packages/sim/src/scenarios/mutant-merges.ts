@@ -10,7 +10,8 @@ export const MERGE_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const { merges } = s.w
       check(await s.until(() => merges.merges >= 40, 6_000), 'I10', () => 'copies cannot merge')
-      // Clients that were waiting for the primary's reply send their requests again.
+      // Crash a backup and then the primary. Clients that were waiting for the primary's reply must send their requests
+      // again.
       const [primary, backup] = s.members as [(typeof s.members)[0], (typeof s.members)[0]]
       for (const member of [backup, primary]) {
         member.crash()

@@ -7,7 +7,7 @@ import { QUIET, scripted, type Script, type Scripted } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
 const FRAMED = { fragmentBytes: 200 }
-/** Several windows of fragments. */
+/** A value whose fragments fill the connection's send window several times. */
 const LARGE = 'x'.repeat(100 * FRAMED.fragmentBytes)
 
 export const ORDER_SCENARIOS: readonly Scenario[] = [
@@ -52,7 +52,7 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
       ['a put of another key', kv.put('other', 'new')],
     ])
   }),
-  // The write arrives when the lease request is in the log but has not been applied yet.
+  // A write arrives when a cache's lease request for the same key is in the log, but has not been applied yet.
   scripted('write-follows-a-lease-request', async (s) => {
     const db = dbOf(s, s.client('writer'))
     const cache = db.cached()
@@ -67,8 +67,8 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     ])
     await read
   }),
-  // The entry with the reply "blocked" is committed, but the reply is lost in a failover. The next primary does not
-  // know about the barrier.
+  // A write is blocked by a cache's lease, and its log entry is committed, but the reply "blocked" is lost in a
+  // failover. The next primary has no record that the client's later writes must wait for the blocked one.
   scripted(
     'primary-dies-after-a-blocked-write',
     async (s) => {
@@ -85,7 +85,8 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // The writes are begun before the first epoch, so they arrive while the group still runs its first version.
+  // The writes start before the first epoch, so they arrive while the group still runs its first state machine version.
+  // That version does not support increments.
   {
     name: 'write-follows-an-unsupported-one',
     plan: { ...QUIET, orderedWrites: true },

@@ -40,8 +40,8 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
     },
     LONG,
   ),
-  // The promises for one ballot arrive after their candidate has already moved on to a higher ballot, which no other
-  // server has received.
+  // The promises for one ballot arrive after the candidate has moved on to a higher ballot. No other server has
+  // received that higher ballot.
   scripted(
     'promises-arrive-one-ballot-late',
     async (s) => {
@@ -75,8 +75,9 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
     },
     LONG,
   ),
-  // A partitioned leader is the only server that accepts its value. The next leader gets another value chosen under the
-  // same version. The first leader learns that this version is chosen, and then becomes the leader again.
+  // A partitioned config leader proposes a value that no other server accepts. The next leader gets a different value
+  // chosen under the same version. The first leader learns that this version is chosen, and then becomes the leader
+  // again.
   scripted(
     'two-values-under-one-version',
     async (s) => {
@@ -117,7 +118,10 @@ function newestVersion(s: Script): number {
   return s.c.oracle.registers.newest!.version
 }
 
-/** Waits until one of the candidates leads and has recommitted. */
+/**
+ * Waits until one of the candidates is the leader and has had time to commit the adopted values again in its own
+ * ballot.
+ */
 async function elected(s: Script, candidates: readonly ConfigHost[]): Promise<ConfigHost> {
   const leader = (): ConfigHost | undefined => candidates.find((each) => each.view?.isLeader === true)
   await s.until(() => leader() !== undefined)
@@ -125,7 +129,10 @@ async function elected(s: Script, candidates: readonly ConfigHost[]): Promise<Co
   return leader()!
 }
 
-/** Asks a leader for a change of the register that creates one new version and starts no epoch. */
+/**
+ * Asks a config leader to toggle the affinity mode. This creates one new version of the Paxos register and starts no
+ * epoch.
+ */
 function ask(s: Script, leader: ConfigHost): void {
   const adminId = s.fresh()
   const affinity = s.c.oracle.registers.newest!.params.affinity?.mode === 'auto' ? 'off' : 'auto'

@@ -5,8 +5,8 @@ import { scripted } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
 export const READ_SCENARIOS: readonly Scenario[] = [
-  // A member is partitioned from all servers, but a client still reaches it. The next epoch continues to write without
-  // it.
+  // A member is partitioned from all servers, but a client can still reach it. The other members continue to write in a
+  // new epoch.
   scripted('reader-stays-with-a-lost-member', async (s) => {
     const lost = s.members[2]!
     const client = s.client('writer')
@@ -53,8 +53,8 @@ export const READ_SCENARIOS: readonly Scenario[] = [
     heard()
     await answer
   }),
-  // Spares enter an epoch whose controller dies before it is chosen. That epoch never runs, and the old members
-  // continue in another one.
+  // Spares enter a new epoch, but the config leader dies before that epoch is activated. That epoch never runs, and the
+  // old members continue in a later epoch.
   scripted(
     'epoch-that-never-ran',
     async (s) => {
@@ -77,8 +77,8 @@ export const READ_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 3 },
   ),
-  // An idle group loses its primary before a backup learns that the last operation is committed. The next epoch writes
-  // nothing either.
+  // An idle group loses its primary before a backup learns that the last operation is committed. The next epoch has no
+  // writes, so only the epoch's activation tells the backup of that commit.
   scripted('idle-after-a-failover', async (s) => {
     const [primary] = s.members
     const client = s.client('writer')
@@ -93,7 +93,8 @@ export const READ_SCENARIOS: readonly Scenario[] = [
     const answer = await s.reader(backup).read('x', 200)
     check(answer !== undefined, 'C2', () => `${backup.id} does not answer a read of what its epoch began with`)
   }),
-  // The client of the only read that waits for the next epoch disconnects, so the member has no reason left to wake up.
+  // One read is waiting at a member for the next epoch, and then its client disconnects. The member must stop
+  // scheduling wake-ups for that read.
   scripted('reader-leaves-between-two-epochs', async (s) => {
     const [, next, member] = s.members
     const reader = s.reader(member!)

@@ -32,7 +32,8 @@ export const REPLICATION_SCENARIOS: readonly Scenario[] = [
     await s.sleep(200)
     stop()
   }),
-  // The primary is killed with kill -9 and restarted at once, under load. It must not continue in its epoch.
+  // The primary is killed with kill -9 and restarted at once, under load. The restarted primary must not continue to
+  // lead the same epoch.
   scripted('primary-restarts-at-once', async (s) => {
     const [primary] = s.members
     const stop = writeOn(s, s.client('writer'))

@@ -1,4 +1,5 @@
-// Directed scenarios about restores and about the claims that `coppice recover` makes (PROTOCOL P7, P8).
+// Directed scenarios about restores, and about what `coppice recover` reports of the completeness of a survivor's log
+// (PROTOCOL P7, P8).
 import { INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import { restoreInto, stateIn } from '../hosts/rebuild.js'
@@ -43,8 +44,8 @@ export const RESTORE_SCENARIOS: readonly Scenario[] = [
       () => c.requestReconfiguration(c.replicas.slice(0, -1)),
     ),
   ),
-  // The old primary has an entry that no other replica received. After a restart it no longer knows the commit index,
-  // so it truncates its whole last epoch before it copies the log again.
+  // The old primary has an entry that no other replica received. After a restart, the old primary no longer knows the
+  // commit index. It therefore truncates all entries of its last epoch before copying the log again.
   scripted('former-primary-cuts-committed-entries-to-catch-up', async (s) => {
     const old = s.members[0]!
     const client = s.client('writer')

@@ -5,7 +5,10 @@ import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
-/** A cluster that renews its leases sends more than 300 messages in two seconds. */
+/**
+ * The most messages that a quiescent cluster may send in two seconds. For comparison, a cluster that renews its leases
+ * sends more than 300.
+ */
 const MAX_IDLE_MESSAGES = 90
 
 /** Waits until all members have reported that they are quiescent. */
@@ -15,7 +18,8 @@ async function untilAllRest(s: Script): Promise<void> {
 }
 
 export const REST_SCENARIOS: readonly Scenario[] = [
-  // The group's silence is not mistaken for a failure. Then its primary dies, and that is detected.
+  // A quiescent group sends no reports, which must not be mistaken for a failure. Then the group's primary dies, which
+  // must be detected.
   scripted(
     'group-rests-and-loses-its-primary',
     async (s) => {
@@ -27,8 +31,8 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     },
     { rests: true },
   ),
-  // The group stops on one server, while that server's process keeps running and keeps reporting that it is alive. A
-  // writer must not have to wait for long.
+  // A quiescent group's primary stops, while its process keeps running and keeps reporting that it is alive. A writer
+  // must not have to wait long for a failover.
   scripted(
     'primary-of-a-group-that-rests-ends-alone',
     async (s) => {
@@ -40,8 +44,8 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     },
     { rests: true },
   ),
-  // The slow heartbeats of a quiescent cluster cause neither a failover nor an election, and a silent primary is
-  // replaced as soon as in a busy one.
+  // The slow heartbeats of a quiescent cluster must cause neither a failover nor an election. A primary that stops
+  // responding must be replaced as quickly as in a busy cluster.
   scripted(
     'first-group-quiesces-and-loses-its-primary',
     async (s) => {

@@ -1,5 +1,5 @@
-// The directed scenarios that catch mutants. Each scenario violates no invariant on the real code, and violates one
-// when the corresponding rule is disabled.
+// The hand-written scenarios that catch mutants, which are patches that disable one protocol rule. Each scenario
+// violates no invariant on the real code, and violates one when the corresponding rule is disabled.
 import { CACHE_SCENARIOS } from './mutant-caches.js'
 import { COUNT_SCENARIOS } from './mutant-counts.js'
 import { DISK_SCENARIOS } from './mutant-disks.js'

@@ -1,5 +1,6 @@
-// Directed scenarios about two kinds of time. The log's time (PROTOCOL 6) must advance while there is no primary, by
-// the clocks that ran meanwhile, and must never run ahead. True time (PROTOCOL 3) must never go backwards.
+// Directed scenarios about two kinds of time. The log's time (PROTOCOL 6) must also advance while there is no primary,
+// as measured by the clocks that kept running. The log's time must never run ahead of real time. The true time that
+// servers report (PROTOCOL 3) must never go backwards.
 import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -10,8 +11,8 @@ import type { Scenario } from './scenarios.js'
 const SECOND = 1_000
 const HOUR = 3_600 * SECOND
 /**
- * The time in ms that the log may fail to count in an outage, in addition to clock drift. The last recorded time and
- * the last heartbeat can be this old.
+ * The part of an outage, in ms, that may be missing from the log's time, in addition to clock drift. The last recorded
+ * time and the last heartbeat before the outage can be this old.
  */
 const SLACK_MS = 300
 /** Allows for rounding to whole milliseconds at both ends. */
@@ -20,8 +21,8 @@ const ROUNDING_MS = 2
 const isLeading = (s: Script, after: number): boolean => (s.c.primary?.view?.meta.epoch ?? 0) > after
 
 /**
- * Stops all members at once, calls `meanwhile`, and restarts them after `ms`. Returns how much of that time the log
- * counts, and how much really passed.
+ * Stops all members at once, calls `meanwhile`, and restarts the members after `ms`. Returns by how much the log's time
+ * advanced (`counted`), and how much time really passed (`passed`).
  */
 async function outage(s: Script, ms: number, meanwhile: (members: readonly ReplicaHost[]) => void) {
   const { members } = s
@@ -41,8 +42,8 @@ function setWalls(hosts: readonly ReplicaHost[], ms: number): void {
 }
 
 export const TIME_SCENARIOS: readonly Scenario[] = [
-  // The primary dies. Its successor continues the log's time from the last message that it received, so a key with a
-  // ttl expires on time.
+  // The primary dies. The new primary continues the log's time from the last message that it received from the old one,
+  // so a key with a ttl expires on time.
   scripted('time-goes-on-without-a-primary', async (s) => {
     const db = new Db(s.client('writer').clerk, { text: s.c.text })
     s.w.endings.watch()
@@ -79,8 +80,8 @@ export const TIME_SCENARIOS: readonly Scenario[] = [
     const least = (passed * (1 - drift)) / (1 + drift) - SLACK_MS
     check(counted >= least, 'time', () => `an outage of ${passed} ms counts only ${counted} ms`)
   }),
-  // The log's time stops during an outage that no clock can measure. A server that was down throughout knows only the
-  // time from before the outage, and becomes the next primary.
+  // The log's time stands still during an outage that no clock can measure. A server that was partitioned throughout
+  // knows only the log's time from before the outage. That server then becomes the primary.
   scripted('who-was-away-knows-nothing-of-time', async (s) => {
     const writer = s.client('writer')
     await writer.puts('x', 1)
@@ -138,7 +139,8 @@ export const TIME_SCENARIOS: readonly Scenario[] = [
     },
     { clockErrorMs: 1_500, healMs: 10_000 },
   ),
-  // The reply waits at a paused client, but not long enough for the client to ask again.
+  // The reply to a request for the time waits at a paused client. The pause is too short for the client to repeat the
+  // request.
   scripted(
     'answer-about-the-time-is-read-late',
     async (s) => {

@@ -1,5 +1,5 @@
-// Directed scenarios about access tokens. They are revoked while some servers cannot learn of it, and their holders
-// keep sending requests to every server.
+// Directed scenarios about access tokens. Tokens are revoked while some servers cannot learn of the revocation, and the
+// tokens' holders keep sending requests to every server.
 import type { ClerkId, ClientToReplica, Message, RegisteredMessage, RepliesMessage } from '@coppice/protocol'
 import { encodePut } from '@coppice/vkv/core'
 import {
@@ -53,7 +53,8 @@ export const TOKEN_SCENARIOS: readonly Scenario[] = [
     }
     life.forgotten = true
   }),
-  // Clerk ids are easy to guess.
+  // A client guesses another client's session id (clerkId), which is easy to do, and sends a request under that id with
+  // its own token.
   scripted('token-is-used-for-the-clerk-of-another', async (s) => {
     const [own, other] = await twoPrograms(s)
     const write = encodePut(bytesOf(s, 'token-1/b'), bytesOf(s, 'secret'))
@@ -61,7 +62,8 @@ export const TOKEN_SCENARIOS: readonly Scenario[] = [
     const guessed = await other.asksAs(own, write)
     check(guessed.kind === 'refused', 'I11', () => 'another token hears what the clerk was answered')
   }),
-  // The numbers of caches and sessions are easy to guess too.
+  // A client guesses the id of another client's cache, which is easy to do, and tries to close that cache with its own
+  // token.
   scripted('token-is-used-for-the-cache-of-another', async (s) => {
     const [own, other] = await twoPrograms(s)
     const holder = decodeCacheOpened(replyIn(await own.asks(encodeCacheOpen(5_000))))

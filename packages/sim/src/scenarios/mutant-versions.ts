@@ -16,7 +16,7 @@ export const VERSION_SCENARIOS: readonly Scenario[] = [
       for (const host of s.c.configs) await restart(s, host)
       const members = [...s.members]
       for (const host of members) {
-        // Longer than the interval at which the primary polls its members.
+        // Wait for longer than the interval at which the primary asks its members for their versions.
         await s.sleep(1_500)
         await client.puts('x', 3)
         check(ledger.switches === 0, 'D1', () => 'the version changed before all members had it')

@@ -39,8 +39,9 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
       await Promise.all([own.close(), other.close()])
     }
   }),
-  // The primary executes the process's writes, but none of the primary's messages arrive, neither replies nor changes
-  // for watchers. If the watch moved to another member, that member would start it after those entries.
+  // The primary executes a client's writes, but none of the primary's messages reach that client, neither replies nor
+  // watch events. If the client moved its watch to another member, that member would start the watch after those
+  // writes.
   scripted('primary-is-heard-late', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -55,7 +56,7 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
     await Promise.all([...askers, other].map((db) => db.close()))
   }),
   // A member that can reach only clients has been removed from the group and does not know it yet. If that member
-  // serves a watch that starts "now", the watch must not report past changes.
+  // serves a watch that starts "now", the watch must not report earlier changes.
   scripted('asked-at-a-member-that-is-cut-off', async (s) => {
     const { host } = s.client('now')
     const askers = Array.from({ length: 6 }, () => s.w.now.open(host))
@@ -135,7 +136,8 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
     },
     { changeLogBytes: 1_000_000 },
   ),
-  // The watcher has seen no index, and the replicas still have every change.
+  // A new client, which has seen no log index yet, starts a watch without `from`. The replicas still have every earlier
+  // change, and must not send those changes.
   scripted(
     'new-client-watches-what-has-a-past',
     async (s) => {
@@ -146,8 +148,8 @@ export const WATCH_SCENARIOS: readonly Scenario[] = [
     },
     { changeLogBytes: 1_000_000 },
   ),
-  // The index that one watcher saw last was compacted long ago. For another watcher, which has seen no index, the start
-  // of the log was compacted too.
+  // Two clients start a watch without `from` after old changes have been compacted. One client last saw an index that
+  // is now compacted, and the other has seen no index. Neither watch may fail with COMPACTED.
   scripted(
     'idle-client-watches-again',
     async (s) => {

@@ -20,8 +20,8 @@ export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 10_000 },
   ),
-  // The reply that grants a lock waits while the client's host sleeps, and no clock reveals the sleep. Only the fencing
-  // token stops this holder.
+  // The reply that grants a lock arrives while the client's host is suspended, and no clock reveals the suspension. The
+  // client later believes that it holds the expired lock, and only the fencing token stops its writes.
   scripted('lock-is-answered-in-a-sleep-that-no-clock-tells-of', async (s) => {
     const { host, clerk } = s.client('sleeper')
     const db = new Db(clerk, { text: s.c.text })
@@ -36,8 +36,8 @@ export const OUT_OF_TOUCH_SCENARIOS: readonly Scenario[] = [
     const isFenced = (await refusalOf(late.kv.put('guarded', 'late'))) === 'FENCED'
     check(late.token < next.token && isFenced, 'lock', () => 'a holder writes under a lock that another has')
   }),
-  // Older programs do not pass on the log's time, and the next primary has received nothing from the last one, so the
-  // log's time stops.
+  // Older releases do not pass on the log's time in a handover. The next primary has also received nothing from the
+  // previous primary, so the log's time stands still.
   scripted(
     'older-programs-hand-over-to-a-member-that-heard-nothing',
     async (s) => {

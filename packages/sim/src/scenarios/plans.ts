@@ -37,7 +37,8 @@ export const PLAN_SCENARIOS: readonly Scenario[] = [
     n.crash(c.leader)
     n.crash(primary)
   }),
-  // No controller continues the change or seals the epoch, so the primary must resume admitting writes automatically.
+  // All config servers crash during a drain, so the handover is never completed. The primary must resume admitting
+  // writes automatically.
   whileDraining('config-service-is-gone-while-draining', (c, n) => {
     for (const host of c.configs) n.crash(host)
   }),

@@ -8,8 +8,8 @@ import { START_MS, scenario } from './scenario.js'
 import type { Scenario } from './scenario.js'
 
 /**
- * The longest allowed pause of writes in a planned change, in ms. It is enough for some messages and disk writes, but
- * not for waiting until a lease or a failure timeout expires.
+ * The longest allowed pause of writes in a planned change, in ms. The time is enough for some messages and disk writes,
+ * but not for a lease or a failure timeout to expire.
  */
 const PAUSE_MS = 150
 const POLL_MS = 20

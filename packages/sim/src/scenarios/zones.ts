@@ -14,7 +14,8 @@ import type { Scenario } from './scenario.js'
  */
 const FOLLOW_MS = 4_000
 /**
- * The clients must keep up their load all the time. If the busy zone paused, the primary would follow the other zones.
+ * Plan settings that keep the clients' load steady. If the clients of the busy zone paused, the primary would move to
+ * another zone.
  */
 const STEADY = { silences: 0, bank: false, locks: false, cache: false, txns: false, watchers: false, endings: false }
 const ZONED: Partial<Plan> = {
@@ -39,7 +40,7 @@ export const ZONE_SCENARIOS: readonly Scenario[] = [
   scenario(
     'primary-follows-the-writers',
     (c, _, w) => {
-      // Each zone in turn is the busy one, beginning with one that has only backups.
+      // Move the load repeatedly, each time to a zone that does not have the primary.
       ZONES.forEach((_, i) =>
         c.kernel.at(START_MS + i * FOLLOW_MS, () => {
           if (i > 0) check(zoneOfPrimary(c) === w.busyZone, 'affinity', () => `load in ${w.busyZone}, not followed`)

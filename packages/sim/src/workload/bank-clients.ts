@@ -1,5 +1,6 @@
-// The tellers and the auditor of the bank (PROTOCOL 9). Tellers die at the crash points of a transfer and return. Every
-// audit must see the total that was paid in, no balance may be negative, and every lock must be free at the end.
+// The clients of the bank workload (PROTOCOL 9): tellers, which transfer money, and an auditor. Tellers crash at
+// defined points of a transfer and are restarted. Every audit must see the total that was paid in, no balance may be
+// negative, and every lock must be free at the end.
 import { type Bank, Db } from '@coppice/vkv/core'
 import { CRASH_POINTS } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -119,8 +120,8 @@ export class BankClients {
   }
 
   /**
-   * After the healing, when all tellers have stopped, checks that interrupted transfers are recovered, the total is
-   * right, and every lock is free.
+   * The final check, after all faults have healed and all tellers have stopped. Interrupted transfers must be
+   * recovered, the total must be right, and every lock must be free.
    */
   finish(boundMs: number): void {
     if (!this.#open) return
@@ -132,7 +133,7 @@ export class BankClients {
         const balance = await db.bank().balance(account)
         check(balance !== undefined && balance >= 0, 'bank', () => `account ${account} has ${balance}`)
       }
-      // A waiter's place in a queue expires after a moment.
+      // Wait until the places of crashed tellers in the locks' queues have expired.
       await host.sleep(4_000)
       for await (const { name } of db.locks({ prefix: 'bank/' })) {
         check(false, 'bank', () => `lock ${String(name)} is still held in the end`)

@@ -55,8 +55,8 @@ export class CacheClients {
       const { hits } = cache
       try {
         const value = await cache.get(key, { timeout: 4_000 })
-        // Do not record a cache hit after a sleep that no clock revealed. The cached value may be stale, and nothing is
-        // guaranteed for such a read.
+        // Do not record a cache hit after a suspension that no clock revealed. The cached value may be stale, and
+        // nothing is guaranteed for such a read.
         if (cache.hits === hits || !this.#tasks.cluster.deceives(host)) history.end(call, 'ok', value ?? null)
       } catch (error) {
         outcomeOf(error)

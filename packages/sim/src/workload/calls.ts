@@ -1,5 +1,5 @@
-// The register calls of the workload: the store's operations over the production clerk, each
-// recorded in the history.
+// The workload's reads, writes and compare-and-swaps of single keys. Each call goes through the production client and
+// is recorded in the history.
 import type { ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { BytesPort, Outcome } from '@coppice/protocol'
@@ -7,8 +7,8 @@ import { decodeGetReply, decodeWriteReply, encodeCondPut, encodeDelete, encodeGe
 import type { Call, History, Value } from './history.js'
 
 /**
- * The outcome of a write. After a `busy` error (a timeout, or no server), the call either stays open or never takes
- * effect.
+ * The outcome of a write: `ok`, `mismatch` for a failed comparison, or the `outcome` field of its error. After a
+ * timeout or with no reachable server, that field is `unknown` or `not-applied`.
  */
 export type Ending = 'ok' | 'mismatch' | Outcome
 
@@ -73,7 +73,10 @@ export class Calls {
     }
   }
 
-  /** Resolves half of the unknown outcomes, as a careful program would. */
+  /**
+   * For half of the writes with an unknown outcome, asks the cluster whether the write was applied, as a careful
+   * program would.
+   */
   async #resolved(outcome: Outcome, error: unknown): Promise<Outcome> {
     if (outcome !== 'unknown' || this.clerk.random() < 0.5) return outcome
     try {

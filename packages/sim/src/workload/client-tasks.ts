@@ -37,7 +37,7 @@ export class ClientTasks {
     return [...this.#running].map((host) => host.id).join(', ')
   }
 
-  /** Runs `body` as the work of a client; its exception ends the run. */
+  /** Runs `body` as the work of a client. If `body` throws, the run fails. */
   run(host: ClientHost, body: () => Promise<void>): void {
     this.#running.add(host)
     host.run(() => {
@@ -65,8 +65,8 @@ export class ClientTasks {
 }
 
 /**
- * Converts an error that escaped from client code into a violation. Only the work that runs after the healing lets a
- * CoppiceError escape, so such an error violates I10.
+ * Converts an error that escaped from client code into a violation. A CoppiceError can escape only from the final
+ * checks, which run after all faults have healed. Such an error therefore violates liveness (I10).
  */
 function clientDefect(error: unknown): Violation {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)

@@ -1,6 +1,6 @@
 // Processes that close their connection while they hold a lock, wait for one, or have a session, a cache and a watch.
-// For the closing process, all of these must end immediately. If the process could still reach the store, no other
-// client may have to wait for a ttl to expire.
+// The closing process must see all these resources end immediately. If the process could still reach the store, no
+// other client may have to wait for a ttl to expire.
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
@@ -9,9 +9,9 @@ import { check } from '../kernel/violation.js'
 import { outcomeOf } from './calls.js'
 import type { ClientTasks } from './client-tasks.js'
 
-/** Far longer than a run, so only a graceful close releases the resource. */
+/** A ttl in ms that is far longer than a run, so that only a graceful close can release a lock or a session. */
 const TTL_MS = 3_600_000
-/** A graceful close that finished within this time has notified the store of everything. */
+/** If a graceful close finished within this many ms, it must have released all the client's resources in the store. */
 const TOLD_MS = 800
 
 /** The resources that a process holds when it closes. */
@@ -69,8 +69,8 @@ export class ClosingClients {
     const { kernel } = this.#tasks.cluster
     const begun = kernel.now
     const holdings = [held.lock, held.session].filter((one) => one !== undefined)
-    // If the client gave up a resource earlier because its host slept, closing does not release that resource, and it
-    // expires by its ttl.
+    // The client may already have given up a lock or a session because its host was suspended. Closing does not release
+    // such a resource, which instead expires by its ttl.
     const isLost = holdings.some(({ valid }) => !valid)
     const closing = own.close()
     for (const { signal } of holdings)

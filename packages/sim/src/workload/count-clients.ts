@@ -1,7 +1,7 @@
 // Processes that increment a few numbers concurrently. Each increment has its own idempotency key, and is repeated
 // until it is answered. At the end, every number must equal the sum of the answered increments, plus at most the
-// increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented, and
-// must keep its expiry when a put overwrites it (oracle/endings.ts checks this at each entry).
+// increments with an unknown outcome. A counter with a ttl must expire on time however often it is incremented. The
+// counter must also keep its expiry when a put overwrites it; oracle/endings.ts checks this at each entry.
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'
@@ -57,11 +57,12 @@ export class CountClients {
     const sum = this.#sums.get(key)!
     const by = host.random.int(20) - 6
     const idempotencyKey = `${host.id}/${++this.#names}`
-    // Until the increment is answered it may have taken effect, whatever happens to this process.
+    // Count the increment as uncertain before sending it. Until it is answered, the increment may have taken effect
+    // even if this process crashes.
     sum.least += Math.min(by, 0)
     sum.most += Math.max(by, 0)
     const answers = new Set<number>()
-    // Sometimes repeat it, as a process would that has not seen the reply.
+    // Sometimes send the increment twice, like a process that has not seen the first reply.
     for (let left = host.random.chance(0.3) ? 2 : 1; left > 0 && !this.#tasks.stopping;) {
       try {
         const options = { idempotencyKey, timeout: host.random.chance(0.3) ? 60 : TIMEOUT_MS }

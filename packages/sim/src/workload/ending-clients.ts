@@ -75,7 +75,7 @@ export class EndingClients {
     const owned = this.#sessions.get(id)
     if (owned === undefined || this.#gone.has(id)) return
     const { session, host } = owned
-    // Read the session's state directly, because calling one of its methods would make it notice the expiry.
+    // Read `validUntil` instead of `valid`, because `valid` would make the session notice its own expiry.
     const believed =
       host.alive &&
       !this.#tasks.cluster.deceives(host) &&
@@ -92,7 +92,10 @@ export class EndingClients {
     await db.kv.put(key, 'v', { ttl: ttlMs, timeout: timeoutMs })
   }
 
-  /** The same put in a transaction. If `other` is true, the put is in the branch for a failed condition. */
+  /**
+   * Puts a new key with a ttl, in a transaction. If `other` is true, the put is in the branch that runs when the
+   * condition fails.
+   */
   async putByTxn(db: Db, key: string, ttlMs: number, timeoutMs: number, other = false): Promise<void> {
     this.#expect(key, ttlMs)
     const txn = db.kv.txn().get(key)
@@ -154,8 +157,8 @@ export class EndingClients {
   }
 
   /**
-   * The life cycle of one session. Keys are bound to it, and then it is closed, abandoned, or lost in a crash of its
-   * process.
+   * Runs the life cycle of one session. Keys are bound to the session, and then the session is closed, abandoned, or
+   * lost in a crash of its process.
    */
   async #live(db: Db, host: ClientHost): Promise<void> {
     const session = await db.session({ ttl: Math.ceil(host.random.between(300, 1_200)), timeout: 4_000 })

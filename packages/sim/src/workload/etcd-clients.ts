@@ -1,6 +1,6 @@
-// Clients of the etcd operations. Each keeps a plain model of the keys below its own prefix, and compares
-// transactions, reads of the past and watch events with it. A client that cannot learn the outcome of a write
-// starts over with a new prefix. All clients also compete for one lock by etcd's recipe.
+// Clients of the etcd operations. Each client keeps a plain model of the keys below its own prefix, and checks
+// transactions, reads of earlier revisions and watch events against the model. A client that cannot learn the outcome
+// of a write starts over with a new prefix. All clients also compete for one lock, using etcd's lock algorithm.
 import type { Clerk } from '@coppice/clerk/core'
 import { EMPTY_BYTES } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
@@ -30,7 +30,10 @@ export class EtcdClients {
   /** The highest revision that any client has been shown. */
   #newestShown: etcd.Revision = 0
   #lockHolder: string | undefined
-  /** The number of results that were compared with a model, and of times that the lock was found taken. */
+  /**
+   * The number of results that were compared with a model. The next field counts how often a client found the lock
+   * already taken.
+   */
   comparisons = 0
   contentions = 0
 
@@ -67,7 +70,10 @@ export class EtcdClients {
     }
   }
 
-  /** In one transaction, writes some keys if one key has the guessed version, and lists the prefix. */
+  /**
+   * Runs a transaction that writes some keys only if one key has the version that the client guessed. Both branches
+   * list the keys under the prefix.
+   */
   async #transact(client: Client, model: EtcdModel): Promise<void> {
     const { random } = client.host
     const first = random.int(KEYS)
@@ -129,7 +135,10 @@ export class EtcdClients {
     if (page.skip === 0) this.#compare(found.join(), model.eventsIn(from, page.next).join(), `the events from ${from}`)
   }
 
-  /** In one transaction, puts a key and reads the oldest key. The client that reads its own key holds the lock. */
+  /**
+   * Tries to take the lock. One transaction puts a new key under the lock's prefix and reads the oldest key there. The
+   * client holds the lock if the oldest key is its own.
+   */
   async #tryLock(client: Client): Promise<void> {
     const key = `etcd-lock/${++this.#names}`
     const oldest = { requestRange: { ...below('etcd-lock'), sortTarget: etcd.SortTarget.CREATE, limit: 1 } }
@@ -146,7 +155,10 @@ export class EtcdClients {
     }
   }
 
-  /** Also checks that no reply shows a revision below one that was shown before the call began. */
+  /**
+   * Sends an etcd request. Checks that the reply's revision is not below any revision that a client had seen before the
+   * call began.
+   */
   async #call({ clerk }: Client, request: etcd.EtcdRequest): Promise<etcd.EtcdReply> {
     const atLeast = this.#newestShown
     const bytes = etcd.encodeEtcdRequest(request)

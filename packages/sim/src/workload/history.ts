@@ -1,7 +1,7 @@
 // The recorded history of a run: every call on a key, with its position in real time, its outcome and the version that
-// it saw. Versions are log indexes, so two simple checks detect most wrong reads immediately (I5). A read that started
-// after any client knew version v of its key must return v or a later version, and each version must have exactly one
-// value.
+// it saw. Versions are log indexes, so two simple checks detect most wrong reads immediately (I5). First, a read must
+// not return an older version of its key than any client knew when the read started. Second, each version must have
+// exactly one value.
 import type { Outcome } from '@coppice/protocol'
 import type { Operation } from '../checker/index.js'
 import { check } from '../kernel/violation.js'
@@ -20,7 +20,7 @@ export interface Call {
   readonly key: string
   readonly value: unknown
   readonly invoked: number
-  /** Newest version of the key that anybody knew when the call began. */
+  /** The newest version of the key that any client had seen when the call began. */
   readonly floor: number
   /** The unique tag in the written value, or '' if the call writes no tagged value. */
   readonly tag: string
@@ -69,7 +69,7 @@ export class History {
     this.#floors.set(key, Math.max(seen.version, this.#floors.get(key) ?? 0))
   }
 
-  /** The call failed. */
+  /** Records that the call failed. Unless the outcome is `not-applied`, the call may still take effect. */
   failed(call: Call, outcome: Outcome): void {
     if (outcome !== 'not-applied') return
     call.outcome = 'never'

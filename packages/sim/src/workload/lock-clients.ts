@@ -1,7 +1,7 @@
 // Processes that share one lock, and a number that only the lock's holder may increment. The store uses fencing tokens
-// to reject every holder whose lock has expired, so no increment is lost and the tokens of successful writes never
-// decrease. No two processes may believe that they hold the lock at the same time. A `LockJournal` checks the changes
-// that the lock's watchers receive.
+// to reject the writes of a holder whose lock has expired. No increment may therefore be lost, and the fencing tokens
+// of successful writes must never decrease. No two processes may believe that they hold the lock at the same time. A
+// `LockJournal` checks the changes that the lock's watchers receive.
 import { CompactedError, CoppiceError, Writer } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
@@ -54,7 +54,8 @@ export class LockClients {
   }
 
   /**
-   * Watches the lock for the whole run. The watch resumes automatically after every fault, and continues after a gap.
+   * Watches the lock for the whole run. The watch resumes automatically after every fault, and is restarted if changes
+   * were compacted before their delivery.
    */
   #watch(): void {
     const { host, db } = this.#connect('journal')
@@ -64,7 +65,10 @@ export class LockClients {
     })
   }
 
-  /** Returns the index at which to continue after a gap, or 0 if the run has ended. */
+  /**
+   * Watches the lock, starting at index `from`. If changes are compacted before their delivery, returns the index at
+   * which to continue. Returns 0 when the run has ended.
+   */
   #watchFrom(from: number, db: Db, host: ClientHost): Promise<number> {
     const { bytes: text } = this.#tasks.cluster
     const topic = new Writer()
@@ -109,7 +113,8 @@ export class LockClients {
         if (host.random.chance(0.05))
           this.#tasks.cluster.kernel.after(host.random.between(1, 400), () => this.#die(host))
         try {
-          // Most clients wait indefinitely, so a waiter that is never woken is detected after the healing.
+          // Most clients wait for longer than the run lasts, so a waiter that is never woken is detected at the end of
+          // the run.
           const patience = host.random.chance(0.7) ? { timeout: 60_000 } : { wait: 3_000, timeout: 5_000 }
           const lock = await db.lock(LOCK, { ttl: 800, ...patience })
           this.#acquired(lock, host)
@@ -134,11 +139,12 @@ export class LockClients {
   }
 
   #acquired(lock: HeldLock, host: ClientHost): void {
-    // The host slept while the reply was in flight, so the client cannot know how old the reply is.
+    // Ignore an outdated grant if the host was suspended undetected while the reply was in flight. The client cannot
+    // know how old such a reply is.
     if (host.deceived && lock.token < this.#token) return
     for (const [other, client] of this.#holders) {
-      // A client that cannot detect the expiry may still believe that it holds the lock. Only its fencing token
-      // protects the data then, which is checked through the client's writes.
+      // Exempt a client that cannot detect its lock's expiry, and so may still believe that it holds the lock. Only the
+      // fencing token protects the data then, and the checks on the client's writes cover that.
       const deceived = this.#tasks.cluster.deceives(client)
       check(deceived || !other.valid, 'lock', () => {
         return `a holder with token ${other.token} believes in the lock while another got it with ${lock.token}`

@@ -1,5 +1,6 @@
-// Checks the changes of a lock as they arrive (PROTOCOL 9). Fencing tokens only grow, the lock goes to the longest
-// waiter, a held lock is never granted to another client, and a waiter that left is granted nothing.
+// Checks the changes of a lock as they arrive (PROTOCOL 9). Fencing tokens must only grow, and the lock must go to the
+// client that has waited longest. A held lock must never be granted to another client, and a waiter that has left the
+// queue must not get the lock.
 import {
   CHANGE_LOCK_FREE,
   CHANGE_LOCK_GRANTED,
@@ -50,7 +51,8 @@ export class LockJournal {
         this.lefts++
         return
       case CHANGE_LOCK_GRANTED: {
-        // Waiters from before a gap are ahead of all known waiters.
+        // The lock must go to the first waiter. After missed changes, an unknown waiter may get it instead, because
+        // unknown waiters queued before all known ones.
         check(this.#queue[0] === owner || (this.#gap && !this.#queue.includes(owner)), 'lock', () => {
           return `${this.#lock} was given to ${owner} at ${index}, while ${this.#queue[0] ?? 'nobody'} had waited longest`
         })
@@ -60,7 +62,7 @@ export class LockJournal {
       }
       case CHANGE_LOCK_HELD: {
         const { fence } = decodeLockChange(payload)
-        // A grant was confirmed, or the holder updated its own information.
+        // The lock has not changed hands: its holder only confirmed a grant or updated the lock's information.
         if (owner === this.#owner && fence === this.#fence) return
         if (this.#ownerUnknown && fence < index) {
           this.#fence = Math.max(this.#fence, fence)

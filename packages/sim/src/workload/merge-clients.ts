@@ -1,7 +1,7 @@
 // Processes that edit copies of one mergeable value independently and merge them into the store. Each process saves a
-// request to its disk before sending it, and sends the same request again after a crash. At the end, every addition
-// must count exactly once, no element may be lost or reappear after its removal, and each producer's elements must be
-// in the order in which they were added.
+// request to its disk before sending it, and sends the same request again after a crash. At the end, every addition to
+// the counter must count exactly once. No element may be lost, or reappear after its removal. Each process's elements
+// must be in the order in which they were added.
 import { edit, counter, queue, record, set, textOf, type MergeAnswer, type MergeEdit } from '@coppice/mergeable/core'
 import { Db } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -14,7 +14,9 @@ const TYPE = record({ count: counter(), members: set(), line: queue() })
 type Value = typeof TYPE.empty
 const COPIES = 3
 const TIMEOUT_MS = 4_000
-/** The limit for one copy, because the duration of a merge grows with the value. */
+/**
+ * The maximum number of elements that one copy adds. A limit is needed because a merge takes longer as the value grows.
+ */
 const MAX_ELEMENTS = 30
 
 /** The durable state of a copy. */
@@ -117,7 +119,10 @@ export class MergeClients {
     return { edit, id: `${copy.name}, request ${++copy.requests}`, value: copy.value }
   }
 
-  /** Rebases the edits that were made meanwhile onto the store's value. */
+  /**
+   * Handles the reply to a merge. Edits that were made while the request was in flight are rebased onto the store's
+   * merged value.
+   */
   #merged(copy: Copy, sent: Value, answer: MergeAnswer): void {
     check('ok' in answer, 'merge', () => `${copy.name} is answered ${JSON.stringify(answer)}`)
     const { version, value } = answer as Extract<MergeAnswer, { ok: true }>

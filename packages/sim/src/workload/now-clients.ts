@@ -1,6 +1,6 @@
-// Processes that start a watch at the current position. The watch must report the writes that the process makes after
-// the `watch` call, and all writes that are made after the watch is ready. It must not report writes that were
-// acknowledged before the call.
+// Processes that start a watch at the current position. The watch must report the writes that its own process makes
+// after the `watch` call. It must also report all writes that any client makes after the watch is ready. Writes that
+// were acknowledged before the call must not be reported.
 import { Clerk } from '@coppice/clerk/core'
 import type { Index } from '@coppice/protocol'
 import { Db, type Watch } from '@coppice/vkv/core'
@@ -53,7 +53,10 @@ export class NowClients {
     return new Db(clerk, { text: cluster.text })
   }
 
-  /** `own` watches and writes. `other` writes both before the watch is requested and after it has started. */
+  /**
+   * Tests one watch. The client `own` starts the watch and writes at once. The client `other` writes both before the
+   * watch is requested and after the watch has started.
+   */
   async round(own: Db, other: Db): Promise<void> {
     const topic = `now/${++this.#topics}/`
     const before = await this.#put(other, `${topic}before`)

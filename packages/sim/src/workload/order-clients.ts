@@ -9,7 +9,7 @@ import { outcomeOf } from './calls.js'
 import type { ClientTasks } from './client-tasks.js'
 
 const KEYS = 4
-/** A little more than the bytes that an operation and its frame add to a value. */
+/** An upper estimate of the bytes that encoding adds to a value, for the operation and its message. */
 const OVERHEAD_BYTES = 80
 
 interface WriteOptions {
@@ -66,7 +66,8 @@ export class OrderClients {
   }
 
   start(): void {
-    // The primary of an older release lets later writes overtake a write that has to be repeated.
+    // Test blocked and newer kinds of writes only on the newest release. An older primary lets later writes overtake a
+    // write that has to be repeated.
     const isNewest = this.#tasks.cluster.plan.programs === 'newest'
     const kinds = Object.entries({ ...OF_EVERY_VERSION, ...(isNewest ? OF_NEWER_VERSIONS : {}) })
     this.#run('orderer', (db, host) => this.#burst(db.kv, host, kinds))
@@ -108,11 +109,14 @@ export class OrderClients {
     await Promise.all(all)
   }
 
-  /** Mostly small, and otherwise just below or just above a threshold. */
+  /**
+   * Returns a random value size in bytes. Most sizes are small, and the rest are just below or just above a threshold
+   * such as the fragment size.
+   */
   #size(random: Prng): number {
     const { fragmentBytes = FRAGMENT_BYTES } = this.#tasks.cluster.plan
     const around = (threshold: number): number => threshold - OVERHEAD_BYTES + random.int(2 * OVERHEAD_BYTES)
-    // Values of the production sizes make a run slow, so they are rare.
+    // With the production fragment size, use large values only rarely, because they make a run slow.
     if (fragmentBytes === FRAGMENT_BYTES)
       return random.chance(0.02) ? around(random.pick([BULK_OPERATION_BYTES, FRAGMENT_BYTES])) : random.int(20)
     return random.chance(0.4) ? around(fragmentBytes * random.pick([1, 1, 2, 5])) : random.int(20)

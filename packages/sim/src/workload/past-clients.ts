@@ -1,5 +1,5 @@
 // Processes that remember all their writes, and read the store as it was after any of those writes, both key by key and
-// as a range. Each process has its own keys, so it alone determines their history. A process that cannot learn the
+// as a range. Each process has its own keys, so no other process affects their history. A process that cannot learn the
 // outcome of a write starts over with a new prefix.
 import { CoppiceError, type Index } from '@coppice/protocol'
 import { Db, type Kv } from '@coppice/vkv/core'
@@ -22,7 +22,7 @@ interface Became {
 /** The keys of one process under one prefix, with all their versions. */
 class Life {
   readonly prefix: string
-  /** Oldest first. */
+  /** For each key, its values with their versions, oldest first. */
   readonly #became = new Map<string, Became[]>()
   begun: Index = 0
   newest: Index = 0
@@ -56,9 +56,9 @@ class Life {
 export class PastClients {
   readonly #tasks: ClientTasks
   #lives = 0
-  /** The number of past moments that were read. */
+  /** The number of successful reads of an earlier state. */
   reads = 0
-  /** The number of those moments that had been compacted. */
+  /** The number of reads of an earlier state that failed because the state had been compacted. */
   compacted = 0
 
   constructor(tasks: ClientTasks) {
@@ -98,7 +98,7 @@ export class PastClients {
     if (dice < 0.75) life.note(key, (await kv.put(key, value, options)).version, value)
     else if (dice < 0.95 || this.#tasks.cluster.plan.programs !== 'newest')
       life.note(key, (await kv.delete(key, options)).version, undefined)
-    // A range with this few keys is deleted at one index.
+    // The range has so few keys that a single log entry deletes all of them.
     else life.deleted((await kv.deleteRange({ prefix: life.prefix, ...options })).version)
   }
 

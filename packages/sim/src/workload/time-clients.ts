@@ -8,8 +8,9 @@ import type { ClientTasks } from './client-tasks.js'
 
 const TIMEOUT_MS = 5_000
 /**
- * The pauses between two requests of a client. A clerk never returns an earlier time than it has returned before, which
- * can hide a server's error. Only a clerk that asks rarely exposes such an error.
+ * The mean pause between two requests for the time, in ms, for each of two clients. The client library never returns an
+ * earlier time than it has returned before, which can hide a server's error. Only the client that asks rarely exposes
+ * such an error.
  */
 const PAUSES_MS = [30, 600]
 

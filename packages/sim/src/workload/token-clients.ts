@@ -20,7 +20,7 @@ const FOREIGN = 'foreign/'
 interface Life {
   readonly id: string
   readonly hash: string
-  /** True once its revocation has returned. */
+  /** True once the call that revokes the token has returned. */
   over: boolean
   /** True once no client tries the token any more. */
   forgotten: boolean
@@ -86,7 +86,7 @@ export class TokenClients {
     const { host, clerk } = this.#tasks.connect(`program-${life.id}`, undefined, { kind: 'token', hash: life.hash })
     const calls = new Calls(clerk, host.id, this.#tasks.history, this.#tasks.cluster.bytes)
     const key = `${life.id}/a`
-    // The witness checks when this watch ends.
+    // Start a watch, so that the oracle (token-witness.ts) can check that the watch ends after the token is revoked.
     const watch = { stream: STREAM_KEYS, topic: this.#bytes(`${life.id}/`), exact: false, from: 0 }
     this.#tasks.run(host, async () => {
       clerk.watch(watch, { changes: () => undefined, end: () => undefined })
@@ -142,7 +142,10 @@ export class TokenClients {
     return link
   }
 
-  /** Acting as a clerk, the visitor makes two writes: one that is allowed, and one that is not. */
+  /**
+   * Handles a server's message to the visitor, which is the client that sends raw requests to every server. Once
+   * registered, the visitor makes two writes: one that its token allows, and one that the token forbids.
+   */
   #heard(link: Link, life: Life, message: Message): void {
     check(message.kind !== 'adminAnswer' || message.result === null, 'I11', () => {
       return `${link.serverId} lets a token without the scope admin change the cluster`

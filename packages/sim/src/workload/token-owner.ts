@@ -1,5 +1,5 @@
-// The operator who creates and revokes access tokens on a host of the cluster. It retries until it gets a reply, and
-// reports the validity of each secret to the witness.
+// The operator who creates and revokes access tokens on a host of the cluster. The operator retries each request until
+// a reply arrives, and reports each token's validity to the oracle (token-witness.ts).
 import type { Caller, TokenChange } from '@coppice/protocol'
 import type { Cluster } from '../cluster.js'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -23,8 +23,8 @@ export class TokenOwner {
   }
 
   /**
-   * Creates a token that may read and write the keys under its own name. Returns the hash of its secret, or undefined
-   * if some member's program stays too old for tokens until the end.
+   * Creates a token that may read and write the keys whose prefix is the token's name. Returns the hash of the token's
+   * secret. Returns undefined if the run ends while some member's release is still too old for tokens.
    */
   async create(id: string, number: number): Promise<string | undefined> {
     const hash = number.toString(16).padStart(64, '0')
@@ -51,7 +51,7 @@ export class TokenOwner {
       if (answer?.kind === 'tokensAnswer' && answer.result !== null) {
         const { ok, message } = answer.result
         if (ok) return true
-        // Some members have not yet confirmed that they support tokens.
+        // Only a creation may fail, which happens while some members have not confirmed that they support tokens.
         check(change.kind === 'create', 'I11', () => `a token cannot be revoked: ${message}`)
       }
       await this.host.sleep(this.host.random.between(5, 50))

@@ -1,6 +1,6 @@
-// Processes that move amounts between several keys in transactions, and others that read those keys together: in a
-// transaction, in one read at any replica, or as a range. No reader may ever see a different sum, half a move, or both
-// branches of one transaction. Each key's part of a transaction also goes into the history.
+// Processes that move amounts between several keys in transactions, and processes that read those keys together. A
+// reader uses a transaction, one multi-key read at any replica, or a range. No reader may ever see a different sum,
+// half a move, or both branches of one transaction. Each key's part of a transaction also goes into the history.
 import { Db, type KvEntry, type TxnResult } from '@coppice/vkv/core'
 import { decodeTxnReply } from '@coppice/vkv/internal'
 import type { ClientHost } from '../hosts/client-host.js'
@@ -10,7 +10,7 @@ import type { Call } from './history.js'
 import type { ClientTasks } from './client-tasks.js'
 
 const KEYS = ['move/a', 'move/b', 'move/c', 'move/d']
-/** A transaction whose condition fails writes its tag to this key, in its other branch. */
+/** A transaction whose condition fails writes its unique tag to this key, in its else branch. */
 const REFUSED = 'moves-refused'
 const FIRST_AMOUNT = 25
 const TOTAL = KEYS.length * FIRST_AMOUNT
@@ -141,7 +141,7 @@ export class TxnClients {
     }
   }
 
-  /** Changes all of the keys, if each is as it was seen. */
+  /** Writes all the keys in one transaction, provided that each key still has the version that the client read. */
   async #transact(db: Db, host: ClientHost, changes: readonly Change[]): Promise<void> {
     const { history } = this.#tasks
     const tag = `<t${++this.#tags}>`
@@ -154,7 +154,8 @@ export class TxnClients {
       }
     })
     const lifetime = host.random.chance(0.3) ? { ttl: 400 } : {}
-    // Add the else branch last, so that the encoded operation ends with its tag. The ledger looks for the tag there.
+    // Add the else branch last, so that the encoded operation ends with the transaction's tag. The exactly-once check
+    // looks for the tag there.
     txn.else((other) =>
       changes.reduce((branch, { key }) => branch.get(key) as never, other).put(REFUSED, tag, lifetime),
     )
@@ -196,7 +197,10 @@ export class TxnClients {
     }
   }
 
-  /** Resolves half of the unknown outcomes. A stored reply shows which branch was taken. */
+  /**
+   * Determines the fate of a transaction whose commit failed. For half of the unknown outcomes, the cluster is asked;
+   * its stored reply shows which branch was taken.
+   */
   async #fateOf(db: Db, error: unknown): Promise<Fate> {
     const outcome = outcomeOf(error)
     if (outcome === 'not-applied') return 'never'
@@ -217,7 +221,10 @@ export class TxnClients {
     this.#tasks.history.end(call, 'ok', entry?.value ?? null, seen)
   }
 
-  /** Checks exactly-once execution. `executions` is keyed by the end of the operation, from its tag on. */
+  /**
+   * Checks exactly-once execution. `executions` counts the executions in the log, keyed by the unique tag with which
+   * each operation ends.
+   */
   checkLedger(executions: ReadonlyMap<string, number>): void {
     for (const [tag, fate] of this.#fates) {
       const times = executions.get(tag) ?? 0

@@ -9,7 +9,7 @@ import { check } from '../kernel/violation.js'
 import type { TrueChange } from '../oracle/changes.js'
 import type { ClientTasks } from './client-tasks.js'
 
-/** The window of slow watchers, which holds only a few changes. */
+/** The flow control window of slow watchers, in bytes. The window holds only a few changes. */
 const SMALL_WINDOW = 300
 
 /** The changes that one watcher received without a gap. */
@@ -17,7 +17,7 @@ interface Watched {
   readonly topic: string
   readonly exact: boolean
   readonly windowBytes: number | undefined
-  /** The index from which all changes were received. */
+  /** The first index of the range in which the watcher has received every change. */
   from: Index
   /** The index below which all changes were received, or 0 if the watch has not started. */
   next: Index
@@ -56,13 +56,14 @@ export class WatchClients {
     return watched
   }
 
-  /** Whether every watcher has received all of `truth`. */
+  /** Whether every watcher has received all its changes in `truth`, which lists the changes of the committed log. */
   haveAll(truth: readonly TrueChange[]): boolean {
     return this.#watched.every((w) => w.next > 0 && w.told.length >= wantedBy(w, truth).length)
   }
 
   /**
-   * Checks that every watcher received all of `truth` below `end`, and nothing outside of `truth`. Keys may still
+   * Checks the watchers against `truth`, the changes of the committed log. Every watcher must have received all its
+   * changes below index `end`, and no change that is not in `truth`. Later changes are optional, because keys may still
    * expire after `end`.
    */
   checkAll(truth: readonly TrueChange[], end: Index): void {
@@ -137,7 +138,7 @@ export class WatchClients {
         if (this.#tasks.stopping) return
         w.host?.crash()
         this.resumptions++
-        // An entry that was delivered in part is delivered again in full.
+        // Forget the changes of a partly delivered entry, because the resumed watch delivers that entry again in full.
         while (w.told.length > 0 && w.told.at(-1)!.index >= w.next) w.told.pop()
         this.#begin(w)
         next()

@@ -217,8 +217,8 @@ export class Workload {
       counter.unknown++
       const ending = await client.calls.condPut(key, seen.value, next, this.#tag(), timeoutMs)
       this.#count('increment', ending)
-      // An increment whose outcome was resolved as `applied` stays unknown. That outcome means only that the comparison
-      // was executed, not that it succeeded.
+      // An increment whose outcome was later found to be `applied` still counts as unknown. That outcome means only
+      // that the compare-and-swap was executed, not that its comparison succeeded.
       if (ending !== 'unknown' && ending !== 'applied') counter.unknown--
       if (ending === 'ok') counter.acked++
       if (ending !== 'mismatch') return

@@ -3,8 +3,9 @@
 import type { ConfigState, Epoch, Message, NodeId } from '@coppice/protocol'
 
 /**
- * `fetch`: the learner requests what LEARN names. `push`: members are notified of the activation, separately or with a
- * lease grant. `append`: the first record of the new epoch, whose primary holds the claim.
+ * The messages that advance a reconfiguration, called arrows. Three names are not message kinds of the config service.
+ * `fetch`: a learner requests the state from its source. `push`: members are notified that the new epoch is active,
+ * separately or with a lease grant. `append`: the new primary sends the first record of the new epoch.
  */
 export const ARROWS = [
   'reserve',
@@ -18,24 +19,28 @@ export const ARROWS = [
   'push',
   'append',
 ] as const
-/** A message of a reconfiguration, named after its purpose. */
+/** A message that takes a reconfiguration to its next step, named after its purpose. */
 export type Arrow = (typeof ARROWS)[number]
 
 /** Classifies the messages of one reconfiguration that starts from `prev`. */
 export class Arrows {
   readonly prev: ConfigState
-  /** The source of the state, according to the newest LEARN or ENTER. */
+  /** The replica from which the state is copied, according to the newest LEARN or ENTER message. */
   source: NodeId | undefined
-  /** Members of the next epoch, primary first, as soon as ENTER or DRAIN name them. */
+  /**
+   * The members of the next epoch, primary first. The list is empty until an ENTER or DRAIN message has listed them.
+   */
   next: readonly NodeId[] = []
-  /** For each arrow that is a Paxos proposal, the version of the newest such proposal. */
+  /** For each reconfiguration step that is a Paxos proposal, the version of that step's newest proposal. */
   readonly #versions = new Map<Arrow, number>()
 
   constructor(prev: ConfigState) {
     this.prev = prev
   }
 
-  /** Returns the arrow that this message belongs to, if any. */
+  /**
+   * Returns the reconfiguration step (the arrow) that this message performs, or undefined if the message performs none.
+   */
   arrowOf(message: Message): Arrow | undefined {
     const { epoch, reservedEpoch } = this.prev
     switch (message.kind) {
@@ -69,7 +74,7 @@ export class Arrows {
     }
   }
 
-  /** Whether this message confirms that its sender has processed the arrow. */
+  /** Whether this message is the reply that confirms the reconfiguration step `arrow`. */
   answers(arrow: Arrow, message: Message): boolean {
     const newer = (e: Epoch): boolean => e > this.prev.epoch
     switch (arrow) {

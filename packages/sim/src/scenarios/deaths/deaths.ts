@@ -1,6 +1,6 @@
 // The table of host failures during reconfigurations. In each kind of reconfiguration, each participating host fails
-// before and after each protocol message (each arrow, see arrows.ts). The group must recover automatically, while that
-// host stays down until all faults end. All invariants are checked, as in every scenario.
+// before and after each protocol message (each arrow, see arrows.ts). The failed host stays down until all faults end,
+// and the group must recover automatically without it. All invariants are checked, as in every scenario.
 import type { NodeId } from '@coppice/protocol'
 import type { Host } from '../../hosts/host.js'
 import { ReplicaHost } from '../../hosts/replica-host.js'
@@ -15,11 +15,12 @@ import type { Change, WatchedChange } from './watched-change.js'
 import type { Passing } from './wire.js'
 
 /**
- * The moments at which a host can fail. `unsent`: the message is about to be sent. `sent`: it is in flight. `arrived`:
- * it has arrived, and its effect may or may not be durable. `done`: it is about to be answered.
+ * The moments at which a host can fail, relative to one message. `unsent`: the message is about to be sent. `sent`: the
+ * message is in flight. `arrived`: the message has arrived, and its effect may or may not be durable. `done`: the reply
+ * is about to be sent.
  */
 const MOMENTS = ['unsent', 'sent', 'arrived', 'done'] as const
-/** The stage of the arrow at which the host fails. */
+/** The moment at which the host fails, relative to one message of the reconfiguration. */
 export type Moment = (typeof MOMENTS)[number]
 
 /**
@@ -30,7 +31,7 @@ const FALLS = ['dies', 'dies with the controller', 'is cut off', 'loses its disk
 /** One way in which a host fails. */
 export type Fall = (typeof FALLS)[number]
 
-/** The failure of one host at one arrow of one kind of reconfiguration. */
+/** A scenario in which one host fails at one message of one kind of reconfiguration. */
 export interface Death extends WatchedChange {
   readonly victim: Victim
   readonly arrow: Arrow
@@ -38,10 +39,13 @@ export interface Death extends WatchedChange {
   readonly fall: Fall
 }
 
-/** A host returns after this long if the group would otherwise have fewer than minReplicas, or if its disk was lost. */
+/**
+ * A failed host returns after this many ms in two cases: if the group would otherwise have fewer than minReplicas
+ * members, or if the host lost its disk.
+ */
 const AWAY_MS = 700
 
-/** The failures of every host at every arrow of every kind of reconfiguration. */
+/** The scenarios for the failure of every host at every message of every kind of reconfiguration. */
 export const DEATHS: readonly Death[] = KINDS.flatMap((kind) =>
   VICTIMS.flatMap((victim) =>
     ARROWS.filter((arrow) => !kind.without.includes(arrow)).flatMap((arrow) =>
@@ -81,8 +85,8 @@ function death(kind: Kind, victim: Victim, arrow: Arrow, moment: Moment, fall: F
 }
 
 /**
- * Whether the victim must fail at this message. If the arrow is sent to the victim, only that copy counts; otherwise
- * any copy does.
+ * Whether the host `victim` must fail at this message. A step's message may go to several hosts. If the victim is one
+ * of them, only the victim's copy counts; otherwise any copy does.
  */
 function isMoment(
   change: Change,

@@ -1,6 +1,6 @@
-// Other disturbances of a reconfiguration's messages (its arrows, see arrows.ts): they are lost, they arrive twice and
-// late, or another operator requests a different change meanwhile. One more disturbance compacts the log that a learner
-// is reading.
+// Disturbances of a reconfiguration other than host failures. A message (an arrow, see arrows.ts) is lost, or arrives
+// twice and late, or another operator requests a different change meanwhile. One more disturbance compacts the log that
+// a learner is reading.
 import type { NodeId } from '@coppice/protocol'
 import type { Plan } from '../../plan.js'
 import { ARROWS } from './arrows.js'
@@ -14,16 +14,19 @@ import type { Fate, Passing } from './wire.js'
 /** A reconfiguration in which one message is not delivered normally. */
 export interface Disturbance extends WatchedChange {
   readonly arrow: Arrow
-  /** The name of the disturbance, independent of the kind of change and the arrow. */
+  /** The name of the disturbance, without the kind of reconfiguration and the affected message. */
   readonly disturbance: string
 }
 
-/** The delays of late messages, in ms. They end during the change, after the change, and after the next change. */
+/**
+ * The delays of late messages, in ms. With these delays, a copy arrives during the reconfiguration, after it, and after
+ * the next reconfiguration.
+ */
 const LATE_MS = [30, 300, 1_500]
-/** The times after the start of learning at which the source dies. */
+/** The delays, in ms, between the start of a learner's state transfer and the crash of its source. */
 const SOURCE_DIES_MS = [0, 150, 400]
 
-/** Every arrow of every kind of change. */
+/** Creates one scenario with this disturbance for every message of every kind of reconfiguration. */
 function each(
   disturbance: string,
   watch: (change: Change, arrow: Arrow) => (passing: Passing) => Fate,
@@ -38,8 +41,8 @@ function each(
 }
 
 /**
- * The learner's disk is slow, so the log is compacted before the learner has all of it. The next source has a different
- * snapshot.
+ * The learner's disk is slow, so the source's log is compacted before the learner has copied all of the log. The source
+ * then crashes, and the next source has a different snapshot.
  */
 function logIsCutWhileLearned(kind: Kind, ms: number): Disturbance {
   const watch = ({ c, cast, arrows, happened }: Change): ((passing: Passing) => Fate) => {
@@ -78,7 +81,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
       return 'lost'
     }
   }),
-  // Delivers each copy and each reply again, in any order, even to hosts that have restarted.
+  // Delivers the step's messages and their replies again, late and in any order, even to hosts that have restarted.
   ...each(
     'comes again, late',
     ({ arrows, happened }, arrow) =>
@@ -90,7 +93,7 @@ export const DISTURBANCES: readonly Disturbance[] = [
       },
     { acrossRestarts: true, fifo: false },
   ),
-  // A handover and a reconfiguration are requested while the first change is at this arrow.
+  // A handover and another reconfiguration are requested while the first reconfiguration is at this step.
   ...each('meets another operator', ({ c, n, arrows, happened }, arrow) => {
     let asked = false
     return ({ message }) => {

@@ -9,7 +9,10 @@ export const VICTIMS = ['controller', 'source', 'target', 'oldPrimary', 'newPrim
 /** The host that fails, named by its role in the change. */
 export type Victim = (typeof VICTIMS)[number]
 
-/** The names of the participating hosts. In a failover, the next members are known only from ENTER on. */
+/**
+ * The ids of the hosts that take part in a reconfiguration. In a failover, the next members are known only once the
+ * ENTER message has been sent.
+ */
 export interface Cast {
   /** Members of the epoch that ends, primary first. */
   readonly prev: readonly NodeId[]
@@ -24,7 +27,10 @@ export interface Cast {
 export interface Kind {
   readonly name: 'failover' | 'replace one' | 'replace all' | 'hand-over'
   readonly spares: number
-  /** The arrows that this kind of change lacks. For example, a drained primary needs no SEAL. */
+  /**
+   * The steps (arrows) that do not occur in this kind of reconfiguration. For example, no SEAL is needed after the
+   * primary has drained.
+   */
   readonly without: readonly Arrow[]
   next(c: Cluster, prev: readonly NodeId[]): readonly NodeId[]
   begin(c: Cluster, cast: Cast): void
@@ -61,14 +67,14 @@ export const KINDS: readonly Kind[] = [
   },
 ]
 
-/** The host that currently has the victim's role. */
+/** Returns the host that currently has the role `victim` in the reconfiguration. */
 export function victimOf(victim: Victim, { c, cast, arrows }: Change): NodeId | undefined {
   const next = arrows.next.length > 0 ? arrows.next : cast.next
   switch (victim) {
     case 'controller':
       return c.leader?.id
     case 'source':
-      // The most recent source, or before any transfer the host that will be the learners' source.
+      // Use the most recent source of a state transfer. Before any transfer, use the host that will become the source.
       return arrows.source ?? cast.prev.at(-1)
     case 'target':
       return next.at(-1)
@@ -79,7 +85,7 @@ export function victimOf(victim: Victim, { c, cast, arrows }: Change): NodeId | 
   }
 }
 
-/** Whether an arrow of this change goes to that host. */
+/** Whether the message of the step `arrow` is sent to the host `id` in this reconfiguration. */
 export function reaches(arrow: Arrow, id: NodeId, { cast, arrows }: Change): boolean {
   const { prev } = cast
   const next = arrows.next.length > 0 ? arrows.next : cast.next

@@ -1,5 +1,6 @@
 // One reconfiguration under load, observed message by message. The group must recover automatically before the faults
-// end. It has recovered when all members are present, no change is in progress, and writes are acknowledged.
+// end. The group counts as recovered when all members are present, no change is in progress, and writes are
+// acknowledged.
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import type { NodeId } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
@@ -16,9 +17,9 @@ import { WriteGap } from './write-gap.js'
 
 /** The time at which the change begins. The first epoch is running by then. */
 const BEGIN_MS = 1_500
-/** The latest end of the faults. In most runs the group recovers long before. */
+/** The time at which all faults are healed at the latest. In most runs the group recovers much earlier. */
 const HEAL_MS = 16_000
-/** All members must have been present for this long. */
+/** The group counts as recovered once it has been healthy, with all members present, for this many ms. */
 const CALM_MS = 250
 
 /** A reconfiguration as its scenario sees it. */
@@ -28,7 +29,9 @@ export interface Change {
   readonly kind: Kind
   readonly cast: Cast
   readonly arrows: Arrows
-  /** Reports that the scenario has injected its fault. The group only has to recover now. */
+  /**
+   * Reports that the scenario has injected its fault. From then on, the scenario only waits for the group to recover.
+   */
   happened(): void
 }
 
@@ -83,7 +86,8 @@ export function watchedChange(
     silences: 0,
     clients: 4,
     keys: 3,
-    // Disable sleeps. A run with undetected sleeps does not use leases, and then no member would relinquish one.
+    // Disable host suspensions. A run with undetected suspensions does not use leases, so the step in which members
+    // relinquish their leases would never occur.
     sleeps: 'none',
     params: NEW_GROUP_PARAMS,
     ...plan,

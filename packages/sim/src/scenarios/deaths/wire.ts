@@ -1,6 +1,6 @@
-// Exposes the messages between servers at three moments: about to be sent, in flight, and arrived and processed. The
-// observer may kill a host at that moment. A dead sender has not sent the message, and a dead receiver may or may not
-// have made its write durable.
+// Exposes each message between servers at three moments: before it is sent, while it is in flight, and after it has
+// been processed. The observer may kill a host at any of these moments. A sender that is killed at the first moment
+// does not send the message. A receiver that is killed at the last moment may or may not have made its write durable.
 import type { Message, NodeId, Sender } from '@coppice/protocol'
 import type { Cluster } from '../../cluster.js'
 import type { NetworkNode } from '../../kernel/network.js'
@@ -17,7 +17,10 @@ export interface Passing {
 /** The fate of an outgoing message: it is lost, or extra copies arrive after these delays in ms. */
 export type Fate = 'lost' | { readonly againAfterMs: readonly number[] } | undefined
 
-/** Passes every message between servers to `look`. Its result applies only to a message that is being sent. */
+/**
+ * Passes every message between servers to `look`. The result of `look` can drop or duplicate a message, but only at the
+ * moment `leaving`.
+ */
 export function watchWire(c: Cluster, look: (passing: Passing) => Fate): void {
   const send = c.network.send.bind(c.network)
   c.network.send = (from: NetworkNode, to: NodeId, message: Message): void => {

@@ -16,7 +16,7 @@ export class WriteGap {
     this.#since = this.#c.kernel.now
   }
 
-  /** The longest gap so far, or until the faults ended. */
+  /** The longest time without an acknowledged write, in ms. The measurement stops when the faults end. */
   get longestMs(): number {
     return this.#longestMs
   }
