@@ -19,6 +19,7 @@ const { cpuUsage } = process
 const cpuMs = () => cpuUsage().user / 1000
 const compute = (ms) => { for (const end = cpuMs() + ms; cpuMs() < end; ); }
 const hoard = (next) => { for (const all = []; ; ) all.push(next()) }
+const isReplayLimited = process.env.COPPICE_REPLAY_TIME_LIMIT !== undefined
 const recurse = (n) => recurse(n + 1) + 1
 export const app = defineMachine({
   name: 'app',
@@ -27,6 +28,7 @@ export const app = defineMachine({
   commands: {
     count: command((s) => ++s.count),
     loop: command((s) => { s.count = -1; forever() }),
+    poison: command((s) => { s.count = -1; if (isReplayLimited) forever() }),
     overflow: command((s) => { s.count = -1; recurse(0) }),
     reject: command((s) => { s.count = -1; Promise.reject(new Error('lost')) }),
     allocate: command((s) => { s.count = -1; hoard(() => new Array(100_000).fill(0.5)) }),
@@ -179,14 +181,15 @@ test('logThatAReleaseHasPoisoned_isNamedByDoctor_andSkippedByOneCommand', async 
   await group.start(group.released())
   const before = await group.callsOf()
   await before.calls.count()
-  await expect(before.calls.loop(undefined, { timeout: '5s' })).rejects.toMatchObject({ outcome: 'unknown' })
+  // The command hangs only in the replay. A server that hangs in it may or may not have written the entry before.
+  await before.calls.poison()
   await group.start(...withReplayLimit('1s'), COMMAND)
   const [, index] = await until('a finding', async () => {
     const { out } = await runCommand(['doctor', '--config', group.config])
-    return /log entry (\d+) \(command loop\)[^]*coppice .*skip \1/.exec(out) ?? undefined
+    return /log entry (\d+) \(command poison\)[^]*coppice .*skip \1/.exec(out) ?? undefined
   })
   const { calls } = await group.callsOf()
-  await expect(calls.count()).rejects.toThrow(`log entry ${index} (command loop)`)
+  await expect(calls.count()).rejects.toThrow(`log entry ${index} (command poison)`)
   expect((await runCommand(['skip', '1', '--config', group.config])).err).toContain('not blocked by log entry 1')
   expect(await runCommand(['skip', index!, '--config', group.config])).toMatchObject({ code: 0 })
   expect(await calls.count()).toBe(2)
