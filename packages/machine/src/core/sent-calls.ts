@@ -124,7 +124,7 @@ export function addCall(
   context.addEffect(context.id(), { name: DELIVER, payload: { group }, tries: 0, notBefore: context.now })
 }
 
-/** Returns the dead effect that keeps a failed call until an operator retries it. */
+/** Returns the dead-letter record of a failed call, which is stored until an operator retries the call. */
 export const deadCall = (call: GroupCall, error: string): Effect => ({
   name: DEAD_CALL,
   payload: { ...call },

@@ -41,7 +41,7 @@ export class MachineVersions {
     return this.#title
   }
 
-  /** The definition that runs commands. After a failed upgrade it is older than `title`. */
+  /** The definition that runs commands. After a failed upgrade, its version is older than the one in `title`. */
   get definition(): AnyDefinition {
     return this.find(this.#holder.root.version)!
   }
