@@ -133,7 +133,7 @@ test('undo_ofADeletedPrefix_planFirst_thenAllIsBack_andAgainNothing', async () =
   expect(plan).toMatchObject({ code: 0, out: expect.stringContaining('restore 4, revert 1, delete 1') })
   expect((await coppice(undo)).code).toBe(2)
   expect((await coppice(['kv', 'diff', 'undo/', '--from', String(before)])).out).toContain('~ undo/a "1" → "other"')
-  expect(await coppice([...undo, '--yes'])).toMatchObject({ code: 0, out: expect.stringContaining('back 6 keys') })
+  expect(await coppice([...undo, '--yes'])).toMatchObject({ code: 0, out: expect.stringContaining('reverted 6 keys') })
   const entries = []
   for await (const { key, value } of db.kv.range({ prefix: 'undo/' })) entries.push(`${key} ${value}`)
   expect(entries).toEqual(['undo/a 1', 'undo/b 1', 'undo/c 1', 'undo/d 1', 'undo/ttl 1'])

@@ -35,7 +35,8 @@ test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_an
 
   await first.start(['run', '--listen', at(72, 0)])
   const { out } = await first.coppice(['status', '--timeout', '2s'])
-  expect(out).toContain(`it lacks a quorum. Missing: ${at(71, 1)}, ${at(71, 2)}`)
+  expect(out).toMatch(/it lacks a quorum\. Missing: c\d+, c\d+\./)
+  for (const i of [1, 2]) expect(out).toContain(`no answer: ${at(71, i)}`)
   expect(out).toContain('start all of them with --peers')
   await first.stop()
   expect(await first.coppice(['run', '--peers', `c9=${at(72, 1)}`])).toMatchObject({
