@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // The command of the package `coppice`, both as it is installed and in a clone.
-// It is CommonJS, which Node starts sooner than an ECMAScript module.
+// This file is CommonJS, which Node starts sooner than an ECMAScript module.
 const { existsSync } = require('node:fs')
 const { join } = require('node:path')
 

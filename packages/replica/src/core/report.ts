@@ -1,5 +1,5 @@
 // Sends reports to the config service (PROTOCOL 2, 3 L1). A report serves as registration, heartbeat and lease request.
-// It goes to the config leader, or to all config servers until the leader is known.
+// A replica sends its reports to the config leader, or to all config servers until the leader is known.
 import { backoffMs, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
 import type { Lease } from './lease.js'
