@@ -322,6 +322,16 @@ describe('operator', () => {
     expect(net.main!.epoch).toBe(1)
   })
 
+  it.each([0, 40, 80, 120, 160, 200])('memberWithANewStore_isAdded_%iMsAfterItsRemoval', (delayMs) => {
+    const net = running({ replicas: 3 })
+    const r3 = net.replicas.get('r3')!
+    Object.assign(r3, { storeId: 'empty', epoch: 0, activated: false, lease: undefined })
+    net.untilActive(['r1', 'r2'])
+    net.runFor(delayMs)
+    expect(net.reconfigure(['r1', 'r2', 'r3'])).toMatchObject({ ok: true })
+    expect(net.main!.servers).toContainEqual(expect.objectContaining({ id: 'r3', storeId: 'empty' }))
+  })
+
   it('sameAdminId_isCarriedOutOnce', () => {
     const net = running()
     const first = net.reconfigure(['r2', 'r3', 'r1'], 'once')

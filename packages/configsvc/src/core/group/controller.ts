@@ -279,10 +279,12 @@ export class GroupController {
         // The rejected replica, such as an unknown store that uses a registered id, is sent the reason and is otherwise
         // ignored.
         this.#logUnknownStore(report.server, registration.reason)
+        if (chosen.servers.some((s) => s.id === from.id)) this.detector.onUnregisteredReport(now, from.id)
         return this.#sayAnswer(from.id, report.nonce, registration.reason)
       case 'register':
         this.#register(from, registration.entry, report)
         if (chosen.servers.find((s) => s.id === from.id)?.storeId !== from.storeId) {
+          this.detector.onUnregisteredReport(now, from.id)
           return this.#sayAnswer(from.id, report.nonce, 'the registration is in progress')
         }
         break

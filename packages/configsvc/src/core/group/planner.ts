@@ -281,6 +281,16 @@ function heardBy({ detector, now }: Situation, ids: readonly NodeId[]): Millis |
   return unheard.length === 0 ? undefined : Math.min(...unheard.map((id) => detector.silentAt(id)))
 }
 
+/**
+ * Like `heardBy`, but also waits for a server that is joining with a new store. A member is not waited for in this way,
+ * because a new store is never registered under a member's id (P7).
+ */
+function joinedBy(at: Situation, ids: readonly NodeId[]): Millis | undefined {
+  const joining = ids.filter((id) => !at.chosen.members.includes(id) && !at.detector.alive(at.now, id))
+  const deadlines = joining.map((id) => at.detector.registeringUntil(id)).filter((until) => until > at.now)
+  return heardBy(at, ids) ?? (deadlines.length === 0 ? undefined : Math.min(...deadlines))
+}
+
 function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned {
   const { chosen } = at
   const to = admin.handover ? handedTo(chosen, admin.to[0]!) : admin.to
@@ -314,7 +324,7 @@ function operator(at: Situation, admin: PendingAdmin, running: boolean): Planned
     )
   if (running && to.join() === chosen.members.join())
     return answer(true, `epoch ${chosen.epoch} has ${admin.handover ? 'this primary' : 'these members'} already`)
-  const waitUntil = heardBy(at, to)
+  const waitUntil = joinedBy(at, to)
   if (waitUntil !== undefined) return { ...NOTHING, waitUntil }
   for (const id of to) {
     const stays = running && chosen.members.includes(id)

@@ -51,6 +51,8 @@ export class Detector {
    * applies.
    */
   readonly #cuts = new Map<NodeId, { readonly epoch: Epoch; readonly at: Index }>()
+  /** For each id, the time of the last report from a store that is not registered yet. */
+  readonly #unregisteredAt = new Map<NodeId, Millis>()
   /** Silence is measured from this time at the earliest: this leader's election, or the end of its last stall. */
   #countFrom: Millis
   /** Highest commit index any member reported in `commitEpoch`. */
@@ -90,6 +92,7 @@ export class Detector {
 
   onReport(now: Millis, report: Report, chosen: ConfigState): void {
     this.onHeard(now, report.server.id)
+    this.#unregisteredAt.delete(report.server.id)
     const k = this.#known(report.server.id)
     if (k.report === undefined) k.firstReportAt = now
     k.report = report
@@ -118,6 +121,16 @@ export class Detector {
       this.#commitIndex = 0
     }
     this.#commitIndex = Math.max(this.#commitIndex, report.commitIndex)
+  }
+
+  /** Records a report from a store that is waiting to be registered under this id. */
+  onUnregisteredReport(now: Millis, id: NodeId): void {
+    this.#unregisteredAt.set(id, now)
+  }
+
+  /** The time until which a new store with this id counts as being registered, or -Infinity if there is none. */
+  registeringUntil(id: NodeId): Millis {
+    return (this.#unregisteredAt.get(id) ?? -Infinity) + this.#failMs
   }
 
   /** Forgets the reports of an earlier store with this id. */
