@@ -49,7 +49,7 @@ const tokensIn = (value: unknown): Set<string> =>
 /** The tokens of the dropped writes that an outcome lists, and those of the removals that it lists as undone. */
 function listedIn(outcome: SyncOutcome | undefined): { writes: Set<string>; removals: Set<string> } {
   const listed = (isRemoval: boolean) =>
-    tokensIn(outcome?.superseded?.filter(({ reason }) => (reason === 'restored') === isRemoval))
+    tokensIn(outcome?.superseded?.filter(({ mine }) => Object.hasOwn(Object(mine), 'removed') === isRemoval))
   return { writes: listed(false), removals: listed(true) }
 }
 

@@ -155,3 +155,15 @@ test('merge_ofTwoSidesThatChangedMuch_isQuick', () => {
   expect(merged.filter((x) => x % 4 === 0)).toEqual(base.filter((x) => x % 5 !== 0 && x % 7 !== 0))
   expect(merged.length).toBeGreaterThan(10_000)
 })
+
+// A value that was deleted and created again is unrelated to its ancestor.
+test.each(TYPES)('unchangedSide_yieldsToAValueThatWasCreatedAgain_%s', (name) => {
+  const type = parseType(name)
+  const random = seeded(13)
+  for (let run = 0; run < 100; run++) {
+    const old = edited(type, random)
+    const created = run % 4 === 0 ? type.empty : edited(type, random)
+    expect(type.view(type.merge(old, old, created))).toEqual(type.view(created))
+    expect(type.view(type.merge(old, created, old))).toEqual(type.view(created))
+  }
+})

@@ -214,3 +214,23 @@ test('resolve_conflictThatAroseAfterTheOutcome_isListedAsSuperseded', async () =
     superseded: [{ path: ['b'], reason: 'conflict', mine: 'late' }],
   })
 })
+
+test('sync_keyThatWasDeletedAndCreatedAgain_doesNotGetItsOldValuesBack', async () => {
+  const TYPE = map(record({ title: latest(), owner: latest() }))
+  const { ada, bob } = await twoCopies(TYPE, (m) => m.at('k').owner.set('ada'))
+  for (const title of ['one', 'two']) ada.edit((m) => m.at('k').title.set(title))
+  await ada.sync()
+  await bob.pull()
+  ada.edit((m) => m.at('other').title.set('elsewhere'))
+  await ada.sync()
+  bob.edit((m) => m.delete('k'))
+  bob.edit((m) => m.at('k').title.set('new'))
+  expect(await bob.sync()).toEqual({ merged: { k: { title: 'new' }, other: { title: 'elsewhere' } } })
+})
+
+test('sync_clearedRegisterThatAnotherCopyWroteAgain_isListed', async () => {
+  const write = (m: DraftOf<typeof TYPE>) => m.at('k').title.set('same')
+  const TYPE = map(record({ title: latest(), owner: latest() }))
+  const raced = race(TYPE, write, write, (m) => (m.delete('k'), m.at('k').owner.set('bob')))
+  expect(await lost(raced)).toEqual([{ path: ['k', 'title'], reason: 'overwritten', mine: { removed: 'same' } }])
+})

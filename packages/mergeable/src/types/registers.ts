@@ -2,6 +2,7 @@
 import { type Element, elementFrom, jsonOf, elementOf } from '../elements/element.js'
 import { compare, isSame, sortedUnique } from '../elements/order.js'
 import { invalid } from '../errors.js'
+import { isLegacy } from '../legacy-rules.js'
 import { fieldsOf, mergeType, type MergeType } from '../merge-type.js'
 import { MESSAGES } from '../messages.js'
 import { type Relation, relationType } from './relation.js'
@@ -43,7 +44,7 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
     {
       name: 'lww',
       empty: null,
-      merge: (_, current, incoming) => (order(current, incoming) < 0 ? incoming : current),
+      merge: mergeWrites,
       equals: (a, b) => a === b || order(a, b) === 0,
       view: (stamped) => stamped?.value,
       toJson(stamped, form) {
@@ -84,11 +85,26 @@ export function latest(): MergeType<Stamped, Element | undefined, RegisterDraft>
         mine === null || order(mine, theirs) > 0
           ? mine
           : { ...mine, ts: Math.min(theirs!.ts + 1, Number.MAX_SAFE_INTEGER) },
-      losses(_, mine, merged, report) {
-        if (mine !== null && (merged === null || !isSame(mine.value, merged.value))) report('overwritten', mine.value)
+      losses(base, mine, merged, report) {
+        const survives = (write: NonNullable<Stamped>): boolean => merged !== null && isSame(write.value, merged.value)
+        if (mine !== null && !survives(mine)) report('overwritten', mine.value)
+        // This copy has cleared the register together with its key, and another copy has written the same value again.
+        if (mine === null && base !== null && survives(base)) report('overwritten', { removed: base.value })
       },
     },
   )
+}
+
+/**
+ * The later write wins, but a side that has not changed the register never does. The other side can have an earlier
+ * timestamp than the ancestor, because a register starts again when its key is deleted and created again.
+ */
+function mergeWrites(lca: Stamped, current: Stamped, incoming: Stamped): Stamped {
+  if (!isLegacy()) {
+    if (order(lca, current) === 0) return incoming
+    if (order(lca, incoming) === 0) return current
+  }
+  return order(current, incoming) < 0 ? incoming : current
 }
 
 /**
