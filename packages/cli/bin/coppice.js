@@ -1,10 +1,8 @@
 #!/usr/bin/env node
 // In a clone, starts the bundled command unless a package was compiled after the bundle was made. The bundle starts
-// several times faster than the modules in dist. Commands that run servers use the modules, which serve puts faster.
+// several times faster than the modules in dist.
 const { readdirSync, statSync } = require('node:fs')
 const { join } = require('node:path')
-
-const SERVER_COMMANDS = new Set(['dev', 'init', 'join', 'recover', 'run', 'server'])
 
 const packages = join(__dirname, '..', '..')
 const bundled = join(packages, '..', 'dist', 'packages')
@@ -17,6 +15,5 @@ function isBundleCurrent() {
   return dirs.every(({ name }) => !(modified(packages, name, 'dist', '.tsbuildinfo') > madeAt))
 }
 
-const mayRunServers = process.argv.slice(2).some((arg) => SERVER_COMMANDS.has(arg))
-if (!mayRunServers && isBundleCurrent()) require(join(bundled, 'cli', 'bin', 'coppice.js'))
+if (isBundleCurrent()) require(join(bundled, 'cli', 'bin', 'coppice.js'))
 else void import('../dist/main.js')
