@@ -1,6 +1,7 @@
 // coppice dev: runs a whole cluster on this host as separate processes, in the foreground until Ctrl-C.
 import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { EpochSummary } from '@coppice/protocol'
 import type { GroupView } from '@coppice/clerk'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
@@ -16,11 +17,10 @@ import type { ClusterFile } from '../../dev/cluster-file.js'
 import { startDemo } from '../../dev/demo.js'
 import { layoutConflict, newLayout, refuseTakenPorts } from '../../dev/layout.js'
 import type { LayoutOptions } from '../../dev/layout.js'
+import { watchEpochs } from '../../dev/epochs.js'
 import { Supervisor } from '../../dev/supervisor.js'
 import { allGroups } from '../../groups/ask-groups.js'
 
-const FORM_TIMEOUT_MS = 60_000
-const POLL_MS = 500
 const LEFTOVER_WAIT_MS = 10_000
 const DEFAULTS = { configServers: 3, replicas: 3, spares: 1, port: 7100 }
 
@@ -119,7 +119,8 @@ async function runDev(command: Command): Promise<void> {
     throw new ExitError(EXIT.error, (error as Error).message)
   }
   if (!ending.begun) {
-    void watchEpochs(addresses, settings.group, watcher.signal, (first, view) => {
+    const registers = layout.configServers.map(({ id }) => join(dataDir, id, 'register'))
+    void watchEpochs(addresses, registers, settings.group, watcher.signal, (first, view) => {
       announce(settings.output === 'json', layout, dataDir, settings.dataGiven ? settings.data : undefined, first)
       // The list of groups is informational, so a failure to fetch it is ignored.
       void noteGroups({ ...settings, config: addresses }, view).catch(() => undefined)
@@ -155,52 +156,13 @@ function definedOf({ configServers, replicas, spares, port, zones }: DevFlags): 
   )
 }
 
-/** Calls `onFirst` once the group runs with all its members, and prints every later epoch. */
-async function watchEpochs(
-  addresses: readonly string[],
-  group: string,
-  signal: AbortSignal,
-  onFirst: (epoch: EpochSummary | undefined, view: GroupView) => void,
-): Promise<void> {
-  const { connectAdmin } = await import('@coppice/clerk')
-  const admin = connectAdmin(addresses, { group, timeout: 2_000 })
-  signal.addEventListener('abort', () => admin.close())
-  let epoch = -1
-  let warned = false
-  let waited = false
-  const begun = performance.now()
-  while (!signal.aborted) {
-    const view = await admin.getGroup().catch(() => undefined)
-    const { state } = view ?? {}
-    if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
-      const news = state.history.filter((each) => each.epoch > epoch).sort((x, y) => x.epoch - y.epoch)
-      // An epoch's write pause is recorded a moment after the epoch starts, so wait one more poll for it.
-      waited = epoch >= 0 && news.at(-1)?.writePauseMs === null && !waited
-      if (!waited) {
-        if (epoch < 0) onFirst(news.at(-1), view!)
-        else for (const each of news) note(epochLine(each))
-        epoch = state.epoch
-      }
-    }
-    if (epoch < 0 && !warned && performance.now() - begun > FORM_TIMEOUT_MS) {
-      warned = true
-      note(paint('yellow', `the group has not formed after ${FORM_TIMEOUT_MS / 1_000} s; see the logs`, process.stderr))
-    }
-    await sleep(POLL_MS)
-  }
-}
-
-/** Prints the groups that were created in earlier runs. */
-/** Makes a single request, because retries would keep the process alive after its servers have stopped. */
+/**
+ * Prints the groups that were created in earlier runs. Makes a single request, because retries would keep the process
+ * alive after its servers have stopped.
+ */
 async function noteGroups(settings: Settings, view: GroupView): Promise<void> {
   const groups = await allGroups(settings, view)
   if (groups.size > 1) note(`groups: ${[...groups.keys()].join(', ')}`)
-}
-
-function epochLine({ epoch, members, cause, detail, writePauseMs }: EpochSummary): string {
-  const why = detail === '' ? cause : `${cause}: ${detail}`
-  const pause = writePauseMs === null ? '' : `, write pause ${Math.round(writePauseMs)} ms`
-  return `epoch ${epoch}: ${members.join(', ')} (${why})${pause}`
 }
 
 function announce(
@@ -225,8 +187,4 @@ function announce(
   // The `kv` commands do not apply to a custom state machine.
   if (process.env['COPPICE_MACHINE'] !== undefined) return
   print(`try:   npx coppice${flag} kv put hello world && npx coppice${flag} kv get hello && npx coppice${flag} status`)
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

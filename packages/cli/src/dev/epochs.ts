@@ -1,0 +1,60 @@
+// Follows the epochs of a dev cluster. A new epoch is a write to the config servers' directories, so an idle cluster is
+// polled only rarely.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { GroupView } from '@coppice/clerk'
+import type { EpochSummary } from '@coppice/protocol'
+import { note, paint } from '../base/output.js'
+import { DirectoryWrites } from './directory-writes.js'
+
+const FORM_TIMEOUT_MS = 60_000
+const POLL_MS = 500
+/** The interval of polls while no write is noticed, for file systems that do not report changes. */
+const IDLE_POLL_MS = 10_000
+
+/**
+ * Calls `onFirst` once the group runs with all its members, and prints every later epoch. `registers` are the directories
+ * in which the config servers store their registers.
+ */
+export async function watchEpochs(
+  addresses: readonly string[],
+  registers: readonly string[],
+  group: string,
+  signal: AbortSignal,
+  onFirst: (epoch: EpochSummary | undefined, view: GroupView) => void,
+): Promise<void> {
+  const { connectAdmin } = await import('@coppice/clerk')
+  const admin = connectAdmin(addresses, { group, timeout: 2_000 })
+  signal.addEventListener('abort', () => admin.close())
+  const writes = new DirectoryWrites(registers, signal)
+  let epoch = -1
+  let warned = false
+  let waited = false
+  const begun = performance.now()
+  while (!signal.aborted) {
+    const view = await admin.getGroup().catch(() => undefined)
+    const { state } = view ?? {}
+    if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
+      const news = state.history.filter((each) => each.epoch > epoch).sort((x, y) => x.epoch - y.epoch)
+      // An epoch's write pause is recorded a moment after the epoch starts, so wait one more poll for it.
+      waited = epoch >= 0 && news.at(-1)?.writePauseMs === null && !waited
+      if (!waited) {
+        if (epoch < 0) onFirst(news.at(-1), view!)
+        else for (const each of news) note(epochLine(each))
+        epoch = state.epoch
+      }
+    }
+    if (epoch < 0 && !warned && performance.now() - begun > FORM_TIMEOUT_MS) {
+      warned = true
+      note(paint('yellow', `the group has not formed after ${FORM_TIMEOUT_MS / 1_000} s; see the logs`, process.stderr))
+    }
+    const isSettled = epoch >= 0 && state?.epoch === epoch
+    if (isSettled) await writes.next(IDLE_POLL_MS)
+    await sleep(POLL_MS)
+  }
+}
+
+function epochLine({ epoch, members, cause, detail, writePauseMs }: EpochSummary): string {
+  const why = detail === '' ? cause : `${cause}: ${detail}`
+  const pause = writePauseMs === null ? '' : `, write pause ${Math.round(writePauseMs)} ms`
+  return `epoch ${epoch}: ${members.join(', ')} (${why})${pause}`
+}
