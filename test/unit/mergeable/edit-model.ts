@@ -76,6 +76,8 @@ interface User {
   isDeleted?: boolean
   /** Whether the last outcome was `restored`. */
   isRestored?: boolean
+  /** Whether the store has been restored since the last outcome. */
+  isOutcomeOutdated?: boolean
 }
 
 /** Counts the situations of a run, so that a test can show that the runs reach them. */
@@ -94,6 +96,8 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
   const store = new DirectStore(isLegacy ? 'vkv/6' : undefined)
   /** The tokens that the store has had in its present history. Later edits can have replaced them. */
   let stored = new Set<string>()
+  /** The tokens that a restore had removed before the key was deleted, in the store's present history. */
+  let deletedWithKey = new Set<string>()
   store.onApplied = () => tokensIn(store.text(KEY)).forEach((token) => stored.add(token))
   const troubled = () => (random() < 0.06 ? 'lost' : random() < 0.08 ? 'answerLost' : undefined)
   store.fault = troubled
@@ -229,7 +233,9 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
       user.returned.add(each)
     }
     for (const each of done?.gone ?? []) {
-      if (inConflict.has(each)) user.owed.delete(each)
+      // `resolve` applies the value of the last outcome, in which another copy may have removed a rescued token.
+      const wasRemoved = user.isOutcomeOutdated === true && user.rescued.has(each)
+      if (inConflict.has(each) || wasRemoved) user.owed.delete(each)
       else user.dropped.add(each)
     }
   }
@@ -238,6 +244,7 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
   function noteConflicts(user: User, outcome: SyncOutcome) {
     const conflicts = outcome.conflict ?? outcome.restored?.conflicts ?? []
     user.inConflict = tokensIn(conflicts.map(({ regions, mine }) => regions?.map((region) => region.mine) ?? mine))
+    user.isOutcomeOutdated = false
     user.isDeleted = outcome.deleted === true
     user.isRestored = outcome.restored !== undefined
     user.canResolve =
@@ -292,7 +299,7 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
     } else if (dice < 0.15) {
       await reliably(() => store.kv.delete(KEY))
       // Deleting the key also deletes whatever a restore had removed from it.
-      for (const user of users) for (const each of user.rescued) user.owed.delete(each)
+      for (const user of users) for (const each of user.rescued) if (user.owed.delete(each)) deletedWithKey.add(each)
       isCountExact = false
       trace.push('the key is deleted')
     } else if (dice < 0.35) {
@@ -303,12 +310,13 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
       )
       trace.push('time passes')
     } else if (restore === undefined || dice < 0.5) {
-      const [back, then] = [store.backup(), new Set(stored)]
+      const [back, then, deletedThen] = [store.backup(), new Set(stored), new Set(deletedWithKey)]
       // A key that is missing has no history, so a restore to such a state is recognised by the cluster id.
       const keepsId = store.text(KEY) !== undefined && random() < 0.5
       restore = () => {
         back(keepsId ? undefined : `restored ${trace.length}`)
         stored = new Set(then)
+        deletedWithKey = new Set(deletedThen)
         trace.push(`the store is restored${keepsId ? ' under the same id' : ''}`)
       }
       trace.push('a backup is made')
@@ -319,7 +327,9 @@ export async function runEditModel(seed: number, coverage: Coverage = {}): Promi
       restore()
       isCountExact = false
       for (const user of users) {
-        const lost = [...tokensIn(user.copy.view)].filter((each) => !stored.has(each) && !user.owed.has(each))
+        user.isOutcomeOutdated = true
+        const accounted = [stored, deletedWithKey, user.owed]
+        const lost = [...tokensIn(user.copy.view)].filter((each) => !accounted.some((all) => all.has(each)))
         for (const each of lost) for (const all of [user.owed, user.rescued]) all.add(each)
       }
     }

@@ -17,3 +17,8 @@ test(
   },
   120_000 + RUNS * 500,
 )
+
+// These seeds combine a key that is deleted and created again, or a pending conflict, with a restore.
+test.each([809, 903, 2_426])('sync_keepsTheRule_seed%i', async (seed) => {
+  await expect(runEditModel(seed)).resolves.toBeUndefined()
+})
