@@ -40,12 +40,11 @@ export class KeyvCoppice extends EventEmitter {
    * name.
    */
   readonly opts: { readonly dialect: string; readonly prefix: string }
-  /** Keyv sets this property. */
-  namespace?: string | undefined
   readonly db: Db
   readonly #store: AdapterStore
   readonly #close: () => Promise<void>
   #isKeyv6 = false
+  #namespace: string | undefined
 
   /** `source` is the URL of a cluster (default: COPPICE_URL), or an open `Db`, which `disconnect` leaves open. */
   constructor(source?: DbSource, { prefix = 'keyv/', ...options }: KeyvCoppiceOptions = {}) {
@@ -56,6 +55,23 @@ export class KeyvCoppice extends EventEmitter {
     this.#close = close
     this.#store = new AdapterStore(db.kv, prefix)
     this.opts = { dialect: 'etcd', prefix }
+  }
+
+  /** Keyv sets this property, so an adapter can serve only one namespace. */
+  get namespace(): string | undefined {
+    return this.#namespace
+  }
+
+  set namespace(namespace: string | undefined) {
+    const before = this.#namespace
+    this.#namespace = namespace
+    if (before === undefined || before === namespace) return
+    process.emitWarning(
+      `the namespace of a KeyvCoppice has changed from ${JSON.stringify(before)} to ${JSON.stringify(namespace)}. ` +
+        'Keyvs that share one adapter also share its namespace, and clear() deletes the entries of all of them: ' +
+        'create one KeyvCoppice for each Keyv',
+      { code: 'COPPICE_KEYV_SHARED' },
+    )
   }
 
   /**

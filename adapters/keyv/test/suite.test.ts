@@ -37,6 +37,18 @@ describe('@coppice/keyv', () => {
     expect(await db.kv.count({ prefix: 'many/' })).toBe(0)
   })
 
+  test('adapterThatTwoNamespacesShare_warns', () => {
+    const warn = vitest.vi.spyOn(process, 'emitWarning').mockReturnValue()
+    vitest.onTestFinished(() => warn.mockRestore())
+    const store = new KeyvCoppice(db)
+    const open = (namespace: string) => new Keyv({ store, namespace })
+    open('users')
+    open('users')
+    expect(warn).not.toHaveBeenCalled()
+    open('orders')
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('"users" to "orders"'), { code: 'COPPICE_KEYV_SHARED' })
+  })
+
   test('disconnect_closesOnlyWhatItOpened', async () => {
     await createKeyv(db).disconnect()
     await db.kv.put('still', 'open')
