@@ -332,6 +332,18 @@ describe('operator', () => {
     expect(net.main!.servers).toContainEqual(expect.objectContaining({ id: 'r3', storeId: 'empty' }))
   })
 
+  it('memberWithANewStore_thatStopsBeforeItRegisters_isRejected', () => {
+    const net = running({ replicas: 3 })
+    const r3 = net.replicas.get('r3')!
+    Object.assign(r3, { storeId: 'empty', epoch: 0, activated: false, lease: undefined })
+    net.untilActive(['r1', 'r2'])
+    r3.up = false
+    expect(net.reconfigure(['r1', 'r2', 'r3'])).toMatchObject({
+      ok: false,
+      message: 'server r3 is not answering, so it cannot become a member',
+    })
+  })
+
   it('sameAdminId_isCarriedOutOnce', () => {
     const net = running()
     const first = net.reconfigure(['r2', 'r3', 'r1'], 'once')
