@@ -1,7 +1,7 @@
 // The data that 7b201c16 wrote opens whole (test/released/7b201c16/write-data.mjs), and the HTTP routes and
 // metrics of that release are still served.
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { copies, counter, record, set, text } from '@coppice/mergeable'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { verifyChecksum, withChecksum } from '../../packages/replica/src/shell/checksummed-bytes.js'
 import { shop } from '../released/7b201c16/shop-2.mjs'
 import { unpackReleased } from '../released/archive.mjs'
 import { runCommand } from './support/command.js'
@@ -50,8 +51,21 @@ async function ask(address: string, path: string, body?: object): Promise<{ stat
 const etcd = async (path: string, body: object) => JSON.parse((await ask(addresses.replica, `/v3/${path}`, body)).body)
 const base64 = (string: string) => Buffer.from(string).toString('base64')
 
+/**
+ * A restarted replica counts its outage from the clock readings in its file `time`. The stored session, lock and lease
+ * would have expired long ago, so this makes the outage an hour long, whatever the date.
+ */
+function shortenOutage(replicaDir: string): void {
+  const file = join(replicaDir, 'time')
+  const stored = Buffer.from(verifyChecksum(readFileSync(file))!).toString()
+  const note = JSON.parse(stored)
+  Object.assign(note.clocks, { boot: 'an earlier boot', wallMs: Date.now() - 3_600_000 })
+  writeFileSync(file, withChecksum(Buffer.from(JSON.stringify(note).padEnd(stored.length))))
+}
+
 beforeAll(async () => {
   cpSync(join(scratch, 'host'), host.dataDir, { recursive: true })
+  for (const dir of ['r1', 'r1/groups/orders', 'r1/groups/shop']) shortenOutage(join(host.dataDir, dir))
   mkdirSync(machines)
   cpSync(inRepository('test/released/7b201c16/shop-2.mjs'), join(machines, 'shop.mjs'))
   symlinkSync(inRepository('node_modules'), join(machines, 'node_modules'), 'junction')
