@@ -19,6 +19,6 @@ test(
 )
 
 // These seeds combine a key that is deleted and created again, or a pending conflict, with a restore.
-test.each([809, 903, 2_426])('sync_keepsTheRule_seed%i', async (seed) => {
+test.each([809, 903, 2_426, 9_086, 9_338])('sync_keepsTheRule_seed%i', async (seed) => {
   await expect(runEditModel(seed)).resolves.toBeUndefined()
 })
