@@ -62,7 +62,7 @@ export function testFiles(project, tiers) {
     .map((file) => `test/${file}`)
 }
 
-/** The files of `tiers` that run the simulator's long series of seeds. */
-export function seedFiles(tiers) {
-  return testFiles('fuzz', tiers).filter((file) => file.startsWith('test/fuzz/seeds-'))
+/** Whether a test file is one of the long simulator runs, which depend on no real time and have long timeouts. */
+export function mayRunWhenIdle(file) {
+  return ['test/fuzz/seeds-', 'test/scenario/mutants.'].some((prefix) => file.startsWith(prefix))
 }

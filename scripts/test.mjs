@@ -14,7 +14,7 @@ import { root, setup } from './setup.mjs'
 import { buildAdapters } from './pack-adapters.mjs'
 import { adapterDirs } from './package/entries.mjs'
 import { runSuites } from './suites.mjs'
-import { SAMPLE_ADAPTERS, seedFiles, testFiles } from './test-tiers.mjs'
+import { mayRunWhenIdle, SAMPLE_ADAPTERS, testFiles } from './test-tiers.mjs'
 
 const PROJECTS = ['unit', 'fuzz', 'process', 'suites']
 const args = process.argv.slice(2)
@@ -56,14 +56,19 @@ let failed = 0
 try {
   await setup()
   for (const [what, ...command] of plan.checks) await check(what, command)
-  // Projects run one at a time, so that they do not compete for CPU. The exception is the simulator's seeds, which
-  // depend on no real time: they use the CPU that the process tests leave idle.
-  const seeds = plan.projects.includes('process') && plan.projects.includes('fuzz') ? seedFiles(plan.tiers) : []
+  // Projects run one at a time, so that they do not compete for CPU. The exceptions are the simulator's seeds and
+  // mutants, which use the CPU that the process tests leave idle.
+  const isDeferred = (file) => plan.projects.includes('process') && mayRunWhenIdle(file)
+  const filesOf = (project, deferred) => testFiles(project, plan.tiers).filter((file) => isDeferred(file) === deferred)
+  const simulated = plan.projects.filter((project) => project === 'unit' || project === 'fuzz')
   for (const project of plan.projects) {
     if (project === 'suites') await runAdapters()
     else {
-      const files = testFiles(project, plan.tiers).filter((file) => !seeds.includes(file))
-      await Promise.all([runProject(project, files), project === 'process' && runProject('fuzz', seeds, runWhenIdle)])
+      const beside = project === 'process' ? simulated : []
+      await Promise.all([
+        runProject(project, filesOf(project, false)),
+        ...beside.map((other) => runProject(other, filesOf(other, true), runWhenIdle)),
+      ])
     }
   }
 } catch (error) {
