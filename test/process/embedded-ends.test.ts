@@ -31,9 +31,11 @@ function ended(lines: readonly string[]): Promise<Ended> {
   return within('end of the program', done, 60_000).finally(() => child.kill('SIGKILL'))
 }
 
+// The timer does not keep the process alive. Its ticks measure a second in which a stall counts as one tick only.
 const SAYS_WHEN_CLOSED = [
-  `const closed = performance.now()`,
-  `process.on('exit', () => console.log(performance.now() - closed < 1_000 ? 'ended' : 'hung'))`,
+  `let ticks = 0`,
+  `setInterval(() => ticks++, 50).unref()`,
+  `process.on('exit', () => console.log(ticks < 19 ? 'ended' : 'hung'))`,
 ]
 
 test('program_withClosedClusters_endsByItself', async () => {

@@ -10,6 +10,8 @@ import { runCommand } from './support/command.js'
 import { pause, until, within } from './support/wait.js'
 
 const CLIENT = fileURLToPath(new URL('support/ending-client.mjs', import.meta.url))
+/** Long enough for a session to survive a stall of the host and the failover that may follow it. */
+const SESSION_TTL_MS = 6_000
 let cluster: Cluster
 let db: Db
 let moves = 0
@@ -62,9 +64,10 @@ async function trouble(): Promise<void> {
   await dead.kill()
   await cluster.whole()
   await dead.start()
-  const { members } = (await cluster.view()).state
-  const spare = cluster.replicas.find(({ id }) => !members.includes(id))!
   await until('planned change', async () => {
+    const { members } = (await cluster.view()).state
+    if (members.length < cluster.wanted) return undefined
+    const spare = cluster.replicas.find(({ id }) => !members.includes(id))!
     const to = [members[1]!, spare.id, members[2]!]
     return (await cluster.admin.reconfigure(to, `move-${++moves}`)).ok ? to : undefined
   })
@@ -113,12 +116,14 @@ test('session_throughKillsAndChanges_livesOn', async () => {
 })
 
 test('session_processKilled_endsWithItsKeyAndNotBeforeItsTime', async () => {
-  const client = new Client('session', '2s', 'theirs')
+  const client = new Client('session', `${SESSION_TTL_MS}ms`, 'theirs')
   const id = Number((await client.says('open')).split(' ')[1])
+  const longerThanItsTtl = pause(SESSION_TTL_MS + 500)
   const listed = await runCommand(['session', 'ls', '-o', 'json', '--config', cluster.addresses.join(',')])
-  expect(JSON.parse(listed.out)).toMatchObject({ sessions: [{ id, name: 'to be killed', ttlMs: 2_000, keys: 1 }] })
-  // Kept alive for longer than its ttl.
-  await pause(2_500)
+  expect(JSON.parse(listed.out)).toMatchObject({
+    sessions: [{ id, name: 'to be killed', ttlMs: SESSION_TTL_MS, keys: 1 }],
+  })
+  await longerThanItsTtl
   expect(await db.kv.get('theirs')).toBe(String(id))
   await client.kill()
   await until('end of the session', async () => (await db.kv.get('theirs')) === undefined)
@@ -130,7 +135,7 @@ test('session_processKilled_endsWithItsKeyAndNotBeforeItsTime', async () => {
 })
 
 test('session_revokedByAnOperator_itsProcessLearnsWhy', async () => {
-  const session = await db.session({ ttl: '1s' })
+  const session = await db.session({ ttl: SESSION_TTL_MS })
   const told = new Promise<unknown>((resolve) => {
     session.signal.addEventListener('abort', () => resolve(session.signal.reason), { once: true })
   })

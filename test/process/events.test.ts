@@ -4,6 +4,7 @@ import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { withoutSettings } from './support/command.js'
 import { Dev } from './support/dev.js'
+import { freeAddress } from './support/ports.js'
 import { COMMAND } from './support/server-process.js'
 import { until } from './support/wait.js'
 
@@ -12,7 +13,11 @@ beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 
 test('all_inTheOrderInWhichTheyHappened', async () => {
-  const { out, code } = await dev.coppice(['events', '-o', 'json', '-n', '1000'])
+  // The command leaves out a server that is slow to answer, and says so.
+  const { out, code } = await until('an answer of every server', async () => {
+    const ran = await dev.coppice(['events', '-o', 'json', '-n', '1000'])
+    return !ran.err.includes('did not return its events') && ran
+  })
   expect(code).toBe(0)
   const events = out
     .trim()
@@ -21,18 +26,15 @@ test('all_inTheOrderInWhichTheyHappened', async () => {
   expect(new Set(events.map(({ server }) => server)).size).toBe(dev.servers.length)
   expect(events.map(({ at }) => at)).toEqual(events.map(({ at }) => at).toSorted())
   const story = ['formed', 'attemptBegun', 'attemptActivated']
-  expect(
-    events
-      .map(({ name }) => name)
-      .filter((name) => story.includes(name))
-      .slice(0, 3),
-  ).toEqual(story)
+  // An attempt may be abandoned and begun again, so only the first event of each name counts.
+  expect([...new Set(events.map(({ name }) => name))].filter((name) => story.includes(name))).toEqual(story)
   const { out: newest } = await dev.coppice(['events', '-n', '2'])
   expect(newest.trim().split('\n')).toHaveLength(2)
+  expect(await dev.coppice(['events', '-n', '0'])).toMatchObject({ code: 0, out: '' })
 })
 
 test('follow_throughTheDeathAndTheReturnOfAServer', async () => {
-  const args = [COMMAND, 'events', '-f', '-n', '0', '-o', 'json', '--data', dev.dataDir]
+  const args = [COMMAND, 'events', '-f', '-n', '1', '-o', 'json', '--data', dev.dataDir]
   const following = spawn(process.execPath, args, { env: withoutSettings() })
   try {
     const seen = new Set<string>()
@@ -40,6 +42,9 @@ test('follow_throughTheDeathAndTheReturnOfAServer', async () => {
       const { server, name } = JSON.parse(line)
       seen.add(`${server} ${name}`)
     })
+    // Once the command has printed a past event, it treats every later event as new.
+    await until('the newest past event', () => seen.size > 0)
+    seen.clear()
     const primary = (await dev.coppice(['chaos', 'kill', 'primary'])).out.split(' ')[0]
     await until('the failover', () => [...seen].some((each) => each.endsWith(' primaryClaimed')))
     await until('its return', () => seen.has(`${primary} started`))
@@ -49,7 +54,8 @@ test('follow_throughTheDeathAndTheReturnOfAServer', async () => {
 })
 
 test('nobodyAnswers_isSaid', async () => {
-  const { code, err } = await dev.coppice(['events', '--config', '127.0.0.1:1'])
+  const address = await freeAddress()
+  const { code, err } = await dev.coppice(['events', '--config', address, '--timeout', '500ms'])
   expect(code).toBe(5)
-  expect(err).toContain('no server returned its events; 127.0.0.1:1: ')
+  expect(err).toContain(`no server returned its events; ${address}: `)
 })

@@ -24,7 +24,6 @@ hello/user/1 is Ada
 hello/user/2 is Grace
 both deleted: true
 `,
-  'exactly-once-counter.mjs': /^400 increments, 3 primaries killed: the counter says 400$/m,
   'fencing.mjs': `the sleeper has the lock and is stopped
 the next holder's token is larger: true; the former one did not release: expired
 the sleeper goes on and writes: refused as FENCED
@@ -70,6 +69,8 @@ too late: clock is not for sale
 `,
   'bank.mjs': `money moved: true; every audit found 1000: true
 `,
+  // This one runs last, because the cluster is still recovering from its kills when it ends.
+  'exactly-once-counter.mjs': /^400 increments, 3 primaries killed: the counter says 400$/m,
 }
 
 test.each(Object.keys(SAYS))('example_%s', async (name) => {

@@ -74,7 +74,8 @@ describe('an open cluster', () => {
   test('with every port forwarded, each server is reached at its own port', async () => {
     const forwarders = await Promise.all(Object.values(ports).map((port) => forward([port])))
     await expectEveryCall(await open(urlOf(...forwarders)))
-    for (const replica of forwarders.slice(3)) expect(replica.requests).toContain('GET / HTTP/1.1')
+    for (const replica of forwarders.slice(3))
+      await expect.poll(() => replica.requests, { timeout: 60_000 }).toContain('GET / HTTP/1.1')
   })
 
   test('an address map replaces the advertised addresses', async () => {

@@ -41,11 +41,14 @@ async function untilMembers(group: string, ids: readonly string[]): Promise<void
 test('groups_areCreatedOnline_andListed', async () => {
   for (const group of FURTHER) {
     const { code, out } = await command('group', 'create', group, '-o', 'json')
-    expect([code, JSON.parse(out)]).toEqual([0, { group, epoch: 1, members: ['r1', 'r2', 'r3'] }])
+    // An abandoned attempt uses up an epoch number, so the first epoch need not be 1.
+    expect([code, JSON.parse(out)]).toEqual([0, { group, epoch: expect.any(Number), members: ['r1', 'r2', 'r3'] }])
   }
-  const { out } = await command('group', 'ls', '-o', 'json')
-  const listed = JSON.parse(out) as { group: string; epoch: number; serving: number }[]
-  expect(listed.map(({ group, serving }) => [group, serving])).toEqual(GROUPS.toSorted().map((group) => [group, 3]))
+  const servingByGroup = async () => {
+    const { out } = await command('group', 'ls', '-o', 'json')
+    return (JSON.parse(out) as { group: string; serving: number }[]).map(({ group, serving }) => [group, serving])
+  }
+  await expect.poll(servingByGroup, { timeout: 60_000 }).toEqual(GROUPS.toSorted().map((group) => [group, 3]))
   expect(await command('group', 'create', 'orders')).toMatchObject({
     code: 4,
     err: expect.stringContaining('group orders already exists'),

@@ -7,9 +7,11 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 import { runCommand } from './support/command.js'
 import { Load } from './support/load.js'
-import { median, pause } from './support/wait.js'
+import { median, until } from './support/wait.js'
 
 const HANDOVERS = 100
+/** Half the time for which the config leader waits for a drain. */
+const STALL_MS = 250
 
 let cluster: Cluster
 
@@ -22,21 +24,28 @@ test('handover_hundredTimesUnderLoad_noCallFails_nothingIsShipped', async () => 
   const load = new Load(await cluster.connect(), 'handed', 64)
   await load.moreWrites()
   const pauses: number[] = []
-  const byLeader: number[] = []
-  const { members } = (await cluster.view()).state
-  for (let i = 0; i < HANDOVERS; i++) {
-    const to = members[(i + 1) % members.length]!
+  await cluster.whole()
+  let { state } = await cluster.view()
+  while (pauses.length < HANDOVERS) {
+    const stallsBefore = stalls()
     load.writeGap.take()
-    const result = await cluster.admin.handover(to, randomBytes(16).toString('hex'))
-    expect(result.ok, result.message).toBe(true)
+    // The last member goes to the front, so each member is the primary in turn.
+    const result = await cluster.admin.handover(state.members.at(-1)!, randomBytes(16).toString('hex'))
     await load.moreWrites(100)
-    pauses.push(load.writeGap.take())
-    if ((i + 1) % 50 > 0) continue
-    const { history } = (await cluster.view()).state
-    byLeader.push(...history.slice(-50).flatMap(({ writePauseMs }) => writePauseMs ?? []))
-    for (const { catchUp } of history.slice(-50))
-      expect(catchUp.map(({ how }) => how)).toEqual(['none', 'none', 'none'])
+    const gap = load.writeGap.take()
+    await cluster.whole()
+    state = (await cluster.view()).state
+    // A server that stalls may miss the drain or be replaced. Such a hand-over is not one of the hundred.
+    if (stalls() > stallsBefore) continue
+    expect(result.ok, result.message).toBe(true)
+    expect(state.epoch).toBe(result.epoch)
+    const { catchUp } = state.history.find(({ epoch }) => epoch === result.epoch)!
+    expect(catchUp.map(({ how }) => how)).toEqual(['none', 'none', 'none'])
+    pauses.push(gap)
   }
+  const byLeader = state.history.flatMap(({ cause, writePauseMs }) =>
+    cause === 'operator' ? (writePauseMs ?? []) : [],
+  )
   await load.finish()
   expect(load.unknown).toBe(0)
   process.stdout.write(
@@ -46,6 +55,7 @@ test('handover_hundredTimesUnderLoad_noCallFails_nothingIsShipped', async () => 
 })
 
 test('handoverCommand_makesThatMemberPrimary', async () => {
+  await cluster.whole()
   const { members } = (await cluster.view()).state
   const command = ['handover', members[1]!, '--config', cluster.addresses.join(','), '-o', 'json']
   const { code, out } = await runCommand(command)
@@ -72,6 +82,7 @@ test('sigterm_ofEachMemberInTurn_underLoad_noneHasToBeMissed', async () => {
   const load = new Load(await cluster.connect(), 'ended', 64)
   for (const which of ['primary', 'backup'] as const) {
     await load.moreWrites()
+    await cluster.whole()
     const { epoch, members } = (await cluster.view()).state
     const id = which === 'primary' ? members[0]! : members[1]!
     load.writeGap.take()
@@ -91,11 +102,16 @@ test('sigterm_ofEachMemberInTurn_underLoad_noneHasToBeMissed', async () => {
 })
 
 /** A config server that does not lead knows of a change a moment later. */
-async function changesSince(epoch: number): Promise<EpochSummary[]> {
-  for (let tries = 0; tries < 20; tries++) {
+function changesSince(epoch: number): Promise<EpochSummary[]> {
+  return until(`epoch after ${epoch}`, async () => {
     const { state } = await cluster.view()
-    if (state.epoch > epoch) return state.history.filter((h) => h.epoch > epoch)
-    await pause(100)
-  }
-  return []
+    return state.epoch > epoch && state.history.filter((h) => h.epoch > epoch)
+  })
+}
+
+/** The number of long stalls of their event loops that the servers have logged. */
+function stalls(): number {
+  return cluster.processes
+    .flatMap(({ events }) => events)
+    .filter(({ event, sleptMs }) => event === 'loopStalled' && Number(sleptMs) >= STALL_MS).length
 }

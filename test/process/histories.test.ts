@@ -12,7 +12,7 @@ import { Moves } from './support/moves.js'
 import { troublesOf } from './support/nemesis.js'
 import { PinnedReader } from './support/pinned-reader.js'
 import { Recorder } from './support/recorder.js'
-import { pause } from './support/wait.js'
+import { pause, until } from './support/wait.js'
 
 const RUNS = 20
 const CLERKS = 5
@@ -64,6 +64,9 @@ test.each(Array.from({ length: RUNS }, (_, run) => [names[run % names.length]!, 
       ...readers.map((reader) => recorder.pinned(reader, keys, stopped, () => pause(1))),
     ]
     await pause(BEFORE_MS)
+    // A member that the trouble kills has no later chance to answer.
+    await until('pinned reads at three replicas', () => readers.filter(({ answered }) => answered > 0).length >= 3)
+    await cluster.whole()
     const heal = await troublesOf(cluster)[trouble]()
     await pause(heal === undefined ? BRIEFLY_MS : AFTER_MS)
     done = true
@@ -77,7 +80,6 @@ test.each(Array.from({ length: RUNS }, (_, run) => [names[run % names.length]!, 
     expect(moves.problems).toEqual([])
     expect(moves.moves).toBeGreaterThan(0)
     const reads = readers.map(({ answered }) => answered)
-    expect(reads.filter((count) => count > 0).length, 'replicas that answered pinned reads').toBeGreaterThanOrEqual(3)
     process.stdout.write(
       `  ${trouble}: ${recorder.events.length} events, ${moves.moves} moves, ${moves.refusals} refused, pinned reads ${reads.join(', ')}\n`,
     )

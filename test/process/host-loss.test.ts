@@ -66,11 +66,29 @@ async function listenAddress(i: number): Promise<string> {
 const join = async (i: number): Promise<string> =>
   hosts[i]!.start(['join', '--listen', await listenAddress(i)], joinLine)
 
+/** Whether the metrics show a failure that `firing` does not expect. A stall causes such failures for a moment. */
+function showsOtherFailure(text: string, firing: readonly string[]): boolean {
+  if (firing.includes('CoppiceNoPrimary')) return false
+  const groupsWith = (value: number): string[] =>
+    [...text.matchAll(new RegExp(`^coppice_has_primary\\{.*group="(\\w+)".* ${value}$`, 'gm'))].map(
+      ([, group]) => group!,
+    )
+  return (
+    groupsWith(0).some((group) => !groupsWith(1).includes(group)) ||
+    /^coppice_members\{.*state="silent".* [1-9]$/m.test(text) ||
+    (!firing.includes('CoppiceReplicaDown') && /^coppice_(replica|config_server)_up\{.* 0$/m.test(text))
+  )
+}
+
+/** Waits until `status --check` succeeds, which it does not during a failover. */
+const checkPasses = (): Promise<string> => until('a passing status check', () => succeeds('status', '--check'))
+
 /** Records the metrics once they match all patterns, together with the alerts that must fire if this state lasts. */
 async function record(firing: readonly string[], ...patterns: RegExp[]): Promise<Scrapes> {
   const scrapes = await until(`metrics with ${patterns.join(' and ')}`, async () => {
     const now = await scrapeAll(targets.flat(), ca, metricsToken)
-    return patterns.every((pattern) => pattern.test(Object.values(now).join('\n'))) && now
+    const text = Object.values(now).join('\n')
+    return patterns.every((pattern) => pattern.test(text)) && !showsOtherFailure(text, firing) && now
   })
   phases.push({ scrapes, minutes: 10, firing })
   return scrapes
@@ -106,7 +124,7 @@ test('hostThatJoinsLater_hostsAllGroups_andOneScrapeHasThemAll', async () => {
   if (PROMTOOL !== undefined)
     expect([0, 3]).toContain(spawnSync(PROMTOOL, ['check', 'metrics'], { input: text }).status)
   await doctorFinds([])
-  await succeeds('status', '--check')
+  await checkPasses()
 })
 
 test('runningHost_isNotRemoved', async () => {
@@ -158,7 +176,7 @@ test('groupsAtTwoOfThree_areReported_andANewHostCompletesThem', async () => {
     ([, found]) => !found!.effect.includes('fails over'),
   )
   expect(members!.effect).toMatch(/^Group main has 2 of 3 members.*\. Group orders has 2 of 3 members/)
-  await succeeds('status', '--check')
+  await checkPasses()
   expect(await runPrinted(members!.commands[0])).toBe('removed c2, r2')
   targets[1] = []
   await join(4)

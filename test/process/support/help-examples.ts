@@ -62,7 +62,12 @@ export async function startExample(line: string, lifetime: Lifetime, sandbox: Sa
       stream.on('data', (text) => STARTED.test((state.output += text)) && resolve())
   })
   async function stop(): Promise<void> {
-    if (state.code === undefined) process.kill(-child.pid!, 'SIGTERM')
+    try {
+      if (state.code === undefined) process.kill(-child.pid!, 'SIGTERM')
+    } catch (error) {
+      // The processes may have ended although 'close' has not been emitted yet.
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error
+    }
     await within(`the end of ${line}`, ended, TIMEOUT_MS)
   }
   const enough = lifetime === 'exits' ? ended : lifetime === 'serves' ? started : pause(MOMENT_MS)
