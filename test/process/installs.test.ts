@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } from 'node:fs'
 import { basename, delimiter, dirname, join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext, vi } from 'vitest'
 import { adapterDirs, manifestOf } from '../../scripts/package/entries.mjs'
 import { Dev } from './support/dev.js'
 import { ForeignProject, REPOSITORY } from './support/foreign-project.js'
@@ -17,13 +17,14 @@ const TSC = join(REPOSITORY, 'node_modules/typescript/bin/tsc')
 /** A source archive is not a git repository. */
 const isRepository = spawnSync('git', ['rev-parse', 'HEAD'], { cwd: REPOSITORY }).status === 0
 
-function emptyProject(): ForeignProject {
+/** A concurrent test passes the `onTestFinished` of its context. */
+function emptyProject(whenFinished: TestContext['onTestFinished'] = onTestFinished): ForeignProject {
   const project = new ForeignProject()
-  onTestFinished(() => project.remove(), SLOW.timeout)
+  whenFinished(() => project.remove(), SLOW.timeout)
   return project
 }
 
-describe.skipIf(!isRepository)('a clone', () => {
+describe.skipIf(!isRepository)('the last commit', () => {
   const clone = new ForeignProject()
   /** npx links the clone into npm's cache. This directory is a cache that shares only the downloads with the real one. */
   const home = new ForeignProject()
@@ -42,7 +43,7 @@ describe.skipIf(!isRepository)('a clone', () => {
       .map((file) => [file, statSync(join(dir, file)).mtimeMs])
   let tarball = ''
 
-  test('npx_beforeAnythingIsInstalled_waitsForAnotherBuild_thenSetsUp', SLOW, async () => {
+  test.concurrent('npx_beforeAnythingIsInstalled_waitsForAnotherBuild_thenSetsUp', SLOW, async () => {
     expect(await clone.run(['clone', '--quiet', REPOSITORY, '.'], { command: 'git' })).toMatchObject({ code: 0 })
     // This process stands for an `npm start` that is still installing, and is then interrupted.
     clone.write('.build-lock', String(process.pid))
@@ -55,6 +56,21 @@ describe.skipIf(!isRepository)('a clone', () => {
     const works = { code: 0, out: `${manifestOf(REPOSITORY).version}\n` }
     expect(await running, log()).toMatchObject(works)
     expect(await npx('--version')).toEqual({ ...works, err: '' })
+  })
+
+  // This test is independent of the previous one. Each keeps about one core busy, so they run side by side.
+  test.concurrent('gitInstall_withIgnoreScripts_saysWhatToRun', SLOW, async (context) => {
+    const project = emptyProject(context.onTestFinished)
+    await project.npm(['init', '-y'])
+    await project.npm(['install', '--prefer-offline', '--ignore-scripts', GIT_URL], SLOW.timeout)
+    project.write('imported.mjs', `import { connect } from 'coppice'`)
+    project.write('required.cjs', `require('coppice/embedded')`)
+    // Some versions of npm run `prepare` of a git dependency in spite of the flag.
+    const isBuilt = existsSync(join(project.dir, 'node_modules/coppice/dist'))
+    const failure = (text: string) => (isBuilt ? { code: 0 } : { code: 1, err: expect.stringContaining(text) })
+    for (const file of ['imported.mjs', 'required.cjs'])
+      expect(await project.run([file])).toMatchObject(failure('ignore-scripts-skipped-the-build--run-npx-coppice'))
+    expect(await project.run(['coppice', '--version'], { command: 'npx' })).toMatchObject(failure('npm pack'))
   })
 
   test('laterCommands_leaveTheFilesOfARunningClusterAlone', SLOW, async () => {
@@ -117,18 +133,4 @@ describe.skipIf(!isRepository)('a clone', () => {
       }
     })
   })
-})
-
-test.skipIf(!isRepository)('gitInstall_withIgnoreScripts_saysWhatToRun', SLOW, async () => {
-  const project = emptyProject()
-  await project.npm(['init', '-y'])
-  await project.npm(['install', '--prefer-offline', '--ignore-scripts', GIT_URL], SLOW.timeout)
-  project.write('imported.mjs', `import { connect } from 'coppice'`)
-  project.write('required.cjs', `require('coppice/embedded')`)
-  // Some versions of npm run `prepare` of a git dependency in spite of the flag.
-  const isBuilt = existsSync(join(project.dir, 'node_modules/coppice/dist'))
-  const failure = (text: string) => (isBuilt ? { code: 0 } : { code: 1, err: expect.stringContaining(text) })
-  for (const file of ['imported.mjs', 'required.cjs'])
-    expect(await project.run([file])).toMatchObject(failure('ignore-scripts-skipped-the-build--run-npx-coppice'))
-  expect(await project.run(['coppice', '--version'], { command: 'npx' })).toMatchObject(failure('npm pack'))
 })
