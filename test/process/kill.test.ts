@@ -32,6 +32,8 @@ async function killRounds(label: string, rounds: number, victims: () => Promise<
   let shippedBytes = 0
   for (let round = 0; round < rounds; round++) {
     await load.moreWrites()
+    // A stall under the load may have cost the group a member.
+    await cluster.whole()
     const killed = await victims()
     const { epoch } = (await cluster.view()).state
     load.writeGap.take()
@@ -72,7 +74,7 @@ test('primaryKilled_twentyTimes_writesGoOn_nothingLostOrDoneTwice', async () => 
 }, 360_000)
 
 test('backupKilled_writesGoOn_nothingLostOrDoneTwice', async () => {
-  await killRounds('backup killed', 2, async () => [(await cluster.members())[2]!])
+  await killRounds('backup killed', 2, async () => [(await cluster.members()).at(-1)!])
 })
 
 test('configLeaderKilled_noReadFails', async () => {

@@ -10,7 +10,7 @@ let cluster: Cluster
 const dir = mkdtempSync(join(tmpdir(), 'coppice-kv-'))
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ replicas: 3 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
   const db = await cluster.connect()
   await Promise.all(Array.from({ length: 12 }, (_, i) => db.kv.put(`list/${String(i).padStart(2, '0')}`, `v${i}`)))
 })

@@ -12,7 +12,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'coppice-tree-'))
 let cluster: Cluster
 
 beforeAll(async () => {
-  cluster = await Cluster.start()
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
 })
 afterAll(async () => {
   await cluster?.stop()

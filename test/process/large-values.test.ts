@@ -57,11 +57,14 @@ test('largestValues_atOnce_arriveWhole_smallOperationsGoOn_whoRunsStaysAMember',
   expect(await db.kv.get('counter')).toBe(String(steps))
   // A busy machine may keep a member from running, and then it is rightly taken for silent.
   const { history, params } = (await cluster.view()).state
-  const stalled = cluster.replicas.filter((replica) => longestStallMs(replica) > params.failMs / 2)
-  const needless = history
-    .filter(({ epoch, cause }) => epoch > before && cause !== 'restore')
-    .filter(({ detail }) => !stalled.some(({ id }) => detail.includes(`${id} is silent`)))
-  expect(needless).toEqual([])
+  const needless = () => {
+    const stalled = cluster.replicas.filter((replica) => longestStallMs(replica) > params.failMs / 2)
+    return history
+      .filter(({ epoch, cause }) => epoch > before && cause !== 'restore')
+      .filter(({ detail }) => !stalled.some(({ id }) => detail.includes(`${id} is silent`)))
+  }
+  // A replica logs a stall only when the stall is over.
+  await expect.poll(needless, { timeout: 10_000 }).toEqual([])
 })
 
 test('valueAboveTheLimit_isRefusedBeforeItIsSent', async () => {

@@ -17,6 +17,10 @@ import { COMMAND } from './support/server-process.js'
 import { pause, until } from './support/wait.js'
 
 const SLOW = fileURLToPath(new URL('./support/slow-to-end.mjs', import.meta.url))
+/** For tests that wait for a lock to expire. With it, a running holder keeps its lock through a stall of two seconds. */
+const SHORT_TTL = '6s'
+/** For all other tests, in which the lock must not be lost. */
+const LONG_TTL = '60s'
 const dir = mkdtempSync(join(tmpdir(), 'coppice-lock-'))
 let cluster: EmbeddedCluster
 let db: Db
@@ -48,7 +52,7 @@ async function working(
   const file = join(dir, lock)
   let holder!: ChildProcess
   const shell = `${process.execPath} ${SLOW} ${file} ${endsInMs}; true`
-  const ran = runCommand(['--config', config, verb, lock, '--ttl', '4s', ...options, '--', 'sh', '-c', shell], {
+  const ran = runCommand(['--config', config, verb, lock, '--ttl', LONG_TTL, ...options, '--', 'sh', '-c', shell], {
     onStarted: (child) => (holder = child),
   })
   await until(`work under ${lock}`, () => existsSync(file))
@@ -87,13 +91,13 @@ test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
 )
 
 test('lockCommand_killed9_itsWorkEndsBeforeTheNextHolder', async () => {
-  const worker = await working('killed', 60_000)
+  const worker = await working('killed', 60_000, ['--ttl', SHORT_TTL])
   worker.holder.kill('SIGKILL')
   expect(await runsBesideTheNext('killed', worker)).toBe(false)
 })
 
 test('lockCommand_standsStill_itsWorkEndsBeforeTheNextHolder_andExitCodeIs4', async () => {
-  const worker = await working('stopped', 60_000)
+  const worker = await working('stopped', 60_000, ['--ttl', SHORT_TTL])
   worker.holder.kill('SIGSTOP')
   expect(await runsBesideTheNext('stopped', worker)).toBe(false)
   worker.holder.kill('SIGCONT')
@@ -101,7 +105,7 @@ test('lockCommand_standsStill_itsWorkEndsBeforeTheNextHolder_andExitCodeIs4', as
 })
 
 test.skipIf(process.platform !== 'linux')('lockCommand_stoppedByCtrlZ_itsWorkStandsStill_untilBothGoOn', async () => {
-  const worker = await working('paused', 0, ['--ttl', '60s'])
+  const worker = await working('paused', 0)
   worker.holder.kill('SIGTSTP')
   await until('the work to stand still', () => isPaused(worker.pid))
   await until('its holder to stand still', () => isPaused(worker.holder.pid!))
@@ -136,10 +140,13 @@ test('lockCommand_leavesSomethingInTheBackground_keepsTheLockForIt', async () =>
 /** Counts how often Ctrl-C reaches it. */
 const COUNTS = `
 let hits = 0
-process.on('SIGINT', () => hits++)
+const end = () => process.exit(hits === 1 ? 0 : 90 + hits)
+process.on('SIGINT', () => {
+  if (++hits === 1) setTimeout(end, 1_000)
+})
 process.stdin.once('data', (line) => {
   console.log('got ' + line)
-  setTimeout(() => process.exit(hits === 1 ? 0 : 90 + hits), 1_000)
+  setTimeout(end, 60_000)
   console.log('ready for Ctrl-C')
 })
 console.log('asks')`
@@ -184,7 +191,7 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each
     const lock = `own-group-${name}`
     const file = join(dir, lock)
     const shell = `echo $PPID > ${file}.holder; timeout -s KILL 30 ${process.execPath} ${SLOW} ${file} 60000; true`
-    const holder = `${process.execPath} ${COMMAND} --config ${config} lock ${lock} --ttl 4s --grace 300ms`
+    const holder = `${process.execPath} ${COMMAND} --config ${config} lock ${lock} --ttl ${SHORT_TTL} --grace 300ms`
     // The terminal outlives the holder.
     const terminal = spawn('/usr/bin/script', ['-qec', `${holder} -- sh -c '${shell}'; read line`, '/dev/null'], {
       env: { ...process.env, SHELL: '/bin/sh' },
@@ -254,7 +261,7 @@ test('electCommand_hangupThatItsCommandOutlived_campaignsAgainAfterALoss', async
   const file = join(dir, 'reloads')
   const shell = `[ -e ${file} ] && exit 7; trap 'touch ${file}.read' HUP; touch ${file}; while :; do sleep 0.1; done`
   let holder!: ChildProcess
-  const ran = runCommand(['--config', config, 'elect', 'reloads', '--ttl', '4s', '--', 'sh', '-c', shell], {
+  const ran = runCommand(['--config', config, 'elect', 'reloads', '--ttl', SHORT_TTL, '--', 'sh', '-c', shell], {
     onStarted: (child) => (holder = child),
   })
   await until('the first leadership', () => existsSync(file))

@@ -14,6 +14,8 @@ const CLIENTS = 5
 const LOCK = 'shared'
 const KEY = 'guarded'
 const TTL_MS = 1_000
+/** The ttl of `coppice lock` and `elect`. With it, a running holder keeps its lock through a stall of two seconds. */
+const COMMAND_TTL = '6s'
 let cluster: Cluster
 let db: Db
 
@@ -34,9 +36,11 @@ test('clientsKilledAndStopped_membersToo_fencesAndQueueAreRight', async () => {
   const all = [...using]
   await until('every client to hold it once', () => using.every((client) => client.times('held') > 0))
 
-  // A holder stands still for longer than its lock lasts, and goes on writing.
-  for (let i = 0; i < 3; i++) {
-    const stopped = using[i]!
+  const refusals = (): number => all.reduce((sum, client) => sum + client.times('fenced'), 0)
+  // A holder stands still for longer than its lock lasts, and goes on writing. It holds the lock for only 100 ms, so a
+  // signal may come after its last write.
+  for (let i = 0; i < 3 || (refusals() === 0 && i < 2 * CLIENTS); i++) {
+    const stopped = using[i % CLIENTS]!
     await stopped.holds()
     stopped.signal('SIGSTOP')
     await pause(TTL_MS * 2)
@@ -58,9 +62,11 @@ test('clientsKilledAndStopped_membersToo_fencesAndQueueAreRight', async () => {
   await primary.start()
   const { members } = (await cluster.view()).state
   const others = cluster.replicas.map(({ id }) => id).filter((id) => id !== members[0])
+  // The change is refused until the restarted server has reported to the config leader.
+  let requests = 0
   await until('a reconfiguration', async () => {
-    await cluster.admin.reconfigure(others.slice(0, 3), 'while-locked')
-    return true
+    const { ok } = await cluster.admin.reconfigure(others.slice(0, 3), `while-locked-${requests++}`)
+    return ok
   })
   await Promise.all(using.map((client) => client.holds()))
   const grants = (): number => all.reduce((sum, client) => sum + client.times('held'), 0)
@@ -71,19 +77,22 @@ test('clientsKilledAndStopped_membersToo_fencesAndQueueAreRight', async () => {
   expect(journal.grants).toBeGreaterThan(20)
   expect(record.writes.length).toBeGreaterThan(100)
   // Those that stood still were refused.
-  expect(all.reduce((sum, client) => sum + client.times('fenced'), 0)).toBeGreaterThan(0)
+  expect(refusals()).toBeGreaterThan(0)
 })
 
 test('lockCommand_stoppedPastItsTtl_itsCommandIsEndedAndExitCodeIs4', async () => {
   let holder: ChildProcess | undefined
   const begun: string[] = []
   const command = ['sh', '-c', 'echo $COPPICE_LOCK_TOKEN; sleep 600']
-  const ran = runCommand(['lock', 'cli', '--ttl', '1s', '--config', cluster.addresses.join(','), '--', ...command], {
-    onStarted: (child) => {
-      holder = child
-      child.stdout!.on('data', (data) => begun.push(String(data)))
+  const ran = runCommand(
+    ['lock', 'cli', '--ttl', COMMAND_TTL, '--config', cluster.addresses.join(','), '--', ...command],
+    {
+      onStarted: (child) => {
+        holder = child
+        child.stdout!.on('data', (data) => begun.push(String(data)))
+      },
     },
-  })
+  )
   await until('the command to run', () => begun.length > 0)
   holder!.kill('SIGSTOP')
   const next = await db.lock('cli', { timeout: '30s' })
@@ -105,7 +114,7 @@ test('electCommand_leaderStopped_nextLeads_andItCampaignsAgain', async () => {
         'elect',
         'boss',
         '--ttl',
-        '3s',
+        COMMAND_TTL,
         '--value',
         value,
         '--config',

@@ -83,14 +83,17 @@ testInNetwork('fourthMachine_standsBy', async () => {
   await fourth.start(['join'], `${lines.join}\n`)
   const status = await until('a spare', async () => {
     const now = await statusOn(fourth)
-    return now.processes.some(({ role }) => role === 'spare') ? now : undefined
+    // A member that has stalled is a spare too, until it or the new replica has filled its place.
+    const count = (...roles: string[]): number => now.processes.filter(({ role }) => roles.includes(role)).length
+    return now.members.length >= 3 && count('primary', 'backup') >= 3 && count('spare') > 0 ? now : undefined
   })
   expect(status.members).toHaveLength(3)
-  expect(status.processes.map(({ id }) => id)).toEqual(['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4'])
+  // Servers are listed in the order of their registration, and two hosts have joined at the same time.
+  expect(status.processes.map(({ id }) => id).sort()).toEqual(['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4'])
 })
 
 testInNetwork('joinLine_ofAnotherCa_saysNoSecret', async () => {
-  const wrong = lines.join.replace(/sha256:../, 'sha256:00')
+  const wrong = lines.join.replace(/sha256:../, (start) => (start === 'sha256:00' ? 'sha256:11' : 'sha256:00'))
   const stranger = new Machine(network!.on(4))
   await expect(stranger.start(['join', '--listen', `${network!.addressOf(4)}:7201`], wrong)).rejects.toThrow(
     'not trusted here',

@@ -18,7 +18,7 @@ beforeAll(async () => {
     'rules.mjs',
     "export default [{ name: 'budget', judge: ({ value }) => (value > 100 ? `over budget: ${value}` : undefined) }]",
   )
-  cluster = await Cluster.start({ replicas: 3 })
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
 })
 afterAll(async () => {
   delete process.env['COPPICE_MERGEABLES']

@@ -34,8 +34,12 @@ test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_an
   await Promise.all(machines.map((machine) => machine.stop()))
 
   await first.start(['run', '--listen', at(72, 0)])
-  const { out } = await first.coppice(['status', '--timeout', '2s'])
-  expect(out).toMatch(/it lacks a quorum\. Missing: c\d+, c\d+\./)
+  // Without a quorum the command waits out its timeout, so that is short. A server that has just started may miss it.
+  const out = await until('a status that names the missing config servers', async () => {
+    const status = await first.coppice(['status', '--timeout', '2s'])
+    expect(status.out).toMatch(/it lacks a quorum\. Missing: c\d+, c\d+\./)
+    return status.out
+  })
   for (const i of [1, 2]) expect(out).toContain(`no answer: ${at(71, i)}`)
   expect(out).toContain('start all of them with --peers')
   await first.stop()

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { runCommand } from './support/command.js'
+import { runCommand, type Ran } from './support/command.js'
 import { Dev } from './support/dev.js'
 import { until } from './support/wait.js'
 
@@ -30,8 +30,16 @@ const backupsOf = (id: string): string[] => {
 test('replicas_saveThemselves_tellHowOldTheNewestBackupIs_andKeepTheNewest', async () => {
   await until('backup of each', () => ['r1', 'r2', 'r3'].every((id) => backupsOf(id).length > 0))
   const first = backupsOf('r1')[0]!
-  const { out } = await runCommand(['backup', 'verify', join(dir, 'r1', first)])
-  expect(out).toMatch(/^whole: .*taken from r1/s)
+  // While r1 is not a member, its backups are taken from another replica. The newest file is the last to be removed.
+  const verified = new Map<string, Ran>()
+  await until('backup that was taken from r1', async () => {
+    const newest = backupsOf('r1').at(-1)!
+    if (!verified.has(newest)) verified.set(newest, await runCommand(['backup', 'verify', join(dir, 'r1', newest)]))
+    const { out, err } = verified.get(newest)!
+    expect(out, err).toMatch(/^whole: .*taken from r1/s)
+    return true
+  })
+  for (const { out, err } of verified.values()) expect(out, err).toMatch(/^whole: /)
   const address = dev.clusterJson.replicas.find(({ id }) => id === 'r1')!.address
   const metrics = await (await fetch(`http://${address}/metrics`)).text()
   expect(metrics).toMatch(/^coppice_backup_age_seconds\{.*\} \d/m)

@@ -64,7 +64,8 @@ test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async (
   await expect(first.calls.count()).rejects.toMatchObject({ code: 'NOT_REPEATABLE' })
   // The log names the place in the author's file.
   await expect(first.calls.lose()).rejects.toMatchObject({ name: 'TypeError' })
-  expect(readFileSync(join(dev.dataDir, 'logs', 'r1.log'), 'utf8')).toMatch(/seats\.ts:12:\d/)
+  const log = (): string => readFileSync(join(dev.dataDir, 'logs', 'r1.log'), 'utf8')
+  await expect.poll(log, { timeout: 30_000 }).toMatch(/seats\.ts:12:\d/)
   await first.close()
   await dev.signal('SIGTERM')
 

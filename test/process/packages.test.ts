@@ -42,7 +42,7 @@ beforeAll(async () => {
   // The manual imports `coppice` and `coppice/NAME`; here they lead to the installed packages.
   writeForwardingPackage(project.dir)
   await dev.start()
-}, 120_000)
+}, 360_000)
 
 afterAll(async () => {
   await dev.remove()

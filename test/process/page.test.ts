@@ -30,15 +30,22 @@ function shown(words: RegExp): Promise<RegExpExecArray> {
   return until(String(words), async () => words.exec(await page.innerText('body')) ?? undefined)
 }
 
+/** Waits until the headline names the same primary as `coppice status`. */
+function agreedPrimary(): Promise<string> {
+  return until('a primary on which the page and the command agree', async () => {
+    const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out) as { members: string[] }
+    const headline = await page.innerText('#headline')
+    return headline.includes(`${members[0]} is the primary`) ? members[0] : undefined
+  })
+}
+
 test.skipIf(BROWSER === undefined)('page_primaryKilledByItsButton_showsWhoLeadsNow', async () => {
   const [, first] = await shown(/Healthy: (r\d) is the primary/)
   await page.getByRole('button', { name: `Kill ${first}` }).press('Enter')
   await shown(new RegExp(`${first} was killed`))
-  const [, next] = await shown(new RegExp(`(?!${first})(r\\d) is the primary`))
-  await shown(/epoch 2: primary r\d.*because a server failed/)
-  await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d\)/)
-  const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
-  expect(members[0]).toBe(next)
+  await shown(new RegExp(`epoch \\d+: primary (?!${first})r\\d.*because a server failed: .*${first} `))
+  await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d+\)/)
+  expect(await agreedPrimary()).not.toBe(first)
   expect(problems).toEqual([])
 })
 
@@ -46,7 +53,7 @@ test.skipIf(BROWSER === undefined)('page_aMemberMadeLeaderByItsButton_leads', as
   const [, first] = await shown(/Healthy: (r\d) is the primary/)
   const another = page.getByRole('button', { name: /^Make primary r\d$/ }).first()
   const [, next] = /(r\d)$/.exec((await another.getAttribute('aria-label'))!)!
-  await another.press('Enter')
+  await page.getByRole('button', { name: `Make primary ${next}` }).press('Enter')
   await shown(new RegExp(`Healthy: ${next} is the primary`))
   expect(next).not.toBe(first)
   const { members } = JSON.parse((await dev.coppice(['status', '-o', 'json'])).out)
@@ -65,11 +72,14 @@ test.skipIf(BROWSER === undefined)('page_showsWhatTheMetricsCount_andNamesAsText
   await shown(new RegExp(`${name}\\s+by token ${lock.token}: \\S+\\s+1`))
   await shown(new RegExp(`${name}\\s+10 s\\s+1`))
   await shown(/Watchers\s+3\s/)
-  const metrics = await Promise.all(
-    dev.clusterJson.replicas.map(async ({ address }) => (await fetch(`http://${address}/metrics`)).text()),
-  )
-  const watchers = metrics.map((text) => Number(/^coppice_watchers\{.*\} (\d+)$/m.exec(text)![1]))
-  expect(watchers.reduce((x, y) => x + y)).toBe(3)
+  const watchers = async (): Promise<number> => {
+    const metrics = await Promise.all(
+      dev.clusterJson.replicas.map(async ({ address }) => (await fetch(`http://${address}/metrics`)).text()),
+    )
+    return metrics.reduce((sum, text) => sum + Number(/^coppice_watchers\{.*\} (\d+)$/m.exec(text)![1]), 0)
+  }
+  // A watch that moves to another member is briefly counted twice, or not at all.
+  await expect.poll(watchers, { timeout: 30_000 }).toBe(3)
   waiting.abort()
   await next
   await db.close()
