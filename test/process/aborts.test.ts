@@ -8,6 +8,7 @@ import type { Clerk } from '@coppice/clerk'
 import { connect, CoppiceError, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
+import type { ServerProcess } from './support/server-process.js'
 import { pause, until } from './support/wait.js'
 
 let cluster: Cluster
@@ -46,9 +47,13 @@ test('connect_configServersHang_abortedOrTimedOut', async () => {
 
 /**
  * Forty writes, half of them aborted, half timed out, while the primary hangs. What they were is
- * asked afterwards, and looked at.
+ * asked afterwards, and looked at. Returns the primary that hung.
  */
-async function writesInTrouble(db: Db, label: string, heal: () => Promise<void>): Promise<void> {
+async function writesInTrouble(
+  db: Db,
+  label: string,
+  heal: (primary: ServerProcess) => Promise<void>,
+): Promise<ServerProcess> {
   await db.kv.put(`${label}/first`, 'x')
   const primary = await cluster.primary()
   primary.signal('SIGSTOP')
@@ -72,7 +77,7 @@ async function writesInTrouble(db: Db, label: string, heal: () => Promise<void>)
     expect(error.epoch).toBeGreaterThan(0)
   })
   expect(getEventListeners(controller.signal, 'abort')).toEqual([])
-  await heal()
+  await heal(primary)
   const outcomes = await Promise.all(errors.map(async (error) => (await db.resolve(error, { timeout: '60s' })).outcome))
   const values = await db.kv.getMany(
     errors.map((_, i) => `${label}/${i}`),
@@ -80,23 +85,22 @@ async function writesInTrouble(db: Db, label: string, heal: () => Promise<void>)
   )
   expect(outcomes).toEqual(values.map((value) => (value === 'v' ? 'applied' : 'not-applied')))
   process.stdout.write(`  ${label}: ${outcomes.filter((outcome) => outcome === 'applied').length} of 40 were applied\n`)
+  return primary
 }
 
 test('writes_primaryHangsForAWhile_resolveSaysWhatTheyWere', async () => {
   await cluster.whole()
-  const primary = await cluster.primary()
   const db = await connect(cluster.addresses)
-  await writesInTrouble(db, 'hung', async () => primary.signal('SIGCONT'))
+  await writesInTrouble(db, 'hung', async (primary) => primary.signal('SIGCONT'))
   await db.close()
 })
 
 test('writes_primaryDies_resolveSaysWhatTheyWereAfterTheFailover', async () => {
   await cluster.whole()
-  const primary = await cluster.primary()
   const db = await connect(cluster.addresses)
-  await writesInTrouble(db, 'dead', () => primary.kill())
+  const killed = await writesInTrouble(db, 'dead', (primary) => primary.kill())
   await db.close()
-  await primary.start()
+  await killed.start()
 })
 
 const CALLS = 100_000
@@ -171,13 +175,15 @@ test('aborted_hundredThousandCalls_leaveNoHandleAndNoMemory', async () => {
     })
   }
   await round(10_000)
-  // A member that has just come back is connected to.
+  // The client has a socket for each member, so the handles are counted while it knows a complete group.
+  await cluster.whole()
+  await db.kv.put('aborted/other', 'v')
   let calm = ''
   await until('a calm client', async () => {
     const seen = calm
     calm = JSON.stringify(resources())
     await pause(500)
-    return seen === calm
+    return seen === calm && clerk.configuration?.members.length === cluster.wanted
   })
   const before = { resources: resources(), heap: heapBytes() }
   await round(CALLS)

@@ -12,6 +12,8 @@ import { until } from './support/wait.js'
 const PROMTOOL = findTool('promtool')
 /** The cluster has one config server and one replica. */
 const NO_REDUNDANCY = ['CoppiceSingleCopy', 'CoppiceTooFewConfigServers']
+/** A scrape during an election or a failover would fire further alerts. */
+const SERVING = [/^coppice_config_leader\{.* 1$/m, /^coppice_replica_up\{.* 1$/m, /^coppice_primary\{.* 1$/m]
 const dev = new Dev()
 const dir = mkdtempSync(join(tmpdir(), 'coppice-backup-alerts-'))
 const phases: Phase[] = []
@@ -28,7 +30,8 @@ function scrapeWhen(pattern: RegExp): Promise<Scrapes> {
       const bodies = await Promise.all(
         dev.servers.map(async ({ address }) => [address, await (await fetch(`http://${address}/metrics`)).text()]),
       )
-      return bodies.some(([, body]) => pattern.test(body!)) && Object.fromEntries(bodies)
+      const isShown = (each: RegExp): boolean => bodies.some(([, body]) => each.test(body!))
+      return [pattern, ...SERVING].every(isShown) && Object.fromEntries(bodies)
     },
     120_000,
   )

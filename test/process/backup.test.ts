@@ -74,11 +74,14 @@ test('restore_goesOnWithTheSameState_andGivesNoNumberTwice', async () => {
   expect(later).toBeGreaterThan(Math.max(fence, 2 ** 44))
   const old = anew.kv.watch('', { from: charged.version })[Symbol.asyncIterator]()
   await expect(old.next()).rejects.toMatchObject({ code: 'COMPACTED' })
+  // The next test watches the log grow, which the renewals of this client's lock would also cause.
+  await anew.close()
 })
 
 test('backup_ofTheOnlyMemberLeft_hasAllThatItHad_alsoWhatNobodyAnswered', async () => {
   const db = await cluster.connect()
   await db.kv.put('answered', 'yes')
+  await cluster.whole()
   const [, other, left] = await cluster.members()
   const end = async (): Promise<number> => (await cluster.admin.status(left!.address, 'replica')).nextIndex
   // Nobody can replace the member that holds up the write.

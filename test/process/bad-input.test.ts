@@ -19,6 +19,7 @@ let cluster: Cluster
 let db: Db
 let bystander: Load
 let pids: readonly number[]
+let otherCluster: Cluster | undefined
 
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 4 })
@@ -26,7 +27,9 @@ beforeAll(async () => {
   bystander = new Load(await cluster.connect(), 'bystander', 3, [await cluster.connect()])
   pids = cluster.processes.map(({ pid }) => pid)
 })
-afterAll(() => cluster?.stop())
+afterAll(async () => {
+  await Promise.all([cluster?.stop(), otherCluster?.stop()])
+})
 beforeEach(async () => {
   // Whatever the test before did: the load goes on, on the same processes.
   await bystander.moreWrites(20)
@@ -39,7 +42,7 @@ async function target(kind: (typeof KIND)[number]): Promise<ServerProcess> {
 }
 
 function coppice(...args: string[]): Promise<Ran> {
-  return runCommand([...args, '--config', cluster.addresses.join(',')])
+  return runCommand([...args, '--config', cluster.addresses.join(','), '--timeout', '60s'])
 }
 
 /** The hello was exchanged. */
@@ -121,7 +124,12 @@ test('reconfigureTo_unknownServer_isNotFoundByName', async () => {
   // Past the command's own look: the config service says so too.
   const { epoch } = (await cluster.view()).state
   const result = await cluster.admin.reconfigure(['r1', 'nobody', 'r2'], 'to-nobody')
-  expect(result).toMatchObject({ ok: false, epoch, message: expect.stringContaining('nobody') })
+  expect(result).toMatchObject({ ok: false, message: expect.stringContaining('nobody') })
+  // A failover may start an epoch at any time, but the request has started none.
+  const after = (await cluster.view()).state
+  expect(result.epoch).toBeGreaterThanOrEqual(epoch)
+  expect(result.epoch).toBeLessThanOrEqual(after.epoch)
+  expect(after.history.filter(({ cause }) => cause === 'operator')).toEqual([])
 })
 
 test('reconfigureTo_duplicateServer_isUsageErrorByName', async () => {
@@ -202,21 +210,18 @@ test('dataDirOfAnotherCluster_atConfigServer_isNamed', async () => {
   expect({ code, words }).toEqual({ code: 1, words: expect.stringMatching(/data directory .* cluster/) })
 })
 
-/** With a second, small cluster whose only replica was stopped in order. */
+/** With a second, small cluster whose only replica was stopped in order. The tests share that cluster. */
 async function inDirOf<T>(work: (other: Cluster) => Promise<T>): Promise<T> {
-  const other = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
-  try {
-    await other.replicas[0]!.stop()
-    return await work(other)
-  } finally {
-    await other.stop()
-  }
+  otherCluster ??= await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
+  await otherCluster.replicas[0]!.stop()
+  return work(otherCluster)
 }
 
 test('flippedByteInTheLog_isReported_andTheOthersGoOn', async () => {
   const mark = `flip-me-${Math.random()}`
+  await cluster.whole()
   await db.kv.put('flipped', mark)
-  const backup = (await cluster.members())[2]!
+  const backup = (await cluster.members()).at(-1)!
   await backup.kill()
   expect(flip(backup.dataDir, mark)).toBeGreaterThan(0)
   const { code, words } = await backup.runToEnd()

@@ -9,10 +9,15 @@ import { Cluster } from './support/cluster.js'
 import { until, within } from './support/wait.js'
 
 const CLIENT = fileURLToPath(new URL('./support/bank-client.mjs', import.meta.url))
+/** The ttl of the dying clients' locks, which the surviving client waits out. */
 const LOCK_TTL = '1s'
+/** The surviving client must keep its locks through a stall of the host. */
+const SURVIVOR_LOCK_TTL = '30s'
 const START = 100
 const ACCOUNTS = ['a', 'b', 'c', 'd']
 const TOTAL = START * ACCOUNTS.length
+/** A dying client takes 1 from its account at each crash point, and reaches the later points only if that is there. */
+const RESERVES: Readonly<Record<string, number>> = { b: CRASH_POINTS.length, d: CRASH_POINTS.length }
 let cluster: Cluster
 let db: Db
 
@@ -31,14 +36,17 @@ test('crashPoints_areSeven', () => {
 test.each(CRASH_POINTS)('clientsKilled_%s_moneyAndLocksAreRight', async (point) => {
   // The other client goes on with the same accounts, against the direction of the dying ones, while
   // two of them die.
-  const bank = db.bank({ lockTtl: LOCK_TTL })
+  const bank = db.bank({ lockTtl: SURVIVOR_LOCK_TTL })
   let done = false
   let transfers = 0
   const other = (async () => {
     for (let i = 0; !done || transfers === 0; i++) {
       const source = ACCOUNTS[i % ACCOUNTS.length]!
       const target = ACCOUNTS[(i + 1 + (i % 3)) % ACCOUNTS.length]!
-      const { ok } = await bank.transfer(source, target, 1 + (i % 60))
+      const amount = 1 + (i % 60)
+      const reserve = RESERVES[source]
+      if (reserve !== undefined && (await bank.balance(source))! - amount < reserve) continue
+      const { ok } = await bank.transfer(source, target, amount)
       if (ok) transfers++
     }
   })()

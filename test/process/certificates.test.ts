@@ -56,7 +56,7 @@ async function startCluster(): Promise<Server[]> {
   const configServers = servers.filter(({ role }) => role === 'config').map(({ id, address }) => ({ id, address }))
   const addresses = configServers.map(({ address }) => address)
   for (const { id, role, address, credentials } of servers) {
-    const admin = connectAdmin(addresses, {}, secureDial({ credentials }))
+    const admin = connectAdmin(addresses, PATIENT, secureDial({ credentials }))
     const kept = await keepCertificates({
       dataDir: join(dir, id),
       credentials,
@@ -119,13 +119,13 @@ test('calls_whileCertificatesAndTheirCaChange_doNotFail', { timeout: 600_000 }, 
     expect(serial).toBe(each.credentials.serial)
   }
 
-  const admin = connectAdmin(url, {}, secureDial({ credentials }))
+  const admin = connectAdmin(url, PATIENT, secureDial({ credentials }))
   const { state } = await admin.getGroup()
   admin.close()
   const { cas, missing } = await replaceAuthority(credentials, state, { do: 'begin' }, () => undefined)
   expect(missing).toEqual([])
   const before = calls
-  await expect.poll(() => calls).toBeGreaterThan(before + 100)
+  await expect.poll(() => calls, { timeout: 60_000 }).toBeGreaterThan(before + 100)
   isOver = true
   await working
 

@@ -44,6 +44,15 @@ async function call(dev: Dev, group: string, name: string, input: number | null 
   return calls[name]!(input).finally(() => db.close())
 }
 
+/** A replica loads its additional groups in the background. Without `only`, waits for all groups. */
+function untilServing(dev: Dev, only?: string): Promise<unknown> {
+  return until(`a primary in ${only ?? 'every group'}`, async () => {
+    const listed: { group: string; hasPrimary: number }[] = await json(dev, 'group', 'ls')
+    const groups = listed.filter(({ group }) => only === undefined || group === only)
+    return groups.length > 0 && groups.every(({ hasPrimary }) => hasPrimary === 1)
+  })
+}
+
 beforeAll(async () => {
   for (const name of ['counter.mjs', 'client.mjs']) writeFileSync(file(name), source(1))
   await old.start(SMALL, { COPPICE_MACHINES: dir })
@@ -117,6 +126,7 @@ test('logOfTwoVersions_isRestored_withTheNewestSourceOnly_orWithNoSourceAtAll', 
   writeFileSync(file('counter.mjs'), source(2))
   await old.start([], { COPPICE_MACHINES: dir })
   await until('the upgrade', async () => (await call(old, 'bank', 'read')).sum === 1_110)
+  await untilServing(old)
   await json(old, 'backup', file('upgraded.backup'))
   await json(old, 'group', 'create', 'bank-2', '--restore', file('upgraded.backup'), '--source', 'bank')
   expect((await call(old, 'bank-2', 'read')).sum).toBe(1_110)
@@ -130,5 +140,6 @@ test('logOfTwoVersions_isRestored_withTheNewestSourceOnly_orWithNoSourceAtAll', 
   await json(restored, 'backup', 'extract', file('upgraded.backup'), file('archives'))
   await restored.start([...SMALL, '--restore', file('upgraded.backup')], { COPPICE_MACHINES: file('archives') })
   expect((await until('the restored group', () => call(restored, 'bank', 'read'))).sum).toBe(1_110)
+  await untilServing(restored, 'orders')
   expect((await restored.coppice(['--group', 'orders', 'kv', 'get', 'a'])).out.trim()).toBe('1')
 })

@@ -43,19 +43,22 @@ test('mistakes_areNamed_andChangeNothing', async () => {
     code: 4,
     err: expect.stringContaining('c2 is already a config server'),
   })
-  expect(await configsvc('add', `r1=127.0.0.1:1`)).toMatchObject({
+  const replica = await cluster.primary()
+  expect(await configsvc('add', `${replica.id}=127.0.0.1:1`)).toMatchObject({
     code: 4,
-    err: expect.stringContaining('the id r1 is already used by a replica'),
+    err: expect.stringContaining(`the id ${replica.id} is already used by a replica`),
   })
+  // The first change fails after five seconds, which may be too short to start another command.
+  const another = { add: { id: 'c8', address: '127.0.0.1:2' }, remove: null }
   const [unreachable, second] = await Promise.all([
     configsvc('add', spare),
     until('the first change to be under way', async () => {
       const { note } = await cluster.admin.status((await cluster.leader()).address, 'config')
       return note.includes('add c9')
-    }).then(() => configsvc('add', 'c8=127.0.0.1:2')),
+    }).then(() => cluster.admin.changeConfigServers(another, 'add-c8')),
   ])
   expect(unreachable).toMatchObject({ code: 4, err: expect.stringContaining('c9 does not answer at 127.0.0.1:1') })
-  expect(second).toMatchObject({ code: 4, err: expect.stringContaining('another change of the config servers') })
+  expect(second).toMatchObject({ ok: false, message: expect.stringContaining('another change of the config servers') })
   expect((await cluster.view()).state.configServers.map(({ id }) => id)).toEqual(['c1', 'c2', 'c3'])
 })
 
@@ -96,22 +99,32 @@ test('allConfigServersReplaced_oneByOne_underLoad_noCallFails', async () => {
 
   // One that follows, killed in the middle of the change: between its replacement's coming and its
   // going.
-  const leader = await cluster.leader()
-  const [follower, other] = cluster.configServers.filter((server) => server !== leader) as [
-    ServerProcess,
-    ServerProcess,
-  ]
   const c4 = await cluster.joinConfigServer('c4', first)
   expect(await noteOf(c4)).toContain('c4 has no vote until it is added')
-  leader.onEvent = ({ event }) => {
-    if (event === 'configServersChanged') void follower.kill()
+  const leading = await cluster.leader()
+  const follower = cluster.configServers.find((server) => server !== leading)!
+  const remaining = cluster.configServers.filter((server) => server !== follower && server !== c4)
+  // A stall may move the lead, so any server may report the change.
+  for (const server of cluster.configServers) {
+    server.onEvent = ({ event }) => {
+      if (event === 'configServersChanged') void follower.kill()
+    }
   }
-  expect(await replace(follower, c4)).toEqual([leader.id, other.id, 'c4'].sort())
-  expect(follower.isRunning).toBe(false)
+  expect(await replace(follower, c4)).toEqual([...remaining.map(({ id }) => id), 'c4'].sort())
+  expect(await within('end of the follower', follower.ending)).toMatchObject({ signal: 'SIGKILL' })
   await load.moreWrites()
 
   // The leader itself.
   const c5 = await cluster.joinConfigServer('c5', first)
+  const leader = await until('one of the first config servers as the leader', async () => {
+    const found = await cluster.leader()
+    if (found !== c4) return found
+    // A leader that is stopped hands the lead over.
+    await c4.stop()
+    await c4.start()
+    return undefined
+  })
+  const other = remaining.find((server) => server !== leader)!
   const elected = leaderAfter(leader)
   let removedAt = 0
   leader.onEvent = ({ event }) => {

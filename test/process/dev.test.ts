@@ -7,7 +7,7 @@ import { allGone, Dev, isAlive } from './support/dev.js'
 import { until } from './support/wait.js'
 
 const dev = new Dev()
-beforeAll(() => dev.start())
+beforeAll(() => dev.start(['--restart-after', '200ms']))
 afterAll(() => dev.remove())
 
 interface Status {
@@ -32,18 +32,16 @@ async function status(): Promise<Status> {
 }
 
 test('status_everyProcessWithRoleAndPid', async () => {
-  const { processes } = await until('roles', async () => {
+  // "ready" means that the first epoch is chosen. The spare's registration and the primary's lease may come later.
+  const { processes } = await until('all roles, and a lease of the primary', async () => {
     const now = await status()
-    return now.processes.filter(({ role }) => role === 'backup').length === 2 ? now : undefined
+    const roles = now.processes.map(({ role }) => role)
+    expect(roles.sort()).toEqual(['backup', 'backup', 'configsvc', 'configsvc', 'leader', 'primary', 'spare'])
+    expect(now.processes.find(({ role }) => role === 'primary')!.lease).not.toBe('none')
+    return now
   })
   expect(processes.map(({ id }) => id)).toEqual(['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4'])
-  const roles = processes.map(({ role }) => role)
-  expect(roles.filter((role) => role === 'leader' || role === 'configsvc')).toHaveLength(3)
-  expect(roles.filter((role) => role === 'leader')).toHaveLength(1)
-  expect(roles.filter((role) => role === 'primary')).toHaveLength(1)
-  expect(roles.filter((role) => role === 'spare')).toHaveLength(1)
   expect(processes.map(({ pid }) => pid).sort()).toEqual(dev.servers.map(({ pid }) => pid).sort())
-  for (const { id, role, lease } of processes) if (role === 'primary') expect(lease, id).not.toBe('none')
 })
 
 test('kv_fromTheShell', async () => {

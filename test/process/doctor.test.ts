@@ -59,7 +59,8 @@ const finding = (name: string, cause: string, next: string) =>
   })
 
 test('healthyCluster_nothingIsFound', async () => {
-  expect(await fromAfar()).toEqual([])
+  // On a busy host, a new cluster may have an election, a failover or a slow disk write to report at first.
+  await expect.poll(() => fromAfar(), { timeout: 90_000 }).toEqual([])
 })
 
 test('programThatEndsNoWatches', async () => {
@@ -125,7 +126,12 @@ test('addressesOfTwoClusters_ofNone_andOfARemovedConfigServer', async () => {
   await until('a cluster of its own', () => other.events.some(({ event }) => event === 'formed'))
   const removed = cluster.configServers[2]!
   const change = { add: null, remove: removed.id }
-  await until('one config server less', async () => (await cluster.admin.changeConfigServers(change, 'less')).ok)
+  // The change is refused until the restarted servers answer the leader, and a refusal is stored under its request id.
+  let requests = 0
+  await until(
+    'one config server less',
+    async () => (await cluster.admin.changeConfigServers(change, `less-${++requests}`)).ok,
+  )
   expect(await fromAfar(address)).toEqual(
     expect.arrayContaining([
       finding('address', `to two clusters: c1 .* answers at ${address}`, `Remove ${address} from --config`),
