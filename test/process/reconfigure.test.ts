@@ -9,7 +9,7 @@ let cluster: Cluster
 
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 6 })
-})
+}, 180_000)
 afterAll(() => cluster?.stop())
 
 test('reconfigureToOtherReplicas_underLoad_noCallFails_readsGoOn', async () => {
@@ -18,8 +18,7 @@ test('reconfigureToOtherReplicas_underLoad_noCallFails_readsGoOn', async () => {
   const load = new Load(db, 'moved', 64, readers)
   for (let round = 0; round < 3; round++) {
     await load.moreWrites()
-    const { epoch, members } = (await cluster.view()).state
-    const to = cluster.replicas.map(({ id }) => id).filter((id) => !members.includes(id))
+    const { epoch, spares: to } = await cluster.settled()
     load.writeGap.take()
     load.readGap.take()
     const { code, out, err } = await runCommand([
@@ -38,7 +37,8 @@ test('reconfigureToOtherReplicas_underLoad_noCallFails_readsGoOn', async () => {
     await load.moreWrites()
     const gaps = [load.writeGap.take(), load.readGap.take()]
     process.stdout.write(`  moved to ${to.join(', ')}: write pause ${gaps[0]} ms, longest read gap ${gaps[1]} ms\n`)
-    await cluster.whole(to)
+    expect(await cluster.membersIn(answer.epoch)).toEqual(to)
+    await cluster.whole()
   }
   await load.finish()
 })
@@ -49,8 +49,8 @@ test('replicaVerbs_tryAndUndo', async () => {
     expect({ code, err }, args.join(' ')).toEqual({ code: 0, err: '' })
     return JSON.parse(out) as Record<string, unknown>
   }
-  const { members, epoch } = (await cluster.view()).state
-  const [spare] = cluster.replicas.map(({ id }) => id).filter((id) => !members.includes(id))
+  const { members, epoch, spares } = await cluster.settled()
+  const [spare] = spares
   const more = [...members, spare!]
   const tried = await json('replica', 'add', spare!, '--dry-run')
   expect(tried).toMatchObject({ dryRun: true, before: members, after: more, problem: null })

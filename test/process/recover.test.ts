@@ -18,16 +18,16 @@ beforeAll(async () => {
   config = cluster.configServers[0]!
   const db = await cluster.connect()
   await db.kv.put('early', '1')
-  former = (await cluster.members())[2]!
+  former = cluster.byId((await cluster.settled()).members[2]!)
   await former.kill()
-  await until('a spare in its place', async () => {
-    const members = await cluster.members()
-    return members.length === 3 && !members.includes(former)
-  })
+  // A spare takes its place.
+  await cluster.settled()
   await db.kv.put('late', '2')
-  const members = await cluster.members()
-  member = members[1]!
-  spare = cluster.replicas.find((each) => each !== former && !members.includes(each))!
+  const { epoch, members, spares } = await cluster.settled()
+  member = cluster.byId(members[1]!)
+  spare = cluster.byId(spares[0]!)
+  // The recovery reads the newest epoch from this server, which need not have been in the quorum that chose it.
+  await until('the epoch at c1', async () => (await cluster.admin.status(config.address, 'config')).epoch >= epoch)
   await db.close()
 }, 300_000)
 afterAll(async () => {

@@ -49,7 +49,7 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
   const at: Record<string, string> = {}
   for (const id of [...CONFIG_SERVERS, ...REPLICAS]) at[id] = await freeAddress()
   const config = CONFIG_SERVERS.map((id) => at[id]!)
-  const stops = new Map<string, () => Promise<unknown>>()
+  const stops = new Map<string, (signal: NodeJS.Signals) => Promise<unknown>>()
   let log = ''
   function start(id: string, release: keyof typeof commands): void {
     const role = CONFIG_SERVERS.includes(id)
@@ -60,12 +60,13 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
     const child = spawn(process.execPath, args, { cwd, env: withoutSettings() })
     for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (log += data))
     const ended = once(child, 'close')
-    stops.set(id, () => (child.kill('SIGTERM'), within(`end of ${id}`, ended)))
+    stops.set(id, (signal) => (child.kill(signal), within(`end of ${id}`, ended)))
   }
   const clients: { close(): unknown }[] = []
   onTestFinished(async () => {
     await Promise.all(clients.map((client) => client.close()))
-    await Promise.all([...stops.values()].map((stop) => stop()))
+    // After SIGTERM the replicas would wait to leave their groups, which have no config servers any more.
+    await Promise.all([...stops.values()].map((stop) => stop('SIGKILL')))
     rmSync(scratch, { recursive: true, force: true })
   }, 90_000)
 
@@ -97,7 +98,7 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
 
   const steps = ['c1 today', 'r1 today', 'r1 released', 'r2 today', 'c2 today', 'r1 today', 'c3 today', 'r3 today']
   for (const [id, release] of steps.map((step) => step.split(' ') as [string, keyof typeof commands])) {
-    await stops.get(id)!()
+    await stops.get(id)!('SIGTERM')
     start(id, release)
     await whole(admins)
     await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])

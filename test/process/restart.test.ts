@@ -1,6 +1,9 @@
 // `coppice restart`: every process of a cluster is replaced under load, and no caller notices; what
 // is not whole is not touched.
+import { existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { connectAdmin, type AdminClient } from '@coppice/clerk'
 import { connect, type Db } from '@coppice/vkv'
 import { Dev } from './support/dev.js'
 import { Load } from './support/load.js'
@@ -8,15 +11,16 @@ import { until } from './support/wait.js'
 
 const dev = new Dev()
 let db: Db
+let admin: AdminClient
 
 beforeAll(async () => {
   await dev.start(['--spares', '0'])
-  db = await connect(
-    dev.clusterJson.configServers.map(({ address }) => address),
-    { timeout: '30s' },
-  )
+  const addresses = dev.clusterJson.configServers.map(({ address }) => address)
+  db = await connect(addresses, { timeout: '30s' })
+  admin = connectAdmin(addresses, { timeout: '30s' })
 })
 afterAll(async () => {
+  admin?.close()
   await db?.close()
   await dev.remove()
 })
@@ -24,8 +28,12 @@ afterAll(async () => {
 function pidById(): Map<string, number> {
   return new Map(dev.servers.map(({ id, pid }) => [id, pid]))
 }
-function members(): Promise<string[]> {
-  return dev.coppice(['status', '-o', 'json']).then(({ out }) => (JSON.parse(out) as { members: string[] }).members)
+/** Waits for all three: a stall may just have caused a failover. */
+function members(): Promise<readonly string[]> {
+  return until('three members', async () => {
+    const { state } = await admin.getGroup()
+    return state.members.length === 3 && state.members
+  })
 }
 
 test('dryRun_printsThePlan_andTouchesNothing', async () => {
@@ -47,6 +55,7 @@ test('wholeCluster_underLoad_noCallFails', async () => {
   const load = new Load(db, 'rolled', 64, [db, db])
   await load.moreWrites()
   const before = pidById()
+  const { epoch } = (await admin.getGroup()).state
   load.writeGap.take()
   load.readGap.take()
   const { code, out, err } = await dev.coppice(['restart', '-o', 'json'])
@@ -56,8 +65,16 @@ test('wholeCluster_underLoad_noCallFails', async () => {
   await load.finish()
   expect(load.unknown).toBe(0)
   for (const { id, pid } of dev.servers) expect([id, pid]).not.toEqual([id, before.get(id)])
-  const { steps } = JSON.parse(out) as { steps: { action: string; tookMs: number; writePauseMs: number }[] }
-  expect(steps).toHaveLength(before.size + 1)
+  const { steps } = JSON.parse(out) as {
+    steps: { action: string; id: string; part: string; tookMs: number; writePauseMs: number }[]
+  }
+  const restarts = steps.filter(({ action }) => action === 'restart')
+  expect(restarts.map(({ id }) => id).sort()).toEqual([...before.keys()].sort())
+  expect(restarts.map(({ part }) => part)).not.toContain('primary')
+  // There is one handover, unless a stall has caused a failover, which can move the primary too.
+  const { history } = (await admin.getGroup()).state
+  if (!history.some((each) => each.epoch > epoch && each.cause === 'failover'))
+    expect(steps).toHaveLength(before.size + 1)
   const took = steps.reduce((sum, { tookMs }) => sum + tookMs, 0)
   const pause = Math.max(...steps.map(({ writePauseMs }) => writePauseMs))
   process.stdout.write(
@@ -69,9 +86,18 @@ test('wholeCluster_underLoad_noCallFails', async () => {
 
 test('secondRestartMeanwhile_isRefused', async () => {
   const [backup] = (await members()).slice(1)
-  const both = await Promise.all([1, 2].map(() => dev.coppice(['restart', backup!])))
-  expect(both.map(({ code }) => code).sort()).toEqual([0, 4])
-  expect(both.find(({ code }) => code === 4)!.err).toContain('another "coppice restart" of this group is in progress')
+  // The first restart waits in its step until the second one has ended.
+  const [begun, proceed] = [join(dev.dataDir, 'begun'), join(dev.dataDir, 'proceed')]
+  const exec = `echo {id} > '${begun}'; until [ -e '${proceed}' ]; do sleep 0.1; done; kill ${pidById().get(backup!)}`
+  const first = dev.coppice(['restart', backup!, '--exec', exec])
+  const second = await until('step of the first restart', () => existsSync(begun))
+    .then(() => dev.coppice(['restart', backup!]))
+    .finally(() => writeFileSync(proceed, ''))
+  expect(await first).toMatchObject({ code: 0 })
+  expect(second).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('another "coppice restart" of this group is in progress'),
+  })
 })
 
 test('execThatFails_stopsThere_withWhatToDo', async () => {
@@ -85,9 +111,11 @@ test('execThatFails_stopsThere_withWhatToDo', async () => {
 })
 
 test('execThatDoesNotRestart_isNoticed', async () => {
-  const { code, err } = await dev.coppice(['restart', 'r1', '--exec', ': {id}', '--within', '2s'])
+  // A primary would first have to hand over within the two seconds.
+  const [, backup] = await members()
+  const { code, err } = await dev.coppice(['restart', backup!, '--exec', ': {id}', '--within', '2s'])
   expect(code).toBe(1)
-  expect(err).toContain('r1 has not exited')
+  expect(err).toContain(`${backup} has not exited`)
 })
 
 test('exec_restartsTheNamedServers', async () => {

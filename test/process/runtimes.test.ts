@@ -94,7 +94,8 @@ test.for([22, 24])('servers_onNode%i_keepDataAcrossARestart', { timeout: 10 * MI
   expect(await host.coppice(['kv', 'put', 'greeting', 'hello'])).toMatchObject({ code: 0 })
   expect(await host.stop()).toBe(0)
   await host.start(['run', '-o', 'json'])
-  expect(await host.coppice(['kv', 'get', 'greeting'])).toMatchObject({ code: 0, out: 'hello' })
+  // The servers listen now, but have yet to elect a leader and start an epoch.
+  expect(await host.coppice(['kv', 'get', 'greeting', '--timeout', '60s'])).toMatchObject({ code: 0, out: 'hello' })
 })
 
 describe('while the CA is replaced', () => {

@@ -19,7 +19,7 @@ let line: { url: string; token: string }
 beforeAll(async () => {
   const released = new Dev(dataDir, join(unpackPackages(scratch), '@coppice/cli/bin/coppice.js'))
   await released.start(['--spares', '0'])
-  await released.coppice(['kv', 'put', 'before', 'the release'])
+  expect(await released.coppice(['kv', 'put', 'before', 'the release', '--timeout', '60s'])).toMatchObject({ code: 0 })
   // They are told apart from those that could have a certificate.
   expect(await released.coppice(['secure'])).toMatchObject({
     code: 4,
@@ -74,7 +74,7 @@ test('secure_underLoad_noCallFails_thenOnlyTokensGoOn', async () => {
   await until('nobody who would be locked out', async () => (await dev.coppice(['secure', '--close'])).code === 0)
   await second.moreWrites()
   await second.finish()
-  await expect(connect(plainUrl(), { timeout: '2s' })).rejects.toThrow('TLS only')
+  await expect(connect(plainUrl(), { timeout: '10s' })).rejects.toThrow('TLS only')
 })
 
 test('secure_givenAgain_changesNothing', async () => {

@@ -22,8 +22,8 @@ test('primaryWithHangingDisk_isReplaced_nothingLost', async () => {
   const reader = await cluster.connect()
   const load = new Load(db, 'hanging', 64, [reader])
   await load.moreWrites()
-  const stuck = await cluster.primary()
-  const { epoch } = (await cluster.view()).state
+  const { epoch, members } = await cluster.settled()
+  const stuck = cluster.byId(members[0]!)
   load.writeGap.take()
   stuck.signal('SIGUSR2')
   // It goes on for a while with what was on its way to the disk; then nothing commits until it is
@@ -47,10 +47,17 @@ test('primaryStoppedForThreeSeconds_wakes_andServesNothingStale', async () => {
   const load = new Load(db, 'stopped', 64)
   const key = 'stopped/watermark'
   await db.kv.put(key, '0')
-  const stopped = await cluster.primary()
-  const reader = new PinnedReader(stopped.address)
-  expect(await reader.get(key)).toEqual({ kind: 'value', value: '0' })
   await load.moreWrites()
+  // A replica refuses reads while its epoch changes.
+  const { stopped, reader, first } = await until('answer of the primary', async () => {
+    const primary = await cluster.primary()
+    const pinned = new PinnedReader(primary.address)
+    const answer = await pinned.get(key)
+    if (answer.kind === 'value') return { stopped: primary, reader: pinned, first: answer.value }
+    pinned.close()
+    return undefined
+  })
+  expect(first).toBe('0')
   load.writeGap.take()
 
   let watermark = 0

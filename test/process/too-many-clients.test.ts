@@ -4,6 +4,7 @@ import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
+import { until } from './support/wait.js'
 
 const OPEN_FILES = 200
 const CLIENTS = 190
@@ -43,8 +44,18 @@ test.each(['replica', 'config'] as const)('moreClientsThanFiles_%sServerLives_an
   expect(refusals.length).toBeLessThan(CLIENTS / 2)
   for (const refusal of refusals) expect(refusal).toMatch(/^OVERLOADED: .* limit of 200 open files/)
   await db.kv.put('meanwhile', 'v')
-  const late = cluster.connect({ timeout: '1s' }).then((another) => another.kv.put('late', 'v'))
-  await expect(late).rejects.toMatchObject({ code: 'OVERLOADED' })
+  // A client reports the refusal when its timeout ends. During a stall, that can happen before the server has answered.
+  const late = await until('answer to a late client', async () => {
+    const code = await cluster
+      .connect({ timeout: '1s' })
+      .then((another) => another.kv.put('late', 'v'))
+      .then(
+        () => 'accepted',
+        (error: { code: string }) => error.code,
+      )
+    return code !== 'TIMEOUT' && code !== 'UNAVAILABLE' && code
+  })
+  expect(late).toBe('OVERLOADED')
   for (const link of links) link.close()
   const next = await cluster.connect()
   expect(await next.kv.get('meanwhile')).toBe('v')

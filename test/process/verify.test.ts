@@ -28,12 +28,14 @@ test('verify_underLoadAndAChangeOfMembers_findsEqualStatesAtOneIndex', async () 
   for (let round = 0; round < 6; round++) {
     await load.moreWrites()
     // The primary moves while hashes may be taken.
-    const { members } = (await cluster.view()).state
+    const { epoch, members } = await cluster.settled()
     const args = ['handover', members[1]!, '--config', cluster.addresses.join(',')]
     const moved = round % 2 === 1 ? runCommand(args) : undefined
     const { equal, members: hashes } = await verify()
     expect(equal).toBe(true)
-    expect(hashes).toHaveLength(3)
+    // All members of one epoch. They are three, unless a stall has caused a failover.
+    const epochs = (await cluster.view()).state.history.filter((each) => each.epoch >= epoch)
+    expect(epochs.map((each) => each.members)).toContainEqual(hashes.map(({ id }) => id))
     expect(new Set(hashes.map(({ index }) => index)).size).toBe(1)
     expect(hashes[0]!.index).toBeGreaterThan(before)
     before = hashes[0]!.index

@@ -12,7 +12,7 @@ let db: Db
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 6 })
   db = await cluster.connect()
-})
+}, 180_000)
 afterAll(() => cluster?.stop())
 
 test('everyMemberKilledInTurn_watchersSeeEveryChangeOnceInOrder', async () => {
@@ -22,8 +22,7 @@ test('everyMemberKilledInTurn_watchersSeeEveryChangeOnceInOrder', async () => {
   for (let i = 0; i < 3; i++) {
     await writer.more()
     // The primary first, then whoever was a backup.
-    const members = await cluster.members()
-    const victim = members[i === 0 ? 0 : i]!
+    const victim = cluster.byId((await cluster.settled()).members[i]!)
     await victim.kill()
     await writer.more()
     await victim.start()
@@ -38,7 +37,7 @@ test('memberStandsStill_watchesBegunMeanwhile_areToldWhatFollows', async () => {
   const clients = await Promise.all(Array.from({ length: 6 }, () => cluster.connect()))
   for (const client of clients) await client.kv.put('still/known', 'v')
   // Each client asks a member at random: nearly surely some ask this one.
-  const still = (await cluster.members())[2]!
+  const still = cluster.byId((await cluster.settled()).members[2]!)
   still.signal('SIGSTOP')
   try {
     await Promise.all(
@@ -67,11 +66,11 @@ test('disjointMembers_watchersGoOnWithoutAGap', async () => {
   const watchers = await watchersOf(cluster, 'moves/', 3)
   const writer = new Writer(db, 'moves/', 4)
   await writer.more()
-  const before = (await cluster.members()).map(({ id }) => id)
-  const others = cluster.replicas.map(({ id }) => id).filter((id) => !before.includes(id))
+  const { members: before, spares: others } = await cluster.settled()
   const result = await cluster.admin.reconfigure(others, 'disjoint')
-  expect(result.ok).toBe(true)
-  await cluster.whole(others)
+  expect(result.ok, result.message).toBe(true)
+  expect(await cluster.membersIn(result.epoch)).toEqual(others)
+  await cluster.whole()
   for (const id of before) await cluster.byId(id).kill()
   await writer.more()
   await writer.stop()

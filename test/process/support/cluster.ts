@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type AdminClient, connectAdmin, type GroupView } from '@coppice/clerk'
+import type { Liveness } from '@coppice/protocol'
 import { connect, type Db, type DbOptions } from '@coppice/vkv'
 import { freeAddress } from './ports.js'
 import { COMMAND, ServerProcess } from './server-process.js'
@@ -34,13 +35,14 @@ export class Cluster {
     this.#scripts = options.scripts ?? {}
   }
 
-  /** Resolves once the group runs with `wanted` members. */
+  /** Resolves once the group runs with `wanted` members, and every spare has registered. */
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     const cluster = new Cluster(options)
     try {
       await cluster.#addConfigServers(options.configServers ?? 3)
       for (let i = 1; i <= (options.replicas ?? 4); i++) await cluster.addReplica(`r${i}`)
       await Promise.all(cluster.processes.map((process) => process.start()))
+      await cluster.#registered()
       await cluster.whole()
       return cluster
     } catch (error) {
@@ -103,6 +105,38 @@ export class Cluster {
       if (ids === undefined ? members.length !== this.wanted : members.join() !== ids.join()) return undefined
       const roles = await Promise.all(members.map((id) => this.#roleOf(this.byId(id), epoch)))
       return roles.every((role, i) => role === (i === 0 ? 'primary' : 'backup')) ? epoch : undefined
+    })
+  }
+
+  /**
+   * Waits until the group has `wanted` members and the config leader would accept every other running replica as a
+   * member. A stall can remove a member, and the leader hears of a restarted replica only some time after it listens.
+   */
+  settled(): Promise<{ epoch: number; members: readonly string[]; spares: readonly string[] }> {
+    return until('group with all its members and spares', async () => {
+      const { group, epoch, members } = (await this.view()).state
+      const response = await fetch(`http://${(await this.leader()).address}/liveness`)
+      const seen = ((await response.json()) as Liveness).groups[group]
+      if (seen === undefined || members.length !== this.wanted || seen.members.join() !== members.join())
+        return undefined
+      const spares = this.replicas.filter(({ id, isRunning }) => isRunning && !members.includes(id)).map(({ id }) => id)
+      const areMembersUp = members.every((id) => this.byId(id).isRunning && seen.up.includes(id))
+      return areMembersUp && spares.every((id) => seen.eligible.includes(id)) && { epoch, members, spares }
+    })
+  }
+
+  /** The members of an epoch, which a failover may have ended since. */
+  membersIn(epoch: number): Promise<readonly string[]> {
+    return until(`epoch ${epoch}`, async () => {
+      const { history } = (await this.view()).state
+      return history.find((each) => each.epoch === epoch)?.members
+    })
+  }
+
+  async #registered(): Promise<void> {
+    await until('registration of all replicas', async () => {
+      const { servers } = (await this.view()).state
+      return this.replicas.every(({ id }) => servers.some((server) => server.id === id))
     })
   }
 
@@ -181,6 +215,7 @@ export class Cluster {
     this.#adminClient = undefined
     await Promise.all([...this.configServers, first].map((process) => process.start()))
     await Promise.all(this.replicas.filter((each) => each !== first).map((process) => process.start()))
+    await this.#registered()
     await this.whole()
   }
 

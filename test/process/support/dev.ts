@@ -55,10 +55,11 @@ export class Dev {
     })
     let ending: Ending | undefined
     void this.#ended.then((how) => (ending = how))
-    await until('ready cluster', () => {
-      if (ending !== undefined) throw new Error(`coppice dev ended with ${ending.signal ?? ending.code}: ${this.out}`)
-      return this.out.slice(from).includes('ready: coppice://')
-    })
+    const outcome = await until<Ending | true>(
+      'ready cluster',
+      () => ending ?? this.out.slice(from).includes('ready: coppice://'),
+    )
+    if (outcome !== true) throw new Error(`coppice dev ended with ${outcome.signal ?? outcome.code}: ${this.out}`)
   }
 
   signal(name: NodeJS.Signals): Promise<Ending> {

@@ -65,7 +65,9 @@ export class Machine {
   }
 
   async remove(): Promise<void> {
-    await this.stop()
+    // After SIGTERM the replica would wait to leave its group, in vain if the other hosts stop too.
+    this.#child?.kill('SIGINT')
+    await within('end of a machine', this.#ended)
     rmSync(this.dataDir, { recursive: true, force: true })
   }
 }

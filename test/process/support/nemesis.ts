@@ -24,7 +24,12 @@ export function troublesOf(cluster: Cluster, primaryPauseMs = 1_500) {
     victim.signal('SIGCONT')
     return undefined
   }
-  const memberIds = async () => (await cluster.view()).state.members
+  /** Waits for all members: a stall may just have caused a failover. */
+  const memberIds = () =>
+    until('all members', async () => {
+      const { members } = (await cluster.view()).state
+      return members.length >= cluster.wanted && members
+    })
   /** Asked for until it is done: a server that has just come back may not be ready for it. */
   const moved = async (ask: (members: readonly string[], spares: readonly string[]) => readonly string[]) => {
     await until('planned change', async () => {
@@ -38,7 +43,7 @@ export function troublesOf(cluster: Cluster, primaryPauseMs = 1_500) {
     primaryKilled: async () => killed(await cluster.primary()),
     backupKilled: async () => killed((await cluster.members())[1]!),
     configLeaderKilled: async () => killed(await cluster.leader()),
-    backupPaused: async () => stopped((await cluster.members())[2]!, SHORT_STALL_MS),
+    backupPaused: async () => stopped(cluster.byId((await memberIds())[2]!), SHORT_STALL_MS),
     primaryPaused: async () => stopped(await cluster.primary(), primaryPauseMs),
     /** It is primary still when it wakes. */
     primaryStalled: async () => stopped(await cluster.primary(), STALL_MS),
