@@ -73,6 +73,7 @@ import {
 } from './wire/queries.js'
 import { readCount, readRange, type TtlMsOf } from './range.js'
 import { showsEnded } from './lifetimes/shows-ended.js'
+import { prefetchKeys } from './prefetch.js'
 import { readMany } from './read-many.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
 import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
@@ -316,6 +317,11 @@ export class KvMachine implements StateMachine {
       default:
         if (isEtcdOperation(op.kind)) applyEtcd(op.etcd, index, store, out, changes)
     }
+  }
+
+  /** @internal */
+  prefetch(what: 'operation' | 'query', buffer: Uint8Array, start: number, count: number): void {
+    prefetchKeys(this.#store.keys, what, buffer, start, count)
   }
 
   get dueAt(): Millis {

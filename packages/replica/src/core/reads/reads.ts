@@ -273,6 +273,7 @@ export class Reads {
     const overdueAt = m.stale ? undefined : s.overdueAt(OVERDUE_MS)
     let at = m.ops.start
     s.supervision?.expectQueries(m.ops)
+    machine.prefetch?.('query', m.ops.buffer, at, m.count)
     for (let i = 0; i < m.count; i++) {
       // One message with many small queries can request more data than fits in memory. Reject the remaining queries,
       // which the client then retries.

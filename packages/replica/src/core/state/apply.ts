@@ -154,6 +154,7 @@ export class Applier {
     const asker = token === undefined ? undefined : this.#askerWith(token)
     if (this.supervision !== undefined && knownTo === first)
       this.expect(session, index, elapsedMs, newTo - first, buffer, opsStart)
+    this.#machine.prefetch?.('operation', buffer, opsStart, newTo - first)
     const out = this.#out
     out.reset()
     let at = opsStart

@@ -94,6 +94,12 @@ export interface StateMachine
    * @internal
    */
   readonly repeats?: RepeatRules | undefined
+  /**
+   * Announces `count` operations or queries that are about to run, so that the state machine can load their data into
+   * the CPU cache. Each has a u32 length before it, and may be invalid. The method must not change the state.
+   * @internal
+   */
+  prefetch?(what: 'operation' | 'query', buffer: Uint8Array, start: number, count: number): void
 }
 
 /** The methods and fields of a state machine that do not depend on its state. */

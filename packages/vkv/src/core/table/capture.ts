@@ -134,10 +134,10 @@ export class TableLoader implements StateLoader {
       const keyStart = r.skip(keyLength)
       const valueLength = r.u32()
       const valueStart = r.skip(valueLength)
-      const handle = table.find(piece, keyStart, keyStart + keyLength)
-      if (handle !== 0) throw new DecodeError('the stored state has a duplicate key')
-      table.put(0, version, piece, keyStart, keyStart + keyLength, piece, valueStart, valueStart + valueLength)
+      if (!table.load(version, piece, keyStart, keyStart + keyLength, valueStart, valueStart + valueLength))
+        throw new DecodeError('the stored state has a duplicate key')
     }
+    for (const table of this.#tables) table.indexLoaded()
   }
 
   finish(): void {
@@ -156,7 +156,9 @@ export class TableLoader implements StateLoader {
     if (format !== this.#format) throw new DecodeError(`state format ${format} is not known`)
     this.#marks = { lastIndex: r.u53(), elapsedMs: r.u53(), onceBytes: r.u53() }
     for (const table of this.#tables) {
-      this.#counts.push(r.u53())
+      const count = r.u53()
+      this.#counts.push(count)
+      table.reserve(count)
       table.setDeletedFloor(r.u53())
     }
   }

@@ -11,6 +11,8 @@ const FIRST_CELLS = 4
 /** A shard doubles in size when more than 3/4 of its cells are occupied. */
 const LOAD_NUMERATOR = 3
 const LOAD_DENOMINATOR = 4
+/** Limits the memory that a wrong count in a snapshot's header can claim. */
+const MAX_RESERVED = 1 << 24
 
 /**
  * Hashes a byte range with FNV-1a and the finalizer of MurmurHash3. The high bits select the shard and the low bits the
@@ -50,6 +52,21 @@ export class HashIndex {
     }
   }
 
+  /** Reads the first cell that a lookup of this hash reads. The result has no meaning. */
+  touch(hash: number): number {
+    const cells = this.#cells[hash >>> (32 - SHARD_BITS)]!
+    return cells[(hash << 1) & (cells.length - 1)]! & 1
+  }
+
+  /** Returns the handle of the first record with this hash, or 0. It reads no record, so the key may be another one. */
+  probable(hash: number): number {
+    const cells = this.#cells[hash >>> (32 - SHARD_BITS)]!
+    const mask = cells.length - 1
+    let at = (hash << 1) & mask
+    while (cells[at + 1] !== 0 && cells[at] !== hash) at = (at + 2) & mask
+    return cells[at + 1]!
+  }
+
   /** Adds a record whose key is not in the index yet. */
   add(hash: number, handle: number): void {
     const shard = hash >>> (32 - SHARD_BITS)
@@ -60,6 +77,14 @@ export class HashIndex {
     insert(cells, hash, handle)
     this.#counts[shard] = count
     this.count++
+  }
+
+  /** Sizes an empty index for `count` records, so that it does not grow while they are added. */
+  reserve(count: number): void {
+    const needed = (Math.min(count, MAX_RESERVED) / SHARDS) * (LOAD_DENOMINATOR / LOAD_NUMERATOR)
+    if (this.count > 0 || needed <= FIRST_CELLS) return
+    const length = 2 * 2 ** Math.ceil(Math.log2(needed))
+    for (let shard = 0; shard < SHARDS; shard++) this.#cells[shard] = new Uint32Array(length)
   }
 
   /** Updates the index after a record has moved to another handle. */

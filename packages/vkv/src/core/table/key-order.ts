@@ -28,20 +28,25 @@ export class KeyOrder {
     this.#root = this.#last
   }
 
+  /** Adds a record if its key sorts after all others and the rightmost leaf has room. Returns whether it was added. */
+  append(handle: number): boolean {
+    const slab = this.#slab
+    const last = this.#last
+    if (last.count === 0 || last.count === LEAF_HANDLES) return false
+    const start = slab.offsetOf(handle) + RECORD_HEADER
+    const end = start + slab.keyLengthOf(handle)
+    if (compareKey(slab, last.handles[last.count - 1]!, slab.bytesOf(handle), start, end) >= 0) return false
+    last.insert(slab, last.count, handle)
+    return true
+  }
+
   /** Adds a record whose key is not in the tree yet. */
   add(handle: number): void {
+    if (this.append(handle)) return
     const slab = this.#slab
     const key = slab.bytesOf(handle)
     const start = slab.offsetOf(handle) + RECORD_HEADER
     const end = start + slab.keyLengthOf(handle)
-    const last = this.#last
-    if (
-      last.count > 0 &&
-      last.count < LEAF_HANDLES &&
-      compareKey(slab, last.handles[last.count - 1]!, key, start, end) < 0
-    ) {
-      return last.insert(slab, last.count, handle)
-    }
     const leaf = this.#descend(key, start, end)
     const at = leaf.lowerBound(slab, key, start, end)
     if (leaf.count < LEAF_HANDLES) return leaf.insert(slab, at, handle)

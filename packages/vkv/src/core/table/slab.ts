@@ -12,6 +12,9 @@ const GRANULE_BITS = 4
 const GRANULES_BITS = PAGE_BITS - GRANULE_BITS
 const GRANULE_MASK = (1 << GRANULES_BITS) - 1
 const MAX_PAGES = 1 << (32 - GRANULES_BITS)
+const WORD_MASK = PAGE_BYTES / 4 - 1
+/** The number of 32-bit words in a cache line. */
+const LINE_WORDS = 16
 
 export const RECORD_HEADER = 16
 const TWO_32 = 0x1_0000_0000
@@ -99,6 +102,13 @@ export class Slab {
   }
   keyLengthOf(handle: number): number {
     return this.#pages[handle >>> GRANULES_BITS]!.words[((handle & GRANULE_MASK) << 2) + 3]! & 0xffff
+  }
+  /** Reads the first three cache lines of a record. The handle may be 0, and the result has no meaning. */
+  touch(handle: number): number {
+    if (handle === 0) return 0
+    const words = this.#pages[handle >>> GRANULES_BITS]!.words
+    const at = (handle & GRANULE_MASK) << 2
+    return words[at]! ^ words[(at + LINE_WORDS) & WORD_MASK]! ^ words[(at + 2 * LINE_WORDS) & WORD_MASK]!
   }
   /** Returns whether the record's key equals key[start, end). */
   hasKey(handle: number, key: Uint8Array, start: number, end: number): boolean {

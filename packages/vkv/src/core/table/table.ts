@@ -9,6 +9,10 @@ import { RECORD_HEADER, Slab } from './slab.js'
 
 /** The number of hash bits that select a bucket of `#deletedByHash`. */
 const DELETED_BITS = 12
+/** The number of loaded records that are added to the hash index together. */
+const LOAD_BATCH = 512
+/** Takes the results of prefetching reads, which the compiler would otherwise remove. */
+const touched = new Int32Array(1)
 
 /** Called for every record that is about to be changed or removed. */
 export type ChangeListener = (handle: number) => void
@@ -31,6 +35,8 @@ export class Table {
   #onChange: ChangeListener | undefined
   /** The hash of the key of the last `find`. */
   #hash = 0
+  /** The hashes and handles of loaded records that are not in the hash index yet, as pairs of signed integers. */
+  #loaded: number[] = []
 
   get count(): number {
     return this.#index.count
@@ -65,6 +71,16 @@ export class Table {
   find(key: Uint8Array, start: number, end: number): number {
     this.#hash = hashKey(key, start, end)
     return this.#index.find(this.#hash, key, start, end)
+  }
+
+  /** Loads the records with the first `count` of these key hashes into the CPU cache. Overwrites `hashes`. */
+  prefetch(hashes: Uint32Array, count: number): void {
+    const index = this.#index
+    const slab = this.#slab
+    // The first and the last loop miss the cache once per key, and have no branch that depends on the missed data.
+    for (let i = 0; i < count; i++) touched[0]! ^= index.touch(hashes[i]!)
+    for (let i = 0; i < count; i++) hashes[i] = index.probable(hashes[i]!)
+    for (let i = 0; i < count; i++) hashes[i] = slab.touch(hashes[i]!)
   }
 
   /**
@@ -102,6 +118,37 @@ export class Table {
     this.#index.move(this.#hash, handle, moved)
     this.#order.move(handle, moved)
     this.#slab.free(handle)
+  }
+
+  /** Prepares an empty table for `count` calls of `load`. */
+  reserve(count: number): void {
+    this.#index.reserve(count)
+  }
+
+  /**
+   * Inserts a record of a snapshot, but not into the hash index. Call `indexLoaded` before any other method. Returns
+   * false if the key exists already, in which case the table must be discarded.
+   */
+  load(version: Index, b: Uint8Array, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number): boolean {
+    const hash = hashKey(b, keyStart, keyEnd)
+    const handle = this.#slab.add(version, b, keyStart, keyEnd, b, valueStart, valueEnd)
+    // A key that sorts after all others is new. Snapshots list nearly all keys in order.
+    if (!this.#order.append(handle)) {
+      this.indexLoaded()
+      if (this.#index.find(hash, b, keyStart, keyEnd) !== 0) return false
+      this.#order.add(handle)
+    }
+    if (this.#loaded.push(hash | 0, handle | 0) >= 2 * LOAD_BATCH) this.indexLoaded()
+    return true
+  }
+
+  /** Adds the loaded records to the hash index. Doing so in batches lets the CPU overlap their cache misses. */
+  indexLoaded(): void {
+    const index = this.#index
+    const loaded = this.#loaded
+    for (let i = 0; i < loaded.length; i += 2) touched[0]! ^= index.touch(loaded[i]! >>> 0)
+    for (let i = 0; i < loaded.length; i += 2) index.add(loaded[i]! >>> 0, loaded[i + 1]! >>> 0)
+    this.#loaded = []
   }
 
   /**

@@ -1,0 +1,96 @@
+// The two paths that handle many keys at once: loading a snapshot, and prefetching the keys of a batch.
+import { expect, test, vi } from 'vitest'
+import { Writer } from '@coppice/protocol'
+import { encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
+import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/prefetch.js'
+import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
+import { hashKey } from '../../../packages/vkv/src/core/table/hash-index.js'
+import { Table } from '../../../packages/vkv/src/core/table/table.js'
+import fc from '../seeded-fast-check.js'
+import { bytes, DrivenMachine, text } from './machine-help.js'
+
+const keyOf = (n: number) => `key-${String(n).padStart(6, '0')}`
+
+function put(table: Table, version: number, name: string, content: string): void {
+  const [key, value] = [bytes(name), bytes(content)]
+  table.put(table.find(key, 0, key.length), version, key, 0, key.length, value, 0, value.length)
+}
+
+/** Captures a table with `size` keys. Each key in `changed` is overwritten first, and so arrives out of order. */
+function piecesOf(size: number, changed: readonly number[], pieceBytes: number): Uint8Array[] {
+  const table = new Table()
+  for (let n = 0; n < size; n++) put(table, n + 1, keyOf(n), `value ${n}`)
+  const capture = new TableCapture([table], { lastIndex: size, elapsedMs: 0, onceBytes: 0 })
+  for (const n of changed) put(table, size + 1, keyOf(n % size), 'later')
+  const pieces: Uint8Array[] = []
+  for (let piece; (piece = capture.next(pieceBytes)) !== undefined;) pieces.push(piece.slice())
+  return pieces
+}
+
+function loaded(pieces: readonly Uint8Array[]): Table {
+  const table = new Table()
+  const loader = new TableLoader([table], () => undefined)
+  for (const piece of pieces) loader.add(piece)
+  loader.finish()
+  return table
+}
+
+test('load_inOrOutOfOrder_findsEveryKeyByHashAndByRange', () => {
+  const sizes = fc.constantFrom(1, 127, 128, 129, 769, 3_000)
+  const property = fc.property(sizes, fc.array(fc.nat()), fc.constantFrom(50, 5_000, 1e6), (size, changed, piece) => {
+    const table = loaded(piecesOf(size, changed, piece))
+    const expected = Array.from({ length: size }, (_, n) => [keyOf(n), `value ${n}`])
+    const scanned: unknown[] = []
+    table.scan(bytes(''), 0, 0, false, (at) => scanned.push([text(table.keyOf(at)), text(table.valueOf(at))]) > 0)
+    expect(scanned).toEqual(expected)
+    const found = expected.map(([key]) => [key, text(table.valueOf(table.find(bytes(key!), 0, key!.length)))])
+    expect(found).toEqual(expected)
+  })
+  fc.assert(property, { numRuns: 40 })
+})
+
+test.each([0, 1, 127, 128, 298])('load_key%iTwice_isRejected', (n) => {
+  const piece = Buffer.concat(piecesOf(300, [], 1e6))
+  piece.write(keyOf(n), piece.indexOf(keyOf(299)))
+  expect(() => loaded([new Uint8Array(piece)])).toThrow('duplicate key')
+})
+
+function batchOf(requests: readonly Uint8Array[]): Uint8Array {
+  const out = new Writer()
+  for (const request of requests) {
+    out.u32(request.length)
+    out.raw(request)
+  }
+  return out.take()
+}
+
+function largeMachine() {
+  const { machine } = new DrivenMachine()
+  for (let n = 0; n < MIN_PREFETCH_KEYS; n++) put(machine.keys, n + 1, keyOf(n), 'value')
+  return machine
+}
+
+test.each([
+  ['operation', (key: Uint8Array) => encodePut(key, bytes('value'))],
+  ['operation', (key: Uint8Array) => encodeDelete(key)],
+  ['query', (key: Uint8Array) => encodeGet(key)],
+] as const)('prefetch_%s_loadsTheKeysThatTheBatchLooksUp', (what, encode) => {
+  const machine = largeMachine()
+  const keys = Array.from({ length: 20 }, (_, n) => bytes(keyOf(n * 1_000)))
+  const prefetch = vi.spyOn(machine.keys, 'prefetch').mockReturnValue()
+  machine.prefetch(what, batchOf(keys.map(encode)), 0, keys.length)
+  const [hashes, count] = prefetch.mock.calls[0]!
+  expect([...hashes.subarray(0, count)]).toEqual(keys.map((key) => hashKey(key, 0, key.length)))
+})
+
+test('prefetch_invalidRequests_changeNothing', () => {
+  const machine = largeMachine()
+  const before = machine.hash()
+  const request = fc.uint8Array({ maxLength: 12, max: 3 })
+  const batches = fc.array(request, { minLength: 8, maxLength: 2_000, size: 'max' })
+  const property = fc.property(fc.constantFrom('operation', 'query'), batches, (what, requests) =>
+    machine.prefetch(what, batchOf(requests), 0, requests.length),
+  )
+  fc.assert(property, { numRuns: 20 })
+  expect(machine.hash()).toBe(before)
+})
