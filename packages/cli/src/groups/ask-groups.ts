@@ -1,5 +1,6 @@
 // HTTP requests about groups. The config leader knows which groups exist, and each server knows which ones it hosts.
-import type { GroupView } from '@coppice/clerk'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { ConfigFigures, GroupFigures, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
@@ -7,6 +8,7 @@ import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 
 const TIMEOUT_MS = 5_000
+const POLL_MS = 200
 /** The timeout of a request to host a group, which is long enough to compile a state machine and load its state. */
 const HOST_MS = 60_000
 /** The timeout of a restore request. It is long, because the server loads the whole state and writes it to its disk. */
@@ -42,14 +44,25 @@ export function groupsNow(settings: Settings, withinMs: number): Promise<Groups[
 }
 
 /** Like `allGroups`, but also returns the removed groups, whose names stay reserved. */
-export async function groupsEver(settings: Settings, { leader, state }: GroupView): Promise<Groups> {
-  const place = state.configServers.find(({ id }) => id === leader)
-  if (place === undefined)
-    throw new ExitError(EXIT.noQuorum, 'cannot list the groups, because the config service has no leader')
+export async function groupsEver(settings: Settings, view: GroupView): Promise<Groups> {
+  const place = leaderIn(view) ?? (await withAdmin(settings, TIMEOUT_MS, nextLeader))
   const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigFigures> }
   const groups = Object.entries(config?.groups ?? {})
   const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
   return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup }
+}
+
+function leaderIn({ leader, state }: GroupView): Place | undefined {
+  return state.configServers.find(({ id }) => id === leader)
+}
+
+/** Waits for the end of an election. */
+export async function nextLeader(admin: Pick<AdminClient, 'getGroup'>, withinMs = TIMEOUT_MS): Promise<Place> {
+  for (const until = performance.now() + withinMs; performance.now() < until; await sleep(POLL_MS)) {
+    const place = leaderIn(await admin.getGroup())
+    if (place !== undefined) return place
+  }
+  throw new ExitError(EXIT.noQuorum, 'cannot list the groups, because the config service has no leader')
 }
 
 /** Returns the groups that a server hosts, beginning with the one that it was started for. */

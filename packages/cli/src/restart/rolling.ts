@@ -81,7 +81,10 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
     // changes.
     if (health.state.history.some((each) => each.epoch > epoch && each.writePauseMs === null)) {
       await pause(POLL_MS)
-      health = wholeOr(await untilWhole(options, SETTLE_MS, () => undefined), 'the cluster is not healthy any more')
+      health = wholeOr(
+        await untilWhole(options, options.withinMs, () => undefined),
+        'the cluster is not healthy any more',
+      )
     }
     const pauses = health.state.history
       .filter((each) => each.epoch > epoch)

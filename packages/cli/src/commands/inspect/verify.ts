@@ -10,10 +10,11 @@ import { print, printJson, table } from '../../base/output.js'
 /** The default timeout, which is long enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000
 /**
- * The maximum number of attempts, each at a new index. An attempt can fail because a member restarts or the primary
- * changes while the hashes are computed.
+ * An attempt can fail because a member restarts or the primary changes while the hashes are computed. The command gives
+ * up once it has made TRIES attempts, each at a new index, and has tried for RETRY_MS, which outlasts a failover.
  */
 const TRIES = 5
+const RETRY_MS = 15_000
 const PAUSE_MS = 100
 
 interface Member {
@@ -43,9 +44,11 @@ export function addVerify(program: Command): void {
     })
 }
 
-async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise<Member[]> {
+export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise<Member[]> {
   const until = performance.now() + timeoutMs
-  for (let tries = 0; tries < TRIES; tries++) {
+  const retryUntil = performance.now() + Math.min(timeoutMs, RETRY_MS)
+  let tries = 0
+  for (; tries < TRIES || performance.now() < retryUntil; tries++) {
     const { state } = await admin.getGroup()
     const primary = state.members[0]
     if (primary === undefined) throw new ExitError(EXIT.error, `group ${state.group} has no members yet`)
@@ -56,7 +59,7 @@ async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise
   }
   throw new ExitError(
     EXIT.error,
-    `could not compare the members at the same index in ${TRIES} attempts, because they are changing or restarting; see "coppice status"`,
+    `could not compare the members at the same index in ${tries} attempts, because they are changing or restarting; see "coppice status"`,
   )
 }
 

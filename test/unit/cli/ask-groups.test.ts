@@ -1,0 +1,16 @@
+import type { GroupView } from '@coppice/clerk'
+import { expect, test } from 'vitest'
+import { nextLeader } from '../../../packages/cli/src/groups/ask-groups.js'
+
+const C2 = { id: 'c2', address: 'c2:1' }
+const adminWith = (...leaders: string[]) => ({
+  getGroup: async () => ({ leader: leaders.shift() ?? '', state: { configServers: [C2] } }) as unknown as GroupView,
+})
+
+test('nextLeader_duringAnElection_waits', async () => {
+  expect(await nextLeader(adminWith('', '', 'c2'), 60_000)).toEqual(C2)
+})
+
+test('nextLeader_withoutAQuorum_fails', async () => {
+  await expect(nextLeader(adminWith(), 50)).rejects.toThrow('the config service has no leader')
+})
