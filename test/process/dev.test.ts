@@ -137,6 +137,14 @@ test('statusWhileTheConfigServiceIsStopped_saysHowManyAreNeeded', async () => {
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })
 
+test('newEpoch_isPrinted', async () => {
+  const { epoch } = await status()
+  expect((await dev.coppice(['chaos', 'kill', 'primary'])).code).toBe(0)
+  const printed = () => [...dev.out.matchAll(/^epoch (\d+): r\d/gm)].map((match) => Number(match[1]))
+  await until('line of the new epoch', () => printed().some((each) => each > epoch))
+  await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
+})
+
 test('chaos_unknownName_exitCode3', async () => {
   expect(await dev.coppice(['chaos', 'kill', 'r9'])).toMatchObject({ code: 3 })
 })

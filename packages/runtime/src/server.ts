@@ -9,6 +9,8 @@ export { acceptedConnections, withPatience, retryWhileOutOfFiles } from './proce
 export { freeMemory } from './process/free-memory.js'
 export type { OpenFile } from './disk/directory-watch.js'
 export { lockDataDir, type DataDirLock } from './disk/data-dir-lock.js'
+/** @internal */
+export { FileChanges } from './disk/file-changes.js'
 export { openLmdb, type Lmdb, type LmdbKey, type LmdbOptions, type LmdbTable } from './disk/lmdb.js'
 export { openStoredCluster, type ClusterMark, type StoredCluster } from './disk/stored-cluster.js'
 export {

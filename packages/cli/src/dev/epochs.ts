@@ -3,17 +3,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupView } from '@coppice/clerk'
 import type { EpochSummary } from '@coppice/protocol'
+import { FileChanges } from '@coppice/runtime/server'
 import { note, paint } from '../base/output.js'
-import { DirectoryWrites } from './directory-writes.js'
 
 const FORM_TIMEOUT_MS = 60_000
-const POLL_MS = 500
-/** The interval of polls while no write is noticed, for file systems that do not report changes. */
-const IDLE_POLL_MS = 10_000
+/** The interval of polls until the group has formed. */
+const POLL_MS = 200
 
 /**
- * Calls `onFirst` once the group runs with all its members, and prints every later epoch. `registers` are the directories
- * in which the config servers store their registers.
+ * Calls `onFirst` once the group has members, and prints every later epoch until `signal` aborts. `registers` are the
+ * files in which the config servers store their registers.
  */
 export async function watchEpochs(
   addresses: readonly string[],
@@ -25,12 +24,12 @@ export async function watchEpochs(
   const { connectAdmin } = await import('@coppice/clerk')
   const admin = connectAdmin(addresses, { group, timeout: 2_000 })
   signal.addEventListener('abort', () => admin.close())
-  const writes = new DirectoryWrites(registers, signal)
   let epoch = -1
   let warned = false
   let waited = false
   const begun = performance.now()
-  while (!signal.aborted) {
+  /** Resolves to true if the group must be polled again even without a write. */
+  const poll = async (): Promise<boolean> => {
     const view = await admin.getGroup().catch(() => undefined)
     const { state } = view ?? {}
     if (state !== undefined && state.epoch > epoch && state.members.length > 0) {
@@ -47,10 +46,12 @@ export async function watchEpochs(
       warned = true
       note(paint('yellow', `the group has not formed after ${FORM_TIMEOUT_MS / 1_000} s; see the logs`, process.stderr))
     }
-    const isSettled = epoch >= 0 && state?.epoch === epoch
-    if (isSettled) await writes.next(IDLE_POLL_MS)
-    await sleep(POLL_MS)
+    return epoch < 0 || state?.epoch !== epoch
   }
+  while (!signal.aborted && (await poll())) await sleep(POLL_MS)
+  if (signal.aborted) return
+  const changes = new FileChanges(registers, poll)
+  signal.addEventListener('abort', () => changes.close())
 }
 
 function epochLine({ epoch, members, cause, detail, writePauseMs }: EpochSummary): string {

@@ -1,17 +1,17 @@
 // Reads and changes the cluster id in the register of a stopped config server. Every accepted value contains the id, so
 // all of them are rewritten. All acceptors make the same change, so a ballot still identifies exactly one value.
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runtime/server'
 import type { RecoveredRegister } from '../core/io.js'
 import { entryOf, readAll, REMEDY, TABLE } from './register-store.js'
+import { registerDir } from './register-dir.js'
 
 /**
  * Opens a stopped config server's register to read or change its cluster id. Returns undefined if the directory has no
  * register. Rejects with a StartupError if the register cannot be used.
  */
 export async function openRegisterCluster(dir: string): Promise<StoredCluster | undefined> {
-  const path = join(dir, 'register')
+  const path = registerDir(dir)
   if (!existsSync(path)) return undefined
   const accepted = (lmdb: Lmdb): RecoveredRegister['accepted'] =>
     readAll(lmdb.table(TABLE), path, undefined)?.accepted ?? []

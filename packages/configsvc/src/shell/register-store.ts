@@ -10,6 +10,7 @@ import { StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { DataDirLock, Lmdb, LmdbTable } from '@coppice/runtime/server'
 import { ZERO_BALLOT } from '../core/register/ballot.js'
 import type { RecoveredRegister, RegisterWrite } from '../core/io.js'
+import { registerDir } from './register-dir.js'
 
 const FORMAT_VERSION = 1
 /** The one table of a register. */
@@ -48,7 +49,7 @@ export interface RegisterStore {
 export async function openRegisterStore(dir: string, id: NodeId): Promise<RegisterStore> {
   const lock = await lockDataDir(dir, `config server ${id}`)
   try {
-    const path = join(dir, 'register')
+    const path = registerDir(dir)
     if (!existsSync(path) && existsSync(join(dir, REPLICA_STORE)))
       throw unusable(
         `data directory ${dir} holds a replica's store (${REPLICA_STORE}); give this config server a directory of its own`,

@@ -1,11 +1,11 @@
 // Reads and creates the register of a config server that is not running, for restores and recoveries (PROTOCOL P8).
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { RegisterWrite } from '../core/io.js'
 import { foundingRegister, type Founding } from '../core/register/founding.js'
 import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.js'
+import { registerDir } from './register-dir.js'
 
 /**
  * The content of a stopped config server's register: the newest accepted value of each group, and the server's id.
@@ -23,7 +23,7 @@ export interface StoppedRegister {
  * @internal
  */
 export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {
-  const path = join(dir, 'register')
+  const path = registerDir(dir)
   if (!existsSync(path)) return undefined
   const lock = await lockDataDir(dir, 'coppice recover')
   try {

@@ -14,6 +14,10 @@ const POLL_MS = 15_000
 /** The polling interval if a directory cannot be watched, for example at the limit of inotify watches. */
 const UNWATCHED_POLL_MS = 1_000
 
+/**
+ * Calls `check` when one of the files may have changed.
+ * @internal
+ */
 export class FileChanges {
   readonly #check: () => Promise<boolean>
   readonly #watchers: FSWatcher[] = []

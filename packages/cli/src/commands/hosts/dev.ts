@@ -4,6 +4,7 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { EpochSummary } from '@coppice/protocol'
 import type { GroupView } from '@coppice/clerk'
+import { registerDir } from '@coppice/configsvc/server'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
@@ -119,7 +120,7 @@ async function runDev(command: Command): Promise<void> {
     throw new ExitError(EXIT.error, (error as Error).message)
   }
   if (!ending.begun) {
-    const registers = layout.configServers.map(({ id }) => join(dataDir, id, 'register'))
+    const registers = layout.configServers.map(({ id }) => join(registerDir(join(dataDir, id)), 'data.mdb'))
     void watchEpochs(addresses, registers, settings.group, watcher.signal, (first, view) => {
       announce(settings.output === 'json', layout, dataDir, settings.dataGiven ? settings.data : undefined, first)
       // The list of groups is informational, so a failure to fetch it is ignored.
