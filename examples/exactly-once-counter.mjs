@@ -32,6 +32,8 @@ async function count() {
 async function kill() {
   for (const share of [0.2, 0.4, 0.6]) {
     while (counted < CLIENTS * EACH * share) await new Promise((resolve) => setTimeout(resolve, 10))
+    // A write completes only when the group has a primary again.
+    await first.kv.put('kills', String(kills), { timeout: '60s' })
     if ((await run(['node', 'coppice', 'chaos', 'kill', 'primary'])) === 0) kills++
   }
 }

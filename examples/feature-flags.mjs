@@ -60,17 +60,14 @@ const servers = await Promise.all([connect(url), connect(url)])
 const flags = await Promise.all(servers.map((db) => Flags.open(db)))
 console.log('at first:', flags.map((each) => each.isOn('new-checkout')).join(' '))
 
-let changes = Promise.all(flags.map((each) => once(each, 'changed')))
+const changes = Promise.all(flags.map((each) => once(each, 'changed')))
 await operator.kv.put('flags/new-checkout', 'on')
 await changes
 console.log('turned on:', flags.map((each) => each.isOn('new-checkout')).join(' '))
 
 // The TTL turns this flag off again after one second.
-changes = Promise.all(flags.map((each) => once(each, 'changed')))
 await operator.kv.put('flags/new-checkout', 'on', { ttl: '1s' })
-await changes
-changes = Promise.all(flags.map((each) => once(each, 'changed')))
-await changes
+for (const each of flags) while (each.isOn('new-checkout')) await once(each, 'changed')
 console.log('a second later:', flags.map((each) => each.isOn('new-checkout')).join(' '))
 
 await Promise.all(flags.map((each) => each.close()))

@@ -39,7 +39,7 @@ async function main() {
 
 async function sleeper() {
   const db = await connect(url)
-  const lock = await db.lock(LOCK, { ttl: '1s', timeout: '60s' })
+  const lock = await db.lock(LOCK, { ttl: '3s', timeout: '60s' })
   await lock.kv.put('orders/42/state', 'packed')
   const disconnected = once(process, 'disconnect')
   process.send({ token: lock.token })
