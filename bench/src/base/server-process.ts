@@ -2,8 +2,6 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { accessSync, constants } from 'node:fs'
-import { createServer } from 'node:net'
-import type { AddressInfo, Server } from 'node:net'
 import { delimiter, join } from 'node:path'
 import type { AtEnd } from './tool.js'
 
@@ -54,16 +52,11 @@ export async function untilReady(what: string, isReady: () => Promise<boolean>):
   }
 }
 
-/** The ports are distinct, because all of them are held open at the same time. */
+/** Returns distinct ports below the ephemeral range, so that no outgoing connection takes one before its server does. */
 export async function freePorts(count: number): Promise<number[]> {
-  const servers = await Promise.all(
-    Array.from({ length: count }, async () => {
-      const server: Server = createServer().listen(0, '127.0.0.1')
-      await once(server, 'listening')
-      return server
-    }),
-  )
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
+  const script = new URL('../../../scripts/free-address.mjs', import.meta.url).href
+  const { freeAddress } = (await import(script)) as { freeAddress(): Promise<string> }
+  const ports: number[] = []
+  while (ports.length < count) ports.push(Number((await freeAddress()).split(':')[1]))
   return ports
 }

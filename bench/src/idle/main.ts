@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { ROOT } from '../base/coppice.js'
 import { markdownTable } from '../base/markdown.js'
-import { findProgram } from '../base/server-process.js'
+import { findProgram, freePorts } from '../base/server-process.js'
 import { median } from '../base/stats.js'
 import { note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base/tool.js'
 import { startEtcd } from '../peers/etcd.js'
@@ -77,12 +77,8 @@ async function commandOf(root: string): Promise<string> {
 }
 
 async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<number[]> {
-  // A host also listens ten ports higher, so its port must not be among the ephemeral ports of outgoing connections.
-  const { freeAddress } = (await import(pathToFileURL(join(ROOT, 'scripts/free-address.mjs')).href)) as {
-    freeAddress(): Promise<string>
-  }
   const host = async (name: string): Promise<string[]> => {
-    return ['--listen', await freeAddress(), '--data', join(dir, name), '--log-level', 'error']
+    return ['--listen', `127.0.0.1:${(await freePorts(1))[0]}`, '--data', join(dir, name), '--log-level', 'error']
   }
   const first = await start(atEnd, command, ['init', '-o', 'json', ...(await host('a'))])
   const { join: joinLine } = JSON.parse(first.line) as { join: string }

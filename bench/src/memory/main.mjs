@@ -6,13 +6,13 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { connectClerk } from '@coppice/clerk'
 import { encodePut } from '@coppice/vkv/core'
+import { freeAddress } from '../../../scripts/free-address.mjs'
 
 const HERE = fileURLToPath(import.meta.url)
 const MiB = 1024 * 1024
@@ -80,15 +80,6 @@ class Child {
     this.process.kill('SIGKILL')
     await exit
   }
-}
-
-async function freeAddress() {
-  const probe = createServer().listen(0, '127.0.0.1')
-  await once(probe, 'listening')
-  const { port } = probe.address()
-  probe.close()
-  await once(probe, 'close')
-  return `127.0.0.1:${port}`
 }
 
 /**
