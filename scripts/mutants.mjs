@@ -6,11 +6,12 @@
 // Every scenario must first pass on the real code. The script prints what caught each mutant. The exit code is 1 if a
 // mutant survives or no longer applies, or if a scenario fails on the real code.
 import { spawn } from 'node:child_process'
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, realpath, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
+import { build } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const PACKAGES = ['protocol', 'mergeable', 'runtime', 'configsvc', 'replica', 'clerk', 'vkv', 'sim']
@@ -27,11 +28,11 @@ const FALLBACK_SEEDS = 300
  * its scenario misses; a seed that finds it counts as a catch.
  */
 export async function runMutants({ only = [], report = () => undefined, fallback = FALLBACK_SEEDS, real = true } = {}) {
-  const scratch = await mkdtemp(join(tmpdir(), 'coppice-mutants-'))
+  const scratch = await realpath(await mkdtemp(join(tmpdir(), 'coppice-mutants-')))
   try {
     // All mutants start from one copy, so that a concurrent build cannot affect them.
-    const base = join(scratch, 'base')
-    await copyPackages(base)
+    await copyPackages(scratch)
+    const base = await bundle(scratch, new Map())
     const all = await play(base, { list: true })
     const unknown = only.filter((name) => !all.some((m) => m.name === name))
     if (unknown.length > 0) throw new Error(`no such mutant: ${unknown.join(', ')}`)
@@ -68,33 +69,54 @@ async function checkReal(base, mutants) {
 
 async function hunt(scratch, base, mutant, fallback) {
   const { name, rule, scenario, seeds } = mutant
-  const dir = await mkdtemp(join(scratch, 'mutant-'))
-  await cp(base, dir, { recursive: true, verbatimSymlinks: true })
-  try {
-    for (const edit of mutant.edits) {
-      const file = join(dir, 'node_modules/@coppice', edit.file)
-      const text = await readFile(file, 'utf8')
-      const places = text.split(edit.find).length - 1
-      if (places !== 1) {
-        const by = `does not apply: ${JSON.stringify(edit.find)} occurs ${places} times in ${edit.file}`
-        return { name, rule, ok: false, by, message: '' }
-      }
-      await writeFile(
-        file,
-        text.replace(edit.find, () => edit.replace),
-      )
+  const edited = new Map()
+  for (const edit of mutant.edits) {
+    const file = join(scratch, 'node_modules/@coppice', edit.file)
+    const parts = (edited.get(file) ?? (await readFile(file, 'utf8'))).split(edit.find)
+    if (parts.length !== 2) {
+      const by = `does not apply: ${JSON.stringify(edit.find)} occurs ${parts.length - 1} times in ${edit.file}`
+      return { name, rule, ok: false, by, message: '' }
     }
-    let found = await play(dir, { scenario, seeds })
+    edited.set(file, parts.join(edit.replace))
+  }
+  const program = await bundle(scratch, edited)
+  try {
+    let found = await play(program, { scenario, seeds })
     if (found === null) {
-      found = await play(dir, { seeds: fallback })
+      found = await play(program, { seeds: fallback })
       // A seed that also fails on the real code has not caught the mutant.
       if (found === null || (await play(base, { first: found.seed, seeds: found.seed })) !== null)
         return { name, rule, ok: false, by: `survives scenario ${scenario} and ${fallback} seeds`, message: '' }
     }
     return { name, rule, ok: found.invariant !== 'error', by: describe(found), message: found.message }
   } finally {
-    await rm(dir, { recursive: true, force: true })
+    await rm(program)
   }
+}
+
+let bundles = 0
+
+/**
+ * Bundles the child program with the packages in `dir`, because Node loads one file much faster than hundreds.
+ * `edited` maps paths to the text that replaces those files. Returns the path of the bundle.
+ */
+async function bundle(dir, edited) {
+  const outfile = join(dir, `play-${bundles++}.mjs`)
+  const setup = ({ onLoad }) => {
+    for (const [file, contents] of edited)
+      onLoad({ filter: new RegExp(`^${file.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')}$`) }, () => ({ contents }))
+  }
+  await build({
+    entryPoints: [join(dir, 'play.mjs')],
+    outfile,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    external: ['ws'],
+    logLevel: 'error',
+    plugins: [{ name: 'edits', setup }],
+  })
+  return outfile
 }
 
 function describe({ scenario, seed, invariant }) {
@@ -142,9 +164,9 @@ for (let seed = first; seed <= seeds; seed++) {
 console.log('null')
 `
 
-function play(dir, task) {
+function play(program, task) {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [join(dir, 'play.mjs'), JSON.stringify(task)], { cwd: dir })
+    const child = spawn(process.execPath, [program, JSON.stringify(task)])
     let out = ''
     let errors = ''
     child.stdout.on('data', (data) => (out += data))

@@ -5,17 +5,13 @@ import { join } from 'node:path'
 import { root } from './setup.mjs'
 
 /** The directories of each vitest project. */
-export const PROJECT_DIRS = { unit: ['unit', 'scenario', 'conformance'], fuzz: ['fuzz'], process: ['process'] }
+export const PROJECT_DIRS = { unit: ['unit', 'conformance'], fuzz: ['fuzz', 'scenario'], process: ['process'] }
 
 /** Unit tests that share a worker's modules in `npm run check`: they must not mock modules or keep global state. */
 const FAST = ['unit/protocol/', 'unit/configsvc/', 'unit/clerk/', 'unit/checker/']
 
 /** Unit tests that take too long for `npm test`. */
 const SLOW = [
-  'scenario/deaths.',
-  'scenario/mutants.',
-  'scenario/reads-go-on.',
-  'scenario/scenarios.',
   'conformance/etcd-differential.',
   'conformance/data-dir-lock.',
   'conformance/etcd-grpc.',
@@ -40,7 +36,13 @@ const SLOW = [
 ]
 
 /** The process and fuzz tests of `npm test`. */
-const SAMPLE = ['fuzz/sample.', 'process/lost-data.', 'process/closed-cluster.', 'process/released-data.']
+const SAMPLE = [
+  'fuzz/sample.',
+  'scenario/put-path.',
+  'process/lost-data.',
+  'process/closed-cluster.',
+  'process/released-data.',
+]
 
 /** The adapters whose suites run in `npm test`. */
 export const SAMPLE_ADAPTERS = ['express-session']
@@ -64,5 +66,7 @@ export function testFiles(project, tiers) {
 
 /** Whether a test file is one of the long simulator runs, which depend on no real time and have long timeouts. */
 export function mayRunWhenIdle(file) {
-  return ['test/fuzz/seeds-', 'test/scenario/mutants.'].some((prefix) => file.startsWith(prefix))
+  return ['fuzz/seeds-', 'scenario/mutants.', 'scenario/scenarios.', 'scenario/deaths.'].some((prefix) =>
+    file.startsWith(`test/${prefix}`),
+  )
 }

@@ -55,20 +55,16 @@ let failed = 0
 
 try {
   await setup()
-  for (const [what, ...command] of plan.checks) await check(what, command)
-  // Projects run one at a time, so that they do not compete for CPU. The exceptions are the simulator's seeds and
-  // mutants, which use the CPU that the process tests leave idle.
+  await Promise.all(plan.checks.map(([what, ...command]) => check(what, command)))
+  // Projects run one at a time, so that they do not compete for CPU. The exceptions are the long simulator runs,
+  // which use the CPU that the process tests leave idle.
   const isDeferred = (file) => plan.projects.includes('process') && mayRunWhenIdle(file)
   const filesOf = (project, deferred) => testFiles(project, plan.tiers).filter((file) => isDeferred(file) === deferred)
-  const simulated = plan.projects.filter((project) => project === 'unit' || project === 'fuzz')
   for (const project of plan.projects) {
     if (project === 'suites') await runAdapters()
     else {
-      const beside = project === 'process' ? simulated : []
-      await Promise.all([
-        runProject(project, filesOf(project, false)),
-        ...beside.map((other) => runProject(other, filesOf(other, true), runWhenIdle)),
-      ])
+      const deferred = project === 'process' && plan.projects.includes('fuzz') ? filesOf('fuzz', true) : []
+      await Promise.all([runProject(project, filesOf(project, false)), runProject('fuzz', deferred, runWhenIdle)])
     }
   }
 } catch (error) {

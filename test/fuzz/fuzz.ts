@@ -16,8 +16,7 @@ export function fuzz(first: number, count: number): void {
   const covered = new Set<CoverageName>()
   const parts = Array.from({ length: count / PART }, (_, i) => first + i * PART)
   describe('simulator', () => {
-    // The seeds get only the CPU time that other tests leave, so the timeout is long.
-    test.each(parts)('seeds_from_%i_hold_every_invariant', { timeout: 3_600_000 }, async (from) => {
+    test.each(parts)('seeds_from_%i_hold_every_invariant', async (from) => {
       for (let seed = from; seed < from + PART; seed++) await runOne(seed, covered)
     })
     test('seeds_together_exercise_everything', () => {

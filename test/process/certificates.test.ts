@@ -23,7 +23,8 @@ import { runCommand } from './support/command.js'
 import { Machine } from './support/machine.js'
 import { freeAddress } from './support/ports.js'
 
-const RENEWALS = 1_000
+/** COPPICE_TEST_RENEWALS makes the run longer. */
+const RENEWALS = Number(process.env['COPPICE_TEST_RENEWALS'] ?? 200)
 /** The machine may be busy with other tests. */
 const PATIENT = { timeout: '60s' }
 

@@ -1,7 +1,7 @@
 // The canaries: each rule of the protocol switched off in a copy of the built packages must be seen
 // in its directed scenario, and the same scenarios must hold on the real code. Needs a build (`npm test`
 // makes one).
-import { beforeAll, describe, expect, test, vi } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { MUTANT_SCENARIOS, MUTANTS, runSeed } from '@coppice/sim'
 
@@ -13,10 +13,6 @@ interface Result {
 interface Script {
   runMutants(options: { fallback: number; real: boolean }): Promise<Result[]>
 }
-
-/** This file gets only the CPU time that the process tests leave, so the timeout is long. */
-const TIMEOUT_MS = 5_400_000
-vi.setConfig({ testTimeout: TIMEOUT_MS })
 
 /** All in PROTOCOL 8, by the words used there. */
 const DEMANDED = [
@@ -69,7 +65,7 @@ describe('mutant', () => {
     const url = new URL('../../scripts/mutants.mjs', import.meta.url).href
     const script = (await import(/* @vite-ignore */ url)) as Script
     results = await script.runMutants({ fallback: 0, real: false })
-  }, TIMEOUT_MS)
+  })
 
   test.each(MUTANTS.map((m) => m.name))('%s_is_caught_by_its_story', (name) => {
     const result = results.find((r) => r.name === name)
