@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
 import { Load } from './support/load.js'
 import type { ServerProcess } from './support/server-process.js'
-import { until, within } from './support/wait.js'
+import { within } from './support/wait.js'
 
 const STEPS = ['reserve', 'prepare', 'seal', 'enter', 'relinquish', 'activate']
 let cluster: Cluster
@@ -22,15 +22,10 @@ test.each(STEPS)('controllerKilledAt_%s_theNextOneGoesOn', async (step) => {
   const reader = await cluster.connect()
   const load = new Load(db, `killed at ${step}`, 16, [reader])
   await load.moreWrites()
-  // After a stall, the group may lack a member for a while.
-  const { epoch, members } = await until('a complete group and a registered spare', async () => {
-    const served = await cluster.whole()
-    const { state } = await cluster.view()
-    return state.epoch === served && state.servers.length === cluster.replicas.length ? state : undefined
-  })
-  const spare = cluster.replicas.find(({ id }) => !members.includes(id))!
+  await cluster.whole()
+  const { epoch, members, spares } = await cluster.settled()
   // Every step is taken: the spare comes in as primary, the present primary leaves.
-  const to = [spare.id, members[1]!, members[2]!]
+  const to = [spares[0]!, members[1]!, members[2]!]
   load.writeGap.take()
   load.readGap.take()
   const killed = killAt(step)

@@ -2,7 +2,6 @@
 // it has come there: the new primary, and a server that comes in. Whether the change is finished or
 // given up, no call fails, nothing is lost or done twice, and the group is whole without the dead
 // one. A sample of the table that the simulator tells (test/scenario/deaths.test.ts).
-import type { Liveness } from '@coppice/protocol'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from './support/cluster.js'
@@ -37,7 +36,9 @@ afterAll(() => cluster?.stop())
 test.each(DEATHS)('%sKilledAt_%s_theGroupGoesOn', async (victim, stage) => {
   const load = new Load(db, `${victim} at ${stage}`, 16, [db])
   await load.moreWrites()
-  const { members, spare } = await membersAndSpare()
+  await cluster.whole()
+  const { members, spares } = await cluster.settled()
+  const spare = cluster.byId(spares[0]!)
   // The primary leaves, a backup leads, the spare comes in.
   const to = [members[1]!, members[2]!, spare.id]
   load.writeGap.take()
@@ -60,17 +61,6 @@ test.each(DEATHS)('%sKilledAt_%s_theGroupGoesOn', async (victim, stage) => {
   await load.finish()
   expect(load.unknown).toBe(0)
 })
-
-/** Waits until the config leader has heard from all replicas, because it refuses a change to one that it has not. */
-function membersAndSpare(): Promise<{ members: readonly string[]; spare: ServerProcess }> {
-  return until('three members and an eligible spare', async () => {
-    await cluster.whole()
-    const { groups } = (await (await fetch(`http://${cluster.addresses[0]}/liveness`)).json()) as Liveness
-    const { members, up, eligible } = groups['main']!
-    const isReady = members.length === cluster.wanted && up.length === cluster.replicas.length && eligible.length > 0
-    return isReady ? { members, spare: cluster.byId(eligible[0]!) } : undefined
-  })
-}
 
 /** kill -9 of `victim` as soon as any log tells of this stage; resolves with it once it is gone. */
 async function killAt(stage: string, victim: ServerProcess): Promise<ServerProcess> {

@@ -9,7 +9,7 @@ let cluster: Cluster
 
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 6 })
-}, 180_000)
+})
 afterAll(() => cluster?.stop())
 
 test('reconfigureToOtherReplicas_underLoad_noCallFails_readsGoOn', async () => {

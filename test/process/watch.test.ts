@@ -12,7 +12,7 @@ let db: Db
 beforeAll(async () => {
   cluster = await Cluster.start({ replicas: 6 })
   db = await cluster.connect()
-}, 180_000)
+})
 afterAll(() => cluster?.stop())
 
 test('everyMemberKilledInTurn_watchersSeeEveryChangeOnceInOrder', async () => {
