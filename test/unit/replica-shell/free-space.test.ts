@@ -1,7 +1,7 @@
 import { statfsSync } from 'node:fs'
 import type * as Fs from 'node:fs/promises'
 import { expect, test, vi } from 'vitest'
-import { FreeSpace } from '../../../packages/replica/src/shell/free-space.js'
+import { FreeSpace } from '../../../packages/replica/src/shell/monitor/free-space.js'
 import { freshDir } from './support.js'
 
 // As ZFS answers, and some disks of virtual machines: counted in small blocks, best read in large

@@ -1,7 +1,7 @@
 // What clients say while there is no core: in its order, in bytes of its own, and within bounds.
 import { MAX_UNCOMMITTED_BYTES, NEWEST_PROTOCOL } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { HeldClients, type ClientInput } from '../../../packages/replica/src/shell/held-clients.js'
+import { HeldClients, type ClientInput } from '../../../packages/replica/src/shell/host/held-clients.js'
 
 function requests(connection: number, buffer: Uint8Array, start = 0): ClientInput {
   const ops = { buffer, start, end: buffer.length }

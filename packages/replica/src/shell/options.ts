@@ -12,10 +12,10 @@ import type {
   CallerCredentials,
 } from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
-import type { MachineView } from './host-monitor.js'
-import type { ReadAs } from './read-as.js'
-import type { ReplicaStorage } from './storage.js'
-import type { TimeNotes } from './time-notes.js'
+import type { MachineView } from './monitor/host-monitor.js'
+import type { ReadAs } from './host/read-as.js'
+import type { ReplicaStorage } from './store/storage.js'
+import type { TimeNotes } from './store/time-notes.js'
 
 /**
  * Creates an empty state machine. `report` writes a message to the replica's log; the message must not contain keys or

@@ -5,10 +5,10 @@ import { refuseHalfRestored } from './backup/restore-mark.js'
 import { withCurrentNames } from './deprecated-options.js'
 import { groupRoutes } from './groups/group-routes.js'
 import { ReplicaProcess } from './groups/replica-process.js'
-import { openReplicaStore } from './open-store.js'
+import { openReplicaStore } from './store/open-store.js'
 import type { HostedReplica, HostReplicaOptions, MakeGroup, RunningReplica, StartReplicaOptions } from './options.js'
-import { ReplicaHost } from './replica-host.js'
-import type { ReplicaStorage } from './storage.js'
+import { ReplicaHost } from './host/replica-host.js'
+import type { ReplicaStorage } from './store/storage.js'
 
 /**
  * Resolves when the replica has loaded its state and is running. Additional groups of the process start as they are

@@ -3,7 +3,7 @@
 // before the request.
 import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/replica-node.js'
-import type { ReplicaStorage } from '../storage.js'
+import type { ReplicaStorage } from '../store/storage.js'
 import { takeBackup } from './take-backup.js'
 
 /**

@@ -4,7 +4,7 @@ import { backupEndSchema, backupHeadSchema, DecodeError, GENESIS_NEXT } from '@c
 import type { BackupHead, GroupName } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { checkedRecords } from '../../core/log/log-chunk.js'
-import type { RecoverySink } from '../storage.js'
+import type { RecoverySink } from '../store/storage.js'
 import { openBackupFile, streamOfGroup } from './backup-file.js'
 import {
   BackupError,

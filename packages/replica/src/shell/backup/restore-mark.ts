@@ -3,7 +3,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '@coppice/runtime/server'
-import { LOG_DIR, STORE_FILE } from '../open-store.js'
+import { LOG_DIR, STORE_FILE } from '../store/open-store.js'
 
 const MARK_FILE = 'restoring'
 

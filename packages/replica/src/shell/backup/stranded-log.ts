@@ -4,8 +4,8 @@ import { entriesOf, readChanges, type Change, type Index, type Run } from '@copp
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import type { StateMachine } from '../../core/state/state-machine.js'
 import { StoredState } from '../../core/stored-state.js'
-import { openReplicaStore } from '../open-store.js'
-import type { RecoverySink } from '../storage.js'
+import { openReplicaStore } from '../store/open-store.js'
+import type { RecoverySink } from '../store/storage.js'
 import type { StoppedStore } from './stopped-store.js'
 
 /** Large enough that replaying a log drops none of its changes. */

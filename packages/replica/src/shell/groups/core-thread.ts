@@ -7,7 +7,7 @@ import { StartupError, type DrivenCore, type Logger } from '@coppice/runtime/ser
 import type { ReplicaEffect, ReplicaInput, ReplicaMeta, ReplicaOptions } from '../../core/io.js'
 import type { ReplicaNode } from '../../core/replica-node.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
-import type { CoreLoader } from '../load-core.js'
+import type { CoreLoader } from '../host/load-core.js'
 import { CoreLiveness } from './core-liveness.js'
 import { MachineThread, type ThreadMember } from './machine-thread.js'
 import { detached, type CoreStats, type CoreStatus } from './thread-messages.js'

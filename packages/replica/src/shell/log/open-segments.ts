@@ -3,8 +3,8 @@
 // record.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nextTurn, nodeBytes } from '@coppice/runtime'
-import { lastGeneration, limitOf, type Manifest } from '../manifest.js'
-import { damaged, type LogMark } from '../store-metadata.js'
+import { lastGeneration, limitOf, type Manifest } from '../store/manifest.js'
+import { damaged, type LogMark } from '../store/store-metadata.js'
 import { holdsRecords, type SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 

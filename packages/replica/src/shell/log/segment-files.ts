@@ -7,7 +7,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { makeDirectory, randomSeed } from '@coppice/runtime'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
-import { damaged } from '../store-metadata.js'
+import { damaged } from '../store/store-metadata.js'
 import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.js'
 import { Segment } from './segment.js'
 

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { openStoredCluster, type StoredCluster } from '@coppice/runtime/server'
-import { recordsIn } from './log/segment-files.js'
+import { recordsIn } from '../log/segment-files.js'
 import { LOG_DIR, STORE_FILE } from './open-store.js'
 import { needMark, putMark, REMEDY } from './store-metadata.js'
 import { TABLES, tablesOf } from './store-tables.js'

@@ -1,15 +1,15 @@
 // Builds a core from the disk, at startup and again on `reload`.
 import { monotonicMs, nodeBytes, systemClock } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
-import type { KeptTime, Rebuilt, ReplicaOptions } from '../core/io.js'
-import { historyGrowthOf } from '../core/space.js'
-import type { StateMachine } from '../core/state/state-machine.js'
-import { UnknownVersionError } from '../core/state/versions.js'
-import { ReplicaLoader } from '../index.js'
-import type { CoreThread, HostedCore } from './groups/core-thread.js'
-import type { MakeMachine } from './options.js'
-import type { RecoverySink, ReplicaStorage } from './storage.js'
-import { damaged } from './store-metadata.js'
+import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
+import { historyGrowthOf } from '../../core/space.js'
+import type { StateMachine } from '../../core/state/state-machine.js'
+import { UnknownVersionError } from '../../core/state/versions.js'
+import { ReplicaLoader } from '../../index.js'
+import type { CoreThread, HostedCore } from '../groups/core-thread.js'
+import type { MakeMachine } from '../options.js'
+import type { RecoverySink, ReplicaStorage } from '../store/storage.js'
+import { damaged } from '../store/store-metadata.js'
 
 /** Progress of a long recovery is logged this often. */
 const PROGRESS_EVERY_MS = 2_000

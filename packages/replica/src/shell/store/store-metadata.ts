@@ -4,7 +4,7 @@
 // Other replicas must never copy from a store that has lost acknowledged data.
 import type { Index } from '@coppice/protocol'
 import { StartupError } from '@coppice/runtime/server'
-import type { ReplicaMeta } from '../core/io.js'
+import type { ReplicaMeta } from '../../core/io.js'
 import { checkManifest, type Manifest } from './manifest.js'
 import { verifyChecksum, sealJson } from './checksummed-bytes.js'
 import type { StoreTables } from './store-tables.js'

@@ -2,7 +2,7 @@
 // runs.
 import { clearTimeout, plainConnect, setTimeout, type Channel } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
-import type { GroupAccess, HostReplicaOptions } from './options.js'
+import type { GroupAccess, HostReplicaOptions } from '../options.js'
 
 const DRAIN_TIMEOUT_MS = 3_000
 

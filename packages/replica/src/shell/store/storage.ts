@@ -1,6 +1,6 @@
 // The storage interface of a replica (PROTOCOL 7). Tests and hosts may wrap or replace it.
 import type { Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../core/io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
 
 /** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
 export interface LogSlice {

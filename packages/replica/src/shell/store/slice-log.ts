@@ -1,7 +1,7 @@
 // Reads a piece of the log for a replica that is fetching missing entries (PROTOCOL 5). A piece contains only whole
 // records.
 import type { Index } from '@coppice/protocol'
-import type { SegmentLog } from './log/segment-log.js'
+import type { SegmentLog } from '../log/segment-log.js'
 import type { Manifest } from './manifest.js'
 import type { LogSlice } from './storage.js'
 

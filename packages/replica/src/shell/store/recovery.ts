@@ -1,7 +1,7 @@
 // Reads the whole store and verifies every byte, in slices between which the process's sockets and timers can run.
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
-import type { SegmentLog } from './log/segment-log.js'
+import type { SegmentLog } from '../log/segment-log.js'
 import { verifyChecksum } from './checksummed-bytes.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
 import type { StoreView } from './store-image.js'

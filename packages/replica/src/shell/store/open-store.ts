@@ -13,8 +13,8 @@ import {
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { lockDataDir, openLmdb, StartupError } from '@coppice/runtime/server'
-import { formatMeta } from '../core/disk/meta.js'
-import { recordsIn, SegmentFiles } from './log/segment-files.js'
+import { formatMeta } from '../../core/disk/meta.js'
+import { recordsIn, SegmentFiles } from '../log/segment-files.js'
 import { DiskStore } from './disk-store.js'
 import { FRESH_MANIFEST } from './manifest.js'
 import {
