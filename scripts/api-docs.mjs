@@ -178,9 +178,9 @@ function linkTo(found, page, shown) {
 
 // The summary of an entry point, from the first sentence of its source.
 function headOf(source) {
-  const words = /^\/\/ ((?:.*\n\/\/ )*?.*\.)$/m.exec(readFileSync(source, 'utf8'))
-  if (words?.index !== 0) problems.push(`${relative(root, source)} does not begin with what it is for`)
-  return words?.[1].replaceAll('\n// ', '\n') ?? ''
+  const summary = /^\/\/ ((?:.*\n\/\/ )*?.*\.)$/m.exec(readFileSync(source, 'utf8'))
+  if (summary?.index !== 0) problems.push(`${relative(root, source)} does not begin with what it is for`)
+  return summary?.[1].replaceAll('\n// ', '\n') ?? ''
 }
 
 function sourceOf(file) {

@@ -173,14 +173,14 @@ function testOf({ what, alerts, change, after = false, lasts = KNOWN_AFTER, forg
     const labels = Object.entries(each.labels).map(([label, value]) => `${label}="${value}"`)
     return { series: `${each.name}{${labels.join(',')}}`, values: values.join(' ') }
   })
-  const told = alerts.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 }))
+  const expectedAlerts = alerts.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 }))
   const looks = []
   for (let i = 0; i < END; i += 2 * MINUTE) {
-    const isTold = i >= FROM + lasts && i < TO
+    const isFiring = i >= FROM + lasts && i < TO
     // In these periods the alert may or may not be firing.
-    if (!isTold && i >= FROM && i < TO + forgotten) continue
+    if (!isFiring && i >= FROM && i < TO + forgotten) continue
     const expr = 'sum by (alertname) (ALERTS{alertstate="firing"})'
-    looks.push({ expr, eval_time: `${i * EVERY_S}s`, exp_samples: isTold ? told : [] })
+    looks.push({ expr, eval_time: `${i * EVERY_S}s`, exp_samples: isFiring ? expectedAlerts : [] })
   }
   return { name: what, interval: `${EVERY_S}s`, input_series: series, promql_expr_test: looks }
 }
@@ -198,7 +198,7 @@ try {
       { encoding: 'utf8' },
     )
     if (error !== undefined) throw error
-    console.log(`${status === 0 ? 'right' : 'WRONG'}  ${fault.what}: ${fault.alerts.join(', ') || 'nothing is told'}`)
+    console.log(`${status === 0 ? 'right' : 'WRONG'}  ${fault.what}: ${fault.alerts.join(', ') || 'no alert fires'}`)
     if (status === 0) continue
     failed++
     console.log((stdout + stderr).slice(0, 2_000))

@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { stories, tell } from './etcd-api/stories.mjs'
+import { stories, play } from './etcd-api/stories.mjs'
 
 const dir = mkdtempSync(join(tmpdir(), 'etcd-api-'))
 const [client, peer] = [await freeUrl(), await freeUrl()]
@@ -28,7 +28,7 @@ try {
   await untilReady()
   let wrong = 0
   for (const story of stories) {
-    const problems = await tell(story, `${client}/v3`)
+    const problems = await play(story, `${client}/v3`)
     wrong += problems.length
     console.log(`${problems.length === 0 ? 'as written' : 'OTHERWISE'}: ${story.story}`)
     for (const problem of problems) console.log(`  ${problem}`)

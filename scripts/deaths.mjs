@@ -37,7 +37,7 @@ async function main() {
     const first = 1 + MOMENTS.indexOf(moment)
     return Array.from({ length: seeds }, (_, i) => ({ scenario, seed: first + MOMENTS.length * i }))
   })
-  const results = await tell(tasks, Number(values.workers), values.only !== '')
+  const results = await report(tasks, Number(values.workers), values.only !== '')
   const failed = results.filter((r) => !r.ok)
   for (const { scenario, seed, message } of failed) console.log(`${SCENARIOS[scenario].name}, seed ${seed}: ${message}`)
   const text = page(results, seeds, values.fall)
@@ -50,7 +50,7 @@ async function main() {
 }
 
 /** Runs all tasks on a pool of workers. */
-async function tell(tasks, workers, aloud) {
+async function report(tasks, workers, aloud) {
   const results = []
   const waiting = tasks.toReversed()
   const run = () =>
@@ -90,8 +90,8 @@ function page(results, seeds, falls) {
   }
   const kinds = [...new Set(SCENARIOS.map((s) => s.kind))]
   const parts = kinds.map((kind) => {
-    const told = SCENARIOS.filter((s, scenario) => s.kind === kind && results.some((r) => r.scenario === scenario))
-    const rows = [...new Set(told.map(rowOf))]
+    const described = SCENARIOS.filter((s, scenario) => s.kind === kind && results.some((r) => r.scenario === scenario))
+    const rows = [...new Set(described.map(rowOf))]
     const cell = (row, arrow) => {
       const ms = worst.get(`${kind}|${row}|${arrow}`)
       return ms === undefined ? '' : String(Math.round(ms))

@@ -27,7 +27,7 @@ const { values: flags } = parseArgs({
 const KILL_EVERY_MS = 1_000
 const MAX_DOWN_MS = 1_500
 const ORDER_EVERY_MS = 100
-const TELL_EVERY_MS = 10_000
+const REPORT_EVERY_MS = 10_000
 /** Measured from the last kill. */
 const DELIVERED_WITHIN_MS = 10 * 60_000
 /** The number of orders that one query reads. */
@@ -67,13 +67,13 @@ async function run() {
 
   const endsAt = performance.now() + Number(flags.minutes) * 60_000
   const isOver = () => isStopped || parts.ended.length > 0 || performance.now() > endsAt
-  const teller = setInterval(tell, TELL_EVERY_MS)
+  const progressTimer = setInterval(reportProgress, REPORT_EVERY_MS)
   await Promise.all([kill(isOver), ...Array.from({ length: Number(flags.callers) }, () => order(at, isOver))])
   findings.push(...(await differences(at)), ...parts.ended, ...parts.alarms)
   for (const { name, error } of await shop.deadEffects(db)) findings.push(`${name} was given up: ${error}`)
-  clearInterval(teller)
+  clearInterval(progressTimer)
 
-  tell()
+  reportProgress()
   console.log(`killed: ${[...killed].map(([id, times]) => `${id} ${times}`).join(', ')}`)
   for (const finding of findings.slice(0, MAX_FINDINGS)) console.log(finding)
   console.log(findings.length === 0 ? 'each effect was done once' : `${findings.length} findings`)
@@ -136,7 +136,7 @@ async function differences({ shop, bank }) {
   }
 }
 
-function tell() {
+function reportProgress() {
   const kills = [...killed.values()].reduce((sum, times) => sum + times, 0)
   console.log(`${kills} kills, ${orders} orders, ${mails.size} mails in ${mailTries} tries`)
 }

@@ -14,7 +14,7 @@ const { values: flags } = parseArgs({
 })
 const first = Number(flags.from)
 const count = Number(flags.seeds)
-const TELL_EVERY = 100
+const REPORT_EVERY = 100
 
 const failed = []
 let calls = 0
@@ -28,11 +28,11 @@ for (let seed = first; seed < first + count; seed++) {
     console.log(failed.length === 1 ? error.message : error.message.split('\n')[0])
   }
   const done = seed - first + 1
-  if (done % TELL_EVERY === 0 || done === count) tell(done)
+  if (done % REPORT_EVERY === 0 || done === count) reportProgress(done)
 }
 process.exitCode = failed.length === 0 ? 0 : 1
 
-function tell(done) {
+function reportProgress(done) {
   const perSecond = (done / (performance.now() - begun)) * 1_000
   const found = failed.length === 0 ? 'nothing found' : `findings in ${failed.join(', ')}`
   console.log(`${done} of ${count} seeds, ${perSecond.toFixed(2)} a second, ${calls} calls: ${found}`)

@@ -25,7 +25,7 @@ const BEGIN = {
     await new Promise((resolve) => {
       const mail = async ({ n }, { key }) => {
         // The parent is the receiver.
-        await new Promise((told) => process.send({ n, key }, told))
+        await new Promise((resolve) => process.send({ n, key }, resolve))
         if (++sent === FIRST_MAILS) resolve()
       }
       shop.handleEffects({ clerk }, { mail })

@@ -56,7 +56,7 @@ export class Parts {
     const begin = (role) => (place) =>
       this.#begin({ ...place, role, dataDir: join(this.#dir, place.id), configServers })
     await Promise.all([...configServers.map(begin('config')), ...replicas.map(begin('replica'))])
-    if (this.ended.length > 0) throw new Error(`${this.ended.join('; ')}\n${this.#lastWords}`)
+    if (this.ended.length > 0) throw new Error(`${this.ended.join('; ')}\n${this.#logTail}`)
     // The mailer becomes ready only when there is something to send.
     void begin('mailer')({ id: 'mailer' })
   }
@@ -94,7 +94,7 @@ export class Parts {
     return readFileSync(this.#log, 'utf8')
   }
 
-  get #lastWords() {
+  get #logTail() {
     return this.#logged.slice(-2_000)
   }
 
@@ -117,7 +117,7 @@ export class Parts {
       child.once('message', () => resolve(child))
       child.once(
         'exit',
-        () => this.#isOver || reject(new Error(`a process has ended while it was loaded:\n${this.#lastWords}`)),
+        () => this.#isOver || reject(new Error(`a process has ended while it was loaded:\n${this.#logTail}`)),
       )
     })
   }
@@ -131,8 +131,8 @@ export class Parts {
     const part = { id, role, options, child, isReady: false, isKilled: false }
     this.#parts.set(id, part)
     await new Promise((resolve) => {
-      child.on('message', (said) => {
-        if (said !== 'ready') return this.#onMail(said)
+      child.on('message', (message) => {
+        if (message !== 'ready') return this.#onMail(message)
         part.isReady = true
         resolve()
       })

@@ -11,15 +11,16 @@ const STREAM_MS = 10_000
 export const stories = JSON.parse(readFileSync(FILE, 'utf8'))
 
 /** Returns a description of the differences. `url` includes the API version, as in http://127.0.0.1:2379/v3. */
-export async function tell({ steps }, url) {
+export async function play({ steps }, url) {
   const names = new Map()
   const problems = []
   for (const [i, step] of steps.entries()) {
-    const { status, said } = await ask(url, step, names)
+    const { status, reply } = await ask(url, step, names)
     const wanted = step.lines ?? (step.created === undefined ? step.answer : [...step.created, ...step.events])
-    const shown = shownAs(said, wanted)
+    const shown = shownAs(reply, wanted)
     const problem = differs(shown, wanted, names) ?? (status === (step.status ?? 200) ? undefined : `status ${status}`)
-    if (problem !== undefined) problems.push(`step ${i + 1}, ${step.ask}: ${problem}; it said ${JSON.stringify(said)}`)
+    if (problem !== undefined)
+      problems.push(`step ${i + 1}, ${step.ask}: ${problem}; it replied ${JSON.stringify(reply)}`)
   }
   return problems
 }
@@ -31,9 +32,9 @@ async function ask(url, step, names) {
   try {
     const response = await fetch(url + step.ask, { method: 'POST', body, signal: cut.signal })
     const { status } = response
-    if (step.created === undefined && step.lines === undefined) return { status, said: await response.json() }
+    if (step.created === undefined && step.lines === undefined) return { status, reply: await response.json() }
     const awaited = step.lines?.length ?? step.created.length + step.events.length
-    return { status, said: await linesOf(response, awaited, cut) }
+    return { status, reply: await linesOf(response, awaited, cut) }
   } finally {
     clearTimeout(timer)
     cut.abort()
@@ -42,7 +43,7 @@ async function ask(url, step, names) {
 
 /** Reads the expected number of results. Each event of a watch counts as one result. */
 async function linesOf(response, awaited, cut) {
-  const said = []
+  const responses = []
   let text = ''
   try {
     for await (const part of response.body.pipeThrough(new TextDecoderStream())) {
@@ -51,20 +52,20 @@ async function linesOf(response, awaited, cut) {
       text = lines.pop()
       for (const line of lines.filter((each) => each !== '')) {
         const { header: _, events, ...result } = JSON.parse(line).result
-        said.push(...(events ?? [result]))
+        responses.push(...(events ?? [result]))
       }
-      if (said.length >= awaited) break
+      if (responses.length >= awaited) break
     }
   } catch (error) {
     if (!cut.signal.aborted) throw error
   }
-  return said
+  return responses
 }
 
-function shownAs(said, wanted) {
-  if (Array.isArray(said)) return said
-  const { header, message, details: _, ...rest } = said
-  return 'error' in rest && message !== rest.error ? said : wanted.header === undefined ? rest : { header, ...rest }
+function shownAs(actual, wanted) {
+  if (Array.isArray(actual)) return actual
+  const { header, message, details: _, ...rest } = actual
+  return 'error' in rest && message !== rest.error ? actual : wanted.header === undefined ? rest : { header, ...rest }
 }
 
 function filled(value, names) {
@@ -78,23 +79,23 @@ function filled(value, names) {
 }
 
 /** Describes a difference from the expected value, or returns undefined. */
-function differs(said, wanted, names, path = '') {
+function differs(actual, wanted, names, path = '') {
   if (typeof wanted === 'string' && wanted.startsWith('?')) {
-    const given = typeof said === 'object' ? said?.revision : said
+    const given = typeof actual === 'object' ? actual?.revision : actual
     if (typeof given !== 'string') return `${path} is missing`
     if (!names.has(wanted)) names.set(wanted, given)
     return names.get(wanted) === given ? undefined : `${path} is ${given}, not ${names.get(wanted)}`
   }
   if (typeof wanted !== 'object' || wanted === null) {
     const right = filled(wanted, names)
-    return isDeepStrictEqual(said, right)
+    return isDeepStrictEqual(actual, right)
       ? undefined
-      : `${path} is ${JSON.stringify(said)}, not ${JSON.stringify(right)}`
+      : `${path} is ${JSON.stringify(actual)}, not ${JSON.stringify(right)}`
   }
-  if (typeof said !== 'object' || said === null) return `${path} is missing`
-  for (const name of new Set([...Object.keys(wanted), ...Object.keys(said)])) {
+  if (typeof actual !== 'object' || actual === null) return `${path} is missing`
+  for (const name of new Set([...Object.keys(wanted), ...Object.keys(actual)])) {
     if (!(name in wanted)) return `${path}.${name} is there`
-    const problem = differs(said[name], wanted[name], names, `${path}.${name}`)
+    const problem = differs(actual[name], wanted[name], names, `${path}.${name}`)
     if (problem !== undefined) return problem
   }
   return undefined

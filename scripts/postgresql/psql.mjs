@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 export class Psql {
   #child
   #waiting = []
-  #said = ''
+  #output = ''
   #errors = ''
 
   constructor(address, env) {
@@ -32,12 +32,12 @@ export class Psql {
   }
 
   #hear(part) {
-    this.#said += part
+    this.#output += part
     for (;;) {
-      const end = this.#said.startsWith('.\n') ? 0 : this.#said.indexOf('\n.\n') + 1
-      if (end === 0 && !this.#said.startsWith('.\n')) return
-      const answer = this.#said.slice(0, end)
-      this.#said = this.#said.slice(end + 2)
+      const end = this.#output.startsWith('.\n') ? 0 : this.#output.indexOf('\n.\n') + 1
+      if (end === 0 && !this.#output.startsWith('.\n')) return
+      const answer = this.#output.slice(0, end)
+      this.#output = this.#output.slice(end + 2)
       this.#waiting?.shift()?.resolve(answer.trimEnd())
     }
   }

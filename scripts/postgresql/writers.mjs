@@ -51,8 +51,8 @@ export class Writers {
     for (let n = Math.max(0, ...own.map(([, last]) => last + 1)); !this.#stopping; n++) {
       psql ??= new Psql(this.#nodes.address(), this.#nodes.env)
       try {
-        const said = await psql.ask(`INSERT INTO acked VALUES (${writer}, ${n})`)
-        if (said !== 'INSERT 0 1') throw new Error(`the answer to an INSERT was ${said}`)
+        const output = await psql.ask(`INSERT INTO acked VALUES (${writer}, ${n})`)
+        if (output !== 'INSERT 0 1') throw new Error(`the answer to an INSERT was ${output}`)
         this.#rows.add(`${writer}|${n}`)
         appendFileSync(this.#file, `${writer}|${n}\n`)
         this.#ackedAt.push(performance.now())

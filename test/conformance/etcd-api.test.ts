@@ -2,7 +2,7 @@
 // where it must be more than that: over several servers, through failovers, beside the store's own clients.
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
 import { afterEach, expect, test } from 'vitest'
-import { stories, tell } from '../../scripts/etcd-api/stories.mjs'
+import { stories, play } from '../../scripts/etcd-api/stories.mjs'
 
 const open: EmbeddedCluster[] = []
 afterEach(async () => {
@@ -19,29 +19,30 @@ async function started(options: EmbeddedOptions = {}) {
 
 async function ask(url: string, of: object) {
   const response = await fetch(url, { method: 'POST', body: JSON.stringify(of) })
-  return { status: response.status, said: JSON.parse(await response.text()) }
+  return { status: response.status, reply: JSON.parse(await response.text()) }
 }
 
 const b64 = (text: string): string => Buffer.from(text).toString('base64')
 
 test('recorded sequences of requests get the same responses as from etcd', async () => {
   const { urlOf } = await started()
-  for (const story of stories) expect(await tell(story, urlOf('r2')), story.story).toEqual([])
+  for (const story of stories) expect(await play(story, urlOf('r2')), story.story).toEqual([])
 })
 
 test('putAndRange_ofTheStoreAndOfTheApi_areTheSameKeys', async () => {
   const { cluster, urlOf } = await started()
   const { kv } = await cluster.connect()
-  const created = (await ask(`${urlOf('r1')}/kv/put`, { key: b64('a'), value: b64('of the api') })).said.header.revision
+  const created = (await ask(`${urlOf('r1')}/kv/put`, { key: b64('a'), value: b64('of the api') })).reply.header
+    .revision
   expect(await kv.get('a')).toBe('of the api')
   const { version } = await kv.put('a', 'of the store')
-  const { said } = await ask(`${urlOf('r3')}/kv/range`, { key: b64('a') })
+  const { reply } = await ask(`${urlOf('r3')}/kv/range`, { key: b64('a') })
   const revision = String(version)
-  expect(said.kvs).toEqual([
+  expect(reply.kvs).toEqual([
     { key: b64('a'), value: b64('of the store'), create_revision: created, mod_revision: revision, version: '2' },
   ])
   const all = { key: 'AA==', range_end: 'AA==' }
-  expect((await ask(`${urlOf('r3')}/kv/range`, all)).said).toMatchObject({ count: '1', kvs: said.kvs })
+  expect((await ask(`${urlOf('r3')}/kv/range`, all)).reply).toMatchObject({ count: '1', kvs: reply.kvs })
 })
 
 test('txn_ofManyAtOnce_onlyOneCreatesTheKey_andCountersLoseNothing', async () => {
@@ -52,25 +53,25 @@ test('txn_ofManyAtOnce_onlyOneCreatesTheKey_andCountersLoseNothing', async () =>
     success: [{ request_put: { key: b64('leader'), value: b64(who) } }],
   })
   const taken = await Promise.all(Array.from({ length: 30 }, (_, i) => ask(`${urls[i % 3]}/kv/txn`, create(String(i)))))
-  expect(taken.filter(({ said }) => said.succeeded === true)).toHaveLength(1)
+  expect(taken.filter(({ reply }) => reply.succeeded === true)).toHaveLength(1)
   // Blind puts: each is a version of its own.
   await Promise.all(Array.from({ length: 30 }, (_, i) => ask(`${urls[i % 3]}/kv/put`, { key: b64('n') })))
-  const { said } = await ask(`${urls[0]}/kv/range`, { key: b64('n') })
-  expect(said.kvs[0].version).toBe('30')
+  const { reply } = await ask(`${urls[0]}/kv/range`, { key: b64('n') })
+  expect(reply.kvs[0].version).toBe('30')
 })
 
 test('lease_keptAliveAtAnyServer_outlivesTheDeathOfThePrimary_andEndsWithItsKeys', async () => {
   const { cluster, urlOf } = await started({ spares: 1 })
   const { primary, members } = await cluster.status()
   const [first, second] = members.filter((id) => id !== primary)
-  const { ID } = (await ask(`${urlOf(primary)}/lease/grant`, { TTL: 2 })).said
+  const { ID } = (await ask(`${urlOf(primary)}/lease/grant`, { TTL: 2 })).reply
   await ask(`${urlOf(primary)}/kv/put`, { key: b64('m/1'), lease: ID })
   await cluster.crash(primary)
-  expect((await ask(`${urlOf(first!)}/lease/keepalive`, { ID })).said.result.TTL).toBe('2')
+  expect((await ask(`${urlOf(first!)}/lease/keepalive`, { ID })).reply.result.TTL).toBe('2')
   const range = { key: b64('m/1') }
-  expect((await ask(`${urlOf(second!)}/kv/range`, range)).said.count).toBe('1')
-  await expect.poll(async () => (await ask(`${urlOf(second!)}/kv/range`, range)).said.count).toBeUndefined()
-  expect((await ask(`${urlOf(first!)}/lease/keepalive`, { ID })).said.result).not.toHaveProperty('TTL')
+  expect((await ask(`${urlOf(second!)}/kv/range`, range)).reply.count).toBe('1')
+  await expect.poll(async () => (await ask(`${urlOf(second!)}/kv/range`, range)).reply.count).toBeUndefined()
+  expect((await ask(`${urlOf(first!)}/lease/keepalive`, { ID })).reply.result).not.toHaveProperty('TTL')
 })
 
 test('watch_ofAKeyThatIsWrittenAgainAndAgain_tellsEachVersion_throughTheDeathOfThePrimary', async () => {
@@ -112,20 +113,20 @@ test('watch_isNoAnswerThatClosesItsConnection', async () => {
 test('lock_ofTwo_isGivenToTheSecond_whenTheFirstUnlocks', async () => {
   const { urlOf } = await started()
   const name = b64('job')
-  const { key } = (await ask(`${urlOf('r1')}/lock/lock`, { name })).said
+  const { key } = (await ask(`${urlOf('r1')}/lock/lock`, { name })).reply
   const second = ask(`${urlOf('r2')}/lock/lock`, { name })
   await expect
-    .poll(async () => (await ask(`${urlOf('r1')}/kv/range`, { key: name, range_end: b64('job0') })).said.count)
+    .poll(async () => (await ask(`${urlOf('r1')}/kv/range`, { key: name, range_end: b64('job0') })).reply.count)
     .toBe('2')
   await ask(`${urlOf('r3')}/lock/unlock`, { key })
-  expect((await second).said.key).not.toBe(key)
+  expect((await second).reply.key).not.toBe(key)
 })
 
 test('lock_thatNobodyWaitsForAnyMore_leavesNoPlaceBehind', async () => {
   const { urlOf } = await started()
   const name = b64('job')
   const places = async () =>
-    (await ask(`${urlOf('r1')}/kv/range`, { key: b64('job/'), range_end: b64('job0') })).said.count
+    (await ask(`${urlOf('r1')}/kv/range`, { key: b64('job/'), range_end: b64('job0') })).reply.count
   await ask(`${urlOf('r1')}/lock/lock`, { name })
   const gone = new AbortController()
   const second = fetch(`${urlOf('r2')}/lock/lock`, {
@@ -146,11 +147,11 @@ test('deleteRange_ofMoreKeysThanOneTransactionTakes_deletesAllOfThem', async () 
   for (let i = 0; i < keys.length; i += 8_000)
     await kv.putMany(keys.slice(i, i + 8_000).map((key) => ({ key, value: '' })))
   const span = { key: b64('many/'), range_end: b64('many0') }
-  expect((await ask(`${urlOf('r1')}/kv/range`, { ...span, limit: 3 })).said).toMatchObject({
+  expect((await ask(`${urlOf('r1')}/kv/range`, { ...span, limit: 3 })).reply).toMatchObject({
     count: '17000',
     more: true,
   })
-  expect((await ask(`${urlOf('r1')}/kv/deleterange`, span)).said.deleted).toBe('17000')
+  expect((await ask(`${urlOf('r1')}/kv/deleterange`, span)).reply.deleted).toBe('17000')
   expect(await kv.count({ prefix: 'many/' })).toBe(0)
 })
 
@@ -158,10 +159,10 @@ test('lock_askedForAgainByTheSameLease_isNotGivenBackByTheRequestThatEnds', asyn
   const { urlOf } = await started()
   const [r1, r2, r3] = ['r1', 'r2', 'r3'].map(urlOf) as [string, string, string]
   const name = b64('job')
-  const held = (await ask(`${r1}/lock/lock`, { name })).said
-  const { ID: lease } = (await ask(`${r1}/lease/grant`, { TTL: 60 })).said
+  const held = (await ask(`${r1}/lock/lock`, { name })).reply
+  const { ID: lease } = (await ask(`${r1}/lease/grant`, { TTL: 60 })).reply
   const range = { key: b64('job/'), range_end: b64('job0'), sort_target: 'CREATE' }
-  const last = async () => (await ask(`${r1}/kv/range`, range)).said.kvs.at(-1)
+  const last = async () => (await ask(`${r1}/kv/range`, range)).reply.kvs.at(-1)
   const asked = (url: string, signal: AbortSignal) =>
     fetch(`${url}/lock/lock`, { method: 'POST', body: JSON.stringify({ name, lease }), signal })
   const [first, third] = [new AbortController(), new AbortController()]
@@ -176,7 +177,7 @@ test('lock_askedForAgainByTheSameLease_isNotGivenBackByTheRequestThatEnds', asyn
   third.abort()
   await Promise.all(gone)
   await ask(`${r1}/lock/unlock`, { key: held.key })
-  const { key } = (await second).said
+  const { key } = (await second).reply
   expect(await last()).toMatchObject({ key, lease })
 })
 
@@ -184,8 +185,8 @@ test('leases_besideSessionsOfOthers_areListedAlone', async () => {
   const { cluster, urlOf } = await started()
   const db = await cluster.connect()
   for (const name of ['etcd lease', 'etcd lease 8', 'etcd lease of mine']) await db.session({ ttl: '2500ms', name })
-  const { ID } = (await ask(`${urlOf('r1')}/lease/grant`, { ID: '7', TTL: 60 })).said
-  expect((await ask(`${urlOf('r1')}/lease/leases`, {})).said.leases).toEqual([{ ID }])
+  const { ID } = (await ask(`${urlOf('r1')}/lease/grant`, { ID: '7', TTL: 60 })).reply
+  expect((await ask(`${urlOf('r1')}/lease/leases`, {})).reply.leases).toEqual([{ ID }])
 })
 
 test('requests_thatAreNone_areRefusedByName', async () => {
@@ -198,12 +199,12 @@ test('requests_thatAreNone_areRefusedByName', async () => {
   expect(await wrong('{"key":"YQ==","limit":1.5}')).toMatchObject({ error: expect.stringContaining('limit: ') })
   expect((await fetch(url)).status).toBe(405)
   expect((await fetch(`${urlOf('r1')}/kv/nosuch`, { method: 'POST' })).status).toBe(426)
-  const { said } = await ask(`${urlOf('r1')}/maintenance/snapshot`, {})
-  expect(said).toMatchObject({ code: 12, error: expect.stringContaining('coppice backup') })
+  const { reply } = await ask(`${urlOf('r1')}/maintenance/snapshot`, {})
+  expect(reply).toMatchObject({ code: 12, error: expect.stringContaining('coppice backup') })
   const success = Array.from({ length: 2_049 }, (_, i) => ({ request_put: { key: b64(String(i)) } }))
   const many = await ask(`${urlOf('r1')}/kv/txn`, { success })
-  expect(many.said).toMatchObject({ code: 3, error: 'etcdserver: too many operations in txn request' })
-  expect((await ask(`${urlOf('r1')}/kv/txn`, { success: success.slice(1) })).said).toMatchObject({ succeeded: true })
+  expect(many.reply).toMatchObject({ code: 3, error: 'etcdserver: too many operations in txn request' })
+  expect((await ask(`${urlOf('r1')}/kv/txn`, { success: success.slice(1) })).reply).toMatchObject({ succeeded: true })
   const reserved = await ask(`${urlOf('r1')}/kv/put`, { key: b64('\0etcd/key/a') })
-  expect(reserved).toMatchObject({ status: 400, said: { code: 3 } })
+  expect(reserved).toMatchObject({ status: 400, reply: { code: 3 } })
 })

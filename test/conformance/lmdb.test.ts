@@ -191,11 +191,11 @@ test.runIf(process.platform === 'linux')('open_whileAnotherProcessHasIt_isRefuse
   const stdio = ['pipe', 'pipe', 'inherit'] as const
   const args = ['--input-type=module', '-e', PLAIN, join(dir, 'store')]
   const child = spawn(process.execPath, args, { stdio: [...stdio], cwd: import.meta.dirname })
-  const said = async (): Promise<string> => String((await once(child.stdout!, 'data'))[0]).trim()
-  expect(await said()).toBe('open')
+  const nextOutput = async (): Promise<string> => String((await once(child.stdout!, 'data'))[0]).trim()
+  expect(await nextOutput()).toBe('open')
   expect(openStore).toThrow(/is in use by another process/)
   child.stdin!.write('still there')
-  expect(await said()).toBe('still there')
+  expect(await nextOutput()).toBe('still there')
   child.kill('SIGKILL')
   await once(child, 'exit')
 })

@@ -65,18 +65,18 @@ test('open_anybodyWhoCallsItByAnAddress', async () => {
 
 test('events_comeInOrder_andAreWaitedFor', async () => {
   const address = await server('c2')
-  const told = async (path: string): Promise<{ id: string; events: { number: number }[] }> =>
+  const eventsAt = async (path: string): Promise<{ id: string; events: { number: number }[] }> =>
     JSON.parse((await get(address, path)).body)
-  const { id, events } = await told('/events')
+  const { id, events } = await eventsAt('/events')
   const last = events.at(-1)!.number
   expect(id).toBe('c2')
   expect(events).toContainEqual(expect.objectContaining({ name: 'started', fields: expect.anything() }))
   expect(events.map(({ number }) => number)).toEqual(events.map((_, i) => i + 1))
   // The number is of a process before this one.
-  expect((await told(`/events?after=${last + 1_000}&wait`)).events.length).toBeGreaterThan(0)
+  expect((await eventsAt(`/events?after=${last + 1_000}&wait`)).events.length).toBeGreaterThan(0)
   const refused = get(address, '/events', { headers: { origin: 'https://other.example' } })
   expect(await refused).toMatchObject({ status: 403 })
-  const later = await told(`/events?after=${last}&wait`)
+  const later = await eventsAt(`/events?after=${last}&wait`)
   expect(later.events[0]!.number).toBe(last + 1)
   expect(await get(address, '/events?after=soon')).toMatchObject({ status: 400 })
 })

@@ -38,8 +38,8 @@ test.runIf(canMount).each([
   ['replica', 8],
   ['replica', 32],
   ['replica', 400],
-])('%s_firstStartWithRoomFor_%i_kilobytes_isRefusedByName_andTheNextOneBegins', (kind, room) => {
-  const { status, stdout } = onSmallDisk(SCRIPT, process.execPath, OPEN, kind, String(room))
+])('%s_firstStartWithRoomFor_%i_kilobytes_isRefusedByName_andTheNextOneBegins', (kind, freeBytes) => {
+  const { status, stdout } = onSmallDisk(SCRIPT, process.execPath, OPEN, kind, String(freeBytes))
   expect(status).toBe(0)
   expect(stdout).toMatch(/^(store .* cannot be opened: .*(ENOSPC|No space|error).*|opened)\nopened\n$/)
 })

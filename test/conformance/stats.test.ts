@@ -19,14 +19,14 @@ async function started(options: EmbeddedOptions = {}): Promise<EmbeddedCluster> 
 }
 
 async function ask(cluster: EmbeddedCluster, id: string, path: string): Promise<Response> {
-  const said = async () => (await cluster.status()).servers.find((s) => s.id === id)?.said
-  const { address } = await until(`an answer of ${id}`, said)
+  const reported = async () => (await cluster.status()).servers.find((s) => s.id === id)?.said
+  const { address } = await until(`an answer of ${id}`, reported)
   const response = await fetch(`http://${address}${path}`)
   expect(response.status).toBe(200)
   return response
 }
 
-async function figuresOf(cluster: EmbeddedCluster, id: string): Promise<Figures> {
+async function statsOf(cluster: EmbeddedCluster, id: string): Promise<Figures> {
   return (await (await ask(cluster, id, '/figures')).json()) as Figures
 }
 
@@ -37,7 +37,7 @@ test('replica_countsCallsByWhatWasAskedAndHowTheyEnded', async () => {
   await db.kv.put('b', '1')
   await db.kv.get('a')
   await db.withLock('l', async () => undefined)
-  const { replica } = await figuresOf(cluster, (await cluster.status()).primary)
+  const { replica } = await statsOf(cluster, (await cluster.status()).primary)
   const { calls, operations, writes, fsyncs, lag, holds, ...rest } = replica!
   expect(operations).toMatchObject({ put: 2, acquire: 1, release: 1, delete: 0 })
   expect(calls.write.ok).toBeGreaterThanOrEqual(4)
@@ -47,7 +47,7 @@ test('replica_countsCallsByWhatWasAskedAndHowTheyEnded', async () => {
   expect(fsyncs.count).toBeGreaterThan(0)
   expect(holds).toMatchObject({ keys: 2, locks: 0 })
   expect(rest).toMatchObject({ isPrimary: 1, isMember: 1, hasPrimary: 1, clerks: 1, watchers: 0 })
-  const backup = await figuresOf(cluster, Object.keys(lag)[0]!)
+  const backup = await statsOf(cluster, Object.keys(lag)[0]!)
   expect(backup.replica).toMatchObject({ isMember: 1, isPrimary: 0, hasPrimary: 1, lag: {} })
 })
 
@@ -73,12 +73,12 @@ test('the metrics are in the format of Prometheus, and contain no user-chosen na
 
 test('configLeader_countsAFailoverOnce_withItsPause', async () => {
   const cluster = await started({ spares: 1 })
-  const { config, epochs, replica } = await figuresOf(cluster, 'c1')
+  const { config, epochs, replica } = await statsOf(cluster, 'c1')
   expect(replica).toBeUndefined()
   expect(config).toMatchObject({ isLeader: 1, hasLeader: 1, groups: { main: { wanted: 3 } } })
   await cluster.crash((await cluster.status()).primary)
   const after = await until('failover with its pause', async () => {
-    const { changes, writePauses } = (await figuresOf(cluster, 'c1')).epochs!
+    const { changes, writePauses } = (await statsOf(cluster, 'c1')).epochs!
     return changes.failover > epochs!.changes.failover && writePauses.sumMs > epochs!.writePauses.sumMs && writePauses
   })
   expect(after.buckets.reduce((a, b) => a + b)).toBe(after.count)

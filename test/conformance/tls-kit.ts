@@ -105,8 +105,8 @@ export class TestCa {
   }
 
   /** Credentials in a data directory of their own. */
-  async credentials(name: string, door: Door = 'closed', options?: IssueOptions): Promise<Credentials> {
-    return Credentials.write(newDataDir(), { ...(await this.issue(name, options)), door })
+  async credentials(name: string, authMode: Door = 'closed', options?: IssueOptions): Promise<Credentials> {
+    return Credentials.write(newDataDir(), { ...(await this.issue(name, options)), door: authMode })
   }
 }
 

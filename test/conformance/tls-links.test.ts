@@ -208,9 +208,9 @@ test('page_ofASite_isRefused_butNotTheServersOwn_norOneThatIsNamed', async () =>
       asked.end()
     })
   }
-  const HEARD = 426
-  expect(await answerTo(`http://${a.address}`)).toBe(HEARD)
-  expect(await answerTo('https://shop.example')).toBe(HEARD)
+  const UPGRADE_REQUIRED = 426
+  expect(await answerTo(`http://${a.address}`)).toBe(UPGRADE_REQUIRED)
+  expect(await answerTo('https://shop.example')).toBe(UPGRADE_REQUIRED)
   expect(await answerTo('http://shop.example')).toBe(403)
   expect(await answerTo('null')).toBe(403)
   expect(await answerTo('http://127.0.0.1:3000')).toBe(403)

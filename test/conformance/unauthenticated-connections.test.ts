@@ -89,7 +89,7 @@ test('thousandClientsOfOneAddress_allSpeak', async () => {
 
 test('floodOfSilentOnes_whenThereIsNoRoom_keepsNeitherServersNorClientsOut', async () => {
   const [a, b] = [await startReplicaWire('a'), await startReplicaWire('b')]
-  const room = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 40, all: 50 })
+  const limits = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 40, all: 50 })
   try {
     const silent = Array.from({ length: 200 }, () => connectTo(a))
     await once(silent.at(-1)!, 'connect')
@@ -101,7 +101,7 @@ test('floodOfSilentOnes_whenThereIsNoRoom_keepsNeitherServersNorClientsOut', asy
     expect((await a.messages.next()).message).toEqual(commit)
     for (const socket of silent) socket.destroy()
   } finally {
-    room.mockRestore()
+    limits.mockRestore()
   }
 })
 
@@ -109,7 +109,7 @@ test('clientsOfOneToken_leaveRoomForOthers', async () => {
   const ca = await TestCa.create()
   const a = await startReplicaWire('a', { transport: secureTransport(await ca.credentials('one/replica/a')) })
   const dial = secureDial({ ca: ca.pem })
-  const room = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 8, all: 12 })
+  const limits = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 8, all: 12 })
   try {
     const first = await greeted(a.address, dial, 'cop_wild')
     for (let i = 0; i < 5; i++) await greeted(a.address, dial, 'cop_wild')
@@ -121,7 +121,7 @@ test('clientsOfOneToken_leaveRoomForOthers', async () => {
     await a.gone.next()
     await greeted(a.address, dial, 'cop_wild')
   } finally {
-    room.mockRestore()
+    limits.mockRestore()
   }
 })
 
@@ -129,7 +129,7 @@ test('clientsThatAreNotServed_makeRoomForThoseWhoAre', async () => {
   const ca = await TestCa.create()
   const a = await startReplicaWire('a', { transport: secureTransport(await ca.credentials('one/replica/a')) })
   const dial = secureDial({ ca: ca.pem })
-  const room = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 8, all: 12 })
+  const limits = vi.spyOn(accepted, 'limits', 'get').mockReturnValue({ files: 100, clients: 8, all: 12 })
   const flood = async () => {
     for (let i = 0; i < 14; i++) await greeted(a.address, dial, `cop_guess${i}`)
   }
@@ -143,6 +143,6 @@ test('clientsThatAreNotServed_makeRoomForThoseWhoAre', async () => {
     client.send({ kind: 'time', requestId: 2 })
     expect(await a.clients.next()).toMatchObject({ connection, message: { requestId: 2 } })
   } finally {
-    room.mockRestore()
+    limits.mockRestore()
   }
 })

@@ -31,7 +31,7 @@ const append = (bytes: number, fill = 7): ReplicaToReplica => ({
 /**
  * Sends until one message arrives: what is sent while nobody can be reached is lost by contract.
  */
-async function untilHeard(from: TestServer, to: TestServer, id: string): Promise<void> {
+async function untilReceived(from: TestServer, to: TestServer, id: string): Promise<void> {
   const timer = setInterval(() => from.wire.send(id, commit(1)), 20)
   try {
     await to.messages.next()
@@ -150,21 +150,21 @@ test('restartedPeer_isReachedAgain_atItsOldAddress', async () => {
   const a = await startReplicaWire('a')
   const b = await startReplicaWire('b')
   a.wire.setAddress('b', b.address)
-  await untilHeard(a, b, 'b')
+  await untilReceived(a, b, 'b')
   await b.wire.close()
   const again = await startReplicaWire('b', { listen: b.address })
-  await untilHeard(a, again, 'b')
+  await untilReceived(a, again, 'b')
 })
 
 test('movedPeer_isReachedAtItsNewAddress', async () => {
   const a = await startReplicaWire('a')
   const b = await startReplicaWire('b')
   a.wire.setAddress('b', b.address)
-  await untilHeard(a, b, 'b')
+  await untilReceived(a, b, 'b')
   await b.wire.close()
   const moved = await startReplicaWire('b')
   a.wire.setAddress('b', moved.address)
-  await untilHeard(a, moved, 'b')
+  await untilReceived(a, moved, 'b')
 })
 
 test('addressOfAnotherServer_isNotObeyed', async () => {

@@ -53,11 +53,11 @@ async function greeted(address: string, fields: Record<string, unknown> = {}): P
   const socket = isSecure ? secured(plain) : plain
   socket.on('error', () => undefined)
   socket.write(Buffer.concat([Buffer.from(UPGRADE), frame(BINARY, helloFrame(fields))]))
-  let heard = Buffer.alloc(0)
+  let received = Buffer.alloc(0)
   await new Promise<void>((resolve) => {
     const listen = (bytes: Buffer): void => {
-      heard = Buffer.concat([heard, bytes])
-      if (!heard.includes('"version"')) return
+      received = Buffer.concat([received, bytes])
+      if (!received.includes('"version"')) return
       socket.off('data', listen).resume()
       resolve()
     }

@@ -9,15 +9,15 @@ const SEEDS = rounds(24, 1_000)
 test(
   'recover_fromAMember_aFormerMember_orASpare_losesNoWriteThatItClaims',
   async () => {
-    const standings = new Set<unknown>()
+    const outcomes = new Set<unknown>()
     let lossless = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
       const result = await runRecovery(seed, { bytes: nodeBytes, text: nodeText })
       expect(result.violation, `seed ${seed}`).toBeUndefined()
-      standings.add(result.standing)
+      outcomes.add(result.standing)
       if (result.lossless) lossless++
     }
-    expect([...standings].sort()).toEqual(['former', 'member', 'spare'])
+    expect([...outcomes].sort()).toEqual(['former', 'member', 'spare'])
     expect(lossless).toBeGreaterThan(SEEDS / 4)
   },
   SEEDS * 30_000,

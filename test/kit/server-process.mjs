@@ -45,7 +45,7 @@ export class ServerProcess {
     return this.#child !== undefined
   }
   /** The lines on stderr that were not log events, of all runs. */
-  get lastWords() {
+  get stderr() {
     return this.#messages
   }
 

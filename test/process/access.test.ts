@@ -7,13 +7,13 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { COMMAND, type Ran, runCommand } from '../kit/command.mjs'
 import { freeAddress, until } from '../kit/index.mjs'
 import { ServerProcess } from '../kit/server-process.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 import { httpsGet } from './support/prometheus.js'
 import { runShell, shellEnv } from './support/shell.js'
 import { findTool } from './support/tools.js'
 
 const SCRIPT = process.platform === 'linux' ? findTool('script') : undefined
-const host = new Machine([])
+const host = new Host([])
 let printed: { url: string; token: string; appToken: string }
 let [listen, replica, ca] = ['', '', '']
 
@@ -60,7 +60,7 @@ test('doctor_ofASingleHost_warnsOfTheOnlyCopy_andFailsOnlyWithStrict', async () 
   expect(findings).toContainEqual(
     expect.objectContaining({ cause: 'r1 holds the only copy of the data', isAdvice: true }),
   )
-  // A busy test machine may add failures, such as stalls.
+  // A busy test host may add failures, such as stalls.
   expect(code).toBe(findings.every(({ isAdvice }) => isAdvice) ? 0 : 4)
   expect((await host.coppice(['doctor', '--strict'])).code).toBe(4)
 })

@@ -60,11 +60,11 @@ test('a restored cluster has the same state, and reuses no version or fencing to
   await done(['backup', whole, '--config', cluster.addresses.join(',')])
   const watch = db.kv.watch()
   await watch.ready
-  const heard = newsOf(watch)
+  const news = newsOf(watch)
 
   await restore(whole)
   expect(await stateHash()).toBe(hash)
-  expect(await heard).toMatchObject({ code: 'WRONG_CLUSTER' })
+  expect(await news).toMatchObject({ code: 'WRONG_CLUSTER' })
   await expect(db.kv.get('charge')).rejects.toMatchObject({ code: 'WRONG_CLUSTER' })
 
   const anew = await cluster.connect()

@@ -21,10 +21,10 @@ import { afterEach, expect, test } from 'vitest'
 import { z } from 'zod'
 import { runCommand } from '../kit/command.mjs'
 import { freeAddress, pause, rounds } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
 const RENEWALS = rounds(60, 1_000)
-/** The machine may be busy with other tests. */
+/** The host may be busy with other tests. */
 const PATIENT = { timeout: '60s' }
 
 const ending: (() => unknown)[] = []
@@ -138,25 +138,25 @@ test('no call fails while certificates are renewed and the CA is replaced', { ti
 })
 
 test('certs rotate-ca keeps the old URL valid until --drop-old', async () => {
-  const machine = new Machine([])
-  ending.push(() => machine.remove())
+  const host = new Host([])
+  ending.push(() => host.remove())
   const listen = await freeAddress()
-  const printed = await machine.start(['init', '--listen', listen, '-o', 'json'])
+  const printed = await host.start(['init', '--listen', listen, '-o', 'json'])
   const { url: old, token } = JSON.parse(printed) as { url: string; token: string }
   const put = (url: string) =>
     runCommand(['--config', url, 'kv', 'put', 'key', 'value'], { env: { COPPICE_TOKEN: token } })
 
-  const begun = await machine.coppice(['certs', 'rotate-ca'])
+  const begun = await host.coppice(['certs', 'rotate-ca'])
   expect(begun).toMatchObject({ code: 0, err: expect.stringContaining('All servers have the new CA') })
   const newest = begun.out.trim()
   expect(newest).not.toBe(old)
   for (const url of [old, newest]) expect(await put(url)).toMatchObject({ code: 0 })
-  expect((await machine.coppice(['status'])).out).toContain('the CA is being replaced: all servers have the new one')
+  expect((await host.coppice(['status'])).out).toContain('the CA is being replaced: all servers have the new one')
 
-  expect(await machine.coppice(['certs', 'rotate-ca', '--drop-old'])).toMatchObject({ code: 0, out: begun.out })
+  expect(await host.coppice(['certs', 'rotate-ca', '--drop-old'])).toMatchObject({ code: 0, out: begun.out })
   expect(await put(newest)).toMatchObject({ code: 0 })
   expect((await put(old)).err).toContain('is from a CA that is not trusted here')
-  const listed = JSON.parse((await machine.coppice(['certs', 'ls', '-o', 'json'])).out) as {
+  const listed = JSON.parse((await host.coppice(['certs', 'ls', '-o', 'json'])).out) as {
     id: string
     ca: string[]
   }[]

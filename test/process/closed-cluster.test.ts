@@ -147,29 +147,29 @@ test('etcdApi_ofAClosedCluster_takesTokens_andTheirPrefixes', async () => {
   const ask = async (path: string, question: object, token = secret) => {
     const asked = { question, withinMs: 30_000 }
     const { status, body } = await askHttp(replica, `/v3${path}`, { trust: { ca: [ca.fingerprint] }, token }, asked)
-    return { status, said: JSON.parse(body) }
+    return { status, reply: JSON.parse(body) }
   }
   const b64 = (text: string): string => Buffer.from(text).toString('base64')
   const login = await ask('/auth/authenticate', { name: 'any', password: secret }, '')
-  expect(login).toMatchObject({ status: 200, said: { token: secret } })
-  expect((await ask('/auth/authenticate', { password: 'guessed' }, '')).said).toMatchObject({ code: 3 })
+  expect(login).toMatchObject({ status: 200, reply: { token: secret } })
+  expect((await ask('/auth/authenticate', { password: 'guessed' }, '')).reply).toMatchObject({ code: 3 })
   // Before they log in, clients ask where to.
   const itself = { name: 'r1', clientURLs: [`https://localhost:${replica.split(':')[1]}`] }
-  expect((await ask('/cluster/member/list', {}, '')).said.members).toMatchObject([itself])
-  expect((await ask('/cluster/member/list', {})).said.members).toMatchObject([{ clientURLs: [`https://${replica}`] }])
-  const { ID } = (await ask('/lease/grant', { TTL: 60 })).said
+  expect((await ask('/cluster/member/list', {}, '')).reply.members).toMatchObject([itself])
+  expect((await ask('/cluster/member/list', {})).reply.members).toMatchObject([{ clientURLs: [`https://${replica}`] }])
+  const { ID } = (await ask('/lease/grant', { TTL: 60 })).reply
   expect(await ask('/kv/put', { key: b64('service/a'), lease: ID })).toMatchObject({ status: 200 })
   const range = { key: b64('service/'), range_end: b64('service0') }
-  expect(await ask('/kv/range', range)).toMatchObject({ said: { count: '1', kvs: [{ version: '1', lease: ID }] } })
+  expect(await ask('/kv/range', range)).toMatchObject({ reply: { count: '1', kvs: [{ version: '1', lease: ID }] } })
   expect(await ask('/lease/revoke', { ID })).toMatchObject({ status: 200 })
-  expect((await ask('/kv/range', range)).said.count).toBeUndefined()
-  const denied = { status: 403, said: { code: 7, error: 'etcdserver: permission denied' } }
+  expect((await ask('/kv/range', range)).reply.count).toBeUndefined()
+  const denied = { status: 403, reply: { code: 7, error: 'etcdserver: permission denied' } }
   expect(await ask('/kv/put', { key: b64('other') })).toMatchObject(denied)
   expect(await ask('/kv/range', { key: 'AA==', range_end: 'AA==' })).toMatchObject(denied)
-  expect(await ask('/kv/range', range, 'guessed')).toMatchObject({ status: 401, said: { code: 16 } })
+  expect(await ask('/kv/range', range, 'guessed')).toMatchObject({ status: 401, reply: { code: 16 } })
   expect(await ask('/kv/range', range, '')).toMatchObject({
     status: 400,
-    said: { error: 'etcdserver: user name is empty' },
+    reply: { error: 'etcdserver: user name is empty' },
   })
 })
 
@@ -191,13 +191,13 @@ test('etcdApi_ofATokenWithPrefixes_readsThePastOfItsKeys_andWatchesFromThere', a
   const gone = new AbortController()
   const create_request = { key, start_revision: revision }
   const way = { trust: { ca: [ca.fingerprint] }, token: reader }
-  const told: string[] = []
+  const reported: string[] = []
   for await (const part of await openHttp(replica, '/v3/watch', way, gone.signal, { create_request })) {
-    told.push(...String(part).trim().split('\n'))
-    if (told.length >= 3) break
+    reported.push(...String(part).trim().split('\n'))
+    if (reported.length >= 3) break
   }
   gone.abort()
-  const values = told.flatMap((line) => JSON.parse(line).result?.events ?? [line]).map(({ kv }) => kv?.value)
+  const values = reported.flatMap((line) => JSON.parse(line).result?.events ?? [line]).map(({ kv }) => kv?.value)
   expect(values.slice(-2)).toEqual([b64('old'), b64('new')])
 })
 

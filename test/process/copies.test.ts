@@ -18,13 +18,13 @@ afterAll(() => dev.remove())
 /** Lets a process work until it has said so many lines, and kills it; answers these. */
 function killedBehind(lines: number, url: string, dir: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
-    const said: string[] = []
+    const output: string[] = []
     const child = spawn(process.execPath, [client, url, dir, 'list'], { stdio: ['ignore', 'pipe', 'inherit'] })
     createInterface({ input: child.stdout }).on('line', (line) => {
-      if (said.push(line) === lines) child.kill('SIGKILL')
+      if (output.push(line) === lines) child.kill('SIGKILL')
     })
     child.once('error', reject)
-    child.once('close', (code) => (code === null ? resolve(said) : reject(new Error(`a client ended with ${code}`))))
+    child.once('close', (code) => (code === null ? resolve(output) : reject(new Error(`a client ended with ${code}`))))
   })
 }
 

@@ -136,12 +136,12 @@ test('session_processKilled_endsWithItsKeyAndNotBeforeItsTime', async () => {
 
 test('session_revokedByAnOperator_itsProcessLearnsWhy', async () => {
   const session = await db.session({ ttl: SESSION_TTL_MS })
-  const told = new Promise<unknown>((resolve) => {
+  const aborted = new Promise<unknown>((resolve) => {
     session.signal.addEventListener('abort', () => resolve(session.signal.reason), { once: true })
   })
   const config = ['--config', cluster.addresses.join(',')]
   expect(await runCommand(['session', 'revoke', String(session.id), ...config])).toMatchObject({ code: 0 })
-  expect(await within('news of the revocation', told)).toMatchObject({ code: 'SESSION_ENDED' })
+  expect(await within('news of the revocation', aborted)).toMatchObject({ code: 'SESSION_ENDED' })
   expect(await runCommand(['session', 'revoke', String(session.id), ...config])).toMatchObject({ code: 3 })
 })
 

@@ -3,10 +3,10 @@ import { chmodSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
 test('a data directory is private, also one that an earlier release left open', async () => {
-  const host = new Machine(['sh', '-c', 'umask 022 && exec "$@"', 'sh'])
+  const host = new Host(['sh', '-c', 'umask 022 && exec "$@"', 'sh'])
   onTestFinished(() => host.remove())
   const entries = () =>
     ['', ...readdirSync(host.dataDir, { recursive: true, encoding: 'utf8' })].flatMap((name) => {

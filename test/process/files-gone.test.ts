@@ -29,7 +29,7 @@ test.each([
   execFileSync('sh', ['-c', command, server.dataDir])
   server.signal('SIGCONT')
   expect((await server.ending).code).toBeGreaterThan(0)
-  expect(server.lastWords).toContain(server.dataDir)
+  expect(server.stderr).toContain(server.dataDir)
   // A slow disk may still have been flushing that file.
-  expect(server.lastWords).toMatch(/was deleted or replaced while this server was using it|ENOENT/)
+  expect(server.stderr).toMatch(/was deleted or replaced while this server was using it|ENOENT/)
 })

@@ -16,7 +16,7 @@ import { COMMAND, runCommand } from '../kit/command.mjs'
 import { freePort, until } from '../kit/index.mjs'
 import { ServerProcess } from '../kit/server-process.mjs'
 import { forward } from './support/forwarder.js'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-forwarded-'))
 const NAMES = new URL('support/cluster-names.mjs', import.meta.url).href
@@ -165,7 +165,7 @@ describe('an open cluster', () => {
 })
 
 describe('a secured cluster', () => {
-  const host = new Machine(['env', 'TEST_INSIDE_CLUSTER=1', `NODE_OPTIONS=${OUTSIDE.NODE_OPTIONS}`])
+  const host = new Host(['env', 'TEST_INSIDE_CLUSTER=1', `NODE_OPTIONS=${OUTSIDE.NODE_OPTIONS}`])
   let port: number
   let printed: { url: string; token: string }
 

@@ -4,13 +4,13 @@ import { spawnSync } from 'node:child_process'
 import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { freeAddress, until } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 import { checkAlerts, scrapeAll, type Phase, type Scrapes } from './support/prometheus.js'
 import { runShell } from './support/shell.js'
 import { findTool } from './support/tools.js'
 
 const PROMTOOL = findTool('promtool')
-const hosts = [1, 2, 3, 4, 5].map(() => new Machine([]))
+const hosts = [1, 2, 3, 4, 5].map(() => new Host([]))
 const first = hosts[0]!
 /** The config server and the replica of each host, as Prometheus is configured to scrape them. */
 const targets: string[][] = []
@@ -28,7 +28,7 @@ interface Finding {
   readonly groups: readonly string[]
 }
 
-/** Waits until doctor reports exactly these kinds of findings. A busy test machine may add stalls and slow disks. */
+/** Waits until doctor reports exactly these kinds of findings. A busy test host may add stalls and slow disks. */
 function doctorFinds(names: readonly string[], more: (found: Finding[]) => boolean = () => true): Promise<Finding[]> {
   return until(
     `the findings ${names.join()}`,

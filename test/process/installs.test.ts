@@ -8,7 +8,7 @@ import { adapterDirs, manifestOf } from '../../scripts/package/entries.mjs'
 import { Dev } from '../kit/dev.mjs'
 import { freeAddress, isSoak } from '../kit/index.mjs'
 import { ForeignProject, REPOSITORY } from './support/foreign-project.js'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 import { examplesOf, relocated } from './support/readme.js'
 import { nodeOf, toolOf } from './support/runtimes.js'
 import { commandsOf, follow, INSTALL_MS, packed, runScript, type Packed } from './support/tarball.js'
@@ -42,8 +42,8 @@ test('the commands of the install page set up a host that stores a key', SLOW, a
   const commands = ['npm pack', 'npm install'].map((text) => commandsOf('docs/operating/install.md', text)).join('')
   await follow(project, commands.replace(/ \/(opt|usr)\//g, ` ${project.dir}/$1/`), pathWith(bin))
 
-  // The shell drops this process's Node and the clone's command, which Machine puts first.
-  const host = new Machine(['sh', '-c', 'shift 2; exec "$0" "$@"', join(bin, 'coppice')])
+  // The shell drops this process's Node and the clone's command, which Host puts first.
+  const host = new Host(['sh', '-c', 'shift 2; exec "$0" "$@"', join(bin, 'coppice')])
   onTestFinished(() => host.remove())
   expect(await host.start(['init', '--listen', await freeAddress()])).toMatch(/^coppice:\/\/.*#join-/)
   expect(await host.coppice(['kv', 'put', 'greeting', 'hello', '--timeout', '60s'])).toMatchObject({ code: 0 })

@@ -107,7 +107,7 @@ test('lockCommand_stoppedPastItsTtl_itsCommandIsEndedAndExitCodeIs4', async () =
 test('with coppice elect, the next candidate replaces a stopped leader, which campaigns again', async () => {
   const started: ChildProcess[] = []
   /** Tokens that each one's command got, as they come. */
-  const told: string[] = []
+  const reported: string[] = []
   const campaign = (value: string) =>
     runCommand(
       [
@@ -127,12 +127,12 @@ test('with coppice elect, the next candidate replaces a stopped leader, which ca
       {
         onStarted: (child) => {
           const number = started.push(child) - 1
-          told.push('')
-          child.stdout!.on('data', (data) => (told[number] += String(data)))
+          reported.push('')
+          child.stdout!.on('data', (data) => (reported[number] += String(data)))
         },
       },
     )
-  const tokensOf = (number: number): number[] => (told[number] ?? '').split('\n').slice(0, -1).map(Number)
+  const tokensOf = (number: number): number[] => (reported[number] ?? '').split('\n').slice(0, -1).map(Number)
   /** Becomes true when that one's command was begun with a token above this. */
   const leadsAbove = (number: number, token: number): Promise<number> =>
     until(`leadership of ${number}`, () => tokensOf(number).findLast((each) => each > token))

@@ -25,9 +25,9 @@ async function startEmpty(server: ServerProcess): Promise<() => Promise<void>> {
   }
 }
 
-function untilSaid(verb: string, words: string): Promise<unknown> {
-  return until(`"${words}" from ${verb}`, async () =>
-    (await runCommand([verb, '--config', cluster.addresses.join()])).out.includes(words),
+function untilPrinted(verb: string, message: string): Promise<unknown> {
+  return until(`"${message}" from ${verb}`, async () =>
+    (await runCommand([verb, '--config', cluster.addresses.join()])).out.includes(message),
   )
 }
 
@@ -50,9 +50,9 @@ test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {
   await (await cluster.connect()).kv.put('k', 'v')
   const [first, second, third] = cluster.configServers as [ServerProcess, ServerProcess, ServerProcess]
   const bringBack = await startEmpty(third)
-  await untilSaid('status', 'c3 is a config server, but its data directory was lost')
+  await untilPrinted('status', 'c3 is a config server, but its data directory was lost')
   await second.kill()
-  await untilSaid('status', 'the config service is stopped: 1 of 3 config servers is up with its data (c1)')
+  await untilPrinted('status', 'the config service is stopped: 1 of 3 config servers is up with its data (c1)')
   await until('the first to be without a leader', async () =>
     (await cluster.admin.status(first.address, 'config')).note.startsWith('no leader is known'),
   )
@@ -65,7 +65,7 @@ test('allConfigServers_onEmptyDirectories_doctorSaysSo_andTheReplicaKeepsItsData
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.configServers[0]!)
-  await untilSaid('doctor', 'the config servers have formed a new cluster')
+  await untilPrinted('doctor', 'the config servers have formed a new cluster')
   await bringBack()
   expect(await read('k')).toBe('v')
 })
@@ -74,7 +74,7 @@ test('onlyMember_onAnEmptyDirectory_groupIsSaidToBeStopped', async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.replicas[0]!)
-  await untilSaid('status', 'group main is stopped: none of 1 members are up with their data')
+  await untilPrinted('status', 'group main is stopped: none of 1 members are up with their data')
   await bringBack()
   expect(await read('k')).toBe('v')
 })

@@ -124,7 +124,7 @@ test('calls that exhaust or end their process fail by name, and the server conti
     await expect(calls[name]()).rejects.toMatchObject({ name: 'LimitError', message: expect.stringContaining(name) })
   expect(await calls.digits()).toBe(2)
   // The text is more than a pipe holds.
-  await until('the output', () => calls.print().then(() => replica!.lastWords.includes('the last line')))
+  await until('the output', () => calls.print().then(() => replica!.stderr.includes('the last line')))
   // The next call is not to blame if somebody kills the process.
   process.kill(await calls.pid(), 'SIGKILL')
   expect(await calls.count()).toBe(2)

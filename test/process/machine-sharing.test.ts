@@ -7,7 +7,7 @@ import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allGone } from '../kit/dev.mjs'
 import { freeAddress } from '../kit/index.mjs'
-import { Machine as Host } from './support/host.js'
+import { Host } from './support/host.js'
 import { nodeOf } from './support/runtimes.js'
 import { INSTALL_MS } from './support/tarball.js'
 

@@ -5,7 +5,7 @@ import { supersedes } from '@coppice/protocol'
 import { noticesIn, readSuccession } from '@coppice/runtime/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { pause, until } from '../kit/index.mjs'
-import type { Machine } from './support/host.js'
+import type { Host } from './support/host.js'
 import { Network } from './support/network.js'
 import { Site, SITE_SIZE } from './support/site.js'
 
@@ -15,27 +15,26 @@ const RUNBOOK = new URL('../../docs/operating/disaster-recovery.md', import.meta
 const UNIT = new URL('../../deploy/coppice.service', import.meta.url)
 const LONG = { timeout: 400_000 }
 let site: Site
-let [first, second, third] = [] as unknown as [Machine, Machine, Machine]
+let [first, second, third] = [] as unknown as [Host, Host, Host]
 
 beforeAll(async () => {
   if (network === undefined) return
   site = new Site(network)
   await site.start('1h')
-  ;[first, second, third] = [...site.hosts.values()] as [Machine, Machine, Machine]
+  ;[first, second, third] = [...site.hosts.values()] as [Host, Host, Host]
 }, 400_000)
 afterAll(async () => {
   await site?.remove()
   network?.remove()
 })
 
-const untilFenced = (...hosts: Machine[]) =>
-  until('fenced hosts', () => hosts.every((host) => !host.isRunning), 120_000)
+const untilFenced = (...hosts: Host[]) => until('fenced hosts', () => hosts.every((host) => !host.isRunning), 120_000)
 const asApplication = async (slots: number[], ...args: string[]) => {
   const { code, out, err } = await site.asApplication([...args, '--timeout', '60s'], slots)
   expect(code, err).toBe(0)
   return out
 }
-const findingsOn = async (host: Machine): Promise<{ name: string; cause: string; next: string }[]> =>
+const findingsOn = async (host: Host): Promise<{ name: string; cause: string; next: string }[]> =>
   JSON.parse((await host.coppice(['doctor', '-o', 'json'])).out).findings
 
 inNetwork('doctor and recover say that the hosts which do not answer may be alive', LONG, async () => {

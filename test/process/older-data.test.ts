@@ -88,8 +88,8 @@ test('copies of all data directories are served again, and clients that saw newe
 test('allMembersOlder_oneComesBackWithItsNewerData_theAdviceWorks', async () => {
   const [first, second] = cluster.replicas as [ServerProcess, ServerProcess]
   const config = ['--config', cluster.addresses.join(',')]
-  const said = (words: RegExp): Promise<RegExpExecArray> =>
-    until('advice', async () => words.exec((await runCommand(['status', ...config])).out) ?? undefined)
+  const printed = (message: RegExp): Promise<RegExpExecArray> =>
+    until('advice', async () => message.exec((await runCommand(['status', ...config])).out) ?? undefined)
   await stopAll()
   for (const { id, dataDir } of cluster.replicas) cpSync(dataDir, join(backup, id), { recursive: true })
   await start(cluster.processes)
@@ -99,13 +99,13 @@ test('allMembersOlder_oneComesBackWithItsNewerData_theAdviceWorks', async () => 
   cpSync(second.dataDir, newer, { recursive: true })
   restore([first, second])
   await start(cluster.processes)
-  await said(/Start at least one member with its newer data directory/)
+  await printed(/Start at least one member with its newer data directory/)
 
   await second.stop()
   rmSync(second.dataDir, { recursive: true })
   cpSync(newer, second.dataDir, { recursive: true })
   await second.start()
-  const [, ...commands] = await said(/coppice (reconfigure --to r2), then .*: coppice (replica add r1)/)
+  const [, ...commands] = await printed(/coppice (reconfigure --to r2), then .*: coppice (replica add r1)/)
   for (const command of commands)
     expect(await runCommand([...command.split(' '), ...config])).toMatchObject({ code: 0 })
   await cluster.whole(['r2', 'r1'])

@@ -90,12 +90,12 @@ test('require and import in one process share the same modules', async () => {
       console.log(typeof machine.defineMachine)
     })()`,
   )
-  const said = { code: 0, out: 'true INVALID_ARGUMENT\ntrue INVALID_ARGUMENT\nfunction\n', err: '' }
-  expect(await project.run(['both.cjs'])).toEqual(said)
+  const expected = { code: 0, out: 'true INVALID_ARGUMENT\ntrue INVALID_ARGUMENT\nfunction\n', err: '' }
+  expect(await project.run(['both.cjs'])).toEqual(expected)
   // As Node before 20.19 and 22.12, which cannot require a module.
   const asBefore = '--no-experimental-require-module'
   const before = process.allowedNodeEnvironmentFlags.has(asBefore) ? [asBefore] : []
-  expect(await project.run([...before, 'both.cjs'])).toEqual(said)
+  expect(await project.run([...before, 'both.cjs'])).toEqual(expected)
   project.write('early.cjs', `const { defineMachine } = require('coppice/machine')`)
   if (before.length > 0)
     expect(await project.run([...before, 'early.cjs'])).toMatchObject({

@@ -26,8 +26,8 @@ afterAll(async () => {
   await dev.remove()
 })
 
-function shown(words: RegExp): Promise<RegExpExecArray> {
-  return until(String(words), async () => words.exec(await page.innerText('body')) ?? undefined)
+function shown(message: RegExp): Promise<RegExpExecArray> {
+  return until(String(message), async () => message.exec(await page.innerText('body')) ?? undefined)
 }
 
 /** Waits until the headline names the same primary as `coppice status`. */
@@ -93,13 +93,13 @@ test.skipIf(BROWSER === undefined)(
 
 test.skipIf(BROWSER === undefined)('page_openedBeforeAnythingWasNoted_showsAnEmptyChart', async () => {
   // As text: the runner of the tests would rewrite the import.
-  const words = await page.evaluate(`import('/page/chart.js').then(({ Chart }) => {
+  const message = await page.evaluate(`import('/page/chart.js').then(({ Chart }) => {
     const chart = new Chart('Calls', ' a second')
     document.body.append(chart.element)
     chart.show(['writes', 'reads'], [[], [], []], [])
     return chart.element.innerText
   })`)
-  expect(words).toContain('no data yet')
+  expect(message).toContain('no data yet')
 })
 
 test.skipIf(BROWSER === undefined)('page_belowThePathOfAProxy_showsAllGroups_andNamesTheGroupOfEvents', async () => {

@@ -75,12 +75,12 @@ test('undo_whatChangedAfterThePlan_staysAndIsNamed_watchersAreToldOfTheRest', as
   await watch.ready
   const left = await undo(db, steps, performance.now())
   expect(left.map(({ key }) => Buffer.from(key))).toEqual([keys[1], keys[5]])
-  const told: string[] = []
-  while (told.length < 4) {
+  const reported: string[] = []
+  while (reported.length < 4) {
     const { value: event } = await watch.next()
-    if (event?.type === 'put') told.push(event.value)
+    if (event?.type === 'put') reported.push(event.value)
   }
   await watch.return()
-  expect(told).toEqual(['before', 'before', 'before', 'before'])
+  expect(reported).toEqual(['before', 'before', 'before', 'before'])
   expect(await db.kv.get('plan/b')).toBe('later')
 })

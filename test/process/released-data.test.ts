@@ -16,7 +16,7 @@ import { Dev } from '../kit/dev.mjs'
 import { freeAddress, until } from '../kit/index.mjs'
 import { shop } from '../released/7b201c16/shop-2.mjs'
 import { unpackReleased } from '../released/archive.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../${path}`, import.meta.url))
 const COMMON = ['/', '/livez', '/readyz', '/status', '/figures', '/metrics', '/process', '/events', '/history']
@@ -44,7 +44,7 @@ describe.each(['7b201c16', 'd2ad7268'])('the data of %s', (release) => {
   unpackReleased('data', scratch, release)
   const facts = JSON.parse(readFileSync(join(scratch, 'facts.json'), 'utf8'))
   const machines = join(scratch, 'elsewhere')
-  const host = new Machine(['env', `COPPICE_MACHINES=${machines}`])
+  const host = new Host(['env', `COPPICE_MACHINES=${machines}`])
   const clients: Db[] = []
   const addresses = { config: '', replica: '' }
   let db: Db
@@ -208,7 +208,7 @@ describe.each(['7b201c16', 'd2ad7268'])('the data of %s', (release) => {
   })
 
   test('the encrypted cluster backup is restored with its groups, tokens and CA', async () => {
-    const restored = new Machine(['env', `COPPICE_MACHINES=${machines}`])
+    const restored = new Host(['env', `COPPICE_MACHINES=${machines}`])
     onTestFinished(() => restored.remove())
     const listen = await freeAddress()
     const from = ['--restore', join(scratch, 'cluster.backup'), '--identity', join(scratch, 'backup.key')]
@@ -219,7 +219,7 @@ describe.each(['7b201c16', 'd2ad7268'])('the data of %s', (release) => {
   })
 
   test('the recovered cluster starts, with the writes from before and after its recovery', async () => {
-    const recovered = new Machine(['env', `COPPICE_MACHINES=${machines}`])
+    const recovered = new Host(['env', `COPPICE_MACHINES=${machines}`])
     onTestFinished(() => recovered.remove())
     cpSync(join(scratch, 'recovered'), recovered.dataDir, { recursive: true })
     const listen = await freeAddress()

@@ -7,12 +7,12 @@ import { connect } from '@coppice/vkv'
 import { afterAll, expect, test } from 'vitest'
 import { runCommand } from '../kit/command.mjs'
 import { freeAddress, rounds, until } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
 const MODULE = fileURLToPath(new URL('../../scripts/drill/ledger.mjs', import.meta.url))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-restore-host-'))
 const file = join(dir, 'monday.backup')
-const [first, second, third] = [new Machine([]), new Machine([]), new Machine([])]
+const [first, second, third] = [new Host([]), new Host([]), new Host([])]
 let listen: string[]
 let token: string
 let url: string

@@ -6,7 +6,7 @@ import { buildSync } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext } from 'vitest'
 import { freeAddress, isSoak } from '../kit/index.mjs'
 import { ForeignProject } from './support/foreign-project.js'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 import { nodeOf, toolOf } from './support/runtimes.js'
 import { INSTALL_MS, packed } from './support/tarball.js'
 
@@ -42,7 +42,7 @@ async function runClient(runtime: string, url: string, token: string, { skip }: 
   })
 }
 
-async function init(host: Machine): Promise<{ url: string; token: string }> {
+async function init(host: Host): Promise<{ url: string; token: string }> {
   return JSON.parse(await host.start(['init', '--listen', await freeAddress(), '-o', 'json']))
 }
 
@@ -88,8 +88,8 @@ test.for([22, 24])(
   async (major, context) => {
     const node = await nodeOf(major)
     if (node === undefined) return context.skip('needs micromamba')
-    // The shell drops the path of this process's Node, which Machine puts first.
-    const host = new Machine(['sh', '-c', 'shift; exec "$0" "$@"', node])
+    // The shell drops the path of this process's Node, which Host puts first.
+    const host = new Host(['sh', '-c', 'shift; exec "$0" "$@"', node])
     onTestFinished(() => host.remove())
     const { url, token } = await init(host)
     expect(await runClient(`node${major}`, url, token, context)).toMatchObject({ ...WORKS, err: '' })
@@ -102,7 +102,7 @@ test.for([22, 24])(
 )
 
 describe('while the CA is replaced', () => {
-  const host = new Machine([])
+  const host = new Host([])
   let [oldUrl, newUrl, token] = ['', '', '']
   beforeAll(async () => void ({ url: oldUrl, token } = await init(host)))
   afterAll(() => host.remove())

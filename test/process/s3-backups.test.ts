@@ -124,8 +124,8 @@ describe.skipIf(weed === undefined)('S3', () => {
     const schedule = { COPPICE_BACKUP_TO: 's3://backups/own', COPPICE_BACKUP_EVERY: '2s' }
     await own.start(ONE_REPLICA, { ...env, ...schedule, COPPICE_BACKUP_ENCRYPT_TO: recipient })
     const status = async () => {
-      const figures = await (await fetch(`http://${own.clusterJson.replicas[0]!.address}/figures`)).json()
-      return (figures as { backups: { failing: boolean; lastSuccessAtMs?: number } }).backups
+      const metrics = await (await fetch(`http://${own.clusterJson.replicas[0]!.address}/figures`)).json()
+      return (metrics as { backups: { failing: boolean; lastSuccessAtMs?: number } }).backups
     }
     await until('a failure', async () => (await status()).failing)
     expect(await status()).toMatchObject({ lastError: expect.stringContaining('403') })

@@ -85,10 +85,10 @@ test('a primary that was stopped for three seconds serves no stale read when it 
   const stale: string[] = []
   let answered = 0
   for (const { least, answer } of reads) {
-    const said = await answer
-    if (said.kind === 'none') continue
+    const result = await answer
+    if (result.kind === 'none') continue
     answered++
-    if (Number(said.value) < least) stale.push(`${said.value} after ${least} was acknowledged`)
+    if (Number(result.value) < least) stale.push(`${result.value} after ${least} was acknowledged`)
   }
   reader.close()
   expect(stale).toEqual([])

@@ -47,10 +47,10 @@ test('memberStandsStill_watchesBegunMeanwhile_areToldWhatFollows', async () => {
         await watch.ready
         await db.kv.put(`still/${i}/after`, 'v')
         await own
-        const told = new Set<string>()
-        while (told.size < 2) {
+        const reported = new Set<string>()
+        while (reported.size < 2) {
           const { value: event } = await watch.next()
-          if (event?.type === 'put') told.add(event.key)
+          if (event?.type === 'put') reported.add(event.key)
         }
         await watch.return()
       }),

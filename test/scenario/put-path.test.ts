@@ -33,13 +33,13 @@ test('put_goes_to_all_disks_before_it_is_answered', async () => {
   const inputs = inputsAround(result.transcript)
   const primary = inputs.find((i) => i.what === 'requests')!.node
   const backups = ['r1', 'r2', 'r3'].filter((id) => id !== primary)
-  const told = inputs.map(
+  const reported = inputs.map(
     ({ node, what }) => `${node === primary ? 'primary' : `backup ${backups.indexOf(node) + 1}`}: ${what}`,
   )
-  expect(told[0]).toBe('primary: requests')
-  expect(told.at(-1)).toBe('primary: replies')
+  expect(reported[0]).toBe('primary: requests')
+  expect(reported.at(-1)).toBe('primary: replies')
   // Both backups and the primary go their ways at the same time; each way is in order.
-  expect(told.slice(1, -1).sort()).toEqual([
+  expect(reported.slice(1, -1).sort()).toEqual([
     'backup 1: append',
     'backup 1: written',
     'backup 2: append',
@@ -49,7 +49,7 @@ test('put_goes_to_all_disks_before_it_is_answered', async () => {
     'primary: written',
   ])
   for (const backup of ['backup 1', 'backup 2']) {
-    expect(told.indexOf(`${backup}: append`)).toBeLessThan(told.indexOf(`${backup}: written`))
+    expect(reported.indexOf(`${backup}: append`)).toBeLessThan(reported.indexOf(`${backup}: written`))
   }
 })
 

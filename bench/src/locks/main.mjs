@@ -70,9 +70,9 @@ class Worker {
     running.add(this.child)
     this.ended = new Promise((resolve) => this.child.once('exit', resolve))
     createInterface({ input: this.child.stdout }).on('line', (line) => {
-      const said = JSON.parse(line)
-      const at = this.#waiting.findIndex(({ name }) => said[name] !== undefined)
-      if (at >= 0) this.#waiting.splice(at, 1)[0].resolve(said)
+      const event = JSON.parse(line)
+      const at = this.#waiting.findIndex(({ name }) => event[name] !== undefined)
+      if (at >= 0) this.#waiting.splice(at, 1)[0].resolve(event)
     })
   }
   next(name) {

@@ -25,7 +25,7 @@ Usage: npm run bench:machine -- [options]
   --entries LIST   sizes of the state for the table of costs per command (default: 100000,1000000)
   --part NAME      costs, cluster or all (default: all)
   --callers LIST   calls in flight (default: 64,256)
-  --rounds N       of each; medians are told (default: 5)
+  --rounds N       of each; medians are printed (default: 5)
   --seconds N      of a round (default: 3)`
 
 /** The number of warm-up rounds, in which all processes compile their code. */

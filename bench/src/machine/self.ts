@@ -26,12 +26,12 @@ const PLACES: readonly (readonly [RegExp, MachinePart])[] = [
 
 export type Question = 'micros' | 'profile' | 'parts'
 /** CPU time in µs: the total since the process started, or by part since `profile` was requested. */
-export type Told = number | Partial<Record<MachinePart, number>>
+export type Reported = number | Partial<Record<MachinePart, number>>
 
 const EVERY_US = 250
 let session: Session | undefined
 
-export async function reportOwnUsage(question: Question): Promise<Told> {
+export async function reportOwnUsage(question: Question): Promise<Reported> {
   if (question === 'profile') {
     session = new Session()
     session.connect()

@@ -40,7 +40,7 @@ async function measure({ configServers, replicas }) {
   const addresses = configServers.map(({ address }) => address)
   const db = await connect(addresses)
   const traffic = { messages: 0, links: [] }
-  let told = 0
+  let notifications = 0
   print('no watchers', await usage(replicas, seconds), '')
   const clerks = Array.from({ length: clients }, () => newClerk(addresses, traffic))
   let synced = 0
@@ -49,7 +49,7 @@ async function measure({ configServers, replicas }) {
       { stream: STREAM_KEYS, topic: Buffer.from(PREFIX), exact: false },
       {
         changes: (batch) => {
-          told += batch.length
+          notifications += batch.length
           handle.consumed(batch.reduce((sum, { size }) => sum + size, 0))
         },
         synced: () => synced++,
@@ -64,7 +64,7 @@ async function measure({ configServers, replicas }) {
   const frames = ((traffic.messages - messages) / seconds).toFixed(1)
   const perSecond = ((received(traffic) - bytes) / seconds / traffic.links.length).toFixed(1)
   print(`${watchers} idle`, idle, `${frames} messages/s to all of them; ${perSecond} bytes/s a connection (heartbeats)`)
-  told = 0
+  notifications = 0
   let written = 0
   const value = 'x'.repeat(valueBytes)
   const ends = performance.now() + seconds * 1_000
@@ -83,9 +83,13 @@ async function measure({ configServers, replicas }) {
   const busy = await usage(replicas, seconds)
   await writing
   const due = written * watchers
-  for (let i = 0; i < 600 && told < due; i++) await sleep(50)
+  for (let i = 0; i < 600 && notifications < due; i++) await sleep(50)
   const wholeSeconds = (performance.now() - begun) / 1_000
-  print(`${watchers}, ${rate} writes/s`, busy, `${told} of ${due} changes told, ${Math.round(told / wholeSeconds)}/s`)
+  print(
+    `${watchers}, ${rate} writes/s`,
+    busy,
+    `${notifications} of ${due} changes delivered, ${Math.round(notifications / wholeSeconds)}/s`,
+  )
   await Promise.all([db.close(), ...clerks.map((clerk) => clerk.close())])
 }
 

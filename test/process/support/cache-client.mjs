@@ -28,14 +28,16 @@ for (let n = 0; !ending; n++) {
   if (Math.random() < 0.85) {
     // All of them at once: one that wakes has little time before it hears of what was revoked
     // meanwhile.
-    await Promise.all(Array.from({ length: KEYS }, (_, i) => told('read', slot, i, undefined, (key) => cache.get(key))))
-  } else await told('write', slot, some, value, (key) => (n % 2 === 0 ? cache : db.kv).put(key, value))
+    await Promise.all(
+      Array.from({ length: KEYS }, (_, i) => record('read', slot, i, undefined, (key) => cache.get(key))),
+    )
+  } else await record('write', slot, some, value, (key) => (n % 2 === 0 ? cache : db.kv).put(key, value))
   await sleep(2)
 }
 console.log(JSON.stringify({ hits: cache.hits, misses: cache.misses }))
 await db.close()
 
-async function told(f, slot, number, value, run) {
+async function record(f, slot, number, value, run) {
   const key = `c/${slot}/${number}`
   const event = { process: `${name}.${number}.${lives}`, f, key, ...(value === undefined ? {} : { value }) }
   console.log(JSON.stringify({ t: us(), type: 'invoke', ...event }))

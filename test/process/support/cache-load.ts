@@ -14,7 +14,7 @@ export class CacheLoad {
   readonly clients: ClientProcess[] = []
   hits = 0
   misses = 0
-  readonly #told: Timed[] = []
+  readonly #recorded: Timed[] = []
   readonly #addresses: readonly string[]
 
   constructor(addresses: readonly string[]) {
@@ -31,21 +31,21 @@ export class CacheLoad {
   }
 
   #hear(line: string): void {
-    const told = JSON.parse(line) as Timed | { readonly hits: number; readonly misses: number }
-    if ('t' in told) this.#told.push(told)
+    const record = JSON.parse(line) as Timed | { readonly hits: number; readonly misses: number }
+    if ('t' in record) this.#recorded.push(record)
     else {
-      this.hits += told.hits
-      this.misses += told.misses
+      this.hits += record.hits
+      this.misses += record.misses
     }
   }
 
   get events(): number {
-    return this.#told.length
+    return this.#recorded.length
   }
 
   /** How many writes of a client were answered. */
   writesOf(name: string): number {
-    return this.#told.filter(
+    return this.#recorded.filter(
       ({ f, type, process }) => f === 'write' && type === 'ok' && String(process).startsWith(`${name}.`),
     ).length
   }
@@ -56,7 +56,7 @@ export class CacheLoad {
    */
   get history(): string {
     const rank = ({ type }: HistoryEvent): number => (type === 'invoke' ? 0 : 1)
-    const inOrder = this.#told.toSorted((a, b) => a.t - b.t || rank(a) - rank(b))
+    const inOrder = this.#recorded.toSorted((a, b) => a.t - b.t || rank(a) - rank(b))
     return inOrder.map((event) => `${JSON.stringify({ ...event, t: undefined })}\n`).join('')
   }
 }

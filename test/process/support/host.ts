@@ -1,4 +1,4 @@
-// One machine of a cluster as its user has it: a command in the foreground, and what it prints.
+// One host of a cluster: `coppice init`, `join` or `run` in the foreground, and its output.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -10,15 +10,15 @@ import { within } from '../../kit/index.mjs'
 
 export const KILL_AT = fileURLToPath(new URL('kill-at.cjs', import.meta.url))
 
-export class Machine {
-  readonly dataDir = mkdtempSync(join(tmpdir(), 'coppice-machine-'))
+export class Host {
+  readonly dataDir = mkdtempSync(join(tmpdir(), 'coppice-host-'))
   readonly #before: readonly string[]
   #child: ChildProcess | undefined
   #ended: Promise<number | null> = Promise.resolve(0)
-  /** What it said on stderr, of all its lives. */
+  /** The stderr of all runs. */
   err = ''
 
-  /** `before`: what runs a command where this machine is. */
+  /** `before` is a prefix that runs a command on this host, such as in its network namespace. */
   constructor(before: readonly string[]) {
     this.#before = before
   }
@@ -42,7 +42,7 @@ export class Machine {
     return within(`output of coppice ${args[0]}`, line)
   }
 
-  /** The command as an operator gives it there. */
+  /** Runs the coppice command on this host, with its data directory. */
   coppice(args: readonly string[]): Promise<Ran> {
     return runNode([COMMAND, ...args, '--data', this.dataDir], {}, this.#before)
   }
@@ -59,22 +59,22 @@ export class Machine {
     return code !== null || out !== ''
   }
 
-  /** As systemd stops it; answers its exit code. */
+  /** Stops the host as systemd does, and resolves with its exit code. */
   async stop(): Promise<number | null> {
     this.#child?.kill('SIGTERM')
-    return within('end of a machine', this.#ended)
+    return within('end of a host', this.#ended)
   }
 
-  /** As a power failure stops it: its servers exit without leaving their groups. */
+  /** Kills the host, so that its servers exit without leaving their groups. */
   async crash(): Promise<void> {
     this.#child?.kill('SIGKILL')
-    await within('end of a machine', this.#ended)
+    await within('end of a host', this.#ended)
   }
 
   async remove(): Promise<void> {
     // After SIGTERM the replica would wait to leave its group, in vain if the other hosts stop too.
     this.#child?.kill('SIGINT')
-    await within('end of a machine', this.#ended)
+    await within('end of a host', this.#ended)
     rmSync(this.dataDir, { recursive: true, force: true })
   }
 }

@@ -23,7 +23,7 @@ export function killLockClients(): void {
 /** A process that uses the lock; `said` are the words of all its lines. */
 export class LockClient {
   /** The first word of each line, and all of the last one. */
-  readonly said: string[] = []
+  readonly lines: string[] = []
   last = ''
   readonly #child: ChildProcess
   readonly ended: Promise<void>
@@ -33,7 +33,7 @@ export class LockClient {
     const args = [CLIENT, addresses.join(','), lock, key, String(ttlMs)]
     this.#child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] })
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
-      this.said.push(line.split(' ')[0]!)
+      this.lines.push(line.split(' ')[0]!)
       this.last = line
     })
     clients.add(this.#child)
@@ -46,7 +46,7 @@ export class LockClient {
   }
 
   times(word: string): number {
-    return this.said.filter((said) => said === word).length
+    return this.lines.filter((line) => line === word).length
   }
   /** Resolves when it says that it holds the lock once more. */
   async holds(): Promise<void> {
@@ -64,7 +64,7 @@ export class LockClient {
 
 /** Everything that a topic tells from now on. */
 async function record(db: Db, stream: number, topic: Uint8Array, exact: boolean): Promise<Change[]> {
-  const told: Change[] = []
+  const changes: Change[] = []
   await new Promise<void>((resolve, reject) => {
     const watch = db.clerk.watch(
       { stream, topic, exact },
@@ -73,7 +73,7 @@ async function record(db: Db, stream: number, topic: Uint8Array, exact: boolean)
           let bytes = 0
           for (const change of batch) {
             bytes += change.size
-            told.push({ ...change, topic: change.topic.slice(), payload: change.payload.slice() })
+            changes.push({ ...change, topic: change.topic.slice(), payload: change.payload.slice() })
           }
           watch.consumed(bytes)
         },
@@ -82,7 +82,7 @@ async function record(db: Db, stream: number, topic: Uint8Array, exact: boolean)
       },
     )
   })
-  return told
+  return changes
 }
 
 /** What a lock and the key written under it tell, from `begin` to `finish`. */

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { SeededRandom, supersedes } from '@coppice/protocol'
 import { expect } from 'vitest'
 import { until } from '../../kit/index.mjs'
-import type { Machine } from './host.js'
+import type { Host } from './host.js'
 import { LAB, type Site, SLOTS } from './site.js'
 
 export const STEP_KINDS = [
@@ -112,7 +112,7 @@ export class Operator {
   }
 
   /** Runs a command and kills it, unless `killAt`, which is a fraction of its steps, is undefined. */
-  async #interrupt(host: Machine, command: keyof typeof COMMAND_STEPS, args: string[], killAt: number | undefined) {
+  async #interrupt(host: Host, command: keyof typeof COMMAND_STEPS, args: string[], killAt: number | undefined) {
     if (killAt === undefined) return
     const step = 1 + Math.floor(killAt * COMMAND_STEPS[command])
     const hasEnded = await host.interrupt(args, step, command === 'backup' || command === 'rotation')
@@ -226,7 +226,7 @@ export class Operator {
     return ran.code === 0
   }
 
-  async #noteCluster(host: Machine): Promise<void> {
+  async #noteCluster(host: Host): Promise<void> {
     const clusterId = host.isRunning ? await this.#site.clusterOf(host) : undefined
     if (clusterId === undefined) return
     this.#clusters.add(clusterId)

@@ -10,7 +10,7 @@ import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'
 import { COMMAND, type Ran, runCommand, runNode } from '../../kit/command.mjs'
 import { pause, until } from '../../kit/index.mjs'
-import { Machine } from './host.js'
+import { Host } from './host.js'
 import type { Network } from './network.js'
 
 export const SLOTS = [1, 2, 3] as const
@@ -26,9 +26,9 @@ export class Site {
   readonly location = join(this.dir, 'backups/')
   readonly identity = join(this.dir, 'backup.key')
   /** The host at each address. A slot is empty after its directory was deleted. */
-  readonly hosts = new Map<number, Machine>()
+  readonly hosts = new Map<number, Host>()
   /** Hosts whose address another one has taken over. They are switched off. */
-  readonly displaced = new Map<Machine, number>()
+  readonly displaced = new Map<Host, number>()
   readonly acknowledged: string[] = []
   /** The keys in the exports that messages have asked for. */
   readonly exported = new Set<string>()
@@ -36,7 +36,7 @@ export class Site {
   readonly #network: Network
   /** The prefix that runs a command in each slot. Hosts share these arrays, so a change applies to their next process. */
   readonly #prefixes = new Map<number, string[]>()
-  readonly #all: Machine[] = []
+  readonly #all: Host[] = []
   readonly #cas = new Set<string>()
   #token = ''
   #writes = 0
@@ -80,14 +80,14 @@ export class Site {
   }
 
   /** A host with an empty data directory, which the site does not know as the slot's host. */
-  emptyHost(slot: number): Machine {
-    const host = new Machine(this.#prefixes.get(slot)!)
+  emptyHost(slot: number): Host {
+    const host = new Host(this.#prefixes.get(slot)!)
     this.#all.push(host)
     return host
   }
 
   /** A host with an empty data directory. The slot's previous host must be switched off. */
-  newHost(slot: number): Machine {
+  newHost(slot: number): Host {
     const host = this.emptyHost(slot)
     const previous = this.hosts.get(slot)
     if (previous !== undefined) this.displaced.set(previous, slot)
@@ -95,7 +95,7 @@ export class Site {
     return host
   }
 
-  async invite(host: Machine): Promise<string> {
+  async invite(host: Host): Promise<string> {
     return (await host.coppice(['invite'])).out.trim()
   }
 
@@ -103,11 +103,11 @@ export class Site {
     await this.newHost(slot).start(['join', '--listen', this.addressOf(slot)], line)
   }
 
-  get running(): Machine[] {
+  get running(): Host[] {
     return [...this.hosts.values()].filter((host) => host.isRunning)
   }
 
-  async #statusOn(host: Machine): Promise<{ processes?: { role: string }[] }> {
+  async #statusOn(host: Host): Promise<{ processes?: { role: string }[] }> {
     return JSON.parse((await host.coppice(['status', '-o', 'json'])).out || '{}')
   }
 
@@ -140,13 +140,13 @@ export class Site {
   }
 
   /** The number of recoveries that have replaced the data of this host. */
-  recoveriesOf({ dataDir }: Machine): number {
+  recoveriesOf({ dataDir }: Host): number {
     const names = readdirSync(join(dataDir, readMachine(dataDir)!.replica.id))
     return names.filter((name) => name.startsWith('before-recovery')).length
   }
 
   /** The fingerprint of the host's newest CA. */
-  caOf({ dataDir }: Machine): string | undefined {
+  caOf({ dataDir }: Host): string | undefined {
     const replica = readMachine(dataDir)?.replica.id
     return replica && Credentials.open(join(dataDir, replica))?.rootFingerprints.at(-1)
   }
@@ -177,7 +177,7 @@ export class Site {
   }
 
   /** Starts a stopped host. If it says that a recovery was interrupted, completes that recovery, as the message asks. */
-  async boot(host: Machine): Promise<void> {
+  async boot(host: Host): Promise<void> {
     const before = host.err.length
     // A fenced host ends at once, and is dealt with by `retire`.
     await host.start(['run']).catch(() => undefined)
@@ -199,7 +199,7 @@ export class Site {
   }
 
   /** The cluster of the host's own replica, whichever cluster its config servers may lead to. */
-  async clusterOf(host: Machine): Promise<string | undefined> {
+  async clusterOf(host: Host): Promise<string | undefined> {
     const { replica } = readMachine(host.dataDir)!
     const { out } = await runNode(['-e', ASK_CLUSTER, replica.address], {}, this.#network.on(APPLICATION))
     return out.trim() || undefined
@@ -209,12 +209,12 @@ export class Site {
    * Asks a stopped host what it holds, runs the export command if it prints one, and then deletes the host's directory,
    * which is worse than any message advises. Returns what the host said.
    */
-  async retire(host: Machine): Promise<string> {
+  async retire(host: Host): Promise<string> {
     const slot = this.displaced.get(host) ?? [...this.hosts].find(([, each]) => each === host)![0]
     // A displaced host cannot start, and so is never fenced. The runbook exports from it without asking.
     const command = `coppice recover --export stranded-writes --data ${host.dataDir}`
-    const said = this.displaced.has(host) ? command : (await host.coppice(['doctor'])).out
-    const printed = /coppice (recover --export [^"]+)/.exec(said)?.[1]
+    const output = this.displaced.has(host) ? command : (await host.coppice(['doctor'])).out
+    const printed = /coppice (recover --export [^"]+)/.exec(output)?.[1]
     if (printed !== undefined) {
       const into = join(this.dir, 'stranded-writes')
       rmSync(into, { recursive: true, force: true })
@@ -226,7 +226,7 @@ export class Site {
     }
     await host.remove()
     if (!this.displaced.delete(host)) this.hosts.delete(slot)
-    return said
+    return output
   }
 
   /** The ids of the clusters that have a file in the backup location. */

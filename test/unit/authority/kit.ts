@@ -72,8 +72,8 @@ export class TestCluster implements ClusterClient {
       cluster: this,
       host: () => host,
       configServers: () => this.addresses,
-      log: (words) => {
-        this.logged.push(`${id} ${words}`)
+      log: (message) => {
+        this.logged.push(`${id} ${message}`)
         for (const look of [...this.#looking]) look()
       },
     })
@@ -91,8 +91,8 @@ export class TestCluster implements ClusterClient {
   }
 
   /** Resolves once a server has logged something that begins so. */
-  async said(words: string): Promise<void> {
-    while (!this.logged.some((each) => each.startsWith(words)))
+  async printed(message: string): Promise<void> {
+    while (!this.logged.some((each) => each.startsWith(message)))
       await new Promise<void>((resolve) => this.#looking.add(resolve))
   }
 

@@ -30,17 +30,17 @@ test('certificate_afterTwoThirdsOfItsLife_isRenewed', async () => {
   const { replica } = await joined(cluster)
   const authority = await Authority.open(cluster.configServers[0]!.dataDir, () => Date.now() - 21 * DAY_MS)
   const server = await cluster.run(await equip(authority, { role: 'replica', id: 'r9' }))
-  await cluster.said('r9 has a new certificate')
+  await cluster.printed('r9 has a new certificate')
   expect(server.credentials.notAfterMs).toBeGreaterThan(Date.now() + 29 * DAY_MS)
   expect(await serialOf(server.listener.address, replica.credentials)).toBe(server.credentials.serial)
-  expect(cluster.logged.filter((words) => words.startsWith('r2'))).toEqual([])
+  expect(cluster.logged.filter((message) => message.startsWith('r2'))).toEqual([])
 })
 
 test.each(['replica', 'config'] as const)('certificateOfA_%s_thatHasNotBegun_isRenewed', async (role) => {
   const cluster = await TestCluster.start()
   const authority = await Authority.open(cluster.configServers[0]!.dataDir, () => Date.now() + 365 * DAY_MS)
   const { credentials } = await cluster.run(await equip(authority, { role, id: 's9' }), false)
-  await cluster.said('s9 has a new certificate')
+  await cluster.printed('s9 has a new certificate')
   expect(credentials.notBeforeMs).toBeLessThan(Date.now())
 })
 
@@ -53,7 +53,7 @@ test.each([
   const authority = await Authority.open(cluster.configServers[0]!.dataDir)
   const { credentials, kept } = await cluster.run(await equip(authority, { role: 'replica', id: 'r9' }), false, host)
   kept.check()
-  await cluster.said('r9 has a new certificate')
+  await cluster.printed('r9 has a new certificate')
   expect(certificatesIn(credentials.chain)[0]!.subjectAltName).toBe(`URI:coppice://shop/replica/r9, ${name}`)
 })
 
@@ -65,7 +65,7 @@ test('certificate_thatHasEnded_isRenewed', async () => {
     { role: 'config', id: 'c9' },
   ] as const) {
     const server = await cluster.run(await equip(authority, name), false)
-    await cluster.said(`${name.id} has a new certificate`)
+    await cluster.printed(`${name.id} has a new certificate`)
     expect(server.credentials.notAfterMs).toBeGreaterThan(Date.now())
   }
 })
@@ -90,12 +90,12 @@ test('authority_isReplaced_inTwoSteps', async () => {
   const [{ credentials }] = cluster.configServers as [(typeof cluster.configServers)[0]]
   const old = cluster.line.ca
   const { state } = await cluster.getGroup()
-  const told: string[] = []
-  const tell = (words: string) => told.push(words)
+  const reported: string[] = []
+  const report = (message: string) => reported.push(message)
 
-  const begun = await replaceAuthority(credentials, state, { do: 'begin' }, tell)
+  const begun = await replaceAuthority(credentials, state, { do: 'begin' }, report)
   expect(begun.missing).toEqual([])
-  expect(told.sort()).toEqual([
+  expect(reported.sort()).toEqual([
     'c1 has a new certificate',
     'c1 has the new CA',
     'c2 has a new certificate',
@@ -108,11 +108,11 @@ test('authority_isReplaced_inTwoSteps', async () => {
   for (const ca of [old, [newest]]) await shownCertificate(replica.listener.address, { ca })
 
   // Given again nothing is left to do.
-  told.length = 0
-  expect(await replaceAuthority(credentials, state, { do: 'begin' }, tell)).toEqual(begun)
-  expect(told).toEqual(['c1 has the new CA', 'c2 has the new CA'])
+  reported.length = 0
+  expect(await replaceAuthority(credentials, state, { do: 'begin' }, report)).toEqual(begun)
+  expect(reported).toEqual(['c1 has the new CA', 'c2 has the new CA'])
 
-  const dropped = await replaceAuthority(credentials, state, { do: 'drop-old' }, tell)
+  const dropped = await replaceAuthority(credentials, state, { do: 'drop-old' }, report)
   expect(dropped).toEqual({ cas: [newest], missing: [] })
   await shownCertificate(replica.listener.address, { ca: [newest] })
   await expect(shownCertificate(replica.listener.address, { ca: old })).rejects.toThrow('from a CA that is not trusted')

@@ -22,7 +22,7 @@ function serve(cluster: FakeCluster, address: string, answer: (message: Message)
   cluster.network.servers.set(address, {
     kind: address.startsWith('c') ? 'client-config' : 'client-replica',
     onMessage: (link, message) => {
-      cluster.heard.push({ at: address, message })
+      cluster.received.push({ at: address, message })
       const reply = answer(message)
       if (reply !== undefined) link.reply(reply)
     },
@@ -48,7 +48,7 @@ test('reconfigure_reaches_the_leader_and_keeps_its_name', async () => {
   const admin = newAdmin(cluster)
   const result = await cluster.time.until(admin.reconfigure(['r2', 'r3', 'r4'], 'change-1'))
   expect(result).toEqual({ requestId: 'change-1', ok: true, message: 'done', epoch: 2 })
-  expect(new Set(cluster.heardOf('admin').map((m) => m.adminId))).toEqual(new Set(['change-1']))
+  expect(new Set(cluster.receivedOf('admin').map((m) => m.adminId))).toEqual(new Set(['change-1']))
   expect(cluster.network.links.size).toBe(0)
   admin.close()
 })
@@ -69,7 +69,7 @@ test('reconfigure_asked_of_a_leader_that_is_stuck_finds_the_next_one', async () 
   const admin = newAdmin(cluster, 30_000)
   expect(await cluster.time.until(admin.reconfigure(['r2'], 'change'))).toMatchObject({ ok: true })
   expect(asked).toEqual(['c1:1', 'c2:1', 'c3:1'])
-  expect(new Set(cluster.heardOf('admin').map((m) => m.adminId))).toEqual(new Set(['change']))
+  expect(new Set(cluster.receivedOf('admin').map((m) => m.adminId))).toEqual(new Set(['change']))
   admin.close()
 })
 
@@ -187,9 +187,9 @@ test.each(CALLS)('%s_over_before_it_began_asks_nobody', async (_name, _outcome, 
   const details = { outcome: 'not-applied', attempts: 0 }
   expect(await errorOf(ask(admin, { signal }))).toMatchObject({ ...details, name: 'AbortError', cause: 'before' })
   expect(await errorOf(ask(admin, { timeout: 0 }))).toMatchObject({ ...details, code: 'TIMEOUT', retryable: true })
-  const words = `timeout: "soon" is not a valid duration (use milliseconds, or '10s', '5m')`
+  const message = `timeout: "soon" is not a valid duration (use milliseconds, or '10s', '5m')`
   const wrong = await errorOf(ask(admin, { timeout: 'soon' }))
-  expect(wrong).toMatchObject({ ...details, code: 'INVALID_ARGUMENT', message: words })
+  expect(wrong).toMatchObject({ ...details, code: 'INVALID_ARGUMENT', message: message })
   expect(await errorOf(ask(admin, { signal: {} as never }))).toMatchObject({ ...details, code: 'INVALID_ARGUMENT' })
   admin.close()
   expect(await errorOf(ask(admin, {}))).toMatchObject({ ...details, code: 'CLOSED' })
@@ -261,13 +261,13 @@ test('out_of_time_holds_also_when_its_timer_is_early', async () => {
 
 test('hold_is_told_of_the_first_and_the_last_open_call', async () => {
   const cluster = muteCluster()
-  const told: boolean[] = []
-  const admin = newAdmin(cluster, 5_000, (busy) => told.push(busy))
+  const reported: boolean[] = []
+  const admin = newAdmin(cluster, 5_000, (busy) => reported.push(busy))
   const both = [errorOf(admin.hash('r1:1', 0, { timeout: 50 })), errorOf(admin.hash('r1:1', 0, { timeout: 100 }))]
   await cluster.time.run(60)
-  expect(told).toEqual([true])
+  expect(reported).toEqual([true])
   await cluster.time.until(Promise.all(both))
-  expect(told).toEqual([true, false])
+  expect(reported).toEqual([true, false])
 })
 
 test('mistakes_areNamed_andNothingIsSent', async () => {

@@ -62,7 +62,7 @@ test('all_config_servers_replaced_unnoticed_are_found_through_a_replica', async 
   await cluster.time.run(3_000)
   cluster.elect(['r2', 'r3'])
   await cluster.time.until(clerk.submit(bytesOf('b')), 5_000)
-  expect(cluster.heardOf('getConfig', 'r2').length).toBeGreaterThan(0)
+  expect(cluster.receivedOf('getConfig', 'r2').length).toBeGreaterThan(0)
   expect(clerk.configuration?.configServers[0]?.address).toBe('new-c1:1')
   await clerk.close()
 })
@@ -131,7 +131,7 @@ test('group_is_named_when_the_call_times_out_but_not_called_unknown_without_a_le
   const clerk = cluster.newClerk({ group: 'other' })
   const error = await cluster.time.until(errorOf(clerk.submit(bytesOf('a'), { timeoutMs: 500 })))
   expect(error.message).toContain('cannot answer for group other now')
-  expect(cluster.heard.length).toBe(0)
+  expect(cluster.received.length).toBe(0)
   await clerk.close()
 })
 
@@ -139,12 +139,12 @@ test('config_service_is_not_asked_while_all_is_well', async () => {
   const cluster = new FakeCluster()
   const clerk = cluster.newClerk()
   await cluster.time.until(clerk.submit(bytesOf('a')))
-  cluster.heard.length = 0
+  cluster.received.length = 0
   for (let i = 0; i < 20; i++) {
     await cluster.time.until(clerk.submit(bytesOf('x')))
     await cluster.time.run(200)
   }
-  expect(cluster.heardOf('getConfig').length).toBe(0)
+  expect(cluster.receivedOf('getConfig').length).toBe(0)
   await clerk.close()
 })
 

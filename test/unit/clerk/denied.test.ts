@@ -29,7 +29,7 @@ test('submit_withATokenThatIsNothingHere_failsAtOnce_andTheNextCallIsAskedAnew',
   )
   for (const error of errors) expect(error).toMatchObject({ ...DENIED, attempts: 0 })
   await cluster.time.run(5_000)
-  expect(cluster.heardOf('register')).toHaveLength(1)
+  expect(cluster.receivedOf('register')).toHaveLength(1)
   cluster.refuse = undefined
   expect(textOf(await cluster.time.until(clerk.submit(bytesOf('c'))))).toMatch(/:c$/)
   await clerk.close()
@@ -65,7 +65,7 @@ test('read_ofWhatTheTokenDoesNotAllow_isAskedOnce', async () => {
   )
   for (const error of errors) expect(error).toMatchObject({ ...DENIED, message: 'refused as denied' })
   await cluster.time.run(5_000)
-  expect(cluster.heardOf('reads')).toHaveLength(2)
+  expect(cluster.receivedOf('reads')).toHaveLength(2)
   expect(clerk.counts).toMatchObject({ open: 0, reads: 0 })
   await clerk.close()
 })
@@ -81,7 +81,7 @@ test('watch_thatIsDenied_endsAndIsNotBegunElsewhere', async () => {
     clerk.watch({ stream: 0, topic: bytesOf('a'), exact: true, from: 1 }, { changes: () => undefined, end: resolve })
   })
   expect(await cluster.time.until(ended)).toMatchObject(DENIED)
-  expect(cluster.heardOf('watch')).toHaveLength(1)
+  expect(cluster.receivedOf('watch')).toHaveLength(1)
   expect(clerk.counts.watches).toBe(0)
   await clerk.close()
 })
@@ -93,7 +93,7 @@ test('ready_deniedByAConfigServer_failsAtOnce_andAsksNobodyElse', async () => {
     cluster.network.servers.set(address, {
       kind: 'client-config',
       onMessage: (link, message: Message) => {
-        cluster.heard.push({ at: address, message })
+        cluster.received.push({ at: address, message })
         if (message.kind === 'getConfig')
           link.reply({ kind: 'denied', requestId: message.requestId, why: 'missing', message: why })
       },
@@ -101,7 +101,7 @@ test('ready_deniedByAConfigServer_failsAtOnce_andAsksNobodyElse', async () => {
   const clerk = cluster.newClerk()
   expect(await cluster.time.until(errorOf(clerk.ready()), 100)).toMatchObject({ ...DENIED, message: why })
   await cluster.time.run(5_000)
-  expect(cluster.heardOf('getConfig')).toHaveLength(1)
+  expect(cluster.receivedOf('getConfig')).toHaveLength(1)
   await clerk.close()
 })
 

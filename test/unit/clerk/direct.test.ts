@@ -25,14 +25,14 @@ test('direct_calls_of_a_turn_travel_in_one_frame_in_their_order', async () => {
   const cluster = new FakeCluster()
   const clerk = cluster.newClerk()
   await cluster.time.until(submit(clerk, 'warm'))
-  cluster.heard.length = 0
+  cluster.received.length = 0
   const names = Array.from({ length: 200 }, (_, i) => `op${i}`)
   const replies = await cluster.time.until(Promise.all(names.map((name) => submit(clerk, name))))
   expect(replies.every((reply, i) => reply.startsWith(`op${i}:`))).toBe(true)
   const answers = await cluster.time.until(Promise.all(names.map((name) => read(clerk, name))))
   expect(answers).toEqual(names.map((name) => `${name}:${name}`))
   expect(cluster.primaryModel.executed).toEqual(['warm', ...names])
-  expect([cluster.heardOf('requests').length, cluster.heardOf('reads').length]).toEqual([1, 1])
+  expect([cluster.receivedOf('requests').length, cluster.receivedOf('reads').length]).toEqual([1, 1])
   await clerk.close()
 })
 

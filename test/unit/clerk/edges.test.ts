@@ -45,8 +45,8 @@ test.each([
   ['coppice://a:1?map=a:1', 'ADVERTISED=REACHABLE'],
   ['coppice://a:1?map=a:1=b', '"b" is not host:port'],
   ['coppice://a:1#x', 'a join secret starts with "join-"'],
-])('parseClusterUrl_names_what_is_wrong_in_%s', (url, words) => {
-  expect(() => parseClusterUrl(url)).toThrow(words)
+])('parseClusterUrl_names_what_is_wrong_in_%s', (url, message) => {
+  expect(() => parseClusterUrl(url)).toThrow(message)
 })
 
 const SECRET = 'hunter2hunter2hunter2hunter2'

@@ -99,8 +99,8 @@ test('timeout_while_overloaded_says_so_and_never_runs', async () => {
   const patient = clerk.submit(bytesOf('patient'))
   // By now the pauses are longer than the next call waits: it is never put into a frame.
   await cluster.time.run(2_000)
-  const frames = cluster.heardOf('requests').length
-  while (cluster.heardOf('requests').length === frames) await cluster.time.run(1)
+  const frames = cluster.receivedOf('requests').length
+  while (cluster.receivedOf('requests').length === frames) await cluster.time.run(1)
   await cluster.time.run(5)
   const waiting = await cluster.time.until(errorOf(clerk.submit(bytesOf('waiting'), { timeoutMs: 30 })))
   expect(waiting).toMatchObject({ code: 'OVERLOADED', outcome: 'not-applied', retryable: true, attempts: 0 })
@@ -192,7 +192,7 @@ test('window_is_never_exceeded_while_abandoned_ids_wait_for_their_fate', async (
     signal.abort('enough')
     await cluster.time.until(ended)
   }
-  const highest = Math.max(...cluster.heardOf('requests').map((f) => f.firstRequestId + f.count - 1))
+  const highest = Math.max(...cluster.receivedOf('requests').map((f) => f.firstRequestId + f.count - 1))
   expect(highest).toBeLessThan(2 + CLERK_WINDOW)
   expect(clerk.counts.incomplete).toBeLessThanOrEqual(CLERK_WINDOW)
   cluster.stuck = false

@@ -11,7 +11,7 @@ const many = <T>(count: number, call: (i: number) => Promise<T>): Promise<T>[] =
 async function connected(cluster: FakeCluster, options = {}): Promise<Clerk> {
   const clerk = cluster.newClerk(options)
   await cluster.time.until(clerk.submit(bytesOf('first')))
-  cluster.heard.length = 0
+  cluster.received.length = 0
   return clerk
 }
 
@@ -24,7 +24,7 @@ test('after a failover the clerk resends a burst gradually, and every write is a
   cluster.killPrimary()
   cluster.elect(['r2', 'r3'])
   await cluster.time.run(500)
-  expect(cluster.heardOf('requests', 'r2').map(({ count }) => count)).toEqual([64])
+  expect(cluster.receivedOf('requests', 'r2').map(({ count }) => count)).toEqual([64])
   cluster.stuck = false
   cluster.commitAll()
   const replies = await cluster.time.until(Promise.all(calls))

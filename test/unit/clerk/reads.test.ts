@@ -4,14 +4,14 @@ import { expect, test } from 'vitest'
 import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.js'
 
 function readers(cluster: FakeCluster): Set<string> {
-  return new Set(cluster.heard.filter((h) => h.message.kind === 'reads').map((h) => h.at))
+  return new Set(cluster.received.filter((h) => h.message.kind === 'reads').map((h) => h.at))
 }
 
 async function reading(cluster: FakeCluster) {
   const clerk = cluster.newClerk()
   await cluster.time.until(clerk.read(bytesOf('warm')))
   await cluster.time.run(20)
-  cluster.heard.length = 0
+  cluster.received.length = 0
   return clerk
 }
 
@@ -22,7 +22,7 @@ test('reads_of_a_turn_travel_in_one_frame_to_one_replica', async () => {
     Promise.all(Array.from({ length: 300 }, (_, i) => clerk.read(bytesOf(`q${i}`)))),
   )
   expect(answers.map(textOf)).toEqual(Array.from({ length: 300 }, (_, i) => `q${i}`))
-  expect(cluster.heardOf('reads').length).toBe(1)
+  expect(cluster.receivedOf('reads').length).toBe(1)
   await cluster.time.until(clerk.read(bytesOf('again')))
   expect(readers(cluster).size).toBe(1)
   await clerk.close()
@@ -45,10 +45,10 @@ test('read_carries_what_this_clerk_wrote', async () => {
   const clerk = await reading(cluster)
   await cluster.time.until(clerk.submit(bytesOf('w')))
   await cluster.time.until(clerk.read(bytesOf('q')))
-  expect(cluster.heardOf('reads')[0]).toMatchObject({ minEpoch: 1, minIndex: 3, stale: false })
+  expect(cluster.receivedOf('reads')[0]).toMatchObject({ minEpoch: 1, minIndex: 3, stale: false })
   const answer = await cluster.time.until(clerk.readAnswer(bytesOf('s'), { stale: true }))
   expect(answer.ageMs).toBe(7)
-  expect(cluster.heardOf('reads')[1]).toMatchObject({ minEpoch: 0, minIndex: 0, stale: true })
+  expect(cluster.receivedOf('reads')[1]).toMatchObject({ minEpoch: 0, minIndex: 0, stale: true })
   await clerk.close()
 })
 
@@ -115,7 +115,7 @@ test('read_refused_everywhere_waits_and_succeeds_when_one_serves', async () => {
   const hurried = errorOf(clerk.read(bytesOf('p'), { timeoutMs: 200 }))
   await cluster.time.run(1_500)
   expect(await hurried).toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied', retryable: true })
-  expect(cluster.heardOf('reads').length).toBeLessThan(200)
+  expect(cluster.receivedOf('reads').length).toBeLessThan(200)
   cluster.refuse = undefined
   expect(textOf(await cluster.time.until(call, 2_000))).toBe('q')
   await clerk.close()
@@ -153,7 +153,7 @@ test('read_whose_answer_takes_long_to_arrive_is_answered_by_it', async () => {
   const began = cluster.time.now
   await cluster.time.until(clerk.read(bytesOf('large')))
   expect(cluster.time.now - began).toBeLessThan(5_100)
-  expect(cluster.heardOf('reads').length).toBeLessThanOrEqual(4)
+  expect(cluster.receivedOf('reads').length).toBeLessThanOrEqual(4)
   expect(clerk.counts.reads).toBe(0)
   await clerk.close()
 })

@@ -6,7 +6,7 @@ import { FakeCluster, bytesOf, errorOf, textOf } from './support/fake-cluster.js
 async function connected(cluster: FakeCluster, options = {}) {
   const clerk = cluster.newClerk(options)
   await cluster.time.until(clerk.submit(bytesOf('first')))
-  cluster.heard.length = 0
+  cluster.received.length = 0
   return clerk
 }
 
@@ -15,7 +15,7 @@ test('submit_calls_of_a_turn_travel_in_one_frame', async () => {
   const clerk = await connected(cluster)
   const calls = Array.from({ length: 500 }, (_, i) => clerk.submit(bytesOf(`op${i}`)))
   const replies = await cluster.time.until(Promise.all(calls))
-  const frames = cluster.heardOf('requests')
+  const frames = cluster.receivedOf('requests')
   expect(frames.length).toBe(1)
   expect(frames[0]!.count).toBe(500)
   expect(replies.map((r) => textOf(r).split(':')[1])).toEqual(Array.from({ length: 500 }, (_, i) => `op${i}`))
@@ -29,7 +29,7 @@ test('submit_runs_are_bounded_in_requests_and_bytes', async () => {
   const calls = Array.from({ length: 3_000 }, (_, i) => clerk.submit(bytesOf(`n${i}`)))
   const large = Array.from({ length: 20 }, () => clerk.submit(new Uint8Array(60_000)))
   await cluster.time.until(Promise.all([...calls, ...large]))
-  for (const frame of cluster.heardOf('requests')) {
+  for (const frame of cluster.receivedOf('requests')) {
     expect(frame.count).toBeLessThanOrEqual(MAX_RUN_REQUESTS)
     expect(frame.ops.end - frame.ops.start + 64).toBeLessThanOrEqual(FRAGMENT_BYTES)
   }
@@ -74,13 +74,13 @@ test('failover_resends_in_order_under_the_same_ids', async () => {
     await cluster.time.run(1)
   }
   await cluster.time.run(20)
-  const sent = cluster.heardOf('requests', 'r1').flatMap((f) => ids(f))
+  const sent = cluster.receivedOf('requests', 'r1').flatMap((f) => ids(f))
   cluster.killPrimary(17)
   await cluster.time.run(300)
   cluster.stuck = false
   cluster.elect(['r2', 'r3', 'r4'])
   const replies = await cluster.time.until(Promise.all(calls))
-  const resent = cluster.heardOf('requests', 'r2').flatMap((f) => ids(f))
+  const resent = cluster.receivedOf('requests', 'r2').flatMap((f) => ids(f))
   expect(resent.slice(0, 50)).toEqual(sent)
   const all = Array.from({ length: 50 }, (_, i) => `op${i}`)
   expect(replies.map((r) => textOf(r).split(':')[1])).toEqual(all)
@@ -94,7 +94,7 @@ test('moved_is_followed_at_once_to_the_primary_it_names', async () => {
   cluster.elect(['r2', 'r1', 'r3'])
   const began = cluster.time.now
   await cluster.time.until(clerk.submit(bytesOf('moved')))
-  expect(cluster.heardOf('requests', 'r2').length).toBe(1)
+  expect(cluster.receivedOf('requests', 'r2').length).toBe(1)
   expect(cluster.time.now - began).toBeLessThan(20)
   await cluster.time.run(2_000)
   expect(clerk.configuration?.epoch).toBe(2)
@@ -143,7 +143,7 @@ test('unordered_large_operation_delays_no_small_one', async () => {
   await cluster.time.until(clerk.submit(bytesOf('small')))
   expect(cluster.time.now - began).toBeLessThan(20)
   await cluster.time.until(bulk)
-  const clerkIds = new Set(cluster.heardOf('requests').map((f) => f.clerkId))
+  const clerkIds = new Set(cluster.receivedOf('requests').map((f) => f.clerkId))
   expect(clerkIds.size).toBe(2)
   await clerk.close()
 })
@@ -151,11 +151,11 @@ test('unordered_large_operation_delays_no_small_one', async () => {
 test('operations_of_every_size_share_one_session_in_their_order', async () => {
   const cluster = new FakeCluster()
   const clerk = await connected(cluster)
-  cluster.heard.length = 0
+  cluster.received.length = 0
   const sizes = [10, 2_000_000, 70_000, 10]
   await cluster.time.until(Promise.all(sizes.map((size, i) => clerk.submit(new Uint8Array(size).fill(97 + i)))))
   expect(cluster.primaryModel.executed.slice(-sizes.length).map((op) => op[0])).toEqual(['a', 'b', 'c', 'd'])
-  const frames = cluster.heardOf('requests')
+  const frames = cluster.receivedOf('requests')
   expect(new Set(frames.map((f) => f.clerkId)).size).toBe(1)
   // A small operation is not packed into a frame that has to be cut into fragments.
   expect(frames.map((f) => f.ops.end > FRAGMENT_BYTES)).toEqual([false, true, false])
@@ -200,8 +200,8 @@ test('registration_is_repeated_with_one_nonce', async () => {
   let lost = 0
   cluster.network.fate = (message) => (message.kind === 'registered' && lost++ < 1 ? [] : [1])
   await cluster.time.until(clerk.submit(bytesOf('a')))
-  const nonces = new Set(cluster.heardOf('register').map((m) => String(m.nonce)))
-  expect(cluster.heardOf('register').length).toBeGreaterThan(1)
+  const nonces = new Set(cluster.receivedOf('register').map((m) => String(m.nonce)))
+  expect(cluster.receivedOf('register').length).toBeGreaterThan(1)
   expect(nonces.size).toBe(1)
   expect(cluster.primaryModel.clerks.size).toBe(1)
   await clerk.close()

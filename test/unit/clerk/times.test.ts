@@ -5,7 +5,7 @@ import type { Call } from '../../../packages/clerk/src/client/calls/call.js'
 import { Times, type TimesPorts } from '../../../packages/clerk/src/client/reads/times.js'
 
 /** The answer to one question, before and during which the wall clock has jumped by so much. */
-function told(jumpedBeforeMs: number, jumpedMeanwhileMs: number, drift = 0): TimeRange | undefined {
+function reportedTime(jumpedBeforeMs: number, jumpedMeanwhileMs: number, drift = 0): TimeRange | undefined {
   let doubtMs = jumpedBeforeMs
   let range: TimeRange | undefined
   const clock = {
@@ -30,13 +30,13 @@ function told(jumpedBeforeMs: number, jumpedMeanwhileMs: number, drift = 0): Tim
 }
 
 test('onAnswer_clockThatJumpedLongAgo_addsNothing', () => {
-  expect(told(3_600_000, 0)).toEqual({ earliest: 5, latest: 10 })
+  expect(reportedTime(3_600_000, 0)).toEqual({ earliest: 5, latest: 10 })
 })
 
 test('onAnswer_clockThatJumpedMeanwhile_mayHaveMissedSoMuch', () => {
-  expect(told(0, 700)).toEqual({ earliest: 5, latest: 710 })
+  expect(reportedTime(0, 700)).toEqual({ earliest: 5, latest: 710 })
 })
 
 test('onAnswer_clockThatMayBeSlow_addsAllThatCanHavePassed', () => {
-  expect(told(0, 750, 0.25)).toEqual({ earliest: 5, latest: 1_010 })
+  expect(reportedTime(0, 750, 0.25)).toEqual({ earliest: 5, latest: 1_010 })
 })

@@ -17,16 +17,16 @@ type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' | 'denied' }>
 /** `answer`: of the primary of the day, to the nth question about tokens; undefined: it says nothing. */
 function setUp(answer: (change: TokenChange | null, n: number) => Omit<Answer, 'requestId'> | undefined) {
   const cluster = new FakeCluster()
-  const heard: (TokenChange | null)[] = []
+  const received: (TokenChange | null)[] = []
   for (const id of ['r1', 'r2', 'r3'])
     cluster.network.servers.set(`${id}:1`, {
       kind: 'client-replica',
       onMessage: (link, message) => {
         if (message.kind !== 'tokens') return
-        heard.push(message.change)
+        received.push(message.change)
         const reply =
           id === cluster.primary
-            ? answer(message.change, heard.length)
+            ? answer(message.change, received.length)
             : { kind: 'tokensAnswer' as const, result: null }
         if (reply !== undefined) link.reply({ ...reply, requestId: message.requestId } as Answer)
       },
@@ -42,7 +42,7 @@ function setUp(answer: (change: TokenChange | null, n: number) => Omit<Answer, '
       secrets: { create: () => `secret-${++made}`, hash: (text) => text.length.toString(16).padStart(64, '0') },
     },
   )
-  return { cluster, admin, heard }
+  return { cluster, admin, received }
 }
 
 const info = (id: string): TokenInfo => ({
@@ -58,7 +58,7 @@ const done = (id: string) =>
   ({ kind: 'tokensAnswer', result: { ok: true, message: '', tokens: [info(id)], ordinal: 0 } }) as const
 
 test('create_sendsTheHashAlone_andSaysTheSameUntilAPrimaryHasAnswered', async () => {
-  const { cluster, admin, heard } = setUp((_, n) => {
+  const { cluster, admin, received } = setUp((_, n) => {
     if (n > 1) return done('orders')
     // Its answer is lost with it.
     cluster.killPrimary()
@@ -68,17 +68,17 @@ test('create_sendsTheHashAlone_andSaysTheSameUntilAPrimaryHasAnswered', async ()
   const wanted = { id: 'orders', scopes: ['read', 'write'], prefixes: ['orders/'], expiresIn: '90d' } as const
   const made = await cluster.time.until(admin.tokens.create(wanted))
   expect(made).toEqual({ secret: 'cop_secret-1', token: info('orders') })
-  expect(heard).toHaveLength(2)
-  expect(heard[1]).toEqual(heard[0])
-  expect(heard[0]).toMatchObject({ kind: 'create', prefixes: ['orders/'], ttlMs: 7_776_000_000, uses: null })
-  expect(JSON.stringify(cluster.heard) + JSON.stringify(heard)).not.toContain('secret-1')
+  expect(received).toHaveLength(2)
+  expect(received[1]).toEqual(received[0])
+  expect(received[0]).toMatchObject({ kind: 'create', prefixes: ['orders/'], ttlMs: 7_776_000_000, uses: null })
+  expect(JSON.stringify(cluster.received) + JSON.stringify(received)).not.toContain('secret-1')
   admin.close()
 })
 
 test('create_forJoining_makesAnotherKindOfSecret_underARandomName', async () => {
-  const { cluster, admin, heard } = setUp(() => done('x'))
+  const { cluster, admin, received } = setUp(() => done('x'))
   expect((await cluster.time.until(admin.tokens.create({ scopes: ['join'], uses: 8 }))).secret).toBe('join-secret-1')
-  expect(heard[0]).toMatchObject({ uses: 8, ttlMs: null, id: expect.stringMatching(/^[a-z2-9]{8}$/) })
+  expect(received[0]).toMatchObject({ uses: 8, ttlMs: null, id: expect.stringMatching(/^[a-z2-9]{8}$/) })
   admin.close()
 })
 
@@ -107,21 +107,21 @@ test('change_thatTheClusterRefuses_isAConflictInItsWords', async () => {
 })
 
 test('rotate_ofASecretForJoining_isRefusedHere', async () => {
-  const { cluster, admin, heard } = setUp(() => ({
+  const { cluster, admin, received } = setUp(() => ({
     kind: 'tokensAnswer',
     result: { ok: true, message: '', tokens: [{ ...info('machines'), scopes: ['join'] }], ordinal: 0 },
   }))
   expect(await cluster.time.until(errorOf(admin.tokens.rotate('machines')))).toMatchObject({ code: 'CONFLICT' })
-  expect(heard).toEqual([null])
+  expect(received).toEqual([null])
   admin.close()
 })
 
 test('change_withoutTheScope_isUnauthorized_andNotAskedAgain', async () => {
   const message = 'this needs the scope admin'
-  const { cluster, admin, heard } = setUp(() => ({ kind: 'denied', why: 'scope', message }))
+  const { cluster, admin, received } = setUp(() => ({ kind: 'denied', why: 'scope', message }))
   const error = await cluster.time.until(errorOf(admin.tokens.revoke('orders')))
   expect(error).toMatchObject({ code: 'UNAUTHORIZED', outcome: 'not-applied', retryable: false, message })
-  expect(heard).toHaveLength(1)
+  expect(received).toHaveLength(1)
   admin.close()
 })
 
@@ -157,10 +157,10 @@ test.each([
   ['scope', { scopes: ['everything'] }, 'scopes: must be one or more of read, write'],
   ['no scope', { scopes: [] }, 'scopes: must be one or more of read, write'],
   ['expiresIn', { scopes: ['read'], expiresIn: 'soon' }, 'expiresIn: "soon" is not a valid duration'],
-])('create_wrong_%s_isNamedBeforeAnythingIsSent', async (_, wanted, words) => {
-  const { admin, heard } = setUp(() => undefined)
+])('create_wrong_%s_isNamedBeforeAnythingIsSent', async (_, wanted, message) => {
+  const { admin, received } = setUp(() => undefined)
   const error = await errorOf(admin.tokens.create(wanted as never))
-  expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', message: expect.stringContaining(words) })
-  expect(heard).toEqual([])
+  expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', message: expect.stringContaining(message) })
+  expect(received).toEqual([])
   admin.close()
 })

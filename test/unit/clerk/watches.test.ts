@@ -23,7 +23,7 @@ function changesOf(list: readonly (readonly [index: Index, topic: string, payloa
 
 /** A watch, and the replica that serves it. */
 class Watched {
-  readonly told: string[] = []
+  readonly received: string[] = []
   readonly sizes: number[] = []
   readonly synced: Index[] = []
   readonly ends: CoppiceError[] = []
@@ -54,7 +54,7 @@ class Watched {
     this.handle = clerk.watch(filter, {
       changes: (batch: readonly Change[]) => {
         for (const { index, topic, size } of batch) {
-          this.told.push(`${index}${textOf(topic)}`)
+          this.received.push(`${index}${textOf(topic)}`)
           this.sizes.push(size)
         }
       },
@@ -70,7 +70,7 @@ class Watched {
     return this.asked.at(-1)!.message
   }
 
-  async tell(next: Index, list: Parameters<typeof changesOf>[0] = []): Promise<void> {
+  async deliver(next: Index, list: Parameters<typeof changesOf>[0] = []): Promise<void> {
     const { watchId } = this.request
     this.#link!.reply({ kind: 'changes', watchId, epoch: 1, next, changes: changesOf(list) })
     await this.#cluster.time.run(20)
@@ -97,17 +97,17 @@ describe('goes on elsewhere', () => {
   test('link_lost_fromWhatComesNext', async () => {
     const { clerk, w } = await watched()
     expect(w.request).toMatchObject({ stream: 0, exact: false, from: 0, credit: KiB * KiB })
-    await w.tell(5)
+    await w.deliver(5)
     expect(w.synced).toEqual([5])
-    await w.tell(8, [
+    await w.deliver(8, [
       [5, 'a'],
       [7, 'b'],
     ])
     await w.breakLink()
     expect(w.asked.length).toBe(2)
     expect(w.request.from).toBe(8)
-    await w.tell(10, [[9, 'c']])
-    expect(w.told).toEqual(['5a', '7b', '9c'])
+    await w.deliver(10, [[9, 'c']])
+    expect(w.received).toEqual(['5a', '7b', '9c'])
     await clerk.close()
   })
 
@@ -120,21 +120,21 @@ describe('goes on elsewhere', () => {
 
   test('entry_told_in_part_its_first_changes_are_not_told_again', async () => {
     const { clerk, w } = await watched()
-    await w.tell(7, [
+    await w.deliver(7, [
       [6, 'a'],
       [7, 'b'],
     ])
-    await w.tell(7, [[7, 'c']])
+    await w.deliver(7, [[7, 'c']])
     await w.breakLink()
     expect(w.request.from).toBe(7)
     // It comes from its beginning, and in other portions.
-    await w.tell(7, [[7, 'b']])
-    await w.tell(9, [
+    await w.deliver(7, [[7, 'b']])
+    await w.deliver(9, [
       [7, 'c'],
       [7, 'd'],
       [8, 'e'],
     ])
-    expect(w.told).toEqual(['6a', '7b', '7c', '7d', '8e'])
+    expect(w.received).toEqual(['6a', '7b', '7c', '7d', '8e'])
     await w.breakLink()
     expect(w.request.from).toBe(9)
     await clerk.close()
@@ -142,7 +142,7 @@ describe('goes on elsewhere', () => {
 
   test('moved_atAnotherReplicaAfterTheNewConfigurationIsKnown', async () => {
     const { cluster, clerk, w } = await watched()
-    await w.tell(5)
+    await w.deliver(5)
     cluster.elect(['r4'])
     await w.end('moved')
     expect(w.at).toBe('r4')
@@ -153,7 +153,7 @@ describe('goes on elsewhere', () => {
 
   test('all_members_gone_aNewOneIsFoundThoughNoCallIsOpen', async () => {
     const { cluster, clerk, w } = await watched()
-    await w.tell(5)
+    await w.deliver(5)
     cluster.elect(['r4'])
     for (const id of ['r1', 'r2', 'r3']) cluster.network.kill(`${id}:1`)
     await cluster.time.run(5_000)
@@ -163,10 +163,10 @@ describe('goes on elsewhere', () => {
 
   test('answers_of_a_link_that_is_gone_countNot', async () => {
     const { clerk, w } = await watched()
-    await w.tell(5)
+    await w.deliver(5)
     await w.breakLink()
-    await w.tell(6, [[5, 'a']])
-    expect(w.told).toEqual(['5a'])
+    await w.deliver(6, [[5, 'a']])
+    expect(w.received).toEqual(['5a'])
     await clerk.close()
   })
 })
@@ -175,7 +175,7 @@ describe('credit', () => {
   test('is_given_back_in_portions_as_bytes_are_consumed', async () => {
     const { cluster, clerk, w } = await watched(0, 4 * KiB)
     expect(w.request.credit).toBe(4 * KiB)
-    await w.tell(3, [[2, 'a', 'x'.repeat(2 * KiB)]])
+    await w.deliver(3, [[2, 'a', 'x'.repeat(2 * KiB)]])
     await cluster.time.run(50)
     expect(w.credits).toEqual([])
     w.handle.consumed(w.sizes[0]!)
@@ -186,10 +186,10 @@ describe('credit', () => {
 
   test('another_replica_gets_what_is_left_of_the_window', async () => {
     const { clerk, w } = await watched(0, 4 * KiB)
-    await w.tell(3, [[2, 'a', 'x'.repeat(3 * KiB)]])
+    await w.deliver(3, [[2, 'a', 'x'.repeat(3 * KiB)]])
     await w.breakLink()
     expect(w.request.credit).toBe(4 * KiB - w.sizes[0]!)
-    await w.tell(5, [[4, 'b', 'x'.repeat(3 * KiB)]])
+    await w.deliver(5, [[4, 'b', 'x'.repeat(3 * KiB)]])
     await w.breakLink()
     expect(w.request.credit).toBe(0)
     await clerk.close()
@@ -220,8 +220,8 @@ describe('ends', () => {
     w.handle.close()
     await cluster.time.run(50)
     expect(w.unwatched).toBe(1)
-    await w.tell(5, [[4, 'a']])
-    expect(w.told).toEqual([])
+    await w.deliver(5, [[4, 'a']])
+    expect(w.received).toEqual([])
     expect(w.ends).toEqual([])
     await clerk.close()
   })
@@ -250,21 +250,21 @@ describe('ends', () => {
 
 test('idle_watch_sendsNothingAndHasNoTimer', async () => {
   const { cluster, clerk, w } = await watched()
-  await w.tell(5)
+  await w.deliver(5)
   await cluster.time.run(2_000)
-  const { length } = cluster.heard
+  const { length } = cluster.received
   expect(cluster.time.pending).toBe(0)
   await cluster.time.run(60_000)
-  expect(cluster.heard.length).toBe(length)
+  expect(cluster.received.length).toBe(length)
   await clerk.close()
 })
 
 describe('begins now', () => {
   test('nothing_written_since_whereTheReplicaBegan', async () => {
     const { clerk, w } = await watched()
-    await w.tell(9, [[8, 'a']])
+    await w.deliver(9, [[8, 'a']])
     expect(w.asked.length).toBe(1)
-    expect(w.told).toEqual(['8a'])
+    expect(w.received).toEqual(['8a'])
     await clerk.close()
   })
 
@@ -273,14 +273,14 @@ describe('begins now', () => {
     const reply = clerk.submit(bytesOf('x'))
     await cluster.time.run(100)
     const index = Number(textOf(await reply).split(':')[0])
-    await w.tell(50, [[49, 'late']])
-    expect(w.told).toEqual([])
+    await w.deliver(50, [[49, 'late']])
+    expect(w.received).toEqual([])
     expect(w.request.from).toBe(index)
-    await w.tell(50, [
+    await w.deliver(50, [
       [index, 'mine'],
       [49, 'late'],
     ])
-    expect(w.told).toEqual([`${index}mine`, '49late'])
+    expect(w.received).toEqual([`${index}mine`, '49late'])
     await clerk.close()
   })
 
@@ -292,7 +292,7 @@ describe('begins now', () => {
     await reply
     const w = new Watched(cluster, clerk)
     await cluster.time.run(20)
-    await w.tell(50)
+    await w.deliver(50)
     expect(w.synced).toEqual([50])
     await clerk.close()
   })
@@ -307,7 +307,7 @@ describe('begins now', () => {
     cluster.stuck = true
     const reply = clerk.submit(bytesOf('y'))
     await cluster.time.run(20)
-    await later.tell(3)
+    await later.deliver(3)
     expect(later.synced).toEqual([])
     cluster.stuck = false
     cluster.commitAll()
@@ -324,7 +324,7 @@ describe('begins now', () => {
     await cluster.time.run(2_000)
     expect(w.at).not.toBe(first)
     expect(w.unwatched).toBe(1)
-    await w.tell(7)
+    await w.deliver(7)
     await cluster.time.run(5_000)
     expect(w.asked.length).toBe(2)
     expect(w.synced).toEqual([7])

@@ -16,9 +16,9 @@ function zoned(seed: number): FakeCluster {
 
 /** Where these reads go once all links are open. */
 async function readAt(cluster: FakeCluster, clerk: Clerk, reads = 5): Promise<string[]> {
-  const before = cluster.heard.length
+  const before = cluster.received.length
   for (let i = 0; i < reads; i++) expect(textOf(await cluster.time.until(clerk.read(bytesOf('q')), 3_000))).toBe('q')
-  const frames = cluster.heard.slice(before).filter(({ message }) => message.kind === 'reads')
+  const frames = cluster.received.slice(before).filter(({ message }) => message.kind === 'reads')
   return [...new Set(frames.map(({ at }) => at))].sort()
 }
 
@@ -108,20 +108,20 @@ describe('a clerk of a zone', () => {
 })
 
 describe('what replicas are told', () => {
-  const said = (cluster: FakeCluster): string[] =>
-    cluster.heard.flatMap(({ at, message }) => (message.kind === 'zone' ? [`${at} ${message.zone}`] : [])).sort()
+  const sentZones = (cluster: FakeCluster): string[] =>
+    cluster.received.flatMap(({ at, message }) => (message.kind === 'zone' ? [`${at} ${message.zone}`] : [])).sort()
 
   test('zone_isSaidOncePerConnection_andAgainWhenAnEpochBegins', async () => {
     const cluster = zoned(6)
     const clerk = await opened(cluster, 'east')
-    expect(said(cluster)).toEqual(['r1 east', 'r2 east', 'r3 east'])
+    expect(sentZones(cluster)).toEqual(['r1 east', 'r2 east', 'r3 east'])
     for (let i = 0; i < 5; i++) await cluster.time.until(clerk.submit(bytesOf('w')))
-    expect(said(cluster).length).toBe(3)
-    cluster.heard.length = 0
+    expect(sentZones(cluster).length).toBe(3)
+    cluster.received.length = 0
     cluster.elect(['r2', 'r1', 'r3'])
     await cluster.time.until(clerk.submit(bytesOf('w')), 3_000)
     await cluster.time.run(100)
-    expect(said(cluster)).toEqual(['r1 east', 'r2 east', 'r3 east'])
+    expect(sentZones(cluster)).toEqual(['r1 east', 'r2 east', 'r3 east'])
     await clerk.close()
   })
 
@@ -129,7 +129,7 @@ describe('what replicas are told', () => {
     const cluster = zoned(7)
     const clerk = cluster.newClerk()
     await cluster.time.until(clerk.submit(bytesOf('w')))
-    expect(said(cluster)).toEqual([])
+    expect(sentZones(cluster)).toEqual([])
     await clerk.close()
   })
 })

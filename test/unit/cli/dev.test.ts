@@ -119,7 +119,7 @@ test('helpOfEveryVerb_hasTheOptionsThatAllShare', () => {
 
 test('child_thatCannotStart_isToldWithItsReason', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-child-'))
-  const told: string[] = []
+  const reported: string[] = []
   const child = new Child({
     commandFile: COMMAND_FILE,
     id: 'r1',
@@ -127,10 +127,10 @@ test('child_thatCannotStart_isToldWithItsReason', async () => {
     args: ['server', 'replica', '--id', 'r1', '--listen', 'nowhere', '--data', dir, '--config', 'c1=nowhere'],
     logFile: join(dir, 'r1.log'),
     restartMs: 60_000,
-    onChange: (what, detail) => told.push(`${what} ${detail}`),
+    onChange: (what, detail) => reported.push(`${what} ${detail}`),
   })
   const reason = await child.start().catch((error: Error) => error.message)
   await child.stop()
   expect(reason).toContain('nowhere')
-  expect(told).toEqual(['started ', `died exit code 2: ${reason}`])
+  expect(reported).toEqual(['started ', `died exit code 2: ${reason}`])
 })

@@ -13,13 +13,13 @@ test('family_ofNoProcess_isNobody', () => {
 test.skipIf(process.platform === 'win32')('family_ofAShell_isAllThatItStarted_alsoWhenItHasEnded', async () => {
   const script = 'sleep 600 & echo $!; exit 0'
   const shell = spawn('sh', ['-c', script], { detached: true, stdio: ['ignore', 'pipe', 'ignore'] })
-  const [said] = (await once(shell.stdout, 'data')) as [Buffer]
+  const [output] = (await once(shell.stdout, 'data')) as [Buffer]
   if (shell.exitCode === null) await once(shell, 'exit')
   const family = new ProcessTree({ pid: shell.pid!, shared: undefined })
-  expect(family.running()).toEqual([Number(said)])
+  expect(family.running()).toEqual([Number(output)])
   family.signal('SIGKILL')
   await family.gone()
-  expect(allProcesses().some(({ pid }) => pid === Number(said))).toBe(false)
+  expect(allProcesses().some(({ pid }) => pid === Number(output))).toBe(false)
 })
 
 test.runIf(process.platform === 'linux')('family_oneStartsTheNextAndEnds_isNeverTakenForGone', async () => {

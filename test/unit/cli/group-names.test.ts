@@ -3,10 +3,10 @@ import { MAX_GROUPS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { nameProblem } from '../../../packages/cli/src/groups/name-problem.js'
 
-const figures = { epoch: 1, wanted: 3, serving: 3, silent: 0, spares: 0, hasPrimary: 1 } as const
+const stats = { epoch: 1, wanted: 3, serving: 3, silent: 0, spares: 0, hasPrimary: 1 } as const
 const here = new Map([
-  ['main', figures],
-  ['orders', figures],
+  ['main', stats],
+  ['orders', stats],
 ])
 const endedOf = (count: number) => Array.from({ length: count }, (_, n) => `old${n}`)
 

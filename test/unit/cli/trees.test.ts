@@ -72,9 +72,9 @@ test('export_manyPages_oneIsAskedForAhead_andDigestIsThatOfTheFiles', async () =
   const db = { kv: { bytes: { range: () => ({ pages }) } } } as unknown as Db
   const out = vi.spyOn(process.stdout, 'write').mockReturnValue(true)
   const code = await exportTree(db, { dir, prefix: 'pre/', json: true })
-  const told = JSON.parse(String(out.mock.calls[0]?.[0])) as object
+  const reported = JSON.parse(String(out.mock.calls[0]?.[0])) as object
   out.mockRestore()
-  expect({ code, ...told }).toMatchObject({ code: 0, files: 200, digest: digest.hex() })
+  expect({ code, ...reported }).toMatchObject({ code: 0, files: 200, digest: digest.hex() })
   expect(readFileSync(join(dir, 'p', '137'), 'utf8')).toBe('p/137')
   expect(most).toBeLessThanOrEqual(2)
 })

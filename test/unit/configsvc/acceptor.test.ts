@@ -198,13 +198,13 @@ describe('Proposer', () => {
     p.begin()
     p.onAccepted(from('c2'), 1)
     p.onAccepted(from('c3'), 1)
-    const told: number[] = []
+    const reported: number[] = []
     for (h.now = 0; h.now < 8_000; h.now += 10) {
       h.send.mockClear()
       p.onMissing('c1')
-      if (h.send.mock.calls.length > 0) told.push(h.now)
+      if (h.send.mock.calls.length > 0) reported.push(h.now)
     }
-    expect(told).toEqual([50, 150, 350, 750, 1_550, 3_150, 4_750, 6_350, 7_950])
+    expect(reported).toEqual([50, 150, 350, 750, 1_550, 3_150, 4_750, 6_350, 7_950])
   })
 
   it('updates_areMadeOfTheNewestChosen_oneAtATime', () => {

@@ -240,13 +240,13 @@ describe('votes', () => {
   it('newerVoters_areThoseOfTheNewerValue', () => {
     const accepted = at(2, state('c1', 'c2', 'c3'))
     const own = votersOf(accepted.value, [])
-    const standing = (round: number): LatestVoters => ({
+    const votersAt = (round: number): LatestVoters => ({
       ballot: { round, node: 'c1' },
       version: 1,
       configServers: [entry('c4')],
     })
-    expect(newerVoters(own, accepted, standing(3)).servers).toEqual([entry('c4')])
-    expect(newerVoters(own, accepted, standing(1))).toBe(own)
+    expect(newerVoters(own, accepted, votersAt(3)).servers).toEqual([entry('c4')])
+    expect(newerVoters(own, accepted, votersAt(1))).toBe(own)
     expect(newerVoters(own, accepted, null)).toBe(own)
   })
 })

@@ -104,7 +104,7 @@ export class FakeReplica {
     this.#writes.set(zone, (this.#writes.get(zone) ?? 0) + operations)
   }
 
-  get #writesTold(): Pick<Report, 'writes'> {
+  get #reportedWrites(): Pick<Report, 'writes'> {
     const { members = [], params } = this.configuration ?? {}
     if (members[0] !== this.id || params?.affinity.mode !== 'auto') return {}
     const counted = this.#writesEpoch === this.epoch ? [...this.#writes] : []
@@ -163,7 +163,7 @@ export class FakeReplica {
       nonce: this.epoch > 0 && !this.resting ? this.#makeNonce() : '',
       ...(this.resting ? { rests: true as const } : {}),
       ...(this.trouble === undefined ? {} : { trouble: this.trouble }),
-      ...this.#writesTold,
+      ...this.#reportedWrites,
       ...(this.leaving ? { leaving: true as const } : {}),
       freeDiskBytes: this.freeDiskBytes,
       ...(this.timing === undefined ? {} : { timing: this.timing }),

@@ -125,12 +125,12 @@ describe('the end of a group', () => {
       reason: 'group other was removed; remove it here too: coppice group rm other --yes',
     })
     // They are told, so that they put it aside.
-    const told = net.effects.flatMap(({ effect }) =>
+    const sent = net.effects.flatMap(({ effect }) =>
       effect.kind === 'send' && effect.message.kind === 'answer' && effect.message.ended === true
         ? [[effect.to, effect.message.group]]
         : [],
     )
-    expect(new Set(told.map(String))).toEqual(new Set(['x1,other', 'x2,other', 'x3,other']))
+    expect(new Set(sent.map(String))).toEqual(new Set(['x1,other', 'x2,other', 'x3,other']))
     // So are clients, by every config server.
     for (const id of ['c1', 'c2', 'c3']) {
       net.ask(id, 1, { kind: 'getConfig', requestId: 2, group: 'other' })
@@ -148,8 +148,8 @@ describe('the end of a group', () => {
     for (const id of ['y1', 'y2', 'y3']) net.addReplica(id, 'other')
     net.runFor(10_000)
     expect(other(net)).toMatchObject({ epoch: 0, servers: [] })
-    const told = net.eventsNamed('strangerRefused').find(({ id }) => id === 'y1')
-    expect(told).toMatchObject({
+    const sent = net.eventsNamed('strangerRefused').find(({ id }) => id === 'y1')
+    expect(sent).toMatchObject({
       reason: 'the name other belonged to a group that was removed, and cannot be reused; choose another name',
     })
   })
@@ -218,14 +218,14 @@ describe('a leader of many groups', () => {
     net.crash(before)
     net.runUntil(() => net.leader !== undefined && net.leader.id !== before, 10_000, 'next leader')
     net.runFor(2_000)
-    const said = net.effects.flatMap(({ effect }) => {
+    const announced = net.effects.flatMap(({ effect }) => {
       if (effect.kind !== 'send') return []
       const { message } = effect
       return message.kind === 'propose' ? [message.value.group] : message.kind === 'accepted' ? ['accepted'] : []
     })
-    expect(said[0]).toBe('main')
-    expect(new Set(said.slice(0, said.indexOf('accepted'))).size).toBe(32)
-    expect(new Set(said)).toEqual(new Set([...names, 'main', 'accepted']))
+    expect(announced[0]).toBe('main')
+    expect(new Set(announced.slice(0, announced.indexOf('accepted'))).size).toBe(32)
+    expect(new Set(announced)).toEqual(new Set([...names, 'main', 'accepted']))
     expect(net.leader!.core!.figures.groups).toHaveProperty('g99')
   })
 })

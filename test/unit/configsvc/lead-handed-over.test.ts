@@ -96,7 +96,7 @@ it('questionOfAFormerLeader_comesLate_andDisturbsNobody', () => {
   net.untilOtherLeads(old.id, AT_ONCE_MS)
   const { id, core } = net.leader!
   const third = [...net.configs.keys()].find((c) => c !== id && c !== old.id)!
-  for (const to of [id, third]) net.tell(old.id, to, { kind: 'stand', ballot: ballot! })
+  for (const to of [id, third]) net.deliver(old.id, to, { kind: 'stand', ballot: ballot! })
   net.runFor(1_500)
   expect(net.leader!.id).toBe(id)
   expect(net.leader!.core!.view.ballot).toEqual(core!.view.ballot)

@@ -28,7 +28,7 @@ import type { ConfigEffect, ConfigInput, RegisterWrite } from '@coppice/configsv
 import { SeededRandom } from '@coppice/protocol'
 import { FakeReplica } from './fake-replica.js'
 
-type Said = ConfigToConfig | ConfigToReplica | ReplicaToConfig
+type Sent = ConfigToConfig | ConfigToReplica | ReplicaToConfig
 
 interface Disk {
   storeId: string
@@ -77,7 +77,7 @@ export class Network {
   loss: number
   duplication: number
   /** Looked at before a message is delivered; false drops it. */
-  filter: (from: NodeId, to: NodeId, message: Said) => boolean = () => true
+  filter: (from: NodeId, to: NodeId, message: Sent) => boolean = () => true
   /** Highest index that was committed, exclusive; and the newest activated value. */
   committed = 0
   readonly chosenByKey = new Map<string, string>()
@@ -269,7 +269,7 @@ export class Network {
   }
 
   /** A message between config servers that comes when it should not. */
-  tell(from: NodeId, to: NodeId, message: ConfigToConfig): void {
+  deliver(from: NodeId, to: NodeId, message: ConfigToConfig): void {
     const { storeId } = this.configs.get(from)!.disk
     this.#give(this.configs.get(to)!, {
       kind: 'message',
@@ -460,7 +460,7 @@ export class Network {
     }
   }
 
-  #transmit(from: NodeId, to: NodeId, message: Said, run: () => void): void {
+  #transmit(from: NodeId, to: NodeId, message: Sent, run: () => void): void {
     if (!this.filter(from, to, message)) return
     const copies = this.#random.next() < this.loss ? 0 : this.#random.next() < this.duplication ? 2 : 1
     for (let i = 0; i < copies; i++) {

@@ -14,13 +14,13 @@ function running(options: NetworkOptions = {}): Network {
 
 /** What was sent to replicas from here on, as `kind to`, once each. */
 function listen(net: Network, ...kinds: string[]): string[] {
-  const heard: string[] = []
+  const received: string[] = []
   net.filter = (_from, to, { kind }) => {
     const what = `${kind} ${to}`
-    if (kinds.includes(kind) && heard.at(-1) !== what) heard.push(what)
+    if (kinds.includes(kind) && received.at(-1) !== what) received.push(what)
     return true
   }
-  return heard
+  return received
 }
 
 function handOver(net: Network, to: string, adminId = `to-${to}`): unknown {
@@ -52,10 +52,10 @@ it('handover_toWhoeverIsNoMember_isRefused', () => {
 
 it('plannedChange_drainsTheTargetFirst_thenThePrimary_whoseAnswerSealsTheEpoch', () => {
   const net = running()
-  const heard = listen(net, 'announce', 'drain', 'drained', 'seal', 'sealReply', 'enter')
+  const received = listen(net, 'announce', 'drain', 'drained', 'seal', 'sealReply', 'enter')
   expect(handOver(net, 'r2')).toMatchObject({ ok: true })
-  expect(heard[0]).toMatch(/^announce/)
-  const asked = heard.filter((what) => /^(drain|seal|enter) /.test(what))
+  expect(received[0]).toMatch(/^announce/)
+  const asked = received.filter((what) => /^(drain|seal|enter) /.test(what))
   expect(asked.slice(0, 2)).toEqual(['drain r2', 'drain r1'])
   // One answer is enough: nobody is asked to seal, and ENTER follows at once.
   expect(asked[2]).toMatch(/^enter/)
@@ -88,17 +88,17 @@ it('drainedPrimary_thatLacksWhatItReported_orHasSomethingInFlight_isNotEnough_al
 it('primaryThatMayNotLead_isSealedWithTheOthers', () => {
   const net = running()
   net.replicas.get('r1')!.claimedBefore = 1
-  const heard = listen(net, 'seal')
+  const received = listen(net, 'seal')
   expect(handOver(net, 'r2')).toMatchObject({ ok: true })
-  expect(heard).toContain('seal r3')
+  expect(received).toContain('seal r3')
 })
 
 it('failover_drainsNobody', () => {
   const net = running()
-  const heard = listen(net, 'drain', 'announce')
+  const received = listen(net, 'drain', 'announce')
   net.crash('r1')
   net.runUntil(() => net.main!.epoch === 2, 5_000)
-  expect(heard).toEqual([])
+  expect(received).toEqual([])
 })
 
 it('drain_thatDoesNotEnd_isBounded', () => {
@@ -226,20 +226,20 @@ it('memberThatGoesDown_toldToANewLeader_isLetGoByAnEpochOnly', () => {
 
 it('memberThatGoesDown_relinquishesBesideEnter', () => {
   const net = running()
-  const heard = listen(net, 'enter', 'relinquish', 'relinquished', 'enterReply')
+  const received = listen(net, 'enter', 'relinquish', 'relinquished', 'enterReply')
   net.replicas.get('r2')!.leaving = true
   net.runUntil(() => net.main!.epoch === 2, 5_000, 'leave')
-  expect(heard.indexOf('relinquish r2')).toBeGreaterThan(-1)
-  expect(heard.indexOf('relinquish r2')).toBeLessThan(heard.findIndex((what) => what.startsWith('enterReply')))
+  expect(received.indexOf('relinquish r2')).toBeGreaterThan(-1)
+  expect(received.indexOf('relinquish r2')).toBeLessThan(received.findIndex((what) => what.startsWith('enterReply')))
 })
 
 it('memberThatIsMovedAway_keepsItsLeaseUntilAllEntered', () => {
   const net = running({ replicas: 4 })
   const { members } = net.main!
   const spare = [...net.replicas.keys()].find((id) => !members.includes(id))!
-  const heard = listen(net, 'relinquish', 'enterReply')
+  const received = listen(net, 'relinquish', 'enterReply')
   expect(net.reconfigure([members[0]!, members[1]!, spare])).toMatchObject({ ok: true })
-  expect(heard.indexOf(`relinquish ${members[2]}`)).toBeGreaterThan(
-    heard.findIndex((what) => what.startsWith('enterReply')),
+  expect(received.indexOf(`relinquish ${members[2]}`)).toBeGreaterThan(
+    received.findIndex((what) => what.startsWith('enterReply')),
   )
 })

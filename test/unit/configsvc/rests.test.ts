@@ -100,10 +100,10 @@ describe('a group at rest', () => {
     rest(net, ['x1', 'x2'])
     net.effects.length = 0
     net.runFor(5_000)
-    const told = net.effects.filter(
+    const sent = net.effects.filter(
       ({ effect: e }) => e.kind === 'send' && e.to === 'x3' && e.message.kind === 'answer',
     )
-    expect(told.length).toBeGreaterThan(2)
+    expect(sent.length).toBeGreaterThan(2)
   })
 })
 

@@ -87,9 +87,9 @@ describe('seal', () => {
     const reported = [{ server: { id: 'r2', storeId: 's', address: 'a:1' }, durableIndex: 9 }]
     const answers = { r1: answer(7), r2: answer(7), r3: answer(7) }
     expect(run(answers, reported).lost).toEqual(['r2'])
-    const told = run(answers, reported, prev.members, (detector) => detector.mayCut(4, 'r2', 7))
-    expect(told.lost).toEqual([])
-    expect(told.result).toMatchObject({ kind: 'sealed', fit: ['r1', 'r2', 'r3'] })
+    const received = run(answers, reported, prev.members, (detector) => detector.mayCut(4, 'r2', 7))
+    expect(received.lost).toEqual([])
+    expect(received.result).toMatchObject({ kind: 'sealed', fit: ['r1', 'r2', 'r3'] })
     // Below where it was told to cut, what it reported still counts, and so does what it was told
     // of another epoch.
     expect(run({ ...answers, r2: answer(6) }, reported, prev.members, (d) => d.mayCut(4, 'r2', 7)).lost).toEqual(['r2'])

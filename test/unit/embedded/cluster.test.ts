@@ -224,9 +224,9 @@ test('directory_aLaterCluster_goesOnThere', async () => {
 })
 
 test('onLog_hearsTheServers_anErrorInItIsTheTests', async () => {
-  const told = new Set<string>()
-  await started({ onLog: ({ server, level, text }) => void told.add(`${server} ${level} ${text}`) })
-  expect([...told]).toEqual(expect.arrayContaining(['c1 event leaderElected', 'r1 event activated']))
+  const reported = new Set<string>()
+  await started({ onLog: ({ server, level, text }) => void reported.add(`${server} ${level} ${text}`) })
+  expect([...reported]).toEqual(expect.arrayContaining(['c1 event leaderElected', 'r1 event activated']))
 })
 
 /** Adds numbers: an operation is one byte, the answer and the state are the sum. */
@@ -308,9 +308,9 @@ test('signalAndTimeout_areObeyed_andNoListenerStays', async () => {
 test('withLock_withoutWork_isRefusedBeforeTheLockIsTaken', async () => {
   const cluster = await started({ replicas: 1 })
   const db = await cluster.connect()
-  const words = 'INVALID_ARGUMENT: withLock: expected a function, not undefined'
-  expect(await codeOf(db.withLock('l', undefined as never))).toBe(words)
-  expect(await codeOf(db.withLock('l', { ttl: '1s' }, undefined as never))).toBe(words)
+  const message = 'INVALID_ARGUMENT: withLock: expected a function, not undefined'
+  expect(await codeOf(db.withLock('l', undefined as never))).toBe(message)
+  expect(await codeOf(db.withLock('l', { ttl: '1s' }, undefined as never))).toBe(message)
   expect(await db.withLock('l', { wait: 0 }, async (lock) => (await lock.kv.put('k', 'v')).key)).toBe('k')
 })
 

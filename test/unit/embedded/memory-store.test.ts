@@ -88,20 +88,20 @@ test('memoryStore_afterTheSameWrites_holdsWhatTheDiskStoreHolds', async () => {
 test('crash_losesWhatWasNotDurable_keepsWhatWas', async () => {
   const content = new StoreContent(meta)
   const before = new MemoryStore(content)
-  const told: number[] = []
-  before.onWritten = (token) => told.push(token)
+  const reported: number[] = []
+  before.onWritten = (token) => reported.push(token)
   before.write(1, [recordOf(1)])
   before.write(2, [recordOf(2)])
-  expect(told).toEqual([])
+  expect(reported).toEqual([])
   await before.drained()
-  expect(told).toEqual([1, 2])
+  expect(reported).toEqual([1, 2])
   before.write(3, [recordOf(3)])
   before.write(4, [{ kind: 'meta', meta: { ...meta, claim: 1 } }])
   await before.abandon()
   await nextTurn()
   before.write(5, [recordOf(4)])
   await nextTurn()
-  expect(told).toEqual([1, 2])
+  expect(reported).toEqual([1, 2])
   const after = new MemoryStore(content)
   expect(content.end).toBe(3)
   expect(after.meta.claim).toBe(meta.claim)
@@ -111,16 +111,16 @@ test('crash_losesWhatWasNotDurable_keepsWhatWas', async () => {
 test('crash_whileACompletionIsTold_losesTheRest', async () => {
   const content = new StoreContent(meta)
   const store = new MemoryStore(content)
-  const told: number[] = []
+  const reported: number[] = []
   store.onWritten = (token) => {
-    told.push(token)
+    reported.push(token)
     void store.abandon()
   }
   store.write(1, [recordOf(1)])
   store.write(2, [recordOf(2)])
   await nextTurn()
   await nextTurn()
-  expect(told).toEqual([1])
+  expect(reported).toEqual([1])
   expect(content.end).toBe(2)
 })
 
@@ -145,15 +145,15 @@ test('record_changedAfterItIsWritten_isKeptAsItWas', async () => {
 test('writeAgainstTheContract_failsTheStore', async () => {
   const store = new MemoryStore(new StoreContent(meta))
   const failures: string[] = []
-  const told: number[] = []
+  const reported: number[] = []
   store.onFailed = (reason) => failures.push(reason)
-  store.onWritten = (token) => told.push(token)
+  store.onWritten = (token) => reported.push(token)
   store.write(1, [recordOf(5)])
   store.write(2, [recordOf(1)])
   await nextTurn()
   await nextTurn()
   expect(failures).toEqual(['the memory of r1: invariant violated: record at 5 continues the log, which ends at 1'])
-  expect(told).toEqual([])
+  expect(reported).toEqual([])
 })
 
 test('unfinishedSnapshot_afterACrash_isForgotten', async () => {
@@ -166,15 +166,15 @@ test('unfinishedSnapshot_afterACrash_isForgotten', async () => {
 test('register_keepsWhatIsDurable_losesTheRest', async () => {
   const content = { register: { storeId: 's', promised: ZERO_BALLOT, accepted: [] } }
   const store = new MemoryRegister(content)
-  const told: string[] = []
+  const reported: string[] = []
   const promise = (round: number) => ({ kind: 'promised' as const, ballot: { round, node: 'c1' } })
-  store.write([promise(1)], () => told.push('first'))
-  expect(told).toEqual([])
+  store.write([promise(1)], () => reported.push('first'))
+  expect(reported).toEqual([])
   await nextTurn()
   await nextTurn()
-  store.write([promise(2)], () => told.push('second'))
+  store.write([promise(2)], () => reported.push('second'))
   await store.abandon()
   await nextTurn()
-  expect(told).toEqual(['first'])
+  expect(reported).toEqual(['first'])
   expect(new MemoryRegister(content).recovered.promised.round).toBe(1)
 })

@@ -8,17 +8,17 @@ import { Network } from '../../../packages/embedded/src/shell/network.js'
 
 /** One end, with all that it heard. */
 class End {
-  readonly heard: string[] = []
+  readonly received: string[] = []
   readonly channel: Channel
 
   constructor(channel: Channel) {
     this.channel = channel
     channel.owner = {
-      onOpen: () => this.heard.push('open'),
-      onFrame: (frame, isBinary) => this.heard.push(`${isBinary ? '' : 'text '}${frame.join()}`),
-      onDrain: () => this.heard.push('drain'),
-      onError: (reason) => this.heard.push(`error ${reason}`),
-      onClose: (code, reason) => this.heard.push(`close ${code} ${reason}`),
+      onOpen: () => this.received.push('open'),
+      onFrame: (frame, isBinary) => this.received.push(`${isBinary ? '' : 'text '}${frame.join()}`),
+      onDrain: () => this.received.push('drain'),
+      onError: (reason) => this.received.push(`error ${reason}`),
+      onClose: (code, reason) => this.received.push(`close ${code} ${reason}`),
     }
   }
 
@@ -28,7 +28,7 @@ class End {
 
   /** What was heard since the last time. */
   take(): string[] {
-    return this.heard.splice(0)
+    return this.received.splice(0)
   }
 }
 
@@ -58,7 +58,7 @@ test('frames_arriveInOrder_inALaterTurn_asTheyWere', async () => {
   client.channel.send(frame)
   frame.fill(9)
   client.send(3)
-  expect(server.heard).toEqual([])
+  expect(server.received).toEqual([])
   expect(client.channel.bufferedBytes).toBe(3)
   await settled()
   expect(server.take()).toEqual(['1,2', '3'])
@@ -72,7 +72,7 @@ test('frames_arriveInOrder_inALaterTurn_asTheyWere', async () => {
 test('sent_isCalledWhenTheFrameArrived', async () => {
   const { client, server } = await connected()
   const order: number[] = []
-  client.channel.send(Uint8Array.of(1), () => order.push(server.heard.length))
+  client.channel.send(Uint8Array.of(1), () => order.push(server.received.length))
   expect(order).toEqual([])
   await settled()
   expect(order).toEqual([1])

@@ -64,12 +64,12 @@ afterEach(async () => {
 
 /** Tells the index of the change, and whom the group waits for. */
 async function started(options: EmbeddedOptions) {
-  let told!: (fields: Record<string, unknown>) => void
-  const switched = new Promise<Record<string, unknown>>((resolve) => (told = resolve))
+  let onEvent!: (fields: Record<string, unknown>) => void
+  const switched = new Promise<Record<string, unknown>>((resolve) => (onEvent = resolve))
   let waits!: (fields: Record<string, unknown>) => void
   const waiting = new Promise<Record<string, unknown>>((resolve) => (waits = resolve))
   const onLog: EmbeddedOptions['onLog'] = ({ text, fields }) => {
-    if (text === 'versionSwitched') told(fields)
+    if (text === 'versionSwitched') onEvent(fields)
     if (text === 'versionWaits') waits(fields)
   }
   const cluster = await startEmbedded({ ...options, onLog })

@@ -4,9 +4,9 @@ import { EVENT_NAMES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
 test.each([...EVENT_NAMES, 'warning', 'error'] as const)('%s_hasWords_alsoWithoutItsFields', (name) => {
-  const words = wordsOfEvent({ name, fields: {} })
-  expect(words).toMatch(/^[a-z]/)
-  expect(words).not.toMatch(/undefined|null|object/)
+  const message = wordsOfEvent({ name, fields: {} })
+  expect(message).toMatch(/^[a-z]/)
+  expect(message).not.toMatch(/undefined|null|object/)
 })
 
 test.each([
@@ -17,6 +17,6 @@ test.each([
   ['linkRefused', { from: '10.0.0.9:4711', reason: 'no hello' }, 'refused a connection from 10.0.0.9:4711: no hello'],
   ['loopStalled', { sleptMs: 12_345 }, 'stalled for 12 s'],
   ['primaryClaimed', { epoch: 2, group: 'orders' }, 'is the primary of epoch 2 (group orders)'],
-] as const)('%s_%o_inPlainWords', (name, fields, words) => {
-  expect(wordsOfEvent({ name, fields })).toBe(words)
+] as const)('%s_%o_inPlainWords', (name, fields, message) => {
+  expect(wordsOfEvent({ name, fields })).toBe(message)
 })

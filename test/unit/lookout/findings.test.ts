@@ -74,8 +74,8 @@ function cluster(changes: Readonly<Record<string, Changes>> = {}, state: Partial
   return { state: { ...STATE, ...state }, servers: ids.map((id) => server(id, changes[id])) }
 }
 
-function dead(name: string, words: string, next?: string): Changes {
-  const diagnosis = { name, words, ...(next === undefined ? {} : { next }) }
+function dead(name: string, message: string, next?: string): Changes {
+  const diagnosis = { name, words: message, ...(next === undefined ? {} : { next }) }
   return { more: { status: undefined, vitals: undefined, clockAheadMs: undefined, diagnosis } }
 }
 

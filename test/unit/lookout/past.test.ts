@@ -10,8 +10,8 @@ const rowsOf = (lateMs: number, seconds: number): number[][] =>
   Array.from({ length: seconds }, (_, i) => [START_MS + i * 1_000 + lateMs, 1, i * 10])
 
 async function pastOf(servers: Record<string, number[][]>): Promise<Past> {
-  const told = Object.fromEntries(Object.entries(servers).map(([id, rows]) => [id, { columns, rows }]))
-  vi.stubGlobal('fetch', () => Promise.resolve(Response.json(told)))
+  const reported = Object.fromEntries(Object.entries(servers).map(([id, rows]) => [id, { columns, rows }]))
+  vi.stubGlobal('fetch', () => Promise.resolve(Response.json(reported)))
   const past = new Past()
   await past.load(Past.spans[0]!, '')
   vi.unstubAllGlobals()

@@ -52,9 +52,9 @@ test('twoOfThreeReplicasDead', () => {
 })
 
 test('allReplicasDead_noCommandThatCannotWork', () => {
-  const [said] = problemsOf(state(), without('r1', 'r2', 'r3', 'r4'), 'server')
-  expect(said).toContain('none of 3 members are up, and 2 are needed')
-  expect(said).not.toMatch(/reconfigure|host remove/)
+  const [output] = problemsOf(state(), without('r1', 'r2', 'r3', 'r4'), 'server')
+  expect(output).toContain('none of 3 members are up, and 2 are needed')
+  expect(output).not.toMatch(/reconfigure|host remove/)
 })
 
 test('oneOfThreeReplicasDead_isReplacedByItself', () => {
@@ -72,19 +72,19 @@ test('oneOfThreeConfigServersDead', () => {
 })
 
 test('twoOfThreeConfigServersDead', () => {
-  const said = problemsOf(state(), without('c1', 'c3'), 'server')
-  expect(said).toHaveLength(1)
-  expect(said[0]).toContain(
+  const output = problemsOf(state(), without('c1', 'c3'), 'server')
+  expect(output).toHaveLength(1)
+  expect(output[0]).toContain(
     'the config service is stopped: 1 of 3 config servers is up (c2), and a quorum is 2. Missing: c1, c3.',
   )
-  expect(said[0]).toContain('Group main can serve only as long as no member fails')
+  expect(output[0]).toContain('Group main can serve only as long as no member fails')
 })
 
 test.each([[['r2']], [['r2', 'r3']]])('noQuorum_and%jDead_saysStopped_andAdvisesOnlyWhatWorks', (dead) => {
-  const said = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
-  expect(said).toContain('group main is stopped')
-  expect(said).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
-  expect(said).not.toMatch(/can serve|automatically|reconfigure|host remove/)
+  const output = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
+  expect(output).toContain('group main is stopped')
+  expect(output).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
+  expect(output).not.toMatch(/can serve|automatically|reconfigure|host remove/)
 })
 
 test('fewerMembersThanWanted_andNoSpareThatAnswers', () => {
@@ -143,11 +143,11 @@ test('deadReplica_isReportedOnce_withItsEffectOnEachGroup', () => {
 
 test('spareThatIsCutOffOrFull_isNotOfferedAsTheReplacement', () => {
   const full = without('r2').map((each) => (each.id === 'r4' ? { ...each, freeDiskBytes: 1 } : each))
-  for (const said of [
+  for (const output of [
     problemsOf(state(), full, 'dev'),
     problemsOf(state(), without('r2'), 'dev', leaderView('r2', 'r4')),
   ])
-    expect(said[0]).toContain('Group main fails over automatically to r1 and r3, and no spare is available')
+    expect(output[0]).toContain('Group main fails over automatically to r1 and r3, and no spare is available')
 })
 
 test('onlyThisClientIsCutOff_noFailoverIsPromised', () => {
@@ -190,8 +190,8 @@ test('memberWithoutItsData_isNamed_andCountsAsFailed', () => {
 })
 
 test('allMembersWithoutTheirData_nobodySaysThatNothingIsLost', () => {
-  const said = problemsOf(state(), emptied(without(), 'r1', 'r2', 'r3'), 'server').join('\n')
-  expect(said).toContain('none of 3 members are up with their data')
-  expect(said).toContain('coppice restore')
-  expect(said).not.toMatch(/holds all acknowledged|reconfigure/)
+  const output = problemsOf(state(), emptied(without(), 'r1', 'r2', 'r3'), 'server').join('\n')
+  expect(output).toContain('none of 3 members are up with their data')
+  expect(output).toContain('coppice restore')
+  expect(output).not.toMatch(/holds all acknowledged|reconfigure/)
 })

@@ -28,12 +28,12 @@ const bank = defineMachine({
 const shop = defineMachine({
   name: 'shop',
   version: 1,
-  initial: () => ({ heard: [] }),
+  initial: () => ({ answers: [] }),
   commands: {
     buy: command(anything, (_, n: Any, context) => context.call('bank', 'pay', n, { then: 'hear' })),
     order: command(anything, (_, bytes: Any, context) => context.call('bank', 'print', bytes, { then: 'hear' })),
     hear: command(anything, (s: Any, { input, result, error }: Any) => {
-      s.heard.push([input, error === undefined ? (result.length ?? result) : error.message])
+      s.answers.push([input, error === undefined ? (result.length ?? result) : error.message])
     }),
   },
 })
@@ -85,7 +85,7 @@ const callsAreDoneOnce = (change: Any = (sent: Any) => sent) =>
     const all = Array.from({ length: bought }, (_, n) => n)
     const paid = all.filter((n) => n % 5 !== 4)
     expect(there.state.paid).toEqual(paid)
-    expect(here.state.heard).toEqual(all.map((n) => [n, n % 5 === 4 ? `no money for ${n}` : paid.indexOf(n) + 1]))
+    expect(here.state.answers).toEqual(all.map((n) => [n, n % 5 === 4 ? `no money for ${n}` : paid.indexOf(n) + 1]))
   })
 
 const isFound = (change: Any) => fc.check(callsAreDoneOnce(change), { numRuns: 1_000 }).failed
@@ -131,7 +131,7 @@ test('answer_thatComesBeforeItsTurn_isNotHeard', () => {
   const replies = valueOf(there.do('$receive', { from: 'shop/1', calls }))
   const second = { group: 'bank', answers: [[calls[1][0], replies[1]]] }
   expect(valueOf(here.do('$heard', second)).calls).toEqual(calls)
-  expect(here.state.heard).toEqual([])
+  expect(here.state.answers).toEqual([])
 })
 
 test('calls_goTogether_butNoMoreThanAMessageHolds', () => {
@@ -140,7 +140,7 @@ test('calls_goTogether_butNoMoreThanAMessageHolds', () => {
   const large = `${'x'.repeat(50_000)}0`
   for (const input of [large, large, 1]) here.do('buy', input)
   expect(deliver(here, there)).toEqual([64, 37, 2])
-  expect(here.state.heard).toHaveLength(103)
+  expect(here.state.answers).toHaveLength(103)
 })
 
 test('calls_withLargeAnswers_areDoneAsTheyCanBeTold', () => {
@@ -148,7 +148,7 @@ test('calls_withLargeAnswers_areDoneAsTheyCanBeTold', () => {
   const sizes = [1, 80_000, 1, 1, 40_000, 40_000, 1, 17_000_000, 1]
   for (const size of sizes) here.do('order', size)
   expect(deliver(here, there)).toEqual([2, 4, 3])
-  expect(here.state.heard.map(([, told]: Any) => told)).toEqual([
+  expect(here.state.answers.map(([, answer]: Any) => answer)).toEqual([
     ...sizes.slice(0, 7),
     expect.stringContaining('the call was done, and its answer of 17000006 bytes is above the limit'),
     1,
@@ -159,7 +159,7 @@ test('call_ofAGroupThatWasRestoredFromABackup_getsItsOwnAnswer_notThatOfItsForme
   const there = hosted(bank)
   const heardOf = (here: ReturnType<typeof hosted>) => {
     deliver(here, there)
-    return here.state.heard
+    return here.state.answers
   }
   const first = hosted(shop)
   first.do('buy', 1)

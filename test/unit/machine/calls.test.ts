@@ -19,7 +19,7 @@ const bank = defineMachine({
   queries: { paid: query((s: { paid: number[] }) => s.paid) },
 })
 
-interface Heard {
+interface Answer {
   readonly input: unknown
   readonly result?: unknown
   readonly error?: { readonly name: string; readonly message: string; readonly code?: string }
@@ -29,23 +29,23 @@ const call = z.object({ group: z.string(), name: z.string(), input: z.any(), the
 const shop = defineMachine({
   name: 'shop',
   version: 1,
-  initial: () => ({ heard: [], isOpen: false }),
+  initial: () => ({ answers: [], isOpen: false }),
   commands: {
     call: command(call, (_, { group, name, input, then }, context) => {
       context.call(group, name, input, then === undefined ? {} : { then })
     }),
-    hear: command(z.any(), (s: { heard: Heard[] }, answer: Heard) => {
-      s.heard.push(answer)
+    hear: command(z.any(), (s: { answers: Answer[] }, answer: Answer) => {
+      s.answers.push(answer)
     }),
-    hearWhenOpen: command(z.any(), (s: { heard: Heard[]; isOpen: boolean }, answer: Heard) => {
+    hearWhenOpen: command(z.any(), (s: { answers: Answer[]; isOpen: boolean }, answer: Answer) => {
       if (!s.isOpen) throw new Error('closed')
-      s.heard.push(answer)
+      s.answers.push(answer)
     }),
     open: command((s: { isOpen: boolean }) => {
       s.isOpen = true
     }),
   },
-  queries: { heard: query((s: { heard: Heard[] }) => s.heard) },
+  queries: { answers: query((s: { answers: Answer[] }) => s.answers) },
 })
 
 async function opened() {
@@ -55,34 +55,34 @@ async function opened() {
     cluster.connect({ group: 'bank', timeout: '60s' }),
   ])
   const calls = db.machine(shop)
-  const heard = async (count: number) => {
-    let all = await calls.heard()
-    while (all.length < count) all = await calls.heard()
+  const answers = async (count: number) => {
+    let all = await calls.answers()
+    while (all.length < count) all = await calls.answers()
     return all
   }
-  return { cluster, db, there, calls, heard }
+  return { cluster, db, there, calls, answers }
 }
 
 test('calls between groups run once and in order while the primaries of both groups crash', async () => {
-  const { cluster, db, there, calls, heard } = await opened()
+  const { cluster, db, there, calls, answers } = await opened()
   const all = Array.from({ length: 30 }, (_, n) => n)
   for (const n of all) {
     await calls.call({ group: 'bank', name: 'pay', input: { n }, then: 'hear' })
     if (n === 10) await cluster.crash(db.clerk.configuration!.members[0]!)
     if (n === 20) await cluster.crash(there.clerk.configuration!.members[0]!)
   }
-  expect(await heard(all.length)).toEqual(all.map((n) => ({ input: { n }, result: n + 1 })))
+  expect(await answers(all.length)).toEqual(all.map((n) => ({ input: { n }, result: n + 1 })))
   expect(await there.machine(bank).paid()).toEqual(all)
   await cluster.close()
 })
 
 test('call_thatIsRefused_tellsItsThen_orWaitsForAPerson', async () => {
-  const { cluster, db, there, calls, heard } = await opened()
+  const { cluster, db, there, calls, answers } = await opened()
   const refused = { group: 'bank', name: 'pay', input: { n: -1 } }
   await calls.call({ ...refused, then: 'hear' })
   await calls.call({ ...refused, name: 'rob', then: 'hear' })
   await calls.call({ ...refused, input: { n: 'one' }, then: 'hear' })
-  expect(await heard(3)).toMatchObject([
+  expect(await answers(3)).toMatchObject([
     { input: { n: -1 }, error: { name: 'Error', message: 'nobody pays that', code: 'REFUSED' } },
     { error: { message: 'machine bank/1 has no command "rob"', code: 'UNKNOWN_COMMAND' } },
     { error: { message: expect.stringContaining('pay: n: '), code: 'INVALID_ARGUMENT' } },
@@ -100,19 +100,19 @@ test('call_thatIsRefused_tellsItsThen_orWaitsForAPerson', async () => {
   ])
   await calls.open()
   expect(await shop.reviveEffects(db, [dead[1]!.id])).toBe(1)
-  expect((await heard(4)).at(-1)).toEqual({ input: { n: 7 }, result: 1 })
+  expect((await answers(4)).at(-1)).toEqual({ input: { n: 7 }, result: 1 })
   expect(await there.machine(bank).paid()).toEqual([7])
   await cluster.close()
 })
 
 test('call_toAGroupThatIsAway_waitsForIt_andToOneThatIsNowhere_fails', async () => {
-  const { cluster, there, calls, heard } = await opened()
+  const { cluster, there, calls, answers } = await opened()
   const members = there.clerk.configuration!.members
   for (const id of members) await cluster.crash(id)
   await calls.call({ group: 'bank', name: 'pay', input: { n: 1 }, then: 'hear' })
   await calls.call({ group: 'bakery', name: 'bake', input: {}, then: 'hear' })
-  expect(await heard(1)).toMatchObject([{ error: { code: 'NOT_FOUND', message: 'the cluster has no group bakery' } }])
+  expect(await answers(1)).toMatchObject([{ error: { code: 'NOT_FOUND', message: 'the cluster has no group bakery' } }])
   for (const id of members) await cluster.restart(id)
-  expect((await heard(2)).at(-1)).toEqual({ input: { n: 1 }, result: 1 })
+  expect((await answers(2)).at(-1)).toEqual({ input: { n: 1 }, result: 1 })
   await cluster.close()
 })

@@ -4,9 +4,9 @@ import { command, defineMachine } from '@coppice/machine'
 import { expect, test } from 'vitest'
 
 test('commandOfATimerThatThrows_isToldOnce_byThePrimary', async () => {
-  const told: Record<string, unknown>[] = []
-  let isTold = (): void => undefined
-  const all = new Promise<void>((resolve) => (isTold = resolve))
+  const reported: Record<string, unknown>[] = []
+  let onReported = (): void => undefined
+  const all = new Promise<void>((resolve) => (onReported = resolve))
   const alarms = defineMachine({
     name: 'alarms',
     version: 1,
@@ -25,15 +25,15 @@ test('commandOfATimerThatThrows_isToldOnce_byThePrimary', async () => {
   const cluster = await startEmbedded({
     machine: alarms,
     onLog: ({ text, fields, server }) => {
-      if (text === 'timerFailed') told.push({ server, command: fields['command'], reason: fields['reason'] })
-      if (told.length === 2) isTold()
+      if (text === 'timerFailed') reported.push({ server, command: fields['command'], reason: fields['reason'] })
+      if (reported.length === 2) onReported()
     },
   })
   const db = await cluster.connect({ timeout: '60s' })
   await db.machine(alarms).set()
   await all
   const { primary: server } = await cluster.status()
-  expect(told).toEqual([
+  expect(reported).toEqual([
     { server, command: 'ring', reason: 'Error: no bell' },
     {
       server,

@@ -90,7 +90,7 @@ const shop = defineMachine({
 })
 
 test('timers that are due later fire in a simulation, and appear in its transcript', async () => {
-  const told: string[] = []
+  const reported: string[] = []
   const run = (lasts: string) =>
     simulate(shop, {
       seeds: 1,
@@ -99,10 +99,10 @@ test('timers that are due later fire in a simulation, and appear in its transcri
       lasts,
       workload: (calls) => calls.begin(),
       check: ({ hours }: Shift) => expect(hours).toBeLessThan(3),
-      onProgress: (words) => told.push(words),
+      onProgress: (message) => reported.push(message),
     })
   await run('2h')
-  expect(told).toEqual([expect.stringMatching(/^1 of 1 seeds, \d+ calls: nothing found$/)])
+  expect(reported).toEqual([expect.stringMatching(/^1 of 1 seeds, \d+ calls: nothing found$/)])
   const { transcript } = await finding(run('3h'))
   expect(transcript.filter((line) => line.includes('timer '))).toHaveLength(3)
   await expect(run('soon')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })

@@ -44,16 +44,16 @@ const inProduction = Object.assign((...args: Parameters<typeof prices>) => price
 
 test('members report nothing until a command diverges, and then name that command', async () => {
   const differences: Record<string, unknown>[] = []
-  let told = (): void => undefined
+  let onReported = (): void => undefined
   const cluster = await startEmbedded({
     machine: inProduction,
     onLog: ({ text, fields, server }) => {
       if (text !== 'statesDiffer') return
       differences.push({ server, ...fields })
-      told()
+      onReported()
     },
   })
-  const isTold = new Promise<void>((resolve) => (told = resolve))
+  const reported = new Promise<void>((resolve) => (onReported = resolve))
   const db = await cluster.connect({ timeout: '60s' })
   const calls = db.machine(prices)
   const work = async (times: number) => {
@@ -65,7 +65,7 @@ test('members report nothing until a command diverges, and then name that comman
   await work(100)
   await calls.draw()
   await work(10)
-  await isTold
+  await reported
   // All that was done before has been compared with it.
   for (const { server, id, command } of differences) {
     expect(command).toBe('draw')

@@ -49,9 +49,9 @@ const machine = defineMachine({
 
 test.each(Object.keys(THROWN))('thrown_%s_isToldAsAText_andNothingHasChanged', (what) => {
   const there = hosted(machine)
-  const told = { kind: 'failed', ...THROWN[what]![1] }
-  expect(there.do('fail', what)).toMatchObject(told)
-  expect(there.ask('failToo', what)).toMatchObject(told)
+  const expected = { kind: 'failed', ...THROWN[what]![1] }
+  expect(there.do('fail', what)).toMatchObject(expected)
+  expect(there.ask('failToo', what)).toMatchObject(expected)
   expect(there.state).toEqual({ count: 0 })
 })
 

@@ -47,15 +47,15 @@ test('a watch delivers every published value once and in order while primaries c
       await calls.refuse().catch(() => undefined)
     }
   })()
-  const told: unknown[] = []
+  const reported: unknown[] = []
   let middle = 0
   for await (const { topic, value, next } of watch) {
     expect(topic).toBe('seats')
-    told.push(value)
-    if (told.length === 30) middle = next
-    if (told.length === 60) break
+    reported.push(value)
+    if (reported.length === 30) middle = next
+    if (reported.length === 60) break
   }
-  expect(told).toEqual(Array.from({ length: 60 }, (_, n) => ({ free: 99 - n, who: `guest ${n}` })))
+  expect(reported).toEqual(Array.from({ length: 60 }, (_, n) => ({ free: 99 - n, who: `guest ${n}` })))
   await working
 
   const later = await cluster.connect({ timeout: '60s' })

@@ -27,19 +27,19 @@ const bank = defineMachine({
 const shop = defineMachine({
   name: 'shop',
   version: 1,
-  initial: () => ({ heard: [], notes: 0, isAngry: true }),
+  initial: () => ({ answers: [], notes: 0, isAngry: true }),
   commands: {
     call: command(anything, (_, list: Any, context) => {
       for (const [group, name, input] of list) context.call(group, name, input, { then: 'hear' })
     }),
     hear: command(anything, (s: Any, { input, result, error }: Any) => {
       if (input === 'angry' && s.isAngry) throw new Error('angry')
-      s.heard.push(error?.message ?? (typeof result === 'number' ? result : 'done'))
+      s.answers.push(error?.message ?? (typeof result === 'number' ? result : 'done'))
     }),
     calm: command((s: Any) => void (s.isAngry = false)),
     note: command(anything, (s: Any) => void s.notes++),
   },
-  queries: { heard: query((s: Any) => s.heard), notes: query((s: Any) => s.notes) },
+  queries: { answers: query((s: Any) => s.answers), notes: query((s: Any) => s.notes) },
 })
 
 async function shopAndBank() {
@@ -64,8 +64,8 @@ test.each([
 ] as const)('call_with_%s_isAnswered', async (_, list: Any, all) => {
   const { cluster, calls } = await shopAndBank()
   await calls.call(list)
-  await expect.poll(calls.heard).toHaveLength(list.length)
-  if (all !== undefined) expect(new Set(await calls.heard())).toEqual(new Set([all]))
+  await expect.poll(calls.answers).toHaveLength(list.length)
+  if (all !== undefined) expect(new Set(await calls.answers())).toEqual(new Set([all]))
   await cluster.close()
 })
 
@@ -85,6 +85,6 @@ test('callsOfTheOwnGroup_whileAThenIsRevived_areDoneOnceEach', async () => {
   const many = Array.from({ length: 150 }, (_, n) => ['main', 'note', n])
   await Promise.all([calls.call(many), shop.reviveEffects(db), calls.call(many)])
   await expect.poll(calls.notes).toBe(300)
-  await expect.poll(calls.heard).toHaveLength(301)
+  await expect.poll(calls.answers).toHaveLength(301)
   await cluster.close()
 })

@@ -64,7 +64,7 @@ export class FakeStore implements MergeStore {
     this.index++
     this.values.delete(key)
     this.history.delete(key)
-    this.#tell({ type: 'delete', key, version: this.index })
+    this.#notify({ type: 'delete', key, version: this.index })
   }
 
   view(key: string): unknown {
@@ -104,7 +104,7 @@ export class FakeStore implements MergeStore {
       const next = { ...stored, version: index }
       this.values.set(key, next)
       this.history.set(key, [...(this.history.get(key) ?? []), next].slice(-KEPT_VERSIONS))
-      this.#tell({ type: 'put', key, version: index })
+      this.#notify({ type: 'put', key, version: index })
       return { ok: true, version: index, ...(next.value !== incoming && { value: next.value }) }
     })
   }
@@ -139,7 +139,7 @@ export class FakeStore implements MergeStore {
     }
   }
 
-  #tell(event: StoreEvent & { readonly key: string }): void {
+  #notify(event: StoreEvent & { readonly key: string }): void {
     for (const watcher of this.#watchers) watcher(event)
   }
 

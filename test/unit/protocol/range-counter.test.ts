@@ -68,9 +68,9 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])('agreesWithASet_seed%i', (seed) => {
     expect(counter.holes(end)).toEqual(naive.runs(end, false))
     expect(counter.whole).toBe(naive.here.size === 0)
     if (random(500) === 0) {
-      const told = counter.ranges()
-      counter.reset(counter.low, told)
-      expect(counter.ranges()).toEqual(told)
+      const ranges = counter.ranges()
+      counter.reset(counter.low, ranges)
+      expect(counter.ranges()).toEqual(ranges)
     }
   }
 })

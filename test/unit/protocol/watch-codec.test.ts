@@ -74,9 +74,9 @@ test('changes_encode_decode_areTheSame', () => {
     fc.property(fc.array(change, { maxLength: 20 }), index, (list, next) => {
       const inOrder = [...list].sort((a, b) => a.index - b.index)
       const message = { kind: 'changes' as const, watchId: 7, epoch: 3, next, changes: packed(inOrder) }
-      const heard = decodeMessage(new Uint8Array(encodeMessage(message, nodeText)), link, nodeText) as ChangesMessage
-      expect(heard).toMatchObject({ kind: 'changes', watchId: 7, epoch: 3, next })
-      const { buffer, start, end } = heard.changes
+      const decoded = decodeMessage(new Uint8Array(encodeMessage(message, nodeText)), link, nodeText) as ChangesMessage
+      expect(decoded).toMatchObject({ kind: 'changes', watchId: 7, epoch: 3, next })
+      const { buffer, start, end } = decoded.changes
       const read = readChanges(buffer, start, end)
       expect(read.map((change) => ({ ...change, size: undefined }))).toEqual(inOrder)
       expect(read.reduce((sum, { size }) => sum + size, 0)).toBe(end - start)
@@ -125,10 +125,10 @@ test('topic_and_window_above_their_limits_areRefused', () => {
     from: 0,
     credit: 0,
   }
-  const heard = (message: WatchMessage): Message =>
+  const decoded = (message: WatchMessage): Message =>
     decodeMessage(new Uint8Array(encodeMessage(message, nodeText)), link, nodeText)
-  expect(() => heard({ ...watch, topic: new Uint8Array(MAX_TOPIC_BYTES + 1) })).toThrow('topic')
-  expect(() => heard({ ...watch, credit: 2 ** 40 })).toThrow('window')
+  expect(() => decoded({ ...watch, topic: new Uint8Array(MAX_TOPIC_BYTES + 1) })).toThrow('topic')
+  expect(() => decoded({ ...watch, credit: 2 ** 40 })).toThrow('window')
 })
 
 test('a watch of topics only keeps its flag, and reaches a replica of wire version 8 as an ordinary watch', () => {

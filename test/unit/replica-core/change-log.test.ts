@@ -14,7 +14,7 @@ function add(log: ChangeLog, index: number, topic: string, payload: string | Uin
 }
 
 /** Everything in it from `from` on, as text. */
-function told(log: ChangeLog, from = log.floor): string[] {
+function changesIn(log: ChangeLog, from = log.floor): string[] {
   const seen: string[] = []
   log.scan(log.seek(from), log.end, Infinity, (chunk, start, end, index) => {
     const topicEnd = changeTopicEnd(chunk, start)
@@ -39,16 +39,16 @@ describe('changes', () => {
   test('scan_shows_every_change_in_order_across_chunks', () => {
     const log = new ChangeLog(1_000_000)
     for (let i = 1; i <= 20_000; i++) add(log, i, `k${i % 7}`, `v${i}`)
-    expect(told(log)).toEqual(Array.from({ length: 20_000 }, (_, i) => `${i + 1}:k${(i + 1) % 7}=v${i + 1}`))
-    expect(told(log, 19_999)).toEqual(['19999:k0=v19999', '20000:k1=v20000'])
-    expect(told(log, 30_000)).toEqual([])
+    expect(changesIn(log)).toEqual(Array.from({ length: 20_000 }, (_, i) => `${i + 1}:k${(i + 1) % 7}=v${i + 1}`))
+    expect(changesIn(log, 19_999)).toEqual(['19999:k0=v19999', '20000:k1=v20000'])
+    expect(changesIn(log, 30_000)).toEqual([])
   })
 
   test('floor_rises_with_what_is_dropped_and_nothing_above_it_is_missing', () => {
     const log = new ChangeLog(4_000)
     for (let i = 1; i <= 1_000; i++) {
       add(log, i, 'key', `${i}`)
-      const kept = told(log)
+      const kept = changesIn(log)
       expect(kept[0]).toBe(`${log.floor}:key=${log.floor}`)
       expect(kept.length).toBe(i - log.floor + 1)
     }
@@ -60,9 +60,9 @@ describe('changes', () => {
     const log = new ChangeLog(4_000)
     for (let n = 0; n < 200; n++) add(log, 7, `key${n}`, 'x'.repeat(40))
     expect(log.floor).toBe(8)
-    expect(told(log)).toEqual([])
+    expect(changesIn(log)).toEqual([])
     add(log, 8, 'a')
-    expect(told(log)).toEqual(['8:a='])
+    expect(changesIn(log)).toEqual(['8:a='])
   })
 
   test('large_changes_have_chunks_of_their_own_that_are_never_written_again', () => {
@@ -113,7 +113,7 @@ describe('captures', () => {
       expect(copy.floor).toBe(log.floor)
     }
     expect(copy.hash(nodeBytes)).toBe(log.hash(nodeBytes))
-    expect(told(copy)).toEqual(told(log))
+    expect(changesIn(copy)).toEqual(changesIn(log))
   })
 
   test('capture_shows_the_log_as_it_was_while_it_goes_on', () => {

@@ -26,7 +26,7 @@ function configuration(version: number, ...configServers: string[]): Configurati
 class One {
   readonly cluster = new Cluster(['r1'])
 
-  tell(from: string, what: Configuration | null, leader = ''): void {
+  announce(from: string, what: Configuration | null, leader = ''): void {
     this.cluster.send(from, 'r1', {
       kind: 'answer',
       group: 'main',
@@ -68,7 +68,7 @@ describe('config servers', () => {
   it('heardOf_areAsked_andSurviveARestart', () => {
     const one = new One()
     expect(one.asked()).toEqual(['c1'])
-    one.tell('c1', configuration(1, 'c2', 'c3'))
+    one.announce('c1', configuration(1, 'c2', 'c3'))
     expect(one.asked()).toEqual(['c1', 'c2', 'c3'])
     one.restart()
     // The command line still counts: that list may be the newer one.
@@ -79,36 +79,36 @@ describe('config servers', () => {
   it('unchangedList_isWrittenOnce', () => {
     const one = new One()
     const writes = () => one.cluster.server('r1').disk.meta
-    one.tell('c1', configuration(1, 'c1', 'c2'))
+    one.announce('c1', configuration(1, 'c1', 'c2'))
     const kept = writes()
     expect(kept.configServers).toEqual([entry('c1'), entry('c2')])
-    one.tell('c1', configuration(2, 'c1', 'c2'))
+    one.announce('c1', configuration(2, 'c1', 'c2'))
     expect(writes()).toBe(kept)
   })
 
   it('oneThatWasRemoved_mayTellWhoFollows_ifTheCommandLineNamesIt', () => {
     const one = new One()
-    one.tell('c1', configuration(1, 'c2'))
-    one.tell('c1', configuration(5, 'c3'))
+    one.announce('c1', configuration(1, 'c2'))
+    one.announce('c1', configuration(5, 'c3'))
     expect(one.version()).toBe(5)
   })
 
   it('strangerThatANewerConfigurationNames_isBelieved_noOther', () => {
     const one = new One()
-    one.tell('c1', configuration(3, 'c2'))
-    one.tell('c9', configuration(2, 'c9'))
-    one.tell('c9', configuration(4, 'c8'))
-    one.tell('c9', { ...configuration(4, 'c9'), clusterId: 'another' })
-    one.tell('c9', { ...configuration(4), configServers: [{ ...entry('c9'), storeId: 'lost' }] })
+    one.announce('c1', configuration(3, 'c2'))
+    one.announce('c9', configuration(2, 'c9'))
+    one.announce('c9', configuration(4, 'c8'))
+    one.announce('c9', { ...configuration(4, 'c9'), clusterId: 'another' })
+    one.announce('c9', { ...configuration(4), configServers: [{ ...entry('c9'), storeId: 'lost' }] })
     expect(one.version()).toBe(3)
-    one.tell('c9', configuration(4, 'c9'), 'c9')
+    one.announce('c9', configuration(4, 'c9'), 'c9')
     expect(one.version()).toBe(4)
     expect(one.asked(300)).toEqual(['c9'])
   })
 
   it('stranger_mayNotSealOrGrant', () => {
     const one = new One()
-    one.tell('c1', configuration(1, 'c2'))
+    one.announce('c1', configuration(1, 'c2'))
     one.cluster.send('c1', 'r1', { kind: 'seal', group: 'main', epoch: 3, prev: 0 } as { kind: string })
     one.cluster.run(100)
     expect(one.cluster.view('r1').meta.sealedFor).toBe(0)

@@ -129,13 +129,13 @@ describe('primary', () => {
     step(s, 'a', requests(s, 6, 1))
     const write = step(s, 'a', { kind: 'flush' }).find((e) => e.kind === 'write')!
     const effects = step(s, 'a', { kind: 'written', token: write.token })
-    const told = effects.map((e) => {
+    const reported = effects.map((e) => {
       if (e.kind !== 'reply') return e.kind
       const m = e.message
       return m.kind === 'replies' ? `${e.connection}: ${m.clerkId - first} ${m.firstRequestId}` : m.kind
     })
     const own = clerkId - first
-    expect(told).toEqual([`1: ${own} 1`, 'registered', `1: ${own} 3`, `1: ${own} 4`, '2: 2 1', `1: ${own} 6`])
+    expect(reported).toEqual([`1: ${own} 1`, 'registered', `1: ${own} 3`, `1: ${own} 4`, '2: 2 1', `1: ${own} 6`])
     expect(s.c.server('a').machine.counters.get(7)?.value).toBe(5)
   })
 

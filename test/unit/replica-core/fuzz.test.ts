@@ -25,9 +25,9 @@ function runSeed(seed: number): string[] {
   for (const id of IDS) c.add(id)
   const config = new Controller(c)
   config.leases = random() < 0.7
-  const told = new Map<number, Seen>()
+  const observed = new Map<number, Seen>()
   const submitted = new Map<number, number>()
-  const clerks = [1, 2, 3].map((n) => new TestClerk(c, n, 'a', told, submitted))
+  const clerks = [1, 2, 3].map((n) => new TestClerk(c, n, 'a', observed, submitted))
   const problems: string[] = []
   c.onClient = (server, connection, message) => clerks[connection - 1]!.on(server, message)
   const stopChecks = checkAlways(c, problems)

@@ -117,29 +117,29 @@ describe('large records', () => {
 
 describe('large requests', () => {
   /** Clerks of their own, registered, and all that is said to clients. */
-  function more(s: Setup, count: number): { clerks: TestClerk[]; heard: ReplicaToClient[] } {
+  function more(s: Setup, count: number): { clerks: TestClerk[]; received: ReplicaToClient[] } {
     const clerks = Array.from({ length: count }, (_, i) => new TestClerk(s.c, 10 + i, 'a'))
-    const heard: ReplicaToClient[] = []
+    const received: ReplicaToClient[] = []
     s.c.onClient = (server, connection, message) => {
-      heard.push(message)
+      received.push(message)
       for (const clerk of [s.clerk, ...clerks]) if (clerk.connection === connection) clerk.on(server, message)
     }
     for (const clerk of clerks) clerk.register()
     s.c.run(100, () => clerks.every((clerk) => clerk.clerkId > 0))
     s.c.run(50)
-    return { clerks, heard }
+    return { clerks, received }
   }
   const send = (s: Setup, clerk: TestClerk, requestId = 1): void => {
     const ids = { clerkId: clerk.clerkId, firstRequestId: requestId, firstIncomplete: 1, count: 1 }
     s.c.client('a', clerk.connection, { kind: 'requests', ...ids, ops: packed([largeOp()]) })
   }
   const added = (s: Setup, id: string): number => s.c.server(id).machine.counters.get(1)?.value ?? 0
-  const kinds = (heard: readonly ReplicaToClient[]): string[] =>
-    heard.map((m) => (m.kind === 'refused' ? m.reason : m.kind)).filter((kind) => kind !== 'registered')
+  const kinds = (received: readonly ReplicaToClient[]): string[] =>
+    received.map((m) => (m.kind === 'refused' ? m.reason : m.kind)).filter((kind) => kind !== 'registered')
 
   it('several_at_once_enter_the_log_one_after_the_other_and_small_ones_pass', () => {
     const s = startCluster()
-    const { clerks, heard } = more(s, 3)
+    const { clerks, received } = more(s, 3)
     slowDown(s, () => 100)
     for (const clerk of clerks) send(s, clerk)
     s.c.run(20)
@@ -150,13 +150,13 @@ describe('large requests', () => {
     expect(s.c.view('a').nextIndex).toBe(nextIndex + 1)
     expect(s.c.run(3_000, () => added(s, 'a') === 3 && committed(s))).toBe(true)
     s.c.run(100)
-    expect(kinds(heard)).toEqual(['replies', 'replies', 'replies', 'replies'])
+    expect(kinds(received)).toEqual(['replies', 'replies', 'replies', 'replies'])
     expect(s.c.view('b').stateHash()).toBe(s.c.view('a').stateHash())
   })
 
   it('those_of_one_session_keep_their_order_and_are_executed_once_however_often_they_are_sent', () => {
     const s = startCluster()
-    const { clerks, heard } = more(s, 1)
+    const { clerks, received } = more(s, 1)
     slowDown(s, () => 100)
     for (const id of [1, 2, 3, 2, 3]) {
       send(s, clerks[0]!, id)
@@ -164,13 +164,13 @@ describe('large requests', () => {
     }
     expect(s.c.run(3_000, () => added(s, 'b') === 3 && committed(s))).toBe(true)
     s.c.run(100)
-    expect(kinds(heard)).toEqual(['replies', 'replies', 'replies'])
+    expect(kinds(received)).toEqual(['replies', 'replies', 'replies'])
     expect(added(s, 'a')).toBe(3)
   })
 
   it('a Skip cancels a large request that waits', () => {
     const s = startCluster()
-    const { clerks, heard } = more(s, 1)
+    const { clerks, received } = more(s, 1)
     const { clerkId, connection } = clerks[0]!
     slowDown(s, () => 100)
     for (const id of [1, 2]) {
@@ -181,18 +181,18 @@ describe('large requests', () => {
     s.c.run(5)
     expect(s.c.run(3_000, () => added(s, 'b') === 1 && committed(s))).toBe(true)
     s.c.run(300)
-    expect(kinds(heard)).toEqual(['replies', 'replies'])
+    expect(kinds(received)).toEqual(['replies', 'replies'])
     expect(added(s, 'a')).toBe(1)
   })
 
   it('request_that_waits_when_the_epoch_ends_is_told_to_move', () => {
     const s = startCluster()
-    const { clerks, heard } = more(s, 2)
+    const { clerks, received } = more(s, 2)
     slowDown(s, () => 400)
     for (const clerk of clerks) send(s, clerk)
     s.c.run(20)
     change(s, ['b', 'c'])
-    expect(kinds(heard)).toContain('moved')
+    expect(kinds(received)).toContain('moved')
     expect(added(s, 'b')).toBe(1)
   })
 })

@@ -27,18 +27,18 @@ function setUp() {
 
 test('ping_severalAskAgainWhenTheyAreTold_allAreToldAgain', () => {
   const { ping, answer } = setUp()
-  const told: string[] = []
-  ping.join(() => told.push('first'))
-  for (const name of ['x', 'y', 'z']) ping.join(() => ping.join(() => told.push(name)))
+  const reported: string[] = []
+  ping.join(() => reported.push('first'))
+  for (const name of ['x', 'y', 'z']) ping.join(() => ping.join(() => reported.push(name)))
   for (let i = 0; i < 5; i++) answer()
-  expect(told).toEqual(['first', 'x', 'y', 'z'])
+  expect(reported).toEqual(['first', 'x', 'y', 'z'])
 })
 
 test('ping_endOfTheEpoch_endsTheNextRoundToo', () => {
   const { ping } = setUp()
-  const told: string[] = []
-  for (const name of ['running', 'next']) ping.join((outcome) => told.push(`${name} ${outcome}`))
+  const reported: string[] = []
+  for (const name of ['running', 'next']) ping.join((outcome) => reported.push(`${name} ${outcome}`))
   ping.abort()
-  expect(told).toEqual(['running refused', 'next refused'])
+  expect(reported).toEqual(['running refused', 'next refused'])
   expect(ping.wakeAt).toBe(Infinity)
 })

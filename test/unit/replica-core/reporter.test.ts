@@ -8,7 +8,7 @@ const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor:
 
 /** A reporter of a replica in which nothing happens, and to whom it reports. */
 function atRest() {
-  const toldTo: string[] = []
+  const recipients: string[] = []
   const shared = {
     now: 0,
     resting: true,
@@ -26,7 +26,7 @@ function atRest() {
     space: {},
     random: () => 0.5,
     event: () => undefined,
-    send: (to: string) => toldTo.push(to),
+    send: (to: string) => recipients.push(to),
   }
   const parts = [
     shared,
@@ -41,7 +41,7 @@ function atRest() {
   }
   const hear = (leader: string) =>
     reporter.onAnswer(leader, { kind: 'answer', group: 'g', nonce: '', reason: '', leader, configuration: null })
-  return { reporter, toldTo, runFor, hear }
+  return { reporter, toldTo: recipients, runFor, hear }
 }
 
 test('theLeaderHasItsReport_itIsQuiet', () => {

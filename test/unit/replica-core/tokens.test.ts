@@ -6,7 +6,7 @@ import { change, startCluster } from './harness/setup.js'
 import { hashOf, operator, program } from './harness/token-user.js'
 
 const MEMBERS = ['a', 'b', 'c']
-const revokedWords = { kind: 'refused', reason: 'denied', message: 'token app was revoked' }
+const revokedRefusal = { kind: 'refused', reason: 'denied', message: 'token app was revoked' }
 
 describe('a token', () => {
   test('serves_untilItIsRevoked_atAllMembers', () => {
@@ -18,10 +18,10 @@ describe('a token', () => {
     expect(app.add(clerkId, 1)).toMatchObject({ kind: 'replies' })
     for (const id of MEMBERS) expect(app.read(id)).toMatchObject({ kind: 'readReplies' })
     expect(admin.revoke('app')).toMatchObject({ result: { ok: true, tokens: [{ revoked: true }] } })
-    expect(app.add(clerkId, 2)).toMatchObject(revokedWords)
+    expect(app.add(clerkId, 2)).toMatchObject(revokedRefusal)
     // What it did is told again to nobody.
-    expect(app.add(clerkId, 1)).toMatchObject(revokedWords)
-    for (const id of MEMBERS) expect(app.read(id, 1, true)).toMatchObject(revokedWords)
+    expect(app.add(clerkId, 1)).toMatchObject(revokedRefusal)
+    for (const id of MEMBERS) expect(app.read(id, 1, true)).toMatchObject(revokedRefusal)
   })
 
   test('endsByTheLogsTime', () => {
@@ -31,8 +31,8 @@ describe('a token', () => {
     const clerkId = app.register()
     app.watch('b')
     expect(app.add(clerkId, 1)).toMatchObject({ kind: 'replies' })
-    expect(s.c.run(6_000, () => app.heard.some(({ message }) => message.kind === 'watchEnd'))).toBe(true)
-    expect(app.heard.at(-1)!.message).toMatchObject({ reason: 'denied' })
+    expect(s.c.run(6_000, () => app.received.some(({ message }) => message.kind === 'watchEnd'))).toBe(true)
+    expect(app.received.at(-1)!.message).toMatchObject({ reason: 'denied' })
     expect(app.add(clerkId, 2)).toMatchObject({ reason: 'denied', message: 'token app has expired' })
     expect(app.read('c')).toMatchObject({ reason: 'denied' })
   })
@@ -102,7 +102,7 @@ describe('a token', () => {
     admin.revoke('app')
     expect(admin.create('app')).toMatchObject({ result: { ok: false, message: 'token app was revoked' } })
     expect(admin.create('app', { hash: hashOf('new') })).toMatchObject({ result: { ok: true } })
-    expect(program(s, 'app').read('a')).toMatchObject(revokedWords)
+    expect(program(s, 'app').read('a')).toMatchObject(revokedRefusal)
     expect(program(s, 'new').read('a')).toMatchObject({ kind: 'readReplies' })
   })
 
@@ -146,7 +146,7 @@ describe('a flood of questions', () => {
       })
     expect(asked()).toBe(1_000)
     s.c.run(500)
-    expect(stranger.heard.length).toBe(3_000)
+    expect(stranger.received.length).toBe(3_000)
     expect(program(s, 'app').ask('d', { kind: 'getConfig', requestId: 1, group: 'main' })).toMatchObject({
       configuration: { members: expect.anything() },
     })
@@ -182,19 +182,19 @@ describe('once revoke has returned', () => {
     const clerkId = writer.register()
     writer.add(clerkId, 1)
     s.c.run(100)
-    const told = () => watchers.map((w) => w.heard.filter(({ message }) => message.kind === 'changes').length)
-    expect(Math.min(...told())).toBeGreaterThan(0)
+    const reported = () => watchers.map((w) => w.received.filter(({ message }) => message.kind === 'changes').length)
+    expect(Math.min(...reported())).toBeGreaterThan(0)
     // While writes go on.
     for (let id = 2; id < 40; id++) writer.say('a', request(clerkId, id))
     admin.revoke('app')
-    const before = told()
+    const before = reported()
     for (let id = 40; id < 80; id++) writer.say('a', request(clerkId, id))
     s.c.run(500)
-    expect(told()).toEqual(before)
+    expect(reported()).toEqual(before)
     for (const [i, watcher] of watchers.entries()) {
-      expect(watcher.heard.at(-1)!.message).toMatchObject({ kind: 'watchEnd' })
+      expect(watcher.received.at(-1)!.message).toMatchObject({ kind: 'watchEnd' })
       watcher.watch(MEMBERS[i]!, 1)
-      expect(watcher.heard.at(-1)!.message).toMatchObject({ kind: 'watchEnd', reason: 'denied' })
+      expect(watcher.received.at(-1)!.message).toMatchObject({ kind: 'watchEnd', reason: 'denied' })
     }
   })
 
@@ -215,7 +215,7 @@ describe('once revoke has returned', () => {
     for (const stale of [true, false]) expect(app.read('c', 1, stale)).not.toMatchObject({ kind: 'readReplies' })
     app.watch('c', 1)
     s.c.run(2_000)
-    expect(app.heard.filter(({ from, message }) => from === 'c' && message.kind === 'changes')).toEqual([])
+    expect(app.received.filter(({ from, message }) => from === 'c' && message.kind === 'changes')).toEqual([])
     expect(app.ask('c', { kind: 'getConfig', requestId: 1, group: 'main' })).toMatchObject({ configuration: null })
     expect(app.ask('c', { kind: 'status', requestId: 2 })).toMatchObject({ status: { id: 'c', address: '', epoch: 0 } })
   })
@@ -246,10 +246,10 @@ describe('once revoke has returned', () => {
     }
     change(s, ['a', 'b'], 500)
     expect(admin.revoke('app')).toMatchObject({ result: { ok: true } })
-    const told = second.heard.length
+    const reported = second.received.length
     say(second, credit)
     s.c.run(100)
-    expect(second.heard.slice(told)).toEqual([])
+    expect(second.received.slice(reported)).toEqual([])
   })
 
   test('primaryThatIsLeftOut_repeatsNoAnswer', () => {
@@ -268,7 +268,7 @@ describe('once revoke has returned', () => {
     expect(app.add(clerkId, 1)).toBeUndefined()
     expect(app.register()).toBe(0)
     expect(app.add(clerkId, 2)).toBeUndefined()
-    expect(app.add(clerkId, 2, 1, 'b')).toMatchObject(revokedWords)
+    expect(app.add(clerkId, 2, 1, 'b')).toMatchObject(revokedRefusal)
   })
 })
 
@@ -279,8 +279,8 @@ describe('who keeps no tokens', () => {
     const verdicts: unknown[] = []
     const before = s.c.onConfig
     s.c.onConfig = (from, message) => {
-      const said: { kind: string } = message
-      if (said.kind === 'access') verdicts.push(message)
+      const output: { kind: string } = message
+      if (output.kind === 'access') verdicts.push(message)
       else before(from, message)
     }
     const ask = (hash: string, scope: 'admin' | null) => {

@@ -5,9 +5,9 @@ import { startCluster } from './harness/setup.js'
 // Another primary may have told a later time than this one knows.
 test.each([true, false])('time_askedOfAPrimaryThatIsCutOff_isNotTold_leases_%s', (leaseReads) => {
   const { c } = startCluster({ leases: leaseReads, params: { leaseReads } })
-  const told: boolean[] = []
+  const reported: boolean[] = []
   c.onClient = (_server, _connection, message) => {
-    if (message.kind === 'timeAnswer') told.push(message.range !== null)
+    if (message.kind === 'timeAnswer') reported.push(message.range !== null)
   }
   c.client('a', 5, { kind: 'time', requestId: 1 })
   c.run(1_000)
@@ -15,5 +15,5 @@ test.each([true, false])('time_askedOfAPrimaryThatIsCutOff_isNotTold_leases_%s',
   c.run(1_000)
   c.client('a', 5, { kind: 'time', requestId: 2 })
   c.run(1_000)
-  expect(told).toEqual([true, false])
+  expect(reported).toEqual([true, false])
 })

@@ -17,7 +17,7 @@ const TOPIC = Uint8Array.of(1)
 
 function replica() {
   const changes = new ChangeLog()
-  const told: number[] = Array.from({ length: WATCHERS }, () => 0)
+  const reported: number[] = Array.from({ length: WATCHERS }, () => 0)
   const shared = {
     now: 0,
     commitIndex: 1,
@@ -30,7 +30,7 @@ function replica() {
     recovered: { changes },
     access: { callers: { anyAsked: false }, asks: () => false, permitOf: () => FREE },
     reply: (connection: number, message: ReplicaToClient) => {
-      if (message.kind === 'changes') told[connection]! += message.changes.end - message.changes.start
+      if (message.kind === 'changes') reported[connection]! += message.changes.end - message.changes.start
     },
   }
   const watches = new Watches(
@@ -52,28 +52,28 @@ function replica() {
     watches.onWatch(connection, { ...filter, credit: 1_000_000 })
   }
   run()
-  return { watches, told, run, publish }
+  return { watches, reported, run, publish }
 }
 
 test('consumed_less_than_a_portion_of_credit_everybody_is_told_more', () => {
-  const { told, publish } = replica()
+  const { reported, publish } = replica()
   // Nothing of this is given back: less than a portion.
   publish(WATCH_CREDIT_BYTES - 1_000)
-  expect(WATCHERS * told[0]!).toBeGreaterThan(MAX_WATCH_BYTES_UNDER_WAY)
-  const before = told[0]!
+  expect(WATCHERS * reported[0]!).toBeGreaterThan(MAX_WATCH_BYTES_UNDER_WAY)
+  const before = reported[0]!
   publish(10)
-  expect(told.every((bytes) => bytes > before)).toBe(true)
+  expect(reported.every((bytes) => bytes > before)).toBe(true)
 })
 
 test('beyond_the_bound_who_owes_more_waits_until_it_has_consumed', () => {
-  const { watches, told, run, publish } = replica()
+  const { watches, reported, run, publish } = replica()
   publish(WATCH_CREDIT_BYTES - 1_000)
   publish(WATCH_CREDIT_BYTES)
-  const before = [...told]
+  const before = [...reported]
   publish(10)
-  expect(told).toEqual(before)
+  expect(reported).toEqual(before)
   for (let connection = 0; connection < WATCHERS; connection++)
     watches.onCredit(connection, { kind: 'credit', watchId: 1, bytes: before[connection]! })
   run()
-  expect(told.every((bytes, i) => bytes > before[i]!)).toBe(true)
+  expect(reported.every((bytes, i) => bytes > before[i]!)).toBe(true)
 })

@@ -10,7 +10,7 @@ const WINDOW = 1_000_000
 
 /** Somebody with a connection of his own, who notes what a replica tells him. */
 class Watcher {
-  readonly told: { at: string; watchId: number; index: number; key: number }[] = []
+  readonly received: { at: string; watchId: number; index: number; key: number }[] = []
   readonly synced: number[] = []
   readonly ends: WatchEndMessage[] = []
   readonly messages: ReplicaToClient[] = []
@@ -41,7 +41,7 @@ class Watcher {
     this.#s.c.client(at, this.#connection, { kind: 'unwatch', watchId: id })
   }
   get keys(): number[] {
-    return this.told.map(({ key }) => key)
+    return this.received.map(({ key }) => key)
   }
 
   #on(at: string, m: ReplicaToClient): void {
@@ -51,7 +51,7 @@ class Watcher {
     // I7.
     if (m.next > this.#s.c.view(at).commitIndex) throw new Error(`${at} tells of what is not committed`)
     const changes = readChanges(m.changes.buffer, m.changes.start, m.changes.end)
-    for (const { index, topic } of changes) this.told.push({ at, watchId: m.watchId, index, key: topic[0]! })
+    for (const { index, topic } of changes) this.received.push({ at, watchId: m.watchId, index, key: topic[0]! })
     if (changes.length === 0) this.synced.push(m.next)
     this.next = m.next
   }
@@ -73,7 +73,9 @@ describe('told', () => {
     addAll(s, [6])
     s.c.run(300)
     expect(w.keys).toEqual([3, 4, 5, 6])
-    expect(w.told.map(({ index }) => index)).toEqual([...w.told.map(({ index }) => index)].sort((x, y) => x - y))
+    expect(w.received.map(({ index }) => index)).toEqual(
+      [...w.received.map(({ index }) => index)].sort((x, y) => x - y),
+    )
   })
 
   test('from_an_index_of_the_past_on', () => {
@@ -104,7 +106,7 @@ describe('told', () => {
     s.c.run(50)
     addAll(s, [1, 2, 3, 1])
     s.c.run(300)
-    const of = (id: number): number[] => w.told.filter(({ watchId }) => watchId === id).map(({ key }) => key)
+    const of = (id: number): number[] => w.received.filter(({ watchId }) => watchId === id).map(({ key }) => key)
     expect(of(1)).toEqual([1, 1])
     expect(of(2)).toEqual([2])
   })
@@ -117,7 +119,7 @@ describe('told', () => {
     s.c.run(50)
     addAll(s, [1])
     s.c.run(300)
-    expect(w.told).toEqual([])
+    expect(w.received).toEqual([])
   })
 
   test('nothing_uncommitted_leaves_and_it_comes_when_it_is_committed', () => {
@@ -129,7 +131,7 @@ describe('told', () => {
     s.clerk.add([9])
     s.c.run(60)
     expect(s.c.view('a').nextIndex).toBeGreaterThan(before)
-    expect(w.told).toEqual([])
+    expect(w.received).toEqual([])
     s.c.cut.delete('a>b')
     s.c.run(500)
     expect(w.keys).toEqual([9])
@@ -153,7 +155,7 @@ describe('told', () => {
       addAll(s, [1])
       s.c.run(1_000)
     }
-    expect(w.told).toEqual([])
+    expect(w.received).toEqual([])
     expect(w.synced.length).toBeGreaterThanOrEqual(3)
     expect(w.synced.length).toBeLessThanOrEqual(5)
   })
@@ -166,7 +168,7 @@ describe('flow', () => {
     s.c.run(50)
     for (let i = 0; i < 20; i++) addAll(s, [i])
     s.c.run(500)
-    const { length } = w.told
+    const { length } = w.received
     expect(length).toBeGreaterThan(0)
     expect(length).toBeLessThan(20)
     for (let i = 0; i < 40; i++) {
@@ -196,8 +198,8 @@ describe('compacted', () => {
     expect(floor).toBeGreaterThan(100)
     w.watch('b', { id: 2, from: floor })
     s.c.run(100)
-    expect(w.told[0]!.index).toBe(floor)
-    expect(w.told.length).toBe(s.c.view('b').nextIndex - floor)
+    expect(w.received[0]!.index).toBe(floor)
+    expect(w.received.length).toBe(s.c.view('b').nextIndex - floor)
   })
 
   test('slow_watcher_that_falls_below_the_floor_is_told_so', () => {
@@ -206,7 +208,7 @@ describe('compacted', () => {
     w.watch('b', { credit: 30 })
     s.c.run(50)
     for (let i = 0; i < 300; i++) addAll(s, [i % 250])
-    expect(w.told.length).toBeLessThan(5)
+    expect(w.received.length).toBeLessThan(5)
     w.credit('b', 1_000)
     s.c.run(50)
     expect(w.ends.map(({ reason }) => reason)).toEqual(['compacted'])

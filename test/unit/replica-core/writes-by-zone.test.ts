@@ -42,7 +42,7 @@ function clerkIn(s: Setup, connection: number, zone?: string): TestClerk {
   return clerk
 }
 
-function told(s: Setup, at = 'a'): Record<string, number> | undefined {
+function reportedWrites(s: Setup, at = 'a'): Record<string, number> | undefined {
   s.c.run(400)
   const reports = s.c.sent.filter(({ from, message }) => from === at && message.kind === 'report')
   const writes = reports.map(({ message }) => (message as Report).writes).filter((each) => each !== undefined)
@@ -58,14 +58,14 @@ it('writes_areCountedByTheZoneOfTheirClerks', () => {
   s.c.run(20)
   west.add([4])
   clerkIn(s, 13).add([1, 2, 3, 4, 5])
-  expect(told(s)).toEqual({ east: 2, west: 4 })
-  expect(told(s, 'b')).toBeUndefined()
+  expect(reportedWrites(s)).toEqual({ east: 2, west: 4 })
+  expect(reportedWrites(s, 'b')).toBeUndefined()
 })
 
 it('zonesWithoutAMember_areNotTold', () => {
   const s = zoned()
   clerkIn(s, 11, 'south').add([1, 2])
-  expect(told(s)).toEqual({ east: 0, west: 0 })
+  expect(reportedWrites(s)).toEqual({ east: 0, west: 0 })
 })
 
 it('connectionsThatAreGone_countStill', () => {
@@ -74,7 +74,7 @@ it('connectionsThatAreGone_countStill', () => {
   s.c.run(20)
   s.c.input('a', { kind: 'clientGone', connection: 11 })
   clerkIn(s, 12, 'west').add([3])
-  expect(told(s)).toEqual({ east: 0, west: 3 })
+  expect(reportedWrites(s)).toEqual({ east: 0, west: 3 })
 })
 
 it('repeatedRequests_countOnce', () => {
@@ -83,7 +83,7 @@ it('repeatedRequests_countOnce', () => {
   clerk.add([1, 2])
   clerk.resend()
   clerk.resend()
-  expect(told(s)).toEqual({ east: 0, west: 2 })
+  expect(reportedWrites(s)).toEqual({ east: 0, west: 2 })
 })
 
 it('nextPrimary_countsFromNothing', () => {
@@ -95,11 +95,11 @@ it('nextPrimary_countsFromNothing', () => {
   change(s, ['b', 'a', 'c'])
   clerk.primary = 'b'
   clerk.add([4])
-  expect(told(s, 'b')).toEqual({ east: 0, west: 1 })
+  expect(reportedWrites(s, 'b')).toEqual({ east: 0, west: 1 })
 })
 
 it('nothingIsTold_whileThePrimaryStaysWhereItIs', () => {
   const s = zoned({ ...AUTO, mode: 'off' })
   clerkIn(s, 11, 'west').add([1, 2])
-  expect(told(s)).toBeUndefined()
+  expect(reportedWrites(s)).toBeUndefined()
 })

@@ -41,14 +41,14 @@ test('close_rightAfterOpening_leavesNothingOpenAndNothingUnderWay', async () => 
 test('write_afterClose_isNeitherMadeNorReported', async () => {
   const t = await openStore(freshDir())
   for (let i = 1; i <= 6; i++) await t.write(recordOf(i, 1, 512 * 1024))
-  const told = t.written.length
+  const writtenBefore = t.written.length
   const closing = t.store.close()
   void t.write({ kind: 'snapshotCommit', header: headerOf('s', 6, []) }, { kind: 'cutPrefix', below: 6 })
   void t.write(recordOf(7))
   await closing
   await soon(50)
   expect(t.failures).toEqual([])
-  expect(t.written.length).toBe(told)
+  expect(t.written.length).toBe(writtenBefore)
 })
 
 test('drained_theStoreFails_rejects', async () => {
@@ -58,6 +58,6 @@ test('drained_theStoreFails_rejects', async () => {
   t.store.fail('the disk said no')
   const read = t.store.readLog(1, 2, 1)
   const later = t.store.drained()
-  const told = await Promise.race([Promise.allSettled([drained, read, later]), soon(2_000)])
-  expect(told?.map((each) => each.status)).toEqual(['rejected', 'rejected', 'rejected'])
+  const writtenBefore = await Promise.race([Promise.allSettled([drained, read, later]), soon(2_000)])
+  expect(writtenBefore?.map((each) => each.status)).toEqual(['rejected', 'rejected', 'rejected'])
 })

@@ -13,10 +13,10 @@ vi.mock('node:fs/promises', async (original) => {
 
 test.skipIf(process.platform === 'win32')('freeRoom_countedInSmallerBlocksThanItIsReadIn_isNotOverstated', async () => {
   const dir = freshDir()
-  const room = new FreeSpace(dir)
-  await room.start()
-  room.stop()
+  const space = new FreeSpace(dir)
+  await space.start()
+  space.stop()
   const { blocks, bsize } = statfsSync(dir)
-  expect(room.diskBytes).toBeGreaterThan(0)
-  expect(room.diskBytes).toBeLessThanOrEqual(blocks * bsize)
+  expect(space.diskBytes).toBeGreaterThan(0)
+  expect(space.diskBytes).toBeLessThanOrEqual(blocks * bsize)
 })

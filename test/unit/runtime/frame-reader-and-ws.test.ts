@@ -16,7 +16,7 @@ const WHOLE = 0x80
 const [CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG] = [0, 1, 2, 8, 9, 10]
 
 /** What one end heard, in words, and the way to give bytes to ws. */
-interface Heard {
+interface Received {
   readonly events: string[]
   give(bytes: Uint8Array): void
 }
@@ -25,7 +25,7 @@ interface Heard {
  * A receiver of ws, as its WebSocket uses it: after a close frame, or an error, nothing more is
  * given to it.
  */
-function receiver(masked: boolean): Heard {
+function receiver(masked: boolean): Received {
   const events: string[] = []
   const ws = new Receiver({ ...SOCKET_LIMITS, isServer: masked })
   let over = false

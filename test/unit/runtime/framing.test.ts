@@ -98,10 +98,10 @@ test('malformedFragments_areRefusedInWords', () => {
     ['too short', [frame(FRAME_FIRST, 1, 10, 8), frame(FRAME_LAST, 1, undefined, 1)], /ended after only 9/],
     ['cut header', [new Uint8Array([FRAME_FIRST, 1, 0])], /the data (is truncated|ends in the middle)/],
   ]
-  for (const [name, frames, words] of refused) {
+  for (const [name, frames, message] of refused) {
     const reassembly = new Reassembly()
     const feed = () => frames.forEach((each) => reassembly.add(each))
-    expect(feed, name).toThrow(words)
+    expect(feed, name).toThrow(message)
     expect(feed, name).toThrow(DecodeError)
   }
 })

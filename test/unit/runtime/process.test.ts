@@ -54,10 +54,10 @@ test('logger_troubleIsAWarning_andLevelsFilter', () => {
 test('firstSignal_stopsInOrder_secondEndsAtOnce', async () => {
   const codes: number[] = []
   let finish = () => {}
-  let bothSaid = () => {}
-  const exited = new Promise<void>((resolve) => (bothSaid = resolve))
+  let onBothPrinted = () => {}
+  const exited = new Promise<void>((resolve) => (onBothPrinted = resolve))
   const exit = (code: number) => {
-    if (codes.push(code) === 2) bothSaid()
+    if (codes.push(code) === 2) onBothPrinted()
   }
   const off = onShutdownSignals(() => new Promise((done) => (finish = done)), { exit, echoMs: 0 })
   process.emit('SIGTERM')
@@ -71,11 +71,11 @@ test('firstSignal_stopsInOrder_secondEndsAtOnce', async () => {
 test('echoOfTheSameSignal_isNotASecondOne', async () => {
   const codes: number[] = []
   let finish = () => {}
-  let said = () => {}
-  const exited = new Promise<void>((resolve) => (said = resolve))
+  let onPrinted = () => {}
+  const exited = new Promise<void>((resolve) => (onPrinted = resolve))
   const exit = (code: number) => {
     codes.push(code)
-    said()
+    onPrinted()
   }
   const off = onShutdownSignals(() => new Promise((done) => (finish = done)), { exit, echoMs: 60_000 })
   process.emit('SIGINT')

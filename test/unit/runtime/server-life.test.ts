@@ -9,11 +9,11 @@ vi.mock('node:fs/promises', async (original) => {
   return { ...fs, statfs: async () => ({ type: 0x6969 }) }
 })
 
-function server(over: Partial<LivingServer> = {}): { said: string[]; life: ServerLife } {
-  const said: string[] = []
-  const say = (what: string) => async (): Promise<void> => void said.push(what)
+function server(over: Partial<LivingServer> = {}): { logged: string[]; life: ServerLife } {
+  const logged: string[] = []
+  const say = (what: string) => async (): Promise<void> => void logged.push(what)
   const living: LivingServer = {
-    logger: createLogger({ id: 'r1', role: 'replica', write: (line) => void said.push(JSON.parse(line).msg ?? '') }),
+    logger: createLogger({ id: 'r1', role: 'replica', write: (line) => void logged.push(JSON.parse(line).msg ?? '') }),
     dataDir: undefined,
     store: { close: say('store closed'), abandon: say('store abandoned') },
     start: async () => 'here:1',
@@ -23,15 +23,15 @@ function server(over: Partial<LivingServer> = {}): { said: string[]; life: Serve
     quieten: say('quiet'),
     ...over,
   }
-  return { said, life: new ServerLife(living) }
+  return { logged, life: new ServerLife(living) }
 }
 
 test('stop_endsOnceInOrder', async () => {
-  const { said, life } = server()
+  const { logged, life } = server()
   const hosted = await life.begin()
   expect(hosted.address).toBe('here:1')
   await Promise.all([hosted.stop(), hosted.stop()])
-  expect(said.filter((s) => s !== '')).toEqual(['quiet', 'store closed'])
+  expect(logged.filter((s) => s !== '')).toEqual(['quiet', 'store closed'])
   expect(await hosted.stopped).toEqual({ exitCode: 0, reason: 'stopped' })
 })
 
@@ -43,17 +43,17 @@ test('halt_isToldAtOnceAlthoughTheStoreNeverCloses', async () => {
 })
 
 test('crash_abandonsTheStore', async () => {
-  const { said, life } = server()
+  const { logged, life } = server()
   const hosted = await life.begin()
   await hosted.crash()
-  expect(said).toEqual(['quiet', 'store abandoned'])
+  expect(logged).toEqual(['quiet', 'store abandoned'])
   expect(await hosted.stopped).toEqual({ exitCode: 1, reason: 'crashed' })
 })
 
 test('begin_closesWhatItOpenedWhenItFails', async () => {
-  const { said, life } = server({ start: () => Promise.reject(new Error('port taken')) })
+  const { logged, life } = server({ start: () => Promise.reject(new Error('port taken')) })
   await expect(life.begin()).rejects.toThrow('port taken')
-  expect(said).toEqual(['quiet', 'store closed'])
+  expect(logged).toEqual(['quiet', 'store closed'])
 })
 
 test('leave_waitsForTheCoreOnlyWhenOneIsThere', async () => {
@@ -68,7 +68,7 @@ test('leave_waitsForTheCoreOnlyWhenOneIsThere', async () => {
 })
 
 test.runIf(process.platform === 'linux')('begin_onARemoteDisk_warns_andServes', async () => {
-  const { said, life } = server({ dataDir: '/mnt/volume' })
+  const { logged, life } = server({ dataDir: '/mnt/volume' })
   await life.begin()
-  await vi.waitFor(() => expect(said[0]).toMatch(/^data directory \/mnt\/volume is on a remote file system \(NFS\)/))
+  await vi.waitFor(() => expect(logged[0]).toMatch(/^data directory \/mnt\/volume is on a remote file system \(NFS\)/))
 })

@@ -9,12 +9,12 @@ function setUp(...answers: PortState[]) {
   const gone: unknown[] = []
   const world = { gone, linked: false, knocks: 0 }
   const knock = async () => answers[Math.min(world.knocks++, answers.length - 1)]!
-  const doors = new PortProber(
+  const prober = new PortProber(
     knock,
     () => world.linked,
     (server) => gone.push(server),
   )
-  return { doors, world }
+  return { doors: prober, world }
 }
 
 test('onUnlinked_portRefuses_isTold_evenIfItClosesAMomentLater', async () => {

@@ -8,16 +8,16 @@ import { Record } from '../../../packages/sim/src/own-machine/recorded-clerk.js'
 /** It counts its entries, and every query asks for the count. */
 function counter() {
   let count = 0
-  const tell = (out: Writer): void => out.raw(Uint8Array.of(count))
+  const write = (out: Writer): void => out.raw(Uint8Array.of(count))
   const looks: number[] = []
   const machine = {
     apply: (...[, , , , , out]: [number, number, Uint8Array, number, number, Writer]) => {
       count++
-      tell(out)
+      write(out)
     },
     read: (_: Uint8Array, __: number, ___: number, out: Writer) => {
       looks.push(count)
-      tell(out)
+      write(out)
       return count
     },
   }

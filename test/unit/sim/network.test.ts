@@ -16,7 +16,7 @@ class Server implements LinkServer {
   speaks = 4
   incarnation = 1
   readonly connections = new Map<number, Link>()
-  readonly heard: { from: Sender; message: Message }[] = []
+  readonly received: { from: Sender; message: Message }[] = []
   readonly clients: string[] = []
   readonly id: string
   readonly address: string
@@ -26,7 +26,7 @@ class Server implements LinkServer {
     this.storeId = `${id}-store`
   }
   receive(from: Sender, message: Message): void {
-    this.heard.push({ from, message })
+    this.received.push({ from, message })
   }
   receiveCaller(_connection: number, caller: Caller): void {
     this.clients.push(caller.kind)
@@ -53,7 +53,7 @@ function setUp(o: { fifo?: boolean; passMode?: PassMode; acrossRestarts?: boolea
   const b = new Server('b')
   network.nodes.set('a', a)
   network.nodes.set('b', b)
-  const rounds = () => b.heard.map((h) => (h.message as { round: number }).round)
+  const rounds = () => b.received.map((h) => (h.message as { round: number }).round)
   const ping = (round: number) => network.send(a, 'b', { kind: 'ping', epoch: 1, round })
   return { kernel, network, a, b, ping, rounds }
 }
@@ -67,7 +67,7 @@ test('send_reorders_unless_fifo', async () => {
     await run(n.kernel)
     expect([...n.rounds()].sort((x, y) => x - y)).toEqual(range(100))
     expect(JSON.stringify(n.rounds()) === JSON.stringify(range(100))).toBe(fifo)
-    expect(n.b.heard[0]!.from).toEqual({ id: 'a', storeId: 'a-store', version: 4 })
+    expect(n.b.received[0]!.from).toEqual({ id: 'a', storeId: 'a-store', version: 4 })
   }
 })
 
@@ -78,7 +78,7 @@ test('send_one_way_partition_stops_one_way_only', async () => {
   n.network.send(n.b, 'a', { kind: 'ping', epoch: 1, round: 2 })
   await run(n.kernel)
   expect(n.rounds()).toEqual([])
-  expect(n.a.heard).toHaveLength(1)
+  expect(n.a.received).toHaveLength(1)
   n.network.healAll()
   n.ping(3)
   await run(n.kernel)
@@ -117,14 +117,14 @@ test('pack_passes_by_value_in_every_mode', async () => {
     n.network.send(n.a, 'b', { kind: 'append', epoch: 1, prevIndex: 1, prevEntryEpoch: 0, commitIndex: 1, record })
     record.fill(9)
     await run(n.kernel)
-    expect([...(n.b.heard[0]!.message as { record: Uint8Array }).record]).toEqual([1, 2, 3])
+    expect([...(n.b.received[0]!.message as { record: Uint8Array }).record]).toEqual([1, 2, 3])
     const refused = { kind: 'fetchRefused', group: 'main', token: 1, reason: 'compacted' } as {
       kind: 'fetchRefused'
     } & Message
     n.network.send(n.a, 'b', refused)
     if (passMode === 'freeze') expect(() => ((refused as { token: number }).token = 2)).toThrow(TypeError)
     await run(n.kernel)
-    expect(n.b.heard[1]!.message).toEqual({ kind: 'fetchRefused', group: 'main', token: 1, reason: 'compacted' })
+    expect(n.b.received[1]!.message).toEqual({ kind: 'fetchRefused', group: 'main', token: 1, reason: 'compacted' })
   }
 })
 

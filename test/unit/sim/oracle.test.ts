@@ -150,13 +150,15 @@ describe('endings', () => {
     return endings
   }
   const other = encodePut(nodeText.encode('other'), nodeText.encode('v'))
-  const told = [{ stream: STREAM_KEYS, kind: CHANGE_PUT, topic: 'other' }]
+  const reported = [{ stream: STREAM_KEYS, kind: CHANGE_PUT, topic: 'other' }]
   const ended = [{ stream: STREAM_KEYS, kind: CHANGE_EXPIRE, topic: 'k' }]
 
   test('applied_an_operation_that_finds_what_was_due_a_tick_ago_is_a_violation', () => {
-    putAt100().applied(2, 160, other, 0, other.length, done, told)
+    putAt100().applied(2, 160, other, 0, other.length, done, reported)
     const endings = putAt100()
-    expect(() => endings.applied(2, 161, other, 0, other.length, done, told)).toThrow('finds what was due: k at 151')
+    expect(() => endings.applied(2, 161, other, 0, other.length, done, reported)).toThrow(
+      'finds what was due: k at 151',
+    )
   })
   test('applied_a_transaction_whose_branch_names_a_ttl_or_a_session', () => {
     const lasting = (ttlMs: number, session: number) =>
@@ -182,7 +184,7 @@ describe('endings', () => {
   test('ticked_may_be_as_late_as_nothing_comes_before_it', () => {
     const endings = putAt100()
     endings.ticked(2, 900, ended)
-    endings.applied(3, 900, other, 0, other.length, done, told)
+    endings.applied(3, 900, other, 0, other.length, done, reported)
   })
   test('ticked_one_that_leaves_something_or_is_early_is_a_violation', () => {
     expect(() => putAt100().ticked(2, 151, [])).toThrow('ends the keys none; those due are k')

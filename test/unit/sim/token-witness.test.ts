@@ -45,10 +45,10 @@ test('witness_askedBeforeTheRevokeReturned_mayBeEither', () => {
 
 test('witness_watcherOfARevokedToken_isToldNothingMore', () => {
   const { clock, witness, answer } = setUp()
-  const told = { kind: 'changes', watchId: 1 } as Message
+  const reported = { kind: 'changes', watchId: 1 } as Message
   witness.onMessage(7, HASH, { kind: 'watch', watchId: 1 } as Message)
-  expect(answer(told)).not.toThrow()
+  expect(answer(reported)).not.toThrow()
   witness.is(HASH, 'over')
   clock.now = 1_000
-  expect(answer(told)).toThrow('r1 still tells the watcher of a revoked token')
+  expect(answer(reported)).toThrow('r1 still tells the watcher of a revoked token')
 })

@@ -33,8 +33,8 @@ test('deleteRange_ofManyKeys_allOfThemInPortions_othersStay', async () => {
   expect(result).toEqual({ deleted: 2_500, first: 2_505, version: 2_507 })
   expect(clerk.submitted - before).toBe(3)
   expect(await keysOf(all)).toEqual(['a', 'p', 'q', 'z'])
-  const told = world.driven.changes.filter(({ stream, kind }) => stream === STREAM_KEYS && kind === CHANGE_DELETE)
-  expect(new Set(told.map(({ topic }) => topic)).size).toBe(2_500)
+  const reported = world.driven.changes.filter(({ stream, kind }) => stream === STREAM_KEYS && kind === CHANGE_DELETE)
+  expect(new Set(reported.map(({ topic }) => topic)).size).toBe(2_500)
 })
 
 test('a key that is written during a range deletion is kept', async () => {

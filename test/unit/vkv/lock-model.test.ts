@@ -46,7 +46,7 @@ class Driven {
   readonly #maxWaiters: number | undefined
   index = 0
   now = 0
-  told: string[] = []
+  received: string[] = []
   readonly #op = new ParsedOperation()
   readonly #out = new Writer()
 
@@ -65,7 +65,9 @@ class Driven {
       change: (_stream, kind, topic, _start, topicEnd) => {
         const nameEnd = 2 + topic[0]!
         expect(KINDS[kind]).toBeDefined()
-        this.told.push(`${KINDS[kind]} ${text(topic.subarray(2, nameEnd))} ${text(topic.subarray(nameEnd, topicEnd))}`)
+        this.received.push(
+          `${KINDS[kind]} ${text(topic.subarray(2, nameEnd))} ${text(topic.subarray(nameEnd, topicEnd))}`,
+        )
       },
     })
   }
@@ -73,7 +75,7 @@ class Driven {
   apply(operation: Uint8Array): Uint8Array {
     expect(this.#op.parse(operation, 0, operation.length)).toBe(undefined)
     this.index++
-    this.told = []
+    this.received = []
     this.#out.reset()
     const locks = this.#at()
     if (operation[0] === 4) locks.acquire(this.#op, operation, this.#out)
@@ -84,7 +86,7 @@ class Driven {
 
   tick(): void {
     this.index++
-    this.told = []
+    this.received = []
     const locks = this.#at()
     for (;;) {
       const due = this.expiries.takeDue(this.index, this.now)
@@ -96,7 +98,7 @@ class Driven {
 
   endSession(session: number): void {
     this.index++
-    this.told = []
+    this.received = []
     this.sessions.delete(session)
     this.#at().endSession(this.index, session)
   }
@@ -136,7 +138,7 @@ class Model {
   readonly sessions = new Set<number>()
   index = 0
   now = 0
-  told: string[] = []
+  received: string[] = []
 
   lock(name: string): ModelLock {
     let lock = this.locks.get(name)
@@ -157,7 +159,7 @@ class Model {
     lock.owner = next?.owner ?? ''
     lock.fence = next === undefined ? 0 : this.index
     lock.expiry = this.now + GRANT_MS
-    this.told.push(next === undefined ? `free ${name} ${former}` : `granted ${name} ${next.owner}`)
+    this.received.push(next === undefined ? `free ${name} ${former}` : `granted ${name} ${next.owner}`)
   }
 
   acquire(name: string, owner: string, ttl: number, session: number): object {
@@ -169,7 +171,7 @@ class Model {
     }
     if (lock.fence === 0) {
       Object.assign(lock, { owner, fence: this.index, expiry: this.now + ttl, granted: false })
-      this.told.push(`held ${name} ${owner}`)
+      this.received.push(`held ${name} ${owner}`)
       return { kind: 'acquired', fence: this.index, taken: lock.inherited ? 'expired' : 'free' }
     }
     const { fence } = lock
@@ -178,13 +180,13 @@ class Model {
     let place = lock.queue.find((w) => w.owner === owner && w.session === session)?.place
     if (place === undefined) {
       lock.queue.push({ owner, session, place: (place = this.index) })
-      this.told.push(`queued ${name} ${owner}`)
+      this.received.push(`queued ${name} ${owner}`)
     }
     return { kind: 'queued', fence, place, index: this.index }
   }
 
   confirm(name: string, lock: ModelLock, ttl: number): void {
-    if (lock.granted) this.told.push(`held ${name} ${lock.owner}`)
+    if (lock.granted) this.received.push(`held ${name} ${lock.owner}`)
     lock.expiry = lock.granted ? this.now + ttl : Math.max(lock.expiry, this.now + ttl)
     lock.granted = false
   }
@@ -208,7 +210,7 @@ class Model {
   }
 
   leave(name: string, lock: ModelLock, goes: (w: { owner: string; session: number }) => boolean): void {
-    for (const w of lock.queue) if (goes(w)) this.told.push(`left ${name} ${w.owner}`)
+    for (const w of lock.queue) if (goes(w)) this.received.push(`left ${name} ${w.owner}`)
     lock.queue = lock.queue.filter((w) => !goes(w))
   }
 
@@ -244,8 +246,8 @@ test('locks_randomSteps_agreeWithModel', () => {
       const fences = new Map<string, number>()
       for (const s of steps) {
         m.index = d.index + 1
-        m.told = []
-        d.told = []
+        m.received = []
+        d.received = []
         switch (s.do) {
           case 'acquire': {
             const reply = d.apply(encodeAcquire(bytes(s.name), bytes(s.owner), 1_000, s.session))
@@ -254,7 +256,7 @@ test('locks_randomSteps_agreeWithModel', () => {
           }
           case 'renew': {
             const { fence } = m.lock(s.name)
-            m.told = []
+            m.received = []
             const reply = d.apply(encodeRenew(bytes(s.name), bytes(s.owner), fence, s.ttl))
             expect(decodeDone(reply)).toBe(m.renew(s.name, s.owner, fence, s.ttl))
             break
@@ -281,7 +283,7 @@ test('locks_randomSteps_agreeWithModel', () => {
             d.reload()
             break
         }
-        expect(d.told.sort()).toEqual(m.told.sort())
+        expect(d.received.sort()).toEqual(m.received.sort())
         for (const [of, lock] of m.locks) {
           const handle = d.tables[0].find(bytes(of), 0, of.length)
           const record = handle === 0 ? undefined : decodeLock(d.tables[0].valueOf(handle))

@@ -233,9 +233,11 @@ test('value_ofTheHolder_toldWithTheLock', () => {
   const held = decodeAcquireReply(m.apply(encodeAcquire(L, a, 1_000, 0, bytes('first'))))
   m.apply(encodeRenew(L, a, held.fence, 1_000))
   m.apply(encodeRenew(L, a, held.fence, 1_000, bytes('second')))
-  const told = m.past.filter(({ kind }) => kind === CHANGE_LOCK_HELD).map(({ payload }) => decodeLockChange(payload))
+  const reported = m.past
+    .filter(({ kind }) => kind === CHANGE_LOCK_HELD)
+    .map(({ payload }) => decodeLockChange(payload))
   // A renewal that says nothing new is told to nobody.
-  expect(told.map(({ fence, value }) => [fence, Buffer.from(value).toString()])).toEqual([
+  expect(reported.map(({ fence, value }) => [fence, Buffer.from(value).toString()])).toEqual([
     [1, 'first'],
     [1, 'second'],
   ])

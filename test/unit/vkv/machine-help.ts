@@ -66,10 +66,10 @@ export class DrivenMachine {
     other.machine.use(this.machine.digest)
     other.index = this.index
     other.now = this.now
-    const memories = this.machine.getHistory()
+    const history = this.machine.getHistory()
     const capture = this.machine.getState()
     const loader = other.machine.setState()
-    for (let piece = memories.next(512); piece !== undefined; piece = memories.next(512))
+    for (let piece = history.next(512); piece !== undefined; piece = history.next(512))
       other.machine.addHistory(piece.slice())
     for (let piece = capture.next(512); piece !== undefined; piece = capture.next(512)) {
       const copy = piece.slice()

@@ -234,14 +234,14 @@ export class MemoryClerk implements ClosableClerk {
     const { stream, topic, exact } = filter
     let open = true
     let last = this.#world.now
-    const tell = (run: () => void): void => {
+    const deliver = (run: () => void): void => {
       last = Math.max(last, this.#world.now + this.random() * this.delayMs)
       this.#world.after(last - this.#world.now, () => this.#awake(() => void (open && run())))
     }
     const listen = (change: Change): void => {
       const length = exact ? change.topic.length : topic.length
       const isOf = change.stream === stream && Buffer.compare(change.topic.subarray(0, length), topic) === 0
-      if (isOf) tell(() => handler.changes([change], change.index + 1))
+      if (isOf) deliver(() => handler.changes([change], change.index + 1))
     }
     this.watches++
     const end = (error: CoppiceError): void => {
@@ -253,7 +253,7 @@ export class MemoryClerk implements ClosableClerk {
     const from = filter.from ?? 0
     for (const change of driven.past) if (from > 0 && change.index >= from) listen(change)
     const next = driven.index + 1
-    tell(() => handler.synced?.(next))
+    deliver(() => handler.synced?.(next))
     const close = (): void => {
       if (open) this.watches--
       open = false

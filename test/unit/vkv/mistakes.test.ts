@@ -71,14 +71,14 @@ const MISTAKES: readonly (readonly [words: string, call: (db: Db) => unknown])[]
   ['resolve: unknown option "wait"', (db) => db.resolve(1, { wait: 1 } as never)],
 ]
 
-test.each(MISTAKES)('%s', async (words, call) => {
+test.each(MISTAKES)('%s', async (message, call) => {
   const world = new World(1)
   const clerk = world.client()
   const db = new Db(clerk, world.ports)
   // Some say so at once, others by their promise.
   const error = await (async () => call(db))().catch((thrown: unknown) => thrown)
   expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-  expect((error as Error).message).toContain(words)
+  expect((error as Error).message).toContain(message)
   expect(clerk.submitted).toBe(0)
   expect(clerk.watches).toBe(0)
 })

@@ -53,10 +53,10 @@ test('machineSlept_nobodyLooks_listenersAreTold', async () => {
   const world = new World(3)
   const clerk = world.client()
   const lock = await world.run(new Db(clerk, world.ports).lock('l', { ttl: '10s' }))
-  let told = false
-  lock.signal.addEventListener('abort', () => (told = true))
+  let isNotified = false
+  lock.signal.addEventListener('abort', () => (isNotified = true))
   clerk.sleep()
   await world.pass(60_000)
-  clerk.wake(() => expect(told).toBe(false))
-  expect(told).toBe(true)
+  clerk.wake(() => expect(isNotified).toBe(false))
+  expect(isNotified).toBe(true)
 })

@@ -61,9 +61,9 @@ const problem = (b: Uint8Array) => new DrivenMachine().machine.validateOperation
 
 /** Whatever it answers, it has changed nothing and told nobody. */
 function unchanged<T>(m: DrivenMachine, work: () => T): T {
-  const [hash, told] = [m.machine.hash(), m.changes.length]
+  const [hash, reported] = [m.machine.hash(), m.changes.length]
   const answer = work()
-  expect([m.machine.hash(), m.changes.length]).toEqual([hash, told])
+  expect([m.machine.hash(), m.changes.length]).toEqual([hash, reported])
   return answer
 }
 

@@ -257,10 +257,10 @@ test('apply_replyAboveWhatIsStored_writesNothing_oneThatFitsExactlyIsDone', () =
   expect(decodeTxnReply(reply).kind).toBe('success')
   m.apply(encodePut(bytes('large'), new Uint8Array(fits + 1)))
   const before = m.machine.hash()
-  const told = m.changes.length
+  const changesBefore = m.changes.length
   expect(decodeTxnReply(m.apply(operation))).toEqual({ kind: 'replyTooLarge' })
   expect(m.machine.hash()).toBe(before)
-  expect(m.changes.length).toBe(told)
+  expect(m.changes.length).toBe(changesBefore)
 })
 
 test('apply_guards_refusedOnceTheLockIsAnothers', () => {

@@ -24,7 +24,7 @@ async function take<K, V>(world: World, watch: Watch<K, V>, count: number): Prom
 }
 
 /** A clerk whose watches are told by the test. */
-class ToldClerk extends MemoryClerk {
+class ScriptedClerk extends MemoryClerk {
   handler: WatchHandler | undefined
   filter: WatchFilter | undefined
   consumed = 0
@@ -36,9 +36,9 @@ class ToldClerk extends MemoryClerk {
   }
 }
 
-function told(): { world: World; clerk: ToldClerk; db: Db } {
+function scripted(): { world: World; clerk: ScriptedClerk; db: Db } {
   const world = new World(1)
-  const clerk = new ToldClerk(world)
+  const clerk = new ScriptedClerk(world)
   return { world, clerk, db: new Db(clerk, world.ports) }
 }
 
@@ -89,7 +89,7 @@ describe('events', () => {
   })
 
   test('next_of_a_change_is_behind_it_unless_more_of_its_entry_follows', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch()
     clerk.handler!.changes([put(5, 'a', '1'), put(5, 'b', '2'), put(7, 'c', '3')], 7)
     clerk.handler!.changes([put(7, 'd', '4')], 20)
@@ -99,7 +99,7 @@ describe('events', () => {
 
 describe('flow', () => {
   test('bytes_are_consumed_as_events_are_taken', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch()
     clerk.handler!.changes([put(5, 'a', '1'), put(6, 'b', '2')], 7)
     expect(clerk.consumed).toBe(0)
@@ -110,7 +110,7 @@ describe('flow', () => {
   })
 
   test('sync_that_nobody_took_is_not_told_behind_what_follows_it', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch()
     clerk.handler!.synced!(5)
     clerk.handler!.changes([put(5, 'a', '1')], 6)
@@ -171,14 +171,14 @@ describe('ends', () => {
   })
 
   test('nobody_takes_it_within_the_timeout', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch('', { timeout: 500 })
     await expect(world.run(watch.next())).rejects.toMatchObject({ code: 'TIMEOUT', outcome: 'not-applied' })
     expect(clerk.closed).toBe(1)
   })
 
   test('once_begun_it_knows_no_timeout', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch('', { timeout: 500 })
     clerk.handler!.synced!(5)
     await take(world, watch, 1)
@@ -189,7 +189,7 @@ describe('ends', () => {
   })
 
   test('gap_is_a_compacted_error_with_the_floor', async () => {
-    const { world, clerk, db: store } = told()
+    const { world, clerk, db: store } = scripted()
     const watch = store.kv.watch('', { from: 5 })
     clerk.handler!.end(new CompactedError(5, 100))
     const error = await world.run(watch.next()).catch((e: unknown) => e)
@@ -220,7 +220,7 @@ describe('ends', () => {
 describe('ready', () => {
   test('settles_with_the_first_answer_whatever_it_is', async () => {
     for (const kind of ['synced', 'changes'] as const) {
-      const { world, clerk, db: store } = told()
+      const { world, clerk, db: store } = scripted()
       const watch = store.kv.watch('')
       let ready = false
       const settled = watch.ready.then(() => (ready = true))
@@ -234,7 +234,7 @@ describe('ready', () => {
   })
 
   test('ended_before_it_began_rejects_with_why', async () => {
-    const { clerk, db: store } = told()
+    const { clerk, db: store } = scripted()
     const refused = store.kv.watch('')
     clerk.handler!.end(new CompactedError(1, 9))
     await expect(refused.ready).rejects.toMatchObject({ code: 'COMPACTED' })
@@ -245,7 +245,7 @@ describe('ready', () => {
   })
 
   test('ended_after_it_began_stays_ready', async () => {
-    const { clerk, db: store } = told()
+    const { clerk, db: store } = scripted()
     const watch = store.kv.watch('')
     clerk.handler!.synced!(5)
     await watch.return()

@@ -26,7 +26,7 @@ export class FakeCluster {
   configuration: Configuration
   committed: Entry[] = []
   /** Everything the primaries and replicas heard, in order. */
-  readonly heard: { at: string; message: Message }[] = []
+  readonly received: { at: string; message: Message }[] = []
   /** Its group was removed. */
   ended = false
   /** The primary holds back its answers while this is true. */
@@ -75,7 +75,7 @@ export class FakeCluster {
     this.network.servers.set(address, {
       kind: 'client-config',
       onMessage: (link, message) => {
-        this.heard.push({ at: address, message })
+        this.received.push({ at: address, message })
         if (message.kind !== 'getConfig') return
         const { requestId } = message
         const ended = this.ended ? { ended: true as const } : {}
@@ -89,7 +89,7 @@ export class FakeCluster {
     this.network.servers.set(address, {
       kind: 'client-replica',
       onMessage: (link, message) => {
-        this.heard.push({ at: id, message })
+        this.received.push({ at: id, message })
         this.#onMessage(id, link, message as ClientToReplica)
       },
     })
@@ -100,8 +100,8 @@ export class FakeCluster {
   }
 
   /** What was asked of `at`, of this kind. */
-  heardOf<K extends Message['kind']>(kind: K, at?: string): Extract<Message, { kind: K }>[] {
-    const found = this.heard.filter((h) => h.message.kind === kind && (at === undefined || h.at === at))
+  receivedOf<K extends Message['kind']>(kind: K, at?: string): Extract<Message, { kind: K }>[] {
+    const found = this.received.filter((h) => h.message.kind === kind && (at === undefined || h.at === at))
     return found.map((h) => h.message as Extract<Message, { kind: K }>)
   }
 

@@ -39,7 +39,7 @@ export class TestClerk {
   #nextRead = 1
   readonly #c: Cluster
   readonly #connection: number
-  readonly #told: Map<number, Seen>
+  readonly #observed: Map<number, Seen>
   readonly #submitted: Map<number, number>
   /** Whom it believes to be the primary. */
   primary: string
@@ -48,13 +48,13 @@ export class TestClerk {
     c: Cluster,
     n: number,
     primary: string,
-    told = new Map<number, Seen>(),
+    observed = new Map<number, Seen>(),
     submitted = new Map<number, number>(),
   ) {
     this.#c = c
     this.#connection = n
     this.primary = primary
-    this.#told = told
+    this.#observed = observed
     this.#submitted = submitted
     this.#nonce = new Uint8Array(16).fill(n)
   }
@@ -107,7 +107,7 @@ export class TestClerk {
 
   read(at: string, key: number): void {
     const id = this.#nextRead++
-    this.#reads.set(id, { key, floor: this.#told.get(key)?.value ?? 0, minted: this.#c.now })
+    this.#reads.set(id, { key, floor: this.#observed.get(key)?.value ?? 0, minted: this.#c.now })
     const { minEpoch, minIndex } = this
     const message = {
       kind: 'reads',
@@ -143,7 +143,7 @@ export class TestClerk {
           this.problems.push(`read of ${read.key} at ${from}: ${value}, but ${read.floor} was told before`)
         if (value > (this.#submitted.get(read.key) ?? 0))
           this.problems.push(`read of ${read.key}: ${value}, never written`)
-        this.#tell(read.key, value)
+        this.#observe(read.key, value)
       }
       return
     }
@@ -170,13 +170,13 @@ export class TestClerk {
       this.acked++
       this.minEpoch = Math.max(this.minEpoch, m.epoch)
       this.minIndex = Math.max(this.minIndex, m.minIndex)
-      this.#tell(o!.key, value)
+      this.#observe(o!.key, value)
     }
   }
 
-  #tell(key: number, value: number): void {
-    const seen = this.#told.get(key)
-    if (seen === undefined) this.#told.set(key, { value })
+  #observe(key: number, value: number): void {
+    const seen = this.#observed.get(key)
+    if (seen === undefined) this.#observed.set(key, { value })
     else seen.value = Math.max(seen.value, value)
   }
 }

@@ -16,7 +16,7 @@ let connections = 1_000
 
 /** One connection to each server. */
 export class User {
-  readonly heard: { from: string; message: ReplicaToClient }[] = []
+  readonly received: { from: string; message: ReplicaToClient }[] = []
   readonly connection = ++connections
   readonly #s: Setup
   #asked = 0
@@ -25,7 +25,7 @@ export class User {
     this.#s = s
     const before = s.c.onClient
     s.c.onClient = (from, connection, message) => {
-      if (connection === this.connection) this.heard.push({ from, message })
+      if (connection === this.connection) this.received.push({ from, message })
       else before(from, connection, message)
     }
     s.c.shows(this.connection, caller)
@@ -37,10 +37,10 @@ export class User {
 
   /** Says it, and waits for the next thing it hears; undefined: nothing comes. */
   ask(at: string, message: ClientToReplica, forMs = 3_500): ReplicaToClient | undefined {
-    const from = this.heard.length
+    const from = this.received.length
     this.say(at, message)
-    this.#s.c.run(forMs, () => this.heard.length > from)
-    return this.heard[from]?.message
+    this.#s.c.run(forMs, () => this.received.length > from)
+    return this.received[from]?.message
   }
 
   tokens(change: TokenChange | null, at = 'a') {

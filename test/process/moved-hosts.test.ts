@@ -1,12 +1,12 @@
-// Machines of `init` and `join` that all get other addresses at the same time.
+// Hosts of `init` and `join` that all get other addresses at the same time.
 import { afterAll, expect, test } from 'vitest'
 import { readMachine } from '../../packages/server/src/host/machine-file.js'
 import { freeAddress, until } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 
-const machines = [1, 2, 3].map(() => new Machine([]))
-const [first, ...others] = machines as [Machine, Machine, Machine]
-afterAll(() => Promise.all(machines.map((machine) => machine.remove())))
+const hosts = [1, 2, 3].map(() => new Host([]))
+const [first, ...others] = hosts as [Host, Host, Host]
+afterAll(() => Promise.all(hosts.map((host) => host.remove())))
 
 /** Three config servers and three members answer, all at hosts that begin so. */
 function wholeAt(hosts: string): Promise<unknown> {
@@ -24,13 +24,13 @@ test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_an
   const port = (await freeAddress()).split(':')[1]!
   const at = (net: number, i: number): string => `127.0.${net}.${i + 1}:${port}`
   const { join } = JSON.parse(await first.start(['init', '--listen', at(71, 0), '-o', 'json'])) as { join: string }
-  for (const [i, machine] of others.entries()) await machine.start(['join', '--listen', at(71, i + 1)], `${join}\n`)
+  for (const [i, host] of others.entries()) await host.start(['join', '--listen', at(71, i + 1)], `${join}\n`)
   await wholeAt('127.0.71.')
-  await until('each machine to know all', () =>
-    machines.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
+  await until('each host to know all', () =>
+    hosts.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
   )
   expect(await first.coppice(['kv', 'put', 'kept', 'yes'])).toMatchObject({ code: 0 })
-  await Promise.all(machines.map((machine) => machine.stop()))
+  await Promise.all(hosts.map((host) => host.stop()))
 
   await first.start(['run', '--listen', at(72, 0)])
   // Without a quorum the command waits out its timeout, so that is short. A server that has just started may miss it.
@@ -47,13 +47,13 @@ test.runIf(process.platform === 'linux')('allMachinesMoved_statusNamesTheFlag_an
     err: expect.stringContaining('--peers: c9 is not a config server'),
   })
 
-  const peers = machines.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
-  await Promise.all(machines.map((machine, i) => machine.start(['run', '--listen', at(72, i), '--peers', peers])))
+  const peers = hosts.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(72, i)}`).join()
+  await Promise.all(hosts.map((host, i) => host.start(['run', '--listen', at(72, i), '--peers', peers])))
   await wholeAt('127.0.72.')
   expect(await first.coppice(['kv', 'get', 'kept'])).toMatchObject({ code: 0, out: expect.stringContaining('yes') })
 
   // Once is enough, however soon they are stopped.
-  await Promise.all(machines.map((machine) => machine.stop()))
-  await Promise.all(machines.map((machine) => machine.start(['run'])))
+  await Promise.all(hosts.map((host) => host.stop()))
+  await Promise.all(hosts.map((host) => host.start(['run'])))
   await wholeAt('127.0.72.')
 })

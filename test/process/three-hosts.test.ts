@@ -1,20 +1,20 @@
-// A cluster as its users set it up: three machines, three commands, and a program that knows two
-// variables. Each machine is a network namespace with an address of its own.
+// A cluster as its users set it up: three hosts, three commands, and a program that knows two
+// variables. Each host is a network namespace with an address of its own.
 import { afterAll, expect, test } from 'vitest'
 import { type Ran, runNode } from '../kit/command.mjs'
 import { until } from '../kit/index.mjs'
-import { Machine } from './support/host.js'
+import { Host } from './support/host.js'
 import { Network } from './support/network.js'
 
 const MINUTE_MS = 60_000
 const network = Network.create(4)
-const machines = [1, 2, 3, 4].map((i) => new Machine(network?.on(i) ?? []))
-const [first, second, third, fourth] = machines as [Machine, Machine, Machine, Machine]
+const hosts = [1, 2, 3, 4].map((i) => new Host(network?.on(i) ?? []))
+const [first, second, third, fourth] = hosts as [Host, Host, Host, Host]
 const testInNetwork = test.skipIf(network === undefined)
 let lines: { join: string; url: string; token: string }
 
 afterAll(async () => {
-  await Promise.all(machines.map((machine) => machine.remove()))
+  await Promise.all(hosts.map((host) => host.remove()))
   network?.remove()
 })
 
@@ -23,14 +23,14 @@ interface StatusJson {
   readonly processes: readonly { readonly id: string; readonly role: string; readonly door: string }[]
 }
 
-/** The command as an operator gives it on the first machine: without any secret. */
-async function statusOn(machine: Machine): Promise<StatusJson> {
-  return JSON.parse((await machine.coppice(['status', '-o', 'json'])).out) as StatusJson
+/** The command as an operator gives it on the first host: without any secret. */
+async function statusOn(host: Host): Promise<StatusJson> {
+  return JSON.parse((await host.coppice(['status', '-o', 'json'])).out) as StatusJson
 }
 
-async function whole(machine: Machine): Promise<StatusJson> {
+async function whole(host: Host): Promise<StatusJson> {
   return until('three config servers and three members', async () => {
-    const status = await statusOn(machine)
+    const status = await statusOn(host)
     const up = (...roles: string[]): number => status.processes.filter(({ role }) => roles.includes(role)).length
     return up('leader') === 1 && up('configsvc') === 2 && up('primary', 'backup') === 3 ? status : undefined
   })
@@ -43,7 +43,7 @@ const APP = `
   console.log(await db.kv.get('greeting'))
   await db.close()`
 
-/** A program on a machine of its own. */
+/** A program on a host of its own. */
 function app(env: Record<string, string>): Promise<Ran> {
   return runNode(['--input-type=module', '--eval', APP], { env }, network!.on(4))
 }
@@ -54,13 +54,13 @@ testInNetwork(
   async () => {
     const begun = performance.now()
     lines = JSON.parse(await first.start(['init', '--listen', network!.addressOf(1), '-o', 'json'])) as typeof lines
-    const joined = await Promise.all([second, third].map((machine) => machine.start(['join'], `${lines.join}\n`)))
+    const joined = await Promise.all([second, third].map((host) => host.start(['join'], `${lines.join}\n`)))
     expect(joined.map((line) => line.replace(/,.*/, '')).sort()).toEqual(['joined as r2', 'joined as r3'])
     const { processes } = await whole(first)
     expect(new Set(processes.map(({ door }) => door))).toEqual(new Set(['closed']))
     const ran = await app({ COPPICE_URL: lines.url, COPPICE_TOKEN: lines.token })
     expect(ran).toEqual({ code: 0, out: 'hello\n', err: '' })
-    process.stdout.write(`  three machines and an app after ${Math.round((performance.now() - begun) / 1_000)} s\n`)
+    process.stdout.write(`  three hosts and an app after ${Math.round((performance.now() - begun) / 1_000)} s\n`)
   },
   MINUTE_MS,
 )
@@ -94,7 +94,7 @@ testInNetwork('fourthMachine_standsBy', async () => {
 
 testInNetwork('joinLine_ofAnotherCa_saysNoSecret', async () => {
   const wrong = lines.join.replace(/sha256:../, (start) => (start === 'sha256:00' ? 'sha256:11' : 'sha256:00'))
-  const stranger = new Machine(network!.on(4))
+  const stranger = new Host(network!.on(4))
   await expect(stranger.start(['join', '--listen', `${network!.addressOf(4)}:7201`], wrong)).rejects.toThrow(
     'not trusted here',
   )
