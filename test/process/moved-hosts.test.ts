@@ -8,14 +8,14 @@ const hosts = [1, 2, 3].map(() => new Host([]))
 const [first, ...others] = hosts as [Host, Host, Host]
 afterAll(() => Promise.all(hosts.map((host) => host.remove())))
 
-/** Three config servers and three members answer, all at hosts that begin so. */
-function wholeAt(hosts: string): Promise<unknown> {
-  return until(`a whole cluster at ${hosts}`, async () => {
+/** Waits until three config servers and three members answer, all at addresses with this prefix. */
+function wholeAt(prefix: string): Promise<unknown> {
+  return until(`a whole cluster at ${prefix}`, async () => {
     const { processes } = JSON.parse((await first.coppice(['status', '-o', 'json'])).out) as {
       processes: { role: string; address: string }[]
     }
     const serving = processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role))
-    return serving.length === 6 && processes.every(({ address }) => address.startsWith(hosts))
+    return serving.length === 6 && processes.every(({ address }) => address.startsWith(prefix))
   })
 }
 
