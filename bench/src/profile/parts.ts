@@ -23,7 +23,7 @@ export const BY_PLACE: readonly (readonly [RegExp, Part])[] = [
   [/\/vkv\/dist\/core\//, 'apply'],
   [/\/vkv\/dist\/client\/|\/clerk\/dist\/|\/cli\/dist\/bench\//, 'calls'],
   [/\/replica\/dist\/(core|shell)\/(log|disk)\//, 'log and disk'],
-  [/\/replica\/dist\/core\/(writes|replica-node)/, 'admit and replicate'],
+  [/\/replica\/dist\/core\/(writes|dispatch|replica-node)/, 'admit and replicate'],
   [/\/replica\/dist\/core\/(state|reads)\//, 'answers'],
   [/\/runtime\/dist\/|\/protocol\/dist\/|\/node_modules\/ws\//, 'frames'],
   [/^node:/, 'Node and kernel'],

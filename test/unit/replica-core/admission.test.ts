@@ -1,10 +1,10 @@
 // Which waiting requests an overloaded primary admits, rejects and drops (PROTOCOL 5 R9).
 import { MAX_UNCOMMITTED_BYTES, type RefusedMessage, type RequestsMessage } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import type { Shared } from '../../../packages/replica/src/core/shared.js'
 import { Admission } from '../../../packages/replica/src/core/writes/admission.js'
 import { endOf, firstOf } from '../../../packages/replica/src/core/writes/request-queue.js'
 import { packed } from './harness/clerk.js'
+import { fakeServices } from './harness/fake-services.js'
 
 const RENEWAL = 9
 
@@ -21,7 +21,7 @@ class FullPrimary {
     rules: { isRenewal: (buffer: Uint8Array, start: number) => buffer[start] === RENEWAL },
     reply: (_: number, message: RefusedMessage) => this.refused.push(message),
   }
-  readonly admission = new Admission(this.s as unknown as Shared, {
+  readonly admission = new Admission(fakeServices(this.s), {
     uncommittedBytes: () => 0,
     completedIndex: () => this.s.commitIndex,
     heldOperations: () => 0,

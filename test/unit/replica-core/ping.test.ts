@@ -2,6 +2,7 @@
 import type { Sender } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Ping } from '../../../packages/replica/src/core/reads/ping.js'
+import { fakeServices } from './harness/fake-services.js'
 
 /** A member that pings `b`. */
 function setUp() {
@@ -17,7 +18,7 @@ function setUp() {
     isMember: () => true,
     send: (_to: string, message: { epoch: number; round: number }) => sent.push(message),
   }
-  const ping = new Ping(shared as never)
+  const ping = new Ping(fakeServices(shared))
   const answer = (): void => {
     const { epoch, round } = sent.at(-1)!
     ping.onPong({ id: 'b' } as Sender, { kind: 'pong', epoch, round, ok: true })

@@ -11,9 +11,9 @@ import { ChangeLog } from '../../../packages/replica/src/core/state/change-log.j
 import { TokenTable } from '../../../packages/replica/src/core/access/token-table.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
 import type { Replication } from '../../../packages/replica/src/core/writes/replication.js'
-import type { Shared } from '../../../packages/replica/src/core/shared.js'
 import { Space } from '../../../packages/replica/src/core/space.js'
 import { Snapshots } from '../../../packages/replica/src/core/transfer/snapshots.js'
+import { fakeServices } from './harness/fake-services.js'
 
 describe('replication', () => {
   // R1: it had acked what it held in memory; the primary believed that for ever, sent nothing again
@@ -140,7 +140,7 @@ describe('epochs', () => {
         if (then !== undefined) durable.push(then)
       },
     }
-    const snapshots = new Snapshots(shared as unknown as Shared, { close: () => undefined } as unknown as Replication)
+    const snapshots = new Snapshots(fakeServices(shared), { close: () => undefined } as unknown as Replication)
     return { snapshots, shared, written, durable }
   }
 

@@ -2,6 +2,7 @@
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Reporter } from '../../../packages/replica/src/core/report.js'
+import { fakeServices } from './harness/fake-services.js'
 
 const configServers = ['c1', 'c2', 'c3'].map((id) => ({ id }))
 const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor: 0, claim: 0 }
@@ -29,7 +30,7 @@ function atRest() {
     send: (to: string) => recipients.push(to),
   }
   const parts = [
-    shared,
+    fakeServices(shared),
     { noLeaseBelow: 0 },
     { waiting: () => undefined },
     { due: () => undefined },

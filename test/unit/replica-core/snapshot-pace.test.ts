@@ -9,10 +9,10 @@ import { ChangeLog } from '../../../packages/replica/src/core/state/change-log.j
 import { TokenTable } from '../../../packages/replica/src/core/access/token-table.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
 import type { Replication } from '../../../packages/replica/src/core/writes/replication.js'
-import type { Shared } from '../../../packages/replica/src/core/shared.js'
 import { Snapshots } from '../../../packages/replica/src/core/transfer/snapshots.js'
 import { SpareBytes } from '../../../packages/replica/src/core/transfer/spare-bytes.js'
 import { testBytes } from './harness/bytes.js'
+import { fakeServices } from './harness/fake-services.js'
 
 const MiB = 1024 * 1024
 
@@ -59,7 +59,7 @@ function ofPieces(pieces: number) {
       if (chunks.length > 0) writes.push({ chunks, durable: then! })
     },
   }
-  const snapshots = new Snapshots(shared as unknown as Shared, { close: () => undefined } as unknown as Replication)
+  const snapshots = new Snapshots(fakeServices(shared), { close: () => undefined } as unknown as Replication)
   snapshots.capture()
   /** What the driver does when there is nothing else. */
   const captureAll = (): number => {

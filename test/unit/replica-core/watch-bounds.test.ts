@@ -7,10 +7,10 @@ import { ChangeLog } from '../../../packages/replica/dist/core/state/change-log.
 import type { Lease } from '../../../packages/replica/dist/core/lease.js'
 import type { Ping } from '../../../packages/replica/dist/core/reads/ping.js'
 import type { Reporter } from '../../../packages/replica/dist/core/report.js'
-import type { Shared } from '../../../packages/replica/dist/core/shared.js'
 import { Watches } from '../../../packages/replica/dist/core/watches/watches.js'
 import { FREE } from '../../../packages/replica/src/core/access/permit.js'
 import { testBytes } from './harness/bytes.js'
+import { fakeServices } from './harness/fake-services.js'
 
 const WATCHERS = 3_000
 const TOPIC = Uint8Array.of(1)
@@ -34,7 +34,7 @@ function replica() {
     },
   }
   const watches = new Watches(
-    shared as unknown as Shared,
+    fakeServices(shared) as never,
     { valid: () => true } as unknown as Lease,
     { unanswered: 0 } as unknown as Reporter,
     {} as unknown as Ping,

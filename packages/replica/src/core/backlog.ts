@@ -2,11 +2,13 @@
 // and delivers them in their order of arrival. All other messages are handled meanwhile.
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, RefusedMessage } from '@coppice/protocol'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
 import { refusedMessage } from './writes/replies.js'
 
+type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'role' | 'step'>
+
 /** A message that reads or changes the state. */
-type StateMessage = Extract<ClientToReplica, { kind: 'requests' | 'register' | 'skip' | 'reads' }>
+export type StateMessage = Extract<ClientToReplica, { kind: 'requests' | 'register' | 'skip' | 'reads' }>
 
 interface Held {
   readonly connection: ConnectionId
@@ -21,13 +23,13 @@ const BYTES_PER_WORK = 64
 export class Backlog {
   /** The size of the held writes, which count against the primary's window (R9). */
   readonly writes = { operations: 0, bytes: 0 }
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #deliver: (connection: ConnectionId, message: StateMessage) => void
   #held: Held[] = []
   #bytes = 0
 
-  constructor(shared: Shared, deliver: (connection: ConnectionId, message: StateMessage) => void) {
-    this.#s = shared
+  constructor(s: Needs, deliver: (connection: ConnectionId, message: StateMessage) => void) {
+    this.#s = s
     this.#deliver = deliver
   }
 
@@ -41,7 +43,7 @@ export class Backlog {
     const isFull = this.#held.length >= MAX_HELD || this.#bytes + bytes > MAX_UNCOMMITTED_BYTES
     // Only authorized callers may use the space.
     if (isFull || this.#s.access.permitOf(connection).refusal !== undefined)
-      return this.#s.reply(connection, overloaded(this.#s, message))
+      return this.#s.step.reply(connection, overloaded(this.#s, message))
     this.#held.push({ connection, message: owned(message) })
     this.#count(message, 1)
   }
@@ -49,7 +51,7 @@ export class Backlog {
   /** Delivers messages until the slice is spent. A core that is about to be replaced redirects all of them. */
   release(): void {
     const s = this.#s
-    while (this.#held.length > 0 && (s.reloading || (s.due.advance() && !s.due.isSpent))) {
+    while (this.#held.length > 0 && (s.role.reloading || (s.due.advance() && !s.due.isSpent))) {
       const { connection, message } = this.#held.shift()!
       this.#count(message, -1)
       this.#deliver(connection, message)
@@ -81,7 +83,7 @@ export function owned<Message extends StateMessage>(message: Message): Message {
   return 'ops' in message ? { ...message, ops: ownOps(message.ops) } : message
 }
 
-export function overloaded(s: Shared, m: StateMessage): RefusedMessage {
+export function overloaded(s: Needs, m: StateMessage): RefusedMessage {
   if (m.kind === 'requests') return refusedMessage(s, m.kind, m.clerkId, m.firstRequestId, m.count, 'overloaded')
   if (m.kind === 'reads') return refusedMessage(s, m.kind, 0, m.firstReadId, m.count, 'overloaded')
   if (m.kind === 'skip') return refusedMessage(s, m.kind, m.clerkId, m.from, m.to - m.from + 1, 'overloaded')

@@ -3,7 +3,9 @@
 // member's death must wait for that member's lease to expire.
 import { holderLeaseMs, LeaseDeadline, Recent } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
+
+type Needs = Pick<Services, 'options' | 'random' | 'role' | 'step'>
 
 /**
  * A clock jump of more than this many ms ends the lease. A smaller jump only shortens the lease, because a wall clock
@@ -20,7 +22,7 @@ const QUICK_MS = 25
 export class Lease {
   /** The replica refuses lease grants for epochs below this one. RELINQUISH raises the value. */
   noLeaseBelow: Epoch = 0
-  readonly #s: Shared
+  readonly #s: Needs
   /**
    * The outstanding lease requests by nonce. `sentAt` is the time just before the request was sent, plus the clock
    * uncertainty `#doubtMs`. `leaseMs` is the duration that the request stated, if any.
@@ -43,11 +45,11 @@ export class Lease {
   #neededAt: Millis
   readonly #incarnation: string
 
-  constructor(shared: Shared) {
-    this.#s = shared
-    this.#neededAt = shared.now
-    const word = (): string => Math.floor(shared.random() * 0x1_0000_0000).toString(36)
-    this.#incarnation = `${shared.meta.storeId.slice(0, 16)}.${word()}${word()}`
+  constructor(s: Needs) {
+    this.#s = s
+    this.#neededAt = s.step.now
+    const word = (): string => Math.floor(s.random() * 0x1_0000_0000).toString(36)
+    this.#incarnation = `${s.role.meta.storeId.slice(0, 16)}.${word()}${word()}`
   }
 
   /**
@@ -57,7 +59,7 @@ export class Lease {
   ask(leaseMs?: Millis): string {
     const nonce = `${this.#incarnation}.${++this.#nonces}`
     if (this.#asked.size >= MAX_OUTSTANDING) this.#asked.delete(this.#asked.keys().next().value!)
-    this.#asked.set(nonce, { sentAt: this.#s.now + this.#doubtMs, leaseMs })
+    this.#asked.set(nonce, { sentAt: this.#s.step.now + this.#doubtMs, leaseMs })
     return nonce
   }
 
@@ -68,13 +70,13 @@ export class Lease {
   onGrant(epoch: Epoch, nonce: string): void {
     const s = this.#s
     const asked = this.#asked.get(nonce)
-    if (asked === undefined || epoch !== s.meta.epoch || !s.activated || epoch < this.noLeaseBelow) return
+    if (asked === undefined || epoch !== s.role.meta.epoch || !s.role.activated || epoch < this.noLeaseBelow) return
     this.#asked.delete(nonce)
     if (this.#epoch !== epoch) this.#deadline.end()
     this.#epoch = epoch
-    this.#grants.add(s.now, s.now + this.#doubtMs - asked.sentAt)
-    this.#grantedMs = Math.min(asked.leaseMs ?? Infinity, s.params.leaseMs)
-    this.#deadline.prolong(asked.sentAt, holderLeaseMs({ ...s.params, leaseMs: this.#grantedMs }))
+    this.#grants.add(s.step.now, s.step.now + this.#doubtMs - asked.sentAt)
+    this.#grantedMs = Math.min(asked.leaseMs ?? Infinity, s.role.params.leaseMs)
+    this.#deadline.prolong(asked.sentAt, holderLeaseMs({ ...s.role.params, leaseMs: this.#grantedMs }))
   }
 
   /**
@@ -82,7 +84,9 @@ export class Lease {
    * that, because it shares a coarse timer with the other groups.
    */
   canBeShort(lateMs: Millis): boolean {
-    const { now, options, params } = this.#s
+    const { options } = this.#s
+    const { params } = this.#s.role
+    const { now } = this.#s.step
     if (options.idleAfterMs === undefined || params.leaseMs <= SHORT_LEASE_MS) return false
     const { count, max } = this.#grants.over(now)
     return count > 0 && Math.max(max, lateMs) <= QUICK_MS
@@ -90,7 +94,8 @@ export class Lease {
 
   /** Whether the lease is worth renewing, because a request has asked for it lately. */
   get isNeeded(): boolean {
-    const { now, options } = this.#s
+    const { options } = this.#s
+    const { now } = this.#s.step
     return now - this.#neededAt < (options.restAfterMs ?? options.idleAfterMs ?? Infinity)
   }
 
@@ -107,8 +112,8 @@ export class Lease {
   holds(now: Millis): boolean {
     const s = this.#s
     const epoch = this.#epoch
-    if (epoch === undefined || epoch !== s.meta.epoch || !s.activated || s.reloading) return false
-    return this.#deadline.holds(now + this.#doubtMs) && s.acceptedByPrimary && epoch >= this.noLeaseBelow
+    if (epoch === undefined || epoch !== s.role.meta.epoch || !s.role.activated || s.role.reloading) return false
+    return this.#deadline.holds(now + this.#doubtMs) && s.role.acceptedByPrimary && epoch >= this.noLeaseBelow
   }
 
   /** The remaining duration in milliseconds, or 0 if there is no lease. */
@@ -119,7 +124,7 @@ export class Lease {
   /** Handles RELINQUISH: gives up all leases of epochs below `epoch`. */
   relinquish(epoch: Epoch): void {
     this.noLeaseBelow = Math.max(this.noLeaseBelow, epoch)
-    if (this.#s.meta.epoch < epoch) this.drop('relinquished')
+    if (this.#s.role.meta.epoch < epoch) this.drop('relinquished')
   }
 
   /** Drops the lease and every request for one. */
@@ -128,14 +133,14 @@ export class Lease {
     if (this.#epoch === undefined) return
     this.#epoch = undefined
     this.#deadline.end()
-    this.#s.event('leaseLost', { reason })
+    this.#s.step.event('leaseLost', { reason })
   }
 
   /** After a pause or a clock jump, the process holds no lease until the config service has granted a new one. */
   onHealth(doubtMs: Millis, sleptMs: Millis): void {
     const jumpedMs = doubtMs - this.#doubtMs
     this.#doubtMs = doubtMs
-    if (sleptMs > Math.min(this.#grantedMs, this.#s.params.leaseMs) / 2)
+    if (sleptMs > Math.min(this.#grantedMs, this.#s.role.params.leaseMs) / 2)
       this.drop(`the process was stopped for ${Math.round(sleptMs)} ms`)
     if (jumpedMs > JUMP_MS) this.drop(`a clock of this host jumped by ${Math.round(jumpedMs)} ms`)
   }

@@ -2,8 +2,9 @@
 // the same connection and the same event loop as a log record, so it is delayed by whatever delays commits there.
 import type { Millis, NodeId, ToReplicaServer } from '@coppice/protocol'
 import type { Task } from './scheduler.js'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
 
+type Needs = Pick<Services, 'options' | 'role' | 'scheduler' | 'step'>
 type Probe = Extract<ToReplicaServer, { kind: 'probe' }>
 
 /** The interval between probes, in ms. It is no round number, so that periodic stalls are sampled in all phases. */
@@ -22,19 +23,19 @@ interface Sample {
 }
 
 export class Probes implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   /** The recent probes to each server, oldest first. */
   #samplesById = new Map<NodeId, Sample[]>()
   #round = 0
   #at: Millis = Infinity
   #until: Millis = -Infinity
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   get isActive(): boolean {
-    return this.#at !== Infinity && !this.#s.reloading
+    return this.#at !== Infinity && !this.#s.role.reloading
   }
 
   get wakeAt(): Millis {
@@ -42,7 +43,8 @@ export class Probes implements Task {
   }
 
   onMeasure(servers: readonly NodeId[]): void {
-    const { now, options } = this.#s
+    const { options } = this.#s
+    const { now } = this.#s.step
     const others = servers.filter((id) => id !== options.id)
     this.#samplesById = new Map(others.map((id) => [id, this.#samplesById.get(id) ?? []]))
     this.#until = now + FOR_MS
@@ -51,27 +53,27 @@ export class Probes implements Task {
   }
 
   onProbe(from: NodeId, probe: Probe): void {
-    if (!probe.isEcho) return this.#s.send(from, { ...probe, isEcho: true })
+    if (!probe.isEcho) return this.#s.step.send(from, { ...probe, isEcho: true })
     const sample = this.#samplesById.get(from)?.find(({ round }) => round === probe.round)
-    if (sample !== undefined) sample.tookMs ??= this.#s.now - sample.sentAt
+    if (sample !== undefined) sample.tookMs ??= this.#s.step.now - sample.sentAt
   }
 
   tick(): void {
     const s = this.#s
-    if (s.now < this.#at) return
-    if (s.now >= this.#until) this.#samplesById.clear()
-    this.#at = this.#samplesById.size === 0 ? Infinity : s.now + EVERY_MS
+    if (s.step.now < this.#at) return
+    if (s.step.now >= this.#until) this.#samplesById.clear()
+    this.#at = this.#samplesById.size === 0 ? Infinity : s.step.now + EVERY_MS
     const round = ++this.#round
     for (const [id, samples] of this.#samplesById) {
-      samples.push({ round, sentAt: s.now, tookMs: undefined })
-      while (s.now - samples[0]!.sentAt > WINDOW_MS) samples.shift()
-      s.send(id, { kind: 'probe', group: s.meta.group, round, isEcho: false })
+      samples.push({ round, sentAt: s.step.now, tookMs: undefined })
+      while (s.step.now - samples[0]!.sentAt > WINDOW_MS) samples.shift()
+      s.step.send(id, { kind: 'probe', group: s.role.meta.group, round, isEcho: false })
     }
   }
 
   /** The upper quartile of the round trips to each server. An unanswered probe counts with its age. */
   get roundTrips(): { id: NodeId; ms: Millis }[] {
-    const { now } = this.#s
+    const { now } = this.#s.step
     return [...this.#samplesById].flatMap(([id, samples]) => {
       if (samples.length < MIN_SAMPLES) return []
       const took = samples.map(({ tookMs, sentAt }) => tookMs ?? now - sentAt).sort((a, b) => a - b)

@@ -6,16 +6,18 @@ import type { ReplicaInput } from './io.js'
 import type { Lease } from './lease.js'
 import type { Reporter } from './report.js'
 import type { Task } from './scheduler.js'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
 import type { Watches } from './watches/watches.js'
 import type { Replication } from './writes/replication.js'
+
+type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'role' | 'step' | 'versions'>
 
 /** The messages that servers exchange even when there is no work to do. They do not wake a replica. */
 const IDLE_MESSAGES: ReadonlySet<string> = new Set(['grant', 'answer', 'commit', 'appendAck', 'measure', 'probe'])
 
 export class Quiescence implements Task {
   readonly isActive = true
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #replication: Replication
   readonly #watches: Watches
   readonly #reporter: Reporter
@@ -29,19 +31,19 @@ export class Quiescence implements Task {
   #leaseExpectedUntil: Millis = -Infinity
   #waitingForLease: (() => void)[] = []
 
-  constructor(shared: Shared, replication: Replication, watches: Watches, reporter: Reporter, lease: Lease) {
-    this.#s = shared
+  constructor(s: Needs, replication: Replication, watches: Watches, reporter: Reporter, lease: Lease) {
+    this.#s = s
     this.#replication = replication
     this.#watches = watches
     this.#reporter = reporter
     this.#lease = lease
-    this.#afterMs = shared.options.restAfterMs ?? shared.options.idleAfterMs ?? Infinity
-    this.#checkAt = shared.now + this.#afterMs
-    this.#nextIndex = shared.log.nextIndex
+    this.#afterMs = s.options.restAfterMs ?? s.options.idleAfterMs ?? Infinity
+    this.#checkAt = s.step.now + this.#afterMs
+    this.#nextIndex = s.log.nextIndex
   }
 
   get wakeAt(): Millis {
-    if (this.#s.quiescent || this.#s.reloading) return Infinity
+    if (this.#s.activity.quiescent || this.#s.role.reloading) return Infinity
     return this.#waitingForLease.length > 0 ? this.#leaseExpectedUntil : this.#checkAt
   }
 
@@ -65,7 +67,8 @@ export class Quiescence implements Task {
    * without a lease unhealthy.
    */
   whenAwake(run: () => void): void {
-    const { now, params } = this.#s
+    const { params } = this.#s.role
+    const { now } = this.#s.step
     if (!this.#lease.isNeeded) this.#leaseExpectedUntil = now + params.renewMs
     if (!this.#lease.valid(now) && this.#expectsLease) this.#waitingForLease.push(run)
     else run()
@@ -75,7 +78,8 @@ export class Quiescence implements Task {
   settle(): void {
     if (this.#waitingForLease.length > 0 && !this.#expectsLease)
       for (const run of this.#waitingForLease.splice(0)) run()
-    const { log, configuration } = this.#s
+    const { log } = this.#s
+    const { configuration } = this.#s.role
     const version = configuration?.version ?? 0
     if (log.nextIndex === this.#nextIndex && version === this.#version) return
     this.#nextIndex = log.nextIndex
@@ -85,41 +89,47 @@ export class Quiescence implements Task {
 
   tick(): void {
     const s = this.#s
-    if (s.quiescent || s.reloading || s.now < this.#checkAt) return
-    this.#checkAt = s.now + this.#afterMs
+    if (s.activity.quiescent || s.role.reloading || s.step.now < this.#checkAt) return
+    this.#checkAt = s.step.now + this.#afterMs
     if (!this.#isIdle) return
-    s.quiescent = true
+    s.activity.quiesce()
     this.#reporter.soon()
   }
 
   #wake(): void {
     const s = this.#s
-    this.#checkAt = s.now + this.#afterMs
-    if (!s.quiescent) return
-    s.quiescent = false
-    this.#leaseExpectedUntil = s.now + s.params.renewMs
+    this.#checkAt = s.step.now + this.#afterMs
+    if (!s.activity.quiescent) return
+    s.activity.wake()
+    this.#leaseExpectedUntil = s.step.now + s.role.params.renewMs
     this.#reporter.soon()
   }
 
   get #expectsLease(): boolean {
     const s = this.#s
-    return s.now < this.#leaseExpectedUntil && s.running && s.params.leaseReads && !this.#lease.holds(s.now)
+    return (
+      s.step.now < this.#leaseExpectedUntil &&
+      s.role.running &&
+      s.role.params.leaseReads &&
+      !this.#lease.holds(s.step.now)
+    )
   }
 
   /** Whether every member has the whole log and knows that it is committed, and no client is waiting. */
   get #isIdle(): boolean {
     const s = this.#s
     const { nextIndex } = s.log
-    const { configuration } = s
+    const { configuration } = s.role
     // A group that has no members yet is about to start, so it is not idle.
     if (configuration === undefined || configuration.members.length === 0) return false
-    if (s.leaving || s.drain !== undefined) return false
+    if (s.role.leaving || s.role.drain !== undefined) return false
     // A spare is idle once it has left its last epoch.
-    if (!configuration.members.includes(s.options.id)) return !s.activated
-    if (!s.running || configuration.epoch !== s.meta.epoch) return false
-    if (s.commitIndex < nextIndex || s.disk.durableIndex < nextIndex || this.#watches.hasChangesToSend) return false
+    if (!configuration.members.includes(s.options.id)) return !s.role.activated
+    if (!s.role.running || configuration.epoch !== s.role.meta.epoch) return false
+    if (s.role.commitIndex < nextIndex || s.disk.durableIndex < nextIndex || this.#watches.hasChangesToSend)
+      return false
     // A replica that sends no reports would not notice that it is cut off, and could not redirect its watchers.
     if (this.#watches.size > 0 && s.options.restAfterMs !== undefined) return false
-    return s.leading ? this.#replication.isIdle && s.versions.next === undefined : s.acceptedByPrimary
+    return s.role.leading ? this.#replication.isIdle && s.versions.next === undefined : s.role.acceptedByPrimary
   }
 }

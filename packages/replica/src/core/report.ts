@@ -5,10 +5,14 @@ import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/pr
 import { SHORT_LEASE_MS, type Lease } from './lease.js'
 import type { Replication } from './writes/replication.js'
 import type { Task } from './scheduler.js'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
 import type { Timing } from './timing.js'
 import type { WritesByZone } from './writes/writes-by-zone.js'
 
+type Needs = Pick<
+  Services,
+  'activity' | 'disk' | 'log' | 'options' | 'random' | 'recovered' | 'role' | 'space' | 'step' | 'versions'
+>
 type Answer = Extract<ConfigToReplica, { kind: 'answer' }>
 type Grant = Extract<ConfigToReplica, { kind: 'grant' }>
 
@@ -39,7 +43,7 @@ const HINT_PAUSE_MS = 20
 
 export class Reporter implements Task {
   readonly isActive = true
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   readonly #replication: Replication
   readonly #writes: WritesByZone
@@ -56,13 +60,13 @@ export class Reporter implements Task {
   /** The last epoch for which this server has reported that it is the primary. */
   #reportedLeading: Epoch = 0
 
-  constructor(shared: Shared, lease: Lease, replication: Replication, writes: WritesByZone, timing: Timing) {
+  constructor(s: Needs, lease: Lease, replication: Replication, writes: WritesByZone, timing: Timing) {
     this.#timing = timing
-    this.#s = shared
+    this.#s = s
     this.#writes = writes
     this.#lease = lease
     this.#replication = replication
-    this.#at = shared.now
+    this.#at = s.step.now
   }
 
   /** The leader of the config service, as far as this replica knows. */
@@ -75,8 +79,9 @@ export class Reporter implements Task {
     // A new primary reports immediately, because the config leader measures how long writes were unavailable. So does a
     // member that needs a lease again.
     const isUrgent =
-      (s.leading && this.#reportedLeading !== s.meta.epoch) || (this.#wentWithoutLease && this.#lease.isNeeded)
-    return Math.min(this.#at, this.#timing.reportAt, isUrgent ? s.now : Infinity)
+      (s.role.leading && this.#reportedLeading !== s.role.meta.epoch) ||
+      (this.#wentWithoutLease && this.#lease.isNeeded)
+    return Math.min(this.#at, this.#timing.reportAt, isUrgent ? s.step.now : Infinity)
   }
 
   /** The number of reports that were sent since the leader last answered. */
@@ -86,26 +91,26 @@ export class Reporter implements Task {
 
   /** Sends a report now instead of at the next interval. */
   soon(): void {
-    this.#at = this.#s.now
+    this.#at = this.#s.step.now
     this.tick()
   }
 
   tick(): void {
     const s = this.#s
-    if (s.now < this.wakeAt) return
-    if (s.leading) this.#reportedLeading = s.meta.epoch
-    this.#sentAt = s.now
+    if (s.step.now < this.wakeAt) return
+    if (s.role.leading) this.#reportedLeading = s.role.meta.epoch
+    this.#sentAt = s.step.now
     const report = this.#report()
-    const everyMs = this.#intervalMs * (s.leaving ? LEAVING_PART : this.#slowness)
-    this.#at = s.now + this.#jittered(everyMs)
+    const everyMs = this.#intervalMs * (s.role.leaving ? LEAVING_PART : this.#slowness)
+    this.#at = s.step.now + this.#jittered(everyMs)
     if (this.#unanswered >= MAX_UNANSWERED) this.#leader = ''
     this.#unanswered++
-    if (this.#leader !== '') s.send(this.#leader, report)
+    if (this.#leader !== '') s.step.send(this.#leader, report)
     else {
       // P6: report to the config servers in both the known list and the command line's list, because either list may be
       // outdated. Even a removed config server answers with the leader's name.
       const ids = [...this.configServers(), ...s.options.configServers].map((c) => c.id)
-      for (const id of new Set(ids)) s.send(id, report)
+      for (const id of new Set(ids)) s.step.send(id, report)
     }
   }
 
@@ -119,13 +124,13 @@ export class Reporter implements Task {
   onAnswer(from: NodeId, m: Answer): void {
     if (m.ended === true && !this.#knowsEnd) {
       this.#knowsEnd = true
-      this.#s.event('groupEnded', { group: m.group })
+      this.#s.step.event('groupEnded', { group: m.group })
     }
     if (m.leader === from) {
       // A quiescent replica stops its frequent reports once the leader knows that the replica is quiescent. The replica
       // can be sure of that only if this message answers one of its reports and the leader has not changed.
       const knows = this.#unanswered > 0 && this.#leader === from
-      if (this.#s.resting) this.#at = this.#s.now + (knows ? this.#jittered(RESTING_MS) : 0)
+      if (this.#s.activity.resting) this.#at = this.#s.step.now + (knows ? this.#jittered(RESTING_MS) : 0)
       this.#unanswered = 0
       this.#s.space.ofGroup = m.noSpace
     }
@@ -136,7 +141,7 @@ export class Reporter implements Task {
     // - The sender is not the leader, so the report must go to the leader instead. The short delay avoids flooding two
     // servers that name each other as the leader.
     // - The replica is quiescent, so its next regular report would reach the new leader too late.
-    if (m.leader !== from || this.#s.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
+    if (m.leader !== from || this.#s.activity.quiescent) this.#at = Math.min(this.#at, this.#sentAt + HINT_PAUSE_MS)
   }
 
   /**
@@ -144,7 +149,7 @@ export class Reporter implements Task {
    * list or, on the very first start, the list from the command line.
    */
   configServers(): readonly { readonly id: NodeId; readonly storeId?: string }[] {
-    const known = this.#s.configuration?.configServers ?? this.#s.meta.configServers ?? []
+    const known = this.#s.role.configuration?.configServers ?? this.#s.role.meta.configServers ?? []
     return known.length > 0 ? known : this.#s.options.configServers
   }
 
@@ -153,7 +158,7 @@ export class Reporter implements Task {
    * own interval may be shorter.
    */
   keepPace(): void {
-    if (this.#s.resting) return
+    if (this.#s.activity.resting) return
     this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + JITTER))
   }
 
@@ -162,13 +167,15 @@ export class Reporter implements Task {
    * considered dead.
    */
   get #intervalMs(): Millis {
-    const { params, quiescent, resting } = this.#s
+    const { quiescent, resting } = this.#s.activity
+    const { params } = this.#s.role
     if (this.#isLeaseShort) return SHORT_LEASE_MS / RENEWALS_PER_LEASE
     return quiescent && !resting ? Math.max(params.renewMs, params.failMs / REPORTS_PER_FAIL_MS) : params.renewMs
   }
 
   get #slowness(): number {
-    const { options, resting } = this.#s
+    const { options } = this.#s
+    const { resting } = this.#s.activity
     if (options.restAfterMs === undefined || this.#unanswered < MAX_UNANSWERED) return 1
     return backoffMs(this.#unanswered - MAX_UNANSWERED, 2, resting ? SLOWEST_RESTING_FACTOR : SLOWEST_FACTOR)
   }
@@ -182,7 +189,7 @@ export class Reporter implements Task {
    * remain, and then rejoins from a snapshot.
    */
   get #leavesToRebuild(): boolean {
-    const { meta, activated, members, params } = this.#s
+    const { meta, activated, members, params } = this.#s.role
     return meta.diverged !== undefined && activated && members.length > (params.minReplicas ?? 1)
   }
 
@@ -191,20 +198,21 @@ export class Reporter implements Task {
     const { id, address, zone, wanted } = s.options
     const { freeDiskBytes, memory } = s.space
     const meta = s.disk.durableMeta // Only durable metadata is reported.
-    const entered = meta.epoch > 0 && meta.epoch === s.meta.epoch
+    const entered = meta.epoch > 0 && meta.epoch === s.role.meta.epoch
     this.#wentWithoutLease = !this.#lease.isNeeded
     const asks =
       this.#lease.isNeeded &&
       entered &&
       meta.diverged === undefined &&
-      !s.quiescent &&
-      !s.reloading &&
-      s.params.leaseReads &&
+      !s.activity.quiescent &&
+      !s.role.reloading &&
+      s.role.params.leaseReads &&
       this.#lease.noLeaseBelow <= meta.epoch
     const timing = this.#timing.measure()
     // While writes are steady, they would notice how long this member's lease outlives the member.
     this.#isLeaseShort = asks && this.#timing.isSteady && this.#lease.canBeShort(timing.lateMs)
     const leaseMs = this.#isLeaseShort ? SHORT_LEASE_MS : undefined
+    const { diskMs } = this.#timing
     const trouble = this.#trouble()
     const writes = this.#writes.due()
     return {
@@ -215,11 +223,11 @@ export class Reporter implements Task {
       checkpointId: meta.checkpointId,
       sealedFor: meta.sealedFor,
       cannotLead: meta.epoch > 0 && s.recovered.meta.claim === meta.epoch,
-      activated: s.activated,
-      leading: s.leading && meta.claim === meta.epoch,
+      activated: s.role.activated,
+      leading: s.role.leading && meta.claim === meta.epoch,
       nextIndex: s.log.nextIndex,
       durableIndex: s.disk.durableIndex,
-      commitIndex: s.commitIndex,
+      commitIndex: s.role.commitIndex,
       base: s.log.base,
       ...(meta.cut === undefined ? {} : { cut: meta.cut }),
       digest: s.versions.current,
@@ -228,13 +236,13 @@ export class Reporter implements Task {
       ...(leaseMs === undefined ? {} : { leaseMs }),
       freeDiskBytes,
       ...(memory === undefined ? {} : { memory }),
-      ...(s.diskMs === undefined ? {} : { diskMs: s.diskMs }),
+      ...(diskMs === undefined ? {} : { diskMs }),
       timing,
       ...(trouble === undefined ? {} : { trouble }),
       ...(writes === undefined ? {} : { writes }),
-      ...(s.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
-      ...(s.resting ? { rests: true as const } : {}),
-      ...(s.quiescent && !s.resting ? { idle: true as const } : {}),
+      ...(s.role.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
+      ...(s.activity.resting ? { rests: true as const } : {}),
+      ...(s.activity.quiescent && !s.activity.resting ? { idle: true as const } : {}),
       // The wanted number of members is sent only before the first epoch. Afterwards it is stored in the register.
       ...(wanted === undefined || meta.epoch > 0 ? {} : { wanted }),
     }
@@ -247,13 +255,13 @@ export class Reporter implements Task {
    */
   #trouble(): Report['trouble'] {
     const s = this.#s
-    const { failMs } = s.params
-    const fsync = s.now - s.disk.oldestBegunAt
+    const { failMs } = s.role.params
+    const fsync = s.step.now - s.disk.oldestBegunAt
     // A large write takes time even on a healthy disk.
     if (fsync > failMs + s.disk.oldestBytes / SLOWEST_BYTES_PER_MS)
       return { kind: 'fsync', sinceMs: fsync, waitingFor: [s.options.id] }
     const waiting = this.#replication.waiting()
     if (waiting === undefined || waiting.waitingFor.length === 0) return undefined
-    return { kind: 'uncommitted', sinceMs: s.now - waiting.since, waitingFor: waiting.waitingFor }
+    return { kind: 'uncommitted', sinceMs: s.step.now - waiting.since, waitingFor: waiting.waitingFor }
   }
 }

@@ -1,6 +1,6 @@
 // Decides which parts of a replica's core run after a step and at a tick. Only active parts are called, so a feature
 // that is not in use costs nothing.
-import { assert, type Millis } from '@coppice/protocol'
+import { assert, type ConnectionId, type Millis } from '@coppice/protocol'
 
 /** A part of the core that waits for a deadline, or for a change that another part makes. */
 export interface Task {
@@ -13,8 +13,15 @@ export interface Task {
   readonly wakeAt?: Millis
   /** Called at every tick of the core, which may come before `wakeAt`. */
   tick?(): void
+  /** Called when a step has advanced the commit index, before `settle`. */
+  onCommitted?(): void
   /** Called at the end of every step. */
   settle?(): void
+}
+
+/** A part of the core that keeps something for each client connection. */
+interface ClientState {
+  clientGone(connection: ConnectionId): void
 }
 
 /** Each set of tasks is a bit mask. */
@@ -22,16 +29,21 @@ const MAX_TASKS = 31
 
 export class Scheduler {
   #tasks: readonly Task[] = []
+  #clientStates: readonly ClientState[] = []
   #active = 0
   #timed = 0
+  #committing = 0
   #settling = 0
 
-  /** Active tasks run in this order. */
-  register(tasks: readonly Task[]): void {
+  /** Registers all parts of the core. Their hooks are called in this order. */
+  register(parts: readonly object[]): void {
+    const tasks = parts.filter((part): part is Task => 'isActive' in part)
+    this.#clientStates = parts.filter((part): part is ClientState => 'clientGone' in part)
     assert(tasks.length <= MAX_TASKS, 'each task has a bit')
     this.#tasks = tasks
     for (const [i, task] of tasks.entries()) {
       if ('wakeAt' in task) this.#timed |= 1 << i
+      if (task.onCommitted !== undefined) this.#committing |= 1 << i
       if (task.settle !== undefined) this.#settling |= 1 << i
     }
     this.review()
@@ -68,6 +80,15 @@ export class Scheduler {
       if (task.isActive) task.tick?.()
       else this.#active &= ~(1 << i)
     }
+  }
+
+  clientGone(connection: ConnectionId): void {
+    for (const part of this.#clientStates) part.clientGone(connection)
+  }
+
+  onCommitted(): void {
+    for (let i = 0; (this.#active & this.#committing) >> i !== 0; i++)
+      if ((this.#active & this.#committing & (1 << i)) !== 0) this.#tasks[i]!.onCommitted!()
   }
 
   settle(): void {

@@ -1,15 +1,17 @@
 // Logs when this server runs low on space, and when its group stops or resumes accepting operations that need space.
 import { shortageOf } from '@coppice/protocol'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
+
+type Needs = Pick<Services, 'role' | 'space' | 'step'>
 
 export class SpaceAlarms {
-  readonly #s: Shared
+  readonly #s: Needs
   #diskLow = false
   #memoryLow = false
   #refuses = false
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   /** Checks for a change, and logs it. */
@@ -18,11 +20,11 @@ export class SpaceAlarms {
     const { freeDiskBytes, memory, ofGroup } = s.space
     const diskLow = shortageOf({ freeDiskBytes }) !== undefined
     const memoryLow = shortageOf({ freeDiskBytes: Infinity, memory }) !== undefined
-    const refuses = s.leading && ofGroup !== undefined
-    if (diskLow && !this.#diskLow) s.event('diskLow', { freeDiskBytes })
-    if (memoryLow && !this.#memoryLow) s.event('memoryLow', { ...memory })
-    if (refuses && !this.#refuses) s.event('noSpace', { why: ofGroup })
-    if (!refuses && this.#refuses) s.event('spaceAgain', {})
+    const refuses = s.role.leading && ofGroup !== undefined
+    if (diskLow && !this.#diskLow) s.step.event('diskLow', { freeDiskBytes })
+    if (memoryLow && !this.#memoryLow) s.step.event('memoryLow', { ...memory })
+    if (refuses && !this.#refuses) s.step.event('noSpace', { why: ofGroup })
+    if (!refuses && this.#refuses) s.step.event('spaceAgain', {})
     this.#diskLow = diskLow
     this.#memoryLow = memoryLow
     this.#refuses = refuses

@@ -1,33 +1,27 @@
 // A replica's statistics and current status. Reading them changes nothing.
 import type { ReplicaFigures } from '@coppice/protocol'
-import type { Lease } from './lease.js'
-import type { Shared } from './shared.js'
+import type { Parts } from './parts.js'
+import type { Services } from './services.js'
 import type { OperationNames } from './state/state-machine.js'
-import type { Watches } from './watches/watches.js'
-import type { Backup } from './writes/backup.js'
-import type { Replication } from './writes/replication.js'
 
-/** The components that contribute statistics. */
-interface Parts {
-  readonly lease: Lease
-  readonly backup: Backup
-  readonly replication: Replication
-  readonly watches: Watches
-}
+type Needs = Pick<
+  Services,
+  'counts' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
+>
 
-export function statsOf(s: Shared, { lease, backup, replication, watches }: Parts): ReplicaFigures {
+export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts): ReplicaFigures {
   const { counts, log } = s
-  const leads = s.leading && s.running
+  const leads = s.role.leading && s.role.running
   const { operations = {}, queries = {} } = s.rules.names ?? {}
   return {
     isMember: isMember(s) ? 1 : 0,
     isPrimary: leads ? 1 : 0,
-    hasPrimary: leads || (s.running && s.now - backup.lastContactAt < s.params.failMs) ? 1 : 0,
-    epoch: s.meta.epoch,
+    hasPrimary: leads || (s.role.running && s.step.now - backup.lastContactAt < s.role.params.failMs) ? 1 : 0,
+    epoch: s.role.meta.epoch,
     nextIndex: log.nextIndex,
-    commitIndex: s.commitIndex,
+    commitIndex: s.role.commitIndex,
     durableIndex: s.disk.durableIndex,
-    leaseMs: Math.round(lease.left(s.now)),
+    leaseMs: Math.round(lease.left(s.step.now)),
     logBytes: log.bytesKept,
     stateBytes: log.snapshotBytes,
     freeDiskBytes: s.space.freeDiskBytes,
@@ -44,7 +38,7 @@ export function statsOf(s: Shared, { lease, backup, replication, watches }: Part
     watchers: watches.size,
     slowWatchers: watches.slow,
     clerks: s.recovered.table.size,
-    holds: s.machineHolds,
+    holds: s.state.machineHolds,
   }
 }
 
@@ -52,8 +46,8 @@ export function statsOf(s: Shared, { lease, backup, replication, watches }: Part
  * Whether this replica is a member. A replica that has just started has no configuration yet, and relies on the epoch
  * in its store.
  */
-function isMember({ meta, configuration, options }: Shared): boolean {
-  return meta.epoch > 0 && configuration?.members.includes(options.id) !== false
+function isMember(s: Needs): boolean {
+  return s.role.meta.epoch > 0 && s.role.configuration?.members.includes(s.options.id) !== false
 }
 
 function byName(counts: Float64Array, names: OperationNames): Record<string, number> {

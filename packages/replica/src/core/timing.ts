@@ -3,9 +3,11 @@
 import { Recent } from '@coppice/protocol'
 import type { Millis, NodeId, Report } from '@coppice/protocol'
 import { Probes } from './probes.js'
-import type { Shared } from './shared.js'
+import type { Services } from './services.js'
 import type { Backup } from './writes/backup.js'
 import type { Replication } from './writes/replication.js'
+
+type Needs = Pick<Services, 'disk' | 'options' | 'retention' | 'role' | 'scheduler' | 'step' | 'supervision'>
 
 /** The period over which current delays are measured, in ms. */
 const CURRENT_MS = 2_000
@@ -24,18 +26,20 @@ export class Timing {
   readonly probes: Probes
   /** Whether writes were steady at the last report. */
   isSteady = false
-  readonly #s: Shared
+  /** The duration of a small durable write, or undefined if unknown. */
+  diskMs: Millis | undefined
+  readonly #s: Needs
   readonly #replication: Replication
   readonly #backup: Backup
   readonly #lateness = new Recent()
   #busyAt: Millis = -Infinity
   #reportedAt: Millis = -Infinity
 
-  constructor(shared: Shared, replication: Replication, backup: Backup) {
-    this.#s = shared
+  constructor(s: Needs, replication: Replication, backup: Backup) {
+    this.#s = s
     this.#replication = replication
     this.#backup = backup
-    this.probes = new Probes(shared)
+    this.probes = new Probes(s)
   }
 
   /** The time at which another member becomes overdue, which must be reported at once. */
@@ -44,8 +48,11 @@ export class Timing {
     return at > this.#reportedAt ? at : Infinity
   }
 
-  onHealth(lateMs: Millis, cpuUsage: number): void {
-    const { now, disk, shippingUntil } = this.#s
+  onHealth(lateMs: Millis, cpuUsage: number, diskMs: Millis | undefined): void {
+    this.diskMs = diskMs
+    const { disk } = this.#s
+    const { shippingUntil } = this.#s.retention
+    const { now } = this.#s.step
     this.#lateness.add(now, lateMs)
     if (
       cpuUsage >= BUSY_CPU ||
@@ -58,7 +65,9 @@ export class Timing {
 
   /** Returns the measurements for a report that is sent now. */
   measure(): NonNullable<Report['timing']> {
-    const { now, disk, leading } = this.#s
+    const { disk } = this.#s
+    const { leading } = this.#s.role
+    const { now } = this.#s.step
     const writes = disk.recent.over(now, CURRENT_MS)
     const lateMs = Math.round(this.#lateness.over(now).max)
     const { count, max } = this.#replication.recent.over(now)
@@ -81,15 +90,15 @@ export class Timing {
   get #overdueAt(): Millis {
     const s = this.#s
     // A user's command may hold up a healthy member for as long as its time limit allows.
-    if (!this.isSteady || !s.running || s.supervision !== undefined) return Infinity
-    if (!s.leading) return this.#backup.lastContactAt + PRIMARY_OVERDUE_MS
+    if (!this.isSteady || !s.role.running || s.supervision !== undefined) return Infinity
+    if (!s.role.leading) return this.#backup.lastContactAt + PRIMARY_OVERDUE_MS
     return (this.#replication.tail.oldest?.closedAt ?? Infinity) + BACKUP_OVERDUE_MS
   }
 
   /** The only member that keeps this replica waiting. */
   get #awaited(): NodeId | undefined {
     const s = this.#s
-    if (!s.leading) return s.primary === s.options.id ? undefined : s.primary
+    if (!s.role.leading) return s.role.primary === s.options.id ? undefined : s.role.primary
     return this.#replication.tail.bytes < BUSY_BYTES ? this.#replication.straggler : undefined
   }
 }

@@ -1,6 +1,14 @@
 // The view of a replica that the simulator's invariants use (PROTOCOL 8). Production code never reads it.
 import type { Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import type { ReplicaMeta } from './io.js'
+import type { Lease } from './lease.js'
+import type { Services } from './services.js'
+import { stateHash } from './writes/state-hash.js'
+
+type Needs = Pick<
+  Services,
+  'activity' | 'bytes' | 'disk' | 'due' | 'log' | 'options' | 'role' | 'scheduler' | 'state' | 'step' | 'time'
+>
 
 /** @internal A read-only view of a core for the simulator and tests. Production code never reads it. */
 export interface ReplicaView {
@@ -40,4 +48,61 @@ export interface ReplicaView {
   stateHash(): string
   /** Hash of the change log; equal at equal indexes. */
   changesHash(): string
+}
+
+export function viewOf(s: Needs, lease: Lease): ReplicaView {
+  return {
+    get meta() {
+      return s.role.meta
+    },
+    get nextIndex() {
+      return s.log.nextIndex
+    },
+    get durableIndex() {
+      return s.disk.durableIndex
+    },
+    get commitIndex() {
+      return s.role.commitIndex
+    },
+    get base() {
+      return s.log.base
+    },
+    get activated() {
+      return s.role.activated
+    },
+    get isPrimary() {
+      return s.role.leading && s.role.running
+    },
+    get elapsedMs() {
+      return s.time.elapsedMs
+    },
+    get draining() {
+      return s.role.draining
+    },
+    get members() {
+      return s.role.members
+    },
+    get sealed() {
+      return s.role.sealed
+    },
+    get appliedIndex() {
+      return s.log.nextIndex
+    },
+    get stateless() {
+      return s.state.stateless
+    },
+    get resting() {
+      return s.activity.quiescent
+    },
+    get isBehind() {
+      return s.due.isBehind
+    },
+    get forgottenTasks() {
+      return s.scheduler.forgotten
+    },
+    leaseValid: (now) => lease.holds(now),
+    epochAt: (index) => s.role.epochAt(index),
+    stateHash: () => stateHash(s),
+    changesHash: () => s.state.changes.hash(s.bytes),
+  }
 }

@@ -10,17 +10,18 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: `${CORE}/writes/primary.js`,
-        find: 'this.#s.leading && this.#s.running && !this.#s.draining;',
-        replace: 'this.#s.leading && this.#s.running;',
+        file: `${CORE}/writes/proposer.js`,
+        find: 'this.#s.role.leading && this.#s.role.running && !this.#s.role.draining;',
+        replace: 'this.#s.role.leading && this.#s.role.running;',
       },
       {
         file: `${CORE}/epochs/seal.js`,
         find: `this.promise(epoch);
         this.#answer(to, epoch, '');`,
-        replace: `Object.defineProperty(this.#s, 'meta', { value: { ...this.#s.meta, sealedFor: epoch }, configurable: true });
+        replace: `const { meta } = this.#s.role;
+        this.#s.role.meta = { ...meta, sealedFor: epoch };
         this.#answer(to, epoch, '');
-        delete this.#s.meta;`,
+        this.#s.role.meta = meta;`,
       },
     ],
     scenario: 'handed-over-under-load',
@@ -32,8 +33,8 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/epochs/drain.js`,
-        find: 's.leading && s.commitIndex === s.log.nextIndex',
-        replace: 's.leading',
+        find: 's.role.leading && s.role.commitIndex === s.log.nextIndex',
+        replace: 's.role.leading',
       },
     ],
     scenario: 'handed-over-under-load',
@@ -47,11 +48,11 @@ export const DRAIN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/epochs/drain.js`,
-        find: 'return s.now >= drain.until && !this.#namesOnly;',
-        replace: `if (s.now < drain.until) return false;
-        if (s.sealed && s.primary === s.options.id) {
-            s.meta.sealedFor = s.meta.epoch;
-            s.becomePrimary();
+        find: 'return s.step.now >= drain.until && !this.#namesOnly;',
+        replace: `if (s.step.now < drain.until) return false;
+        if (s.role.sealed && s.role.primary === s.options.id) {
+            s.role.meta.sealedFor = s.role.meta.epoch;
+            s.role.becomePrimary();
             this.#replication.begin(s.log.nextIndex);
         }
         return true;`,

@@ -9,20 +9,20 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/writes/machine-time.js',
-        find: 'return this.#s.leading;',
+        find: 'return this.#s.role.leading;',
         replace: 'return true;',
       },
       {
         file: 'replica/dist/core/writes/machine-time.js',
-        find: 'if (!s.leading || !s.running || s.draining)',
-        replace: 'if (!s.running || s.draining)',
+        find: 'if (!s.role.leading || !s.role.running || s.role.draining)',
+        replace: 'if (!s.role.running || s.role.draining)',
       },
       {
         file: 'replica/dist/core/writes/machine-time.js',
         find: 'this.#log.machineTick();',
         replace: `const s = this.#s;
-        if (s.leading) this.#log.machineTick();
-        else Array.from(s.applier.tick(s.log.nextIndex - 1, this.#log.elapsed()));`,
+        if (s.role.leading) this.#log.machineTick();
+        else Array.from(s.state.applier.tick(s.log.nextIndex - 1, s.time.elapsedMs));`,
       },
     ],
     scenario: 'keys-end-in-their-tick',
@@ -54,14 +54,14 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/writes/machine-time.js',
-        find: 'return s.now + Math.max(0, dueAt - this.#log.elapsed());',
+        find: 'return s.step.now + Math.max(0, dueAt - s.time.elapsedMs);',
         replace: `void dueAt;
-        return Math.max(s.now + Math.max(0, machineDueAt - this.#log.elapsed()), (this.lastAt ?? 0) + TICK_MS);`,
+        return Math.max(s.step.now + Math.max(0, machineDueAt - s.time.elapsedMs), (this.lastAt ?? 0) + TICK_MS);`,
       },
       {
         file: 'replica/dist/core/writes/machine-time.js',
-        find: 'this.#lastElapsed = this.#log.elapsed();',
-        replace: 'this.lastAt = this.#s.now;',
+        find: 'this.#lastElapsed = this.#s.time.elapsedMs;',
+        replace: 'this.lastAt = this.#s.step.now;',
       },
     ],
     scenario: 'primary-sleeps-past-a-ttl-and-leads-on',
@@ -98,7 +98,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'replica/dist/core/writes/primary.js',
+        file: 'replica/dist/core/writes/operations.js',
         find: 'late = stale && s.rules.readsTime?.(buffer, at + 4, next) === true;',
         replace: 'late = false;',
       },

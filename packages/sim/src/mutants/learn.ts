@@ -25,7 +25,7 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 5',
     edits: [
       {
-        file: 'replica/dist/core/shared.js',
+        file: 'replica/dist/core/epochs/lifecycle.js',
         find: 'recallState() {',
         replace: 'recallState() { return false;',
       },

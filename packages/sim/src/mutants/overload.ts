@@ -12,7 +12,13 @@ function mutant(name: string, scenario: string, file: string, find: string, repl
 }
 
 export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
-  mutant('primary admits a whole burst', BURST, ADMISSION, 'this.#window.space(this.#s.now, this.#inFlight)', '50_000'),
+  mutant(
+    'primary admits a whole burst',
+    BURST,
+    ADMISSION,
+    'this.#window.space(this.#s.step.now, this.#inFlight)',
+    '50_000',
+  ),
   mutant(
     'clients do not take turns',
     BURST,
@@ -29,7 +35,7 @@ export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
     'burst-is-applied-in-slices',
     ADMISSION,
     'this.#ports.completedIndex() + this.#ports.heldOperations()',
-    'this.#s.commitIndex',
+    'this.#s.role.commitIndex',
   ),
   mutant('clerk sheds a burst', BURST, SHEDDER, 'const begins = ', 'const begins = queued > 0 || '),
   mutant('clerk sheds no load', TEN_TIMES, SHEDDER, 'const begins = ', 'const begins = false && '),

@@ -30,10 +30,10 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/writes/replication.js`,
-        find: 's.commitUpTo(least);',
+        find: 's.role.commitUpTo(least);',
         replace: `const all = [s.disk.durableIndex, ...this.#backups.map((b) => b.durable)].sort((x, y) => y - x);
         least = all[Math.floor(all.length / 2)];
-        s.commitUpTo(least);`,
+        s.role.commitUpTo(least);`,
       },
     ],
     scenario: 'one-slow-disk-then-failover',
@@ -45,7 +45,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/reads/reads.js`,
-        find: 'const leased = this.#lease.valid(s.now);',
+        find: 'const leased = this.#lease.valid(s.step.now);',
         replace: 'const leased = true;',
       },
     ],
@@ -82,7 +82,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'no commit wait',
     rule: 'PROTOCOL 4 (c)',
-    edits: [{ file: `${CORE}/reads/reads.js`, find: 'if (s.commitIndex >= dep) {', replace: 'if (true) {' }],
+    edits: [{ file: `${CORE}/reads/reads.js`, find: 'if (s.role.commitIndex >= dep) {', replace: 'if (true) {' }],
     scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
@@ -107,11 +107,11 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/reads/reads.js`,
-        find: 'if (s.commitIndex >= dep) {',
+        find: 'if (s.role.commitIndex >= dep) {',
         replace: `const query = m.ops.buffer.slice(start, at).join();
             this.committed ??= new Map();
             const last = this.committed.get(query);
-            if (s.commitIndex >= dep) this.committed.set(query, ready.buffer.slice(head + 8, ready.length));
+            if (s.role.commitIndex >= dep) this.committed.set(query, ready.buffer.slice(head + 8, ready.length));
             else if (last !== undefined) {
                 ready.length = head;
                 const place = ready.grow(8);
@@ -121,7 +121,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
                 readyCount++;
                 continue;
             }
-            if (s.commitIndex >= dep) {`,
+            if (s.role.commitIndex >= dep) {`,
       },
     ],
     scenario: 'backup-does-not-hear-of-the-commit',
@@ -133,24 +133,28 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/reads/ping.js`,
-        find: 's.activated && !s.sealed && !s.reloading;',
-        replace: '!s.sealed && !s.reloading;',
+        find: 's.role.activated && !s.role.sealed && !s.role.reloading;',
+        replace: '!s.role.sealed && !s.role.reloading;',
       },
-      { file: `${CORE}/reads/ping.js`, find: 'if (!s.running)', replace: 'if (s.sealed || s.reloading)' },
       {
         file: `${CORE}/reads/ping.js`,
-        find: 'm.epoch !== s.meta.epoch || !s.isMember(from))',
-        replace: 'm.epoch !== s.meta.epoch)',
+        find: 'if (!s.role.running)',
+        replace: 'if (s.role.sealed || s.role.reloading)',
+      },
+      {
+        file: `${CORE}/reads/ping.js`,
+        find: 'm.epoch !== s.role.meta.epoch ||\n            !s.role.isMember(from))',
+        replace: 'm.epoch !== s.role.meta.epoch)',
       },
       {
         file: `${CORE}/reads/reads.js`,
-        find: 'if (!s.activated || !this.#stillChosen())',
+        find: 'if (!s.role.activated || !this.#stillChosen())',
         replace: 'if (!this.#stillChosen())',
       },
       {
         file: `${CORE}/epochs/install.js`,
-        find: 's.deactivate();',
-        replace: 's.deactivate(m.members.map((server) => server.id));',
+        find: 's.role.deactivate();',
+        replace: 's.role.deactivate(m.members.map((server) => server.id));',
       },
       { file: `${CORE}/epochs/epoch-state.js`, find: 'deactivate() {', replace: 'deactivate(members = []) {' },
       {
@@ -168,7 +172,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/epochs/membership.js`,
-        find: 's.commitUpTo(configuration.start);',
+        find: 's.role.commitUpTo(configuration.start);',
         replace: '',
       },
     ],
@@ -206,7 +210,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/writes/pending-replies.js`,
-        find: 'const committed = index < this.#s.commitIndex;',
+        find: 'const committed = index < this.#s.role.commitIndex;',
         replace: 'const committed = true;',
       },
     ],
@@ -263,8 +267,8 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 4 (b)',
     edits: [
       {
-        file: `${CORE}/shared.js`,
-        find: 'this.due.settle();\n        return this.#machine;',
+        file: `${CORE}/state/replicated-state.js`,
+        find: 'this.#due.settle();\n        return this.#machine;',
         replace: 'return this.#machine;',
       },
       {
@@ -317,7 +321,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
       },
       {
         file: `${CORE}/transfer/source.js`,
-        find: 'if (m.from > s.log.nextIndex || s.epochAt(m.from - 1) !== m.fromEpoch)',
+        find: 'if (m.from > s.log.nextIndex || s.role.epochAt(m.from - 1) !== m.fromEpoch)',
         replace: 'if (m.from > s.log.nextIndex)',
       },
     ],
@@ -340,7 +344,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'woken for parts that wait for the next core',
     rule: 'I10',
-    edits: [{ file: 'replica/dist/core/quiescence.js', find: ' || this.#s.reloading', replace: '' }],
+    edits: [{ file: 'replica/dist/core/quiescence.js', find: ' || this.#s.role.reloading', replace: '' }],
     scenario: 'slow-disk-cuts-the-tail-of-an-old-primary',
     seeds: 2,
   },

@@ -63,7 +63,7 @@ export const REST_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a request does not wake a quiescent replica',
     rule: 'PROTOCOL 2',
-    edits: [{ file: 'replica/dist/core/replica-node.js', find: 'this.#quiescence.onInput(input);', replace: '' }],
+    edits: [{ file: 'replica/dist/core/replica-node.js', find: 'this.#parts.quiescence.onInput(input);', replace: '' }],
     scenario: 'first-group-quiesces-and-is-read',
     seeds: 1,
   },

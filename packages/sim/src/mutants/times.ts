@@ -130,7 +130,7 @@ export const TIME_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/replica-node.js',
-        find: 's.clock.epoch > this.#timeKept.epoch',
+        find: 's.time.isSavedTimeObsolete',
         replace: 'false',
       },
     ],
@@ -155,7 +155,7 @@ export const TIME_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 3',
     edits: [
       {
-        file: 'replica/dist/core/replica-node.js',
+        file: 'replica/dist/core/dispatch/control-requests.js',
         find: "answer(outcome === 'confirmed')",
         replace: 'answer(false)',
       },

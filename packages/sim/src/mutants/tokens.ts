@@ -44,7 +44,7 @@ export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/access/questions.js`,
-        find: 'if (this.#lease.valid(s.now))',
+        find: 'if (this.#lease.valid(s.step.now))',
         replace: 'if (true)',
       },
     ],
@@ -87,7 +87,7 @@ export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
       {
         file: `${CORE}/access/token-requests.js`,
         find: 'this.#waiting.push({ index, ',
-        replace: `s.reply(connection, this.#answer(requestId, result));
+        replace: `s.step.reply(connection, this.#answer(requestId, result));
             this.#waiting.push({ index: Infinity, `,
       },
     ],

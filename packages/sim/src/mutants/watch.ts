@@ -61,7 +61,7 @@ export const WATCH_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/watches/watches.js',
-        find: 'else if (this.#lease.valid(s.now))',
+        find: 'else if (this.#lease.valid(s.step.now))',
         replace: 'else if (true)',
       },
     ],

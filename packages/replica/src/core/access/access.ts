@@ -5,19 +5,21 @@ import type { BytesPort, ConnectionId, Index, Millis, Scope } from '@coppice/pro
 import { Callers } from './callers.js'
 import { FREE } from './permit.js'
 import type { Permit, Refusal } from './permit.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { Allowed } from '../state/state-machine.js'
 import { hasExpired, isReplaced } from './token.js'
 import type { Token } from './token.js'
 
+type Needs = Pick<Services, 'bytes' | 'role' | 'state' | 'time'>
+
 export class Access {
   readonly callers = new Callers()
-  readonly #s: Shared
+  readonly #s: Needs
   /** Caches each token's permissions. A token is immutable, so an entry never becomes stale. */
   readonly #allowed = new WeakMap<Token, Allowed>()
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   /** Whether this caller must present an access token. */
@@ -37,8 +39,8 @@ export class Access {
   /** Like `permitOf`, but identifies the caller by the hash of a token secret instead of by a connection. */
   permitFor(hash: string, scope: Scope | null): Permit {
     if (hash === '') return refused(0, 'missing', NO_TOKEN)
-    const { group } = this.#s.meta
-    const token = this.#s.tokens.withHash(hash)
+    const { group } = this.#s.role.meta
+    const token = this.#s.state.tokens.withHash(hash)
     if (token === undefined) return refused(0, 'unknown', `the token is not known in group ${group}`)
     const refusal = this.#refusalOf(token, hash, scope)
     const dep = token.version + 1
@@ -49,12 +51,13 @@ export class Access {
   /** The log time at which this caller's token expires, or Infinity if no expiry is known here. */
   endOf(connection: ConnectionId): Millis {
     const caller = this.callers.of(connection)
-    return (caller?.kind === 'token' && this.#s.tokens.withHash(caller.hash)?.endsAtMs) || Infinity
+    return (caller?.kind === 'token' && this.#s.state.tokens.withHash(caller.hash)?.endsAtMs) || Infinity
   }
 
   /** The earliest time at which the token of any connected caller expires. */
   get nextEndMs(): Millis {
-    const { tokens, sureElapsedMs } = this.#s
+    const { tokens } = this.#s.state
+    const { sureElapsedMs } = this.#s.time
     let next = Infinity
     for (const hash of this.callers.hashes()) {
       const endsAtMs = tokens.withHash(hash)?.endsAtMs ?? Infinity
@@ -69,7 +72,7 @@ export class Access {
     if (token.revoked) return { why: 'revoked', message: `token ${id} was revoked` }
     if (isReplaced(token, hash))
       return { why: 'revoked', message: `this secret of token ${id} is no longer valid, because the token was rotated` }
-    if (token.endsAtMs !== null && hasExpired(token, this.#s.sureElapsedMs))
+    if (token.endsAtMs !== null && hasExpired(token, this.#s.time.sureElapsedMs))
       return { why: 'expired', message: `token ${id} has expired` }
     if (scope === null ? !scopes.includes('join') : scopes.includes(scope)) return undefined
     const needed = scope === null ? 'an access token, not a join token' : `the scope ${scope}`

@@ -3,8 +3,9 @@
 import type { ConfigToReplica, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Refusal } from './permit.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 type Verdict = Extract<ReplicaToConfig, { kind: 'access' }>
 type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>
 /** Receives the members' verdict on a token, or undefined if no member could decide. */
@@ -20,25 +21,25 @@ interface Open {
 }
 
 export class OtherMembers implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #open = new Map<number, Open>()
   #question = 0
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   ask(hash: string, scope: Question['scope'], onAnswer: Then): void {
     const s = this.#s
-    const members = (s.configuration?.members ?? []).filter((id) => id !== s.options.id)
+    const members = (s.role.configuration?.members ?? []).filter((id) => id !== s.options.id)
     if (members.length === 0) return onAnswer(undefined)
     // Start at a random number, so that a verdict on a question from before a restart is not mistaken for the answer to
     // a new question.
     if (this.#question === 0) this.#question = Math.floor(s.random() * 2 ** 32) * 2 ** 16
     const question = ++this.#question
-    this.#open.set(question, { onAnswer, until: s.now + TIMEOUT_MS, missing: new Set(members) })
+    this.#open.set(question, { onAnswer, until: s.step.now + TIMEOUT_MS, missing: new Set(members) })
     s.scheduler.activate(this)
-    for (const id of members) s.send(id, { kind: 'askAccess', group: s.meta.group, question, hash, scope })
+    for (const id of members) s.step.send(id, { kind: 'askAccess', group: s.role.meta.group, question, hash, scope })
   }
 
   onVerdict(from: NodeId, { question, verdict, why, message }: Verdict): void {
@@ -65,7 +66,7 @@ export class OtherMembers implements Task {
 
   tick(): void {
     for (const [question, { onAnswer: told, until }] of this.#open) {
-      if (until > this.#s.now) return
+      if (until > this.#s.step.now) return
       this.#open.delete(question)
       told(undefined)
     }

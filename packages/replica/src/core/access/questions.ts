@@ -6,10 +6,11 @@ import type { ConfigToReplica, ConnectionId, Index, NodeId, Scope } from '@coppi
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { OtherMembers } from './other-members.js'
 import type { Permit } from './permit.js'
 
+type Needs = Pick<Services, 'access' | 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 type Question = Extract<ConfigToReplica, { kind: 'askAccess' }>
 type Judged = Pick<Permit, 'refusal'>
 
@@ -24,17 +25,17 @@ interface Waiting {
 
 export class Questions implements Task {
   readonly members: OtherMembers
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   readonly #ping: Ping
   #waiting: Waiting[] = []
   #judged = 0
 
-  constructor(shared: Shared, lease: Lease, ping: Ping) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease, ping: Ping) {
+    this.#s = s
     this.#lease = lease
     this.#ping = ping
-    this.members = new OtherMembers(shared)
+    this.members = new OtherMembers(s)
   }
 
   /**
@@ -51,7 +52,7 @@ export class Questions implements Task {
       this.#judged--
       if (judged === undefined) unsure()
       else if (judged.refusal === undefined) served()
-      else s.reply(connection, { kind: 'denied', requestId, ...judged.refusal })
+      else s.step.reply(connection, { kind: 'denied', requestId, ...judged.refusal })
     }
     this.#judge(caller.hash, null, (judged) => {
       if (judged !== undefined) onJudged(judged)
@@ -63,7 +64,7 @@ export class Questions implements Task {
     this.#judge(hash, scope, (judged) => {
       const { why = null, message = '' } = judged?.refusal ?? {}
       const verdict = judged === undefined ? 'undecided' : judged.refusal === undefined ? 'allowed' : 'denied'
-      this.#s.send(from, { kind: 'access', group, question, verdict, why, message })
+      this.#s.step.send(from, { kind: 'access', group, question, verdict, why, message })
     })
   }
 
@@ -77,7 +78,7 @@ export class Questions implements Task {
    */
   settle(): void {
     if (this.#waiting.length === 0) return
-    const { commitIndex, running } = this.#s
+    const { commitIndex, running } = this.#s.role
     const waiting = this.#waiting
     this.#waiting = []
     for (const each of waiting) {
@@ -93,11 +94,11 @@ export class Questions implements Task {
     if (hash === '') return then(s.access.permitFor(hash, scope))
     const judge = (): void => {
       const permit = s.access.permitFor(hash, scope)
-      if (permit.dep <= s.commitIndex) return then(permit)
+      if (permit.dep <= s.role.commitIndex) return then(permit)
       this.#waiting.push({ dep: permit.dep, again: () => this.#judge(hash, scope, then) })
       s.scheduler.activate(this)
     }
-    if (this.#lease.valid(s.now)) judge()
+    if (this.#lease.valid(s.step.now)) judge()
     else this.#ping.join((outcome) => (outcome === 'confirmed' ? judge() : then(undefined)))
   }
 }

@@ -2,9 +2,9 @@
 // sent. A change is answered once it is committed. By then every member enforces the change, and this is sufficient
 // because only members serve clients.
 import type { ClientToReplica, ConnectionId, Index, Millis, ReplicaToClient, TokenChange } from '@coppice/protocol'
-import type { Primary } from '../writes/primary.js'
+import type { Proposer } from '../writes/proposer.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { ASKERS_LOG_FORMAT, TOKENS_LOG_FORMAT } from '../state/versions.js'
 import type { VersionSwitch } from '../writes/version-switch.js'
 import type { Refusal } from './permit.js'
@@ -12,6 +12,7 @@ import { infoOf } from './token.js'
 import { UNKNOWN_SECRET } from './token-table.js'
 import type { TokenResult } from './token-table.js'
 
+type Needs = Pick<Services, 'access' | 'role' | 'scheduler' | 'state' | 'step' | 'time' | 'versions'>
 type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
@@ -38,34 +39,34 @@ interface Waiting {
 }
 
 export class TokenRequests implements Task {
-  readonly #s: Shared
-  readonly #primary: Primary
+  readonly #s: Needs
+  readonly #proposer: Proposer
   readonly #switch: VersionSwitch
   /** Token changes that wait for the switch to a log format that supports tokens. */
   #held: Held[] = []
   /** Answers that wait for their commit. */
   #waiting: Waiting[] = []
 
-  constructor(shared: Shared, primary: Primary, versionSwitch: VersionSwitch) {
-    this.#s = shared
-    this.#primary = primary
+  constructor(s: Needs, proposer: Proposer, versionSwitch: VersionSwitch) {
+    this.#s = s
+    this.#proposer = proposer
     this.#switch = versionSwitch
   }
 
   onTokens(connection: ConnectionId, { requestId, change }: Request): void {
     const s = this.#s
-    if (!this.#primary.leads) return s.reply(connection, notLeading(requestId))
+    if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
     const refusal = this.#refusalOf(connection, change)
     if (refusal !== undefined) {
       const denied = { kind: 'denied', requestId, ...refusal } as const
-      return this.#primary.answerWhenSure(connection, denied)
+      return this.#proposer.answerWhenSure(connection, denied)
     }
-    if (change === null) return this.#primary.answerWhenSure(connection, this.#list(requestId))
+    if (change === null) return this.#proposer.answerWhenSure(connection, this.#list(requestId))
     // Unauthenticated clients can guess secrets, so an unknown secret must cause neither a log entry nor a change of
     // the log format.
-    if (change.kind === 'use' && s.tokens.withHash(change.hash) === undefined)
-      return this.#primary.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
-    this.#held.push({ connection, requestId, change, until: s.now + TIMEOUT_MS })
+    if (change.kind === 'use' && s.state.tokens.withHash(change.hash) === undefined)
+      return this.#proposer.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
+    this.#held.push({ connection, requestId, change, until: s.step.now + TIMEOUT_MS })
     s.scheduler.activate(this)
     // Request the newest log format that tokens will need, so that a single switch is enough if all members support
     // that format.
@@ -93,8 +94,8 @@ export class TokenRequests implements Task {
       for (const each of held) this.#goOn(each)
     }
     // Fail the waiting requests, because in another epoch their log indexes may hold different entries.
-    if (this.#waiting.length > 0 && (!s.activated || s.reloading)) {
-      for (const { connection, answer } of this.#waiting) s.reply(connection, notLeading(answer.requestId))
+    if (this.#waiting.length > 0 && (!s.role.activated || s.role.reloading)) {
+      for (const { connection, answer } of this.#waiting) s.step.reply(connection, notLeading(answer.requestId))
       this.#waiting = []
     }
   }
@@ -103,11 +104,11 @@ export class TokenRequests implements Task {
    * Sends the answers for token changes that are now committed. Called when the commit index has advanced, after all
    * other waiting replies have been sent.
    */
-  release(): void {
-    const { commitIndex } = this.#s
+  onCommitted(): void {
+    const { commitIndex } = this.#s.role
     while (this.#waiting.length > 0 && this.#waiting[0]!.index < commitIndex) {
       const { connection, answer } = this.#waiting.shift()!
-      this.#s.reply(connection, answer)
+      this.#s.step.reply(connection, answer)
     }
   }
 
@@ -129,23 +130,23 @@ export class TokenRequests implements Task {
   #goOn(held: Held): void {
     const s = this.#s
     const { connection, requestId, change, until } = held
-    if (!this.#primary.leads) return s.reply(connection, notLeading(requestId))
+    if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
     if (s.versions.logFormat >= TOKENS_LOG_FORMAT) {
-      const { index, result } = this.#primary.changeTokens(change)
+      const { index, result } = this.#proposer.changeTokens(change)
       this.#waiting.push({ index, connection, answer: this.#answer(requestId, result) })
-    } else if (s.now >= until || s.versions.next === undefined) {
-      s.reply(connection, this.#answer(requestId, { problem: this.#switch.whyNot }))
+    } else if (s.step.now >= until || s.versions.next === undefined) {
+      s.step.reply(connection, this.#answer(requestId, { problem: this.#switch.whyNot }))
     } else this.#held.push(held)
   }
 
   #answer(requestId: number, { problem, token, ordinal = 0 }: TokenResult): Answer {
-    const tokens = token === undefined ? [] : [infoOf(token, this.#s.elapsedMs)]
+    const tokens = token === undefined ? [] : [infoOf(token, this.#s.time.elapsedMs)]
     return { kind: 'tokensAnswer', requestId, result: { ok: problem === '', message: problem, tokens, ordinal } }
   }
 
   #list(requestId: number): Answer {
-    const { elapsedMs } = this.#s
-    const tokens = [...this.#s.tokens.all()].map((token) => infoOf(token, elapsedMs))
+    const { elapsedMs } = this.#s.time
+    const tokens = [...this.#s.state.tokens.all()].map((token) => infoOf(token, elapsedMs))
     return { kind: 'tokensAnswer', requestId, result: { ok: true, message: '', tokens, ordinal: 0 } }
   }
 }

@@ -3,25 +3,27 @@
 import type { ConnectionId, Millis } from '@coppice/protocol'
 import type { Reads } from '../reads/reads.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { Watches } from '../watches/watches.js'
+
+type Needs = Pick<Services, 'access' | 'scheduler' | 'state' | 'step' | 'time'>
 
 /** The minimum interval between expiry checks, in milliseconds. A backup's clock lags the log's time slightly. */
 const MIN_MS = 10
 
 export class TokenRevalidator implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #reads: Reads
   readonly #watches: Watches
   /** The number of token changes that have been processed. */
   #seen: number
   #checkAt: Millis = Infinity
 
-  constructor(shared: Shared, reads: Reads, watches: Watches) {
-    this.#s = shared
+  constructor(s: Needs, reads: Reads, watches: Watches) {
+    this.#s = s
     this.#reads = reads
     this.#watches = watches
-    this.#seen = shared.tokens.changes
+    this.#seen = s.state.tokens.changes
   }
 
   /**
@@ -45,19 +47,19 @@ export class TokenRevalidator implements Task {
   }
 
   tick(): void {
-    if (this.#s.now >= this.#checkAt) this.#check()
+    if (this.#s.step.now >= this.#checkAt) this.#check()
   }
 
   /** Called after each step. */
   settle(): void {
-    if (this.#seen !== this.#s.tokens.changes) this.#check()
+    if (this.#seen !== this.#s.state.tokens.changes) this.#check()
   }
 
   #check(): void {
     const s = this.#s
-    this.#seen = s.tokens.changes
+    this.#seen = s.state.tokens.changes
     this.#checkAt = Infinity
-    if (!s.access.callers.anyAsked || s.stateless) return
+    if (!s.access.callers.anyAsked || s.state.stateless) return
     this.#reads.recheck()
     this.#watches.recheck()
     this.#lookBefore(s.access.nextEndMs)
@@ -65,7 +67,8 @@ export class TokenRevalidator implements Task {
 
   #lookBefore(endMs: Millis): void {
     if (endMs === Infinity) return
-    const { now, sureElapsedMs } = this.#s
+    const { now } = this.#s.step
+    const { sureElapsedMs } = this.#s.time
     this.#checkAt = Math.min(this.#checkAt, now + Math.max(MIN_MS, endMs - sureElapsedMs))
   }
 }

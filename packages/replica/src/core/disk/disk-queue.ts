@@ -3,7 +3,10 @@
 import { assert, Recent } from '@coppice/protocol'
 import type { Durations, Index, Millis } from '@coppice/protocol'
 import { isBulk } from './disk-lanes.js'
-import type { DiskWrite, ReplicaEffect, ReplicaMeta } from '../io.js'
+import type { DiskWrite, ReplicaMeta } from '../io.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'role' | 'step'>
 
 interface PendingWrite {
   readonly token: number
@@ -27,7 +30,7 @@ export class DiskQueue {
   durableMeta: ReplicaMeta
   /** The durations of recent writes in the log's lane. */
   readonly recent = new Recent()
-  readonly #effects: ReplicaEffect[]
+  readonly #s: Needs
   readonly #took: Durations
   readonly #log: PendingWrite[] = []
   readonly #bulk: PendingWrite[] = []
@@ -35,18 +38,19 @@ export class DiskQueue {
   #bytes = 0
 
   /** `took` records the durations of writes in the log's lane. */
-  constructor(effects: ReplicaEffect[], durableIndex: Index, meta: ReplicaMeta, took: Durations) {
-    this.#effects = effects
+  constructor(s: Needs, durableIndex: Index, took: Durations) {
+    this.#s = s
     this.#took = took
     this.durableIndex = durableIndex
-    this.durableMeta = meta
+    this.durableMeta = s.role.meta
   }
 
   /**
    * Starts one atomic disk write. `durableTo` is the index after the last log entry in the write, or -1 if the write
    * has no entries. `then` runs once the write is durable.
    */
-  write(now: Millis, writes: readonly DiskWrite[], durableTo: Index, then?: () => void): void {
+  write(writes: readonly DiskWrite[], durableTo: Index, then?: () => void): void {
+    const { now, effects } = this.#s.step
     const token = this.#nextToken++
     let meta: ReplicaMeta | undefined
     let own = 0
@@ -58,7 +62,17 @@ export class DiskQueue {
     const callbacks = then === undefined ? [] : [then]
     const lane = isBulk(writes) ? this.#bulk : this.#log
     lane.push({ token, begunAt: now, durableTo, meta, own, bytes: this.#bytes, callbacks })
-    this.#effects.push({ kind: 'write', token, writes })
+    effects.push({ kind: 'write', token, writes })
+  }
+
+  /**
+   * Starts a write of the metadata. The change takes effect in memory immediately. This is safe because later writes
+   * reach the disk after this one.
+   */
+  writeMeta(change: Partial<ReplicaMeta>, then?: () => void): void {
+    const { role } = this.#s
+    role.updateMeta(change)
+    this.write([{ kind: 'meta', meta: role.meta }], -1, then)
   }
 
   /**
@@ -71,7 +85,8 @@ export class DiskQueue {
     else last.callbacks.push(then)
   }
 
-  onWritten(now: Millis, token: number): void {
+  onWritten(token: number): void {
+    const { now } = this.#s.step
     const lane = this.#bulk[0]?.token === token ? this.#bulk : this.#log
     const first = lane.shift()
     assert(

@@ -3,19 +3,20 @@
 import type { ConfigToReplica, Epoch } from '@coppice/protocol'
 import type { ClerkUpkeep } from '../writes/clerk-upkeep.js'
 import type { Membership } from './membership.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'access' | 'options' | 'role' | 'step'>
 type Announce = Extract<ConfigToReplica, { kind: 'announce' }>
 
 export class Announcement {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #membership: Membership
   readonly #upkeep: ClerkUpkeep
   /** The newest epoch that was announced. A repeated announcement is ignored. */
   #epoch: Epoch = 0
 
-  constructor(shared: Shared, membership: Membership, upkeep: ClerkUpkeep) {
-    this.#s = shared
+  constructor(s: Needs, membership: Membership, upkeep: ClerkUpkeep) {
+    this.#s = s
     this.#membership = membership
     this.#upkeep = upkeep
   }
@@ -23,15 +24,15 @@ export class Announcement {
   onAnnounce(m: Announce): void {
     const s = this.#s
     // The message is late, or belongs to an attempt that a newer one has superseded.
-    if (m.epoch <= this.#epoch || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
+    if (m.epoch <= this.#epoch || m.epoch <= s.role.meta.epoch || m.epoch < s.role.meta.sealedFor) return
     this.#epoch = m.epoch
     if (m.members.some(({ id }) => id === s.options.id)) for (const server of m.members) this.#membership.dial(server)
-    if (!s.leading || !s.running || m.prev !== s.meta.epoch) return
+    if (!s.role.leading || !s.role.running || m.prev !== s.role.meta.epoch) return
     const { epoch, members } = m
     for (const connection of this.#upkeep.connections) {
       // The announcement reveals server addresses, so only authorized callers get it.
       if (s.access.permitOf(connection).refusal === undefined)
-        s.reply(connection, { kind: 'announced', epoch, members })
+        s.step.reply(connection, { kind: 'announced', epoch, members })
     }
   }
 }

@@ -18,8 +18,9 @@ import type { Primary } from '../writes/primary.js'
 import type { Replication } from '../writes/replication.js'
 import type { Sealing } from './seal.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'log' | 'options' | 'role' | 'step'>
 type DrainMessage = Extract<ConfigToReplica, { kind: 'drain' }>
 type Held = { readonly connection: ConnectionId; readonly message: RequestsMessage | RegisterMessage | SkipMessage }
 
@@ -35,7 +36,7 @@ const MAX_HELD = 16_384
 const KEPT_UP_PART = 1 / 4
 
 export class Drain implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #primary: Primary
   readonly #replication: Replication
   readonly #sealing: Sealing
@@ -44,8 +45,8 @@ export class Drain implements Task {
   #held: Held[] = []
   #heldBytes = 0
 
-  constructor(shared: Shared, primary: Primary, replication: Replication, sealing: Sealing) {
-    this.#s = shared
+  constructor(s: Needs, primary: Primary, replication: Replication, sealing: Sealing) {
+    this.#s = s
     this.#primary = primary
     this.#replication = replication
     this.#sealing = sealing
@@ -55,22 +56,22 @@ export class Drain implements Task {
     const s = this.#s
     const target = m.members[0]?.id
     // The message is late: this store has entered that epoch, or has promised a later one.
-    if (target === undefined || m.epoch <= s.meta.epoch || m.epoch < s.meta.sealedFor) return
+    if (target === undefined || m.epoch <= s.role.meta.epoch || m.epoch < s.role.meta.sealedFor) return
     // The replica has already sealed itself for this epoch, so its earlier seal reply was lost or is still in flight.
     // Send the reply again.
-    if (s.sealed && m.epoch === s.meta.sealedFor && s.primary === s.options.id)
+    if (s.role.sealed && m.epoch === s.role.meta.sealedFor && s.role.primary === s.options.id)
       return this.#sealing.again(from, m.epoch)
-    const leads = s.leading && s.running && m.prev === s.meta.epoch
+    const leads = s.role.leading && s.role.running && m.prev === s.role.meta.epoch
     if (target !== s.options.id && !leads) return this.#send(from, m.epoch) // This replica admits no writes anyway.
-    const { failMs } = s.params
+    const { failMs } = s.role.params
     // The next primary (the target) gets a longer timeout. It holds requests until it becomes the primary, which takes
     // several messages and disk writes. Each of those messages extends the deadline.
-    const until = s.now + (target === s.options.id ? failMs : failMs * KEPT_UP_PART)
-    if (s.drain?.epoch === m.epoch) s.setDrain({ ...s.drain, until })
+    const until = s.step.now + (target === s.options.id ? failMs : failMs * KEPT_UP_PART)
+    if (s.role.drain?.epoch === m.epoch) s.role.setDrain({ ...s.role.drain, until })
     else {
       this.#end()
-      s.setDrain({ epoch: m.epoch, target, until })
-      s.event('draining', { for: m.epoch, target, nextIndex: s.log.nextIndex, commitIndex: s.commitIndex })
+      s.role.setDrain({ epoch: m.epoch, target, until })
+      s.step.event('draining', { for: m.epoch, target, nextIndex: s.log.nextIndex, commitIndex: s.role.commitIndex })
       if (leads) this.#replication.close()
     }
     if (leads) this.#asker = from
@@ -79,7 +80,7 @@ export class Drain implements Task {
 
   /** Handles RESUME, which ends the drain because the attempt to start `epoch` was abandoned. */
   onResume(epoch: Epoch): void {
-    if (this.#s.drain?.epoch === epoch) this.#end()
+    if (this.#s.role.drain?.epoch === epoch) this.#end()
   }
 
   /**
@@ -87,9 +88,11 @@ export class Drain implements Task {
    * running.
    */
   lengthen(epoch: Epoch): void {
-    const { drain, now, params, options } = this.#s
+    const { options } = this.#s
+    const { drain, params } = this.#s.role
+    const { now } = this.#s.step
     if (drain?.epoch === epoch && drain.target === options.id)
-      this.#s.setDrain({ ...drain, until: Math.max(drain.until, now + params.failMs) })
+      this.#s.role.setDrain({ ...drain, until: Math.max(drain.until, now + params.failMs) })
   }
 
   /**
@@ -98,13 +101,13 @@ export class Drain implements Task {
    */
   take({ connection, message }: Held): boolean {
     const s = this.#s
-    if (s.drain === undefined || s.drain.target !== s.options.id) return false
+    if (s.role.drain === undefined || s.role.drain.target !== s.options.id) return false
     // Only authorized callers may use the space for held requests.
     if (s.access.permitOf(connection).refusal !== undefined) return false
     const bytes = sizeOf(message)
     // R4: limit the memory for held requests. Rejecting a request is safe here, because it has no log index yet.
     if (this.#held.length >= MAX_HELD || this.#heldBytes + bytes > MAX_UNCOMMITTED_BYTES) {
-      s.reply(connection, overloaded(s, message))
+      s.step.reply(connection, overloaded(s, message))
       return true
     }
     this.#held.push({ connection, message: owned(message) })
@@ -118,11 +121,11 @@ export class Drain implements Task {
   }
 
   get isActive(): boolean {
-    return this.#s.drain !== undefined
+    return this.#s.role.drain !== undefined
   }
 
   get wakeAt(): Millis {
-    const { drain } = this.#s
+    const { drain } = this.#s.role
     return drain === undefined || this.#namesOnly ? Infinity : drain.until
   }
 
@@ -132,9 +135,9 @@ export class Drain implements Task {
    */
   settle(): void {
     const s = this.#s
-    const { drain } = s
+    const { drain } = s.role
     if (drain === undefined) return
-    if (this.#asker !== undefined && s.leading && s.commitIndex === s.log.nextIndex) {
+    if (this.#asker !== undefined && s.role.leading && s.role.commitIndex === s.log.nextIndex) {
       this.#sealing.drained(this.#asker, drain.epoch)
       this.#asker = undefined
     }
@@ -143,12 +146,12 @@ export class Drain implements Task {
 
   #over(drain: { readonly epoch: Epoch; readonly until: Millis }): boolean {
     const s = this.#s
-    if (s.reloading || s.meta.sealedFor > drain.epoch) return true
-    if (s.meta.epoch >= drain.epoch && s.leading) return true
+    if (s.role.reloading || s.role.meta.sealedFor > drain.epoch) return true
+    if (s.role.meta.epoch >= drain.epoch && s.role.leading) return true
     // The epoch is active, and this server is not about to become its primary.
-    const { epoch = 0, members = [] } = s.configuration ?? {}
-    if (epoch >= drain.epoch && (s.meta.epoch !== epoch || members[0] !== s.options.id)) return true
-    return s.now >= drain.until && !this.#namesOnly
+    const { epoch = 0, members = [] } = s.role.configuration ?? {}
+    if (epoch >= drain.epoch && (s.role.meta.epoch !== epoch || members[0] !== s.options.id)) return true
+    return s.step.now >= drain.until && !this.#namesOnly
   }
 
   /**
@@ -157,16 +160,16 @@ export class Drain implements Task {
    */
   get #namesOnly(): boolean {
     const s = this.#s
-    return s.sealed && s.drain?.target !== s.options.id
+    return s.role.sealed && s.role.drain?.target !== s.options.id
   }
 
   /** Admits the held requests in order if this server is the primary, and otherwise redirects their senders. */
   #end(): void {
     const s = this.#s
-    if (s.drain === undefined) return
-    s.event('drainEnded', { for: s.drain.epoch, held: this.#held.length, leads: s.leading })
+    if (s.role.drain === undefined) return
+    s.step.event('drainEnded', { for: s.role.drain.epoch, held: this.#held.length, leads: s.role.leading })
     const held = this.#held
-    s.endDrain()
+    s.role.endDrain()
     this.#asker = undefined
     this.#held = []
     this.#heldBytes = 0
@@ -179,6 +182,6 @@ export class Drain implements Task {
 
   #send(to: NodeId, epoch: Epoch): void {
     const s = this.#s
-    s.send(to, { kind: 'drained', group: s.meta.group, epoch, nextIndex: s.log.nextIndex })
+    s.step.send(to, { kind: 'drained', group: s.role.meta.group, epoch, nextIndex: s.log.nextIndex })
   }
 }

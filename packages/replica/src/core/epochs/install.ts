@@ -13,7 +13,12 @@ import { planDelta } from '../log/plan-delta.js'
 import type { DeltaPlan } from '../log/plan-delta.js'
 import type { Membership } from './membership.js'
 import type { Sealing } from './seal.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<
+  Services,
+  'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'step' | 'time' | 'versions'
+>
 
 export type EnterMessage = Extract<ConfigToReplica, { kind: 'enter' }>
 type EnterReply = Extract<ReplicaToConfig, { kind: 'enterReply' }>
@@ -27,7 +32,7 @@ interface Attempt {
 }
 
 export class Install {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #fetch: Fetch
   readonly #sealing: Sealing
   readonly #membership: Membership
@@ -41,7 +46,7 @@ export class Install {
   #how: EnterReply['how'] = 'none'
   #bytes = 0
 
-  constructor(s: Shared, fetch: Fetch, sealing: Sealing, membership: Membership, backup: Backup, lease: Lease) {
+  constructor(s: Needs, fetch: Fetch, sealing: Sealing, membership: Membership, backup: Backup, lease: Lease) {
     this.#s = s
     this.#fetch = fetch
     this.#sealing = sealing
@@ -52,7 +57,7 @@ export class Install {
 
   onEnter(from: NodeId, m: EnterMessage): void {
     const s = this.#s
-    const { epoch, checkpointId, sealedFor } = s.meta
+    const { epoch, checkpointId, sealedFor } = s.role.meta
     // The replica has already entered this epoch, so the message is a late duplicate. It is acknowledged only if it
     // names the same checkpoint (starting state).
     if (m.epoch === epoch) {
@@ -73,17 +78,17 @@ export class Install {
     const same = this.#attempt?.message.epoch === m.epoch && this.#attempt.message.checkpointId === m.checkpointId
     if (!same) this.#begin(from, m)
     // The ack is sent once the epoch is durable.
-    if (s.meta.epoch === m.epoch) return
+    if (s.role.meta.epoch === m.epoch) return
     const failure = this.#attempt!.failure
     if (failure !== '') return this.#answer(from, m, failure)
     // Report now that the replica is busy, because it may be about to rebuild its state, and it cannot send messages
     // while it does so.
-    s.send(from, { ...this.#reply(m), busy: true, how: this.#how, bytes: this.#fetch.bytes })
+    s.step.send(from, { ...this.#reply(m), busy: true, how: this.#how, bytes: this.#fetch.bytes })
   }
 
   /** Called on SEAL: a transfer for an older epoch is no longer needed. */
   overtaken(): void {
-    if (this.#attempt !== undefined && this.#attempt.message.epoch < this.#s.meta.sealedFor) this.abort()
+    if (this.#attempt !== undefined && this.#attempt.message.epoch < this.#s.role.meta.sealedFor) this.abort()
   }
 
   /** Stops the transfer. A repeated ENTER would start it again. */
@@ -100,8 +105,8 @@ export class Install {
     this.#sealing.freeze()
     if (m.time !== undefined) {
       const end = { epoch: epochAt(sourceLineage(m), m.start - 1), elapsedMs: s.log.elapsedMs }
-      s.clock.vouched(m.time.elapsedMs, m.time.wordMs, s.now, end, m.params.drift)
-      s.trueTime.receive(m.time.earliestMs, s.now, s.params.drift)
+      s.time.clock.vouched(m.time.elapsedMs, m.time.wordMs, s.step.now, end, m.params.drift)
+      s.time.trueTime.receive(m.time.earliestMs, s.step.now, s.role.params.drift)
     }
     // D2: the replica must durably promise the new epoch before it changes its log. If only the metadata changes, the
     // promise is part of that same write.
@@ -118,7 +123,7 @@ export class Install {
     const base = noDelta ? Infinity : Math.min(Infinity, ...m.sources.map((x) => x.base))
     return planDelta(
       { lineage: sourceLineage(m), next: m.start, base },
-      { lineage: s.meta.lineage, next: s.log.nextIndex, base: s.log.snapshotIndex, commit: s.commitIndex },
+      { lineage: s.role.meta.lineage, next: s.log.nextIndex, base: s.log.snapshotIndex, commit: s.role.commitIndex },
     )
   }
 
@@ -133,20 +138,23 @@ export class Install {
       case 'delta':
         return this.#bringLog(m, plan.d)
       case 'truncate+delta':
-        s.event('transferBegun', { how: 'truncate', from: s.log.nextIndex, to: plan.d })
-        s.updateMeta({ lineage: lineageBelow(s.meta.lineage, plan.d), cut: lowerCut(s.meta, m.prev, plan.d) })
-        s.write(
+        s.step.event('transferBegun', { how: 'truncate', from: s.log.nextIndex, to: plan.d })
+        s.role.updateMeta({
+          lineage: lineageBelow(s.role.meta.lineage, plan.d),
+          cut: lowerCut(s.role.meta, m.prev, plan.d),
+        })
+        s.disk.write(
           [
             { kind: 'cutSuffix', from: plan.d },
-            { kind: 'meta', meta: s.meta },
+            { kind: 'meta', meta: s.role.meta },
           ],
           -1,
         )
-        return s.reloadWhenDurable()
+        return s.lifecycle.reloadWhenDurable()
       case 'full':
         return this.#bringSnapshot(m, plan.why)
       case 'refuse':
-        s.event(plan.alarm ? 'dataLossSuspected' : 'transferRefused', { reason: plan.why, enter: m.epoch })
+        s.step.event(plan.alarm ? 'dataLossSuspected' : 'transferRefused', { reason: plan.why, enter: m.epoch })
         this.#attempt!.failure = plan.why
     }
   }
@@ -154,7 +162,7 @@ export class Install {
   #bringLog(m: EnterMessage, from: number): void {
     const s = this.#s
     const sources = m.sources.filter((x) => x.base <= from).map((x) => x.server.id)
-    s.event('transferBegun', { how: 'delta', from, to: m.start, source: sources[0] })
+    s.step.event('transferBegun', { how: 'delta', from, to: m.start, source: sources[0] })
     if (this.#how === 'none') this.#how = 'delta'
     this.#fetch.begin({
       what: 'log',
@@ -166,7 +174,7 @@ export class Install {
       rebuild: false,
       done: () => {
         this.#bytes += this.#fetch.bytes
-        s.event('transferDone', { how: 'delta', index: s.log.nextIndex, bytes: this.#fetch.bytes })
+        s.step.event('transferDone', { how: 'delta', index: s.log.nextIndex, bytes: this.#fetch.bytes })
         this.#advance()
       },
       failed: (reason, detail) => {
@@ -181,7 +189,7 @@ export class Install {
     const s = this.#s
     const sources = m.sources.map((x) => x.server.id).filter((id) => id !== s.options.id)
     if (sources.length === 0) return this.#fail('the request names no replica to copy the state from')
-    s.event('transferBegun', { how: 'full', reason: why, source: sources[0] })
+    s.step.event('transferBegun', { how: 'full', reason: why, source: sources[0] })
     this.#how = 'full'
     this.#fetch.begin({
       what: 'snapshot',
@@ -203,7 +211,7 @@ export class Install {
   }
 
   #fail(reason: string): void {
-    this.#s.event('transferRefused', { reason, enter: this.#attempt!.message.epoch })
+    this.#s.step.event('transferRefused', { reason, enter: this.#attempt!.message.epoch })
     this.#attempt!.failure = reason
   }
 
@@ -214,20 +222,20 @@ export class Install {
   #enter(m: EnterMessage, asker: NodeId): void {
     const s = this.#s
     // A newer promise may have been made during the transfer.
-    if (s.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('a newer epoch has started')
+    if (s.role.meta.sealedFor > m.epoch || s.log.nextIndex !== m.start) return this.#fail('a newer epoch has started')
     this.#attempt = undefined
     this.#lease.drop('this replica is entering a new epoch')
-    s.stopLeading()
-    s.deactivate()
+    s.lifecycle.stopLeading()
+    s.role.deactivate()
     this.#backup.expect(m.members[0]?.id ?? '')
     // The lineage lists the log's epochs with their start indexes. Epochs without entries are omitted, because they
     // would only lengthen that list with every reconfiguration.
     const lineage: Lineage = [...lineageBelow(sourceLineage(m), m.start), [m.epoch, m.start]]
     const { epoch, checkpointId, start } = m
     // The primary claims the epoch in the same write (PROTOCOL 2.7), which saves waiting clients one disk write.
-    const claim = m.members[0]?.id === s.options.id ? epoch : s.meta.claim
-    s.writeMeta({ epoch, checkpointId, start, sealedFor: epoch, lineage, claim }, () => {
-      s.event('entered', { how: this.#how, start, bytes: this.#bytes })
+    const claim = m.members[0]?.id === s.options.id ? epoch : s.role.meta.claim
+    s.disk.writeMeta({ epoch, checkpointId, start, sealedFor: epoch, lineage, claim }, () => {
+      s.step.event('entered', { how: this.#how, start, bytes: this.#bytes })
       this.#ack(asker, m)
     })
   }
@@ -235,13 +243,13 @@ export class Install {
   /** Sends the acknowledgement, which also requests a lease for the epoch that was entered. */
   #ack(to: NodeId, m: EnterMessage): void {
     const s = this.#s
-    if (s.meta.epoch !== m.epoch || s.meta.checkpointId !== m.checkpointId) return
+    if (s.role.meta.epoch !== m.epoch || s.role.meta.checkpointId !== m.checkpointId) return
     const nonce = m.params.leaseReads ? this.#lease.ask() : ''
-    s.send(to, { ...this.#reply(m), ok: true, how: this.#how, bytes: this.#bytes, nonce })
+    s.step.send(to, { ...this.#reply(m), ok: true, how: this.#how, bytes: this.#bytes, nonce })
   }
 
   #answer(to: NodeId, m: EnterMessage, reason: string): void {
-    this.#s.send(to, { ...this.#reply(m), reason })
+    this.#s.step.send(to, { ...this.#reply(m), reason })
   }
 
   #reply(m: EnterMessage): EnterReply {

@@ -7,13 +7,14 @@ import { lineageBelow } from '../log/lineage.js'
 import { refusalOfRestored } from '../restored.js'
 import { segmentStart } from '../log/plan-delta.js'
 import type { Membership } from './membership.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'step'>
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>
 type LearnReply = Extract<ReplicaToConfig, { kind: 'learnReply' }>
 
 export class Learning {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #fetch: Fetch
   readonly #membership: Membership
   readonly #install: Install
@@ -26,7 +27,7 @@ export class Learning {
   /** The source of the running fetch. */
   #source: NodeId | '' = ''
 
-  constructor(s: Shared, fetch: Fetch, membership: Membership, install: Install) {
+  constructor(s: Needs, fetch: Fetch, membership: Membership, install: Install) {
     this.#s = s
     this.#fetch = fetch
     this.#install = install
@@ -45,12 +46,12 @@ export class Learning {
       this.#bytes = installed ? s.log.snapshotBytes : 0
     }
     // A member of the named epoch, or of a later one, does not learn, because it gets its log from its primary.
-    if (s.meta.epoch >= m.epoch)
-      return this.#answer(from, m, 'failed', `this replica is already in epoch ${s.meta.epoch}`)
+    if (s.role.meta.epoch >= m.epoch)
+      return this.#answer(from, m, 'failed', `this replica is already in epoch ${s.role.meta.epoch}`)
     // The replica is processing an ENTER for a later epoch.
-    if (s.meta.sealedFor > m.epoch)
-      return this.#answer(from, m, 'failed', `this replica is sealed for epoch ${s.meta.sealedFor}`)
-    const refusal = refusalOfRestored(s.meta)
+    if (s.role.meta.sealedFor > m.epoch)
+      return this.#answer(from, m, 'failed', `this replica is sealed for epoch ${s.role.meta.sealedFor}`)
+    const refusal = refusalOfRestored(s.role.meta)
     if (refusal !== undefined) return this.#answer(from, m, 'failed', refusal)
     if (m.source.id === s.options.id)
       return this.#answer(from, m, 'failed', 'this replica cannot copy the state from itself')
@@ -65,9 +66,9 @@ export class Learning {
     if (this.#running && m.source.id !== this.#source && this.#fetch.isFruitless) this.stop()
     // If the state was discarded for a snapshot that never arrived, it must be reloaded first. The next LEARN then
     // continues with the reloaded state.
-    if (!this.#running && this.#state !== 'failed' && s.recallState()) return
+    if (!this.#running && this.#state !== 'failed' && s.lifecycle.recallState()) return
     if (this.#running) this.#fetch.alsoFrom(m.source.id)
-    else if (this.#state !== 'failed' && s.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
+    else if (this.#state !== 'failed' && s.role.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
     else if (this.#state !== 'failed') this.#bringLog(m.source.id)
     this.#answer(from, m, this.#state, this.#reason)
   }
@@ -103,11 +104,11 @@ export class Learning {
         else this.#fail(detail)
       },
     })
-    if (this.#bytes === 0) s.event('transferBegun', { how: 'learn', from: s.log.nextIndex, source })
+    if (this.#bytes === 0) s.step.event('transferBegun', { how: 'learn', from: s.log.nextIndex, source })
   }
 
   #bringSnapshot(source: NodeId): void {
-    const { meta, commitIndex } = this.#s
+    const { meta, commitIndex } = this.#s.role
     this.#running = true
     this.#source = source
     this.#how = 'full'
@@ -136,24 +137,24 @@ export class Learning {
    */
   #cutBack(): void {
     const s = this.#s
-    const to = Math.max(segmentStart(s.meta.lineage, s.log.nextIndex - 1), s.commitIndex)
+    const to = Math.max(segmentStart(s.role.meta.lineage, s.log.nextIndex - 1), s.role.commitIndex)
     if (to >= s.log.nextIndex) {
-      s.event('dataLossSuspected', {
+      s.step.event('dataLossSuspected', {
         reason: 'divergence below a committed index',
-        commitIndex: s.commitIndex,
+        commitIndex: s.role.commitIndex,
         index: to,
       })
       return this.#fail('divergence below a committed index: data loss suspected')
     }
-    s.updateMeta({ lineage: lineageBelow(s.meta.lineage, to), rewoundIn: s.meta.epoch })
-    s.write(
+    s.role.updateMeta({ lineage: lineageBelow(s.role.meta.lineage, to), rewoundIn: s.role.meta.epoch })
+    s.disk.write(
       [
         { kind: 'cutSuffix', from: to },
-        { kind: 'meta', meta: s.meta },
+        { kind: 'meta', meta: s.role.meta },
       ],
       -1,
     )
-    s.reloadWhenDurable()
+    s.lifecycle.reloadWhenDurable()
   }
 
   /** The prefix of the names of the snapshots that are fetched in this attempt. */
@@ -171,16 +172,16 @@ export class Learning {
   #fail(reason: string): void {
     this.#state = 'failed'
     this.#reason = reason
-    this.#s.event('transferRefused', { reason })
+    this.#s.step.event('transferRefused', { reason })
   }
 
   #answer(to: NodeId, m: LearnMessage, state: LearnReply['state'], reason: string): void {
-    const { group } = this.#s.meta
+    const { group } = this.#s.role.meta
     const { attempt } = m
     const running = this.#running ? this.#fetch.bytes : 0
     const how = this.#how === 'none' && running > 0 ? 'delta' : this.#how
     const { nextIndex } = this.#s.log
     const bytes = this.#bytes + running
-    this.#s.send(to, { kind: 'learnReply', group, attempt, state, reason, nextIndex, how, bytes })
+    this.#s.step.send(to, { kind: 'learnReply', group, attempt, state, reason, nextIndex, how, bytes })
   }
 }

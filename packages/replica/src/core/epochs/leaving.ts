@@ -2,35 +2,37 @@
 // (PROTOCOL 2). The group then does not have to wait for the failure detector.
 import type { Reporter } from '../report.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'options' | 'role' | 'step'>
 
 /** After this many unanswered reports, the server assumes that no config server is available and stops waiting. */
 const MAX_UNANSWERED = 8
 
 export class Leaving implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #reporter: Reporter
   #ended = false
 
-  constructor(shared: Shared, reporter: Reporter) {
-    this.#s = shared
+  constructor(s: Needs, reporter: Reporter) {
+    this.#s = s
     this.#reporter = reporter
   }
 
   get isActive(): boolean {
-    return this.#s.leaving && !this.#ended
+    return this.#s.role.leaving && !this.#ended
   }
 
   begin(): void {
     const s = this.#s
-    if (s.leaving) return
-    s.beginLeaving()
-    s.event('leaving', {})
+    if (s.role.leaving) return
+    s.role.beginLeaving()
+    s.step.event('leaving', {})
     this.#reporter.soon()
   }
 
   onMayLeave(): void {
-    if (this.#s.leaving) this.#end('the group no longer needs it')
+    if (this.#s.role.leaving) this.#end('the group no longer needs it')
   }
 
   /**
@@ -39,8 +41,8 @@ export class Leaving implements Task {
    */
   settle(): void {
     const s = this.#s
-    if (!s.leaving || this.#ended) return
-    const isMember = s.configuration?.members.includes(s.options.id) === true
+    if (!s.role.leaving || this.#ended) return
+    const isMember = s.role.configuration?.members.includes(s.options.id) === true
     if (!isMember) this.#end('it is not a member')
     else if (this.#reporter.unanswered > MAX_UNANSWERED) this.#end('no config server answers')
   }
@@ -48,6 +50,6 @@ export class Leaving implements Task {
   #end(reason: string): void {
     if (this.#ended) return
     this.#ended = true
-    this.#s.effects.push({ kind: 'left', reason })
+    this.#s.step.effects.push({ kind: 'left', reason })
   }
 }

@@ -8,10 +8,12 @@ import type { PendingReplies } from '../writes/pending-replies.js'
 import type { Primary } from '../writes/primary.js'
 import { movedMessage } from '../writes/replies.js'
 import type { Sealing } from './seal.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'counts' | 'disk' | 'options' | 'recovered' | 'role' | 'step'>
 
 export class Membership {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #primary: Primary
   readonly #backup: Backup
   readonly #lease: Lease
@@ -19,7 +21,7 @@ export class Membership {
   readonly #pending: PendingReplies
   readonly #addresses = new Map<NodeId, string>()
 
-  constructor(s: Shared, primary: Primary, backup: Backup, lease: Lease, sealing: Sealing, pending: PendingReplies) {
+  constructor(s: Needs, primary: Primary, backup: Backup, lease: Lease, sealing: Sealing, pending: PendingReplies) {
     this.#s = s
     this.#primary = primary
     this.#backup = backup
@@ -35,28 +37,28 @@ export class Membership {
   adopt(configuration: Configuration): void {
     const s = this.#s
     // Ignore a configuration that belongs to another group or cluster.
-    if (configuration.group !== s.meta.group) return
-    if (s.meta.clusterId !== '' && configuration.clusterId !== s.meta.clusterId) return
-    if (configuration.version < (s.configuration?.version ?? 0)) return
-    s.adoptConfiguration(configuration)
+    if (configuration.group !== s.role.meta.group) return
+    if (s.role.meta.clusterId !== '' && configuration.clusterId !== s.role.meta.clusterId) return
+    if (configuration.version < (s.role.configuration?.version ?? 0)) return
+    s.role.adoptConfiguration(configuration)
     for (const server of [...configuration.servers, ...configuration.configServers]) this.address(server)
     this.#keep(configuration)
-    if (configuration.epoch > s.meta.epoch) this.retire()
-    if (configuration.epoch === s.meta.epoch) this.#maybeActivate(configuration)
+    if (configuration.epoch > s.role.meta.epoch) this.retire()
+    if (configuration.epoch === s.role.meta.epoch) this.#maybeActivate(configuration)
   }
 
   /** Passes a server's address to the driver if it has changed. */
   address(server: { readonly id: NodeId; readonly address: string }): void {
     if (this.#addresses.get(server.id) === server.address) return
     this.#addresses.set(server.id, server.address)
-    this.#s.effects.push({ kind: 'address', id: server.id, address: server.address })
+    this.#s.step.effects.push({ kind: 'address', id: server.id, address: server.address })
   }
 
   /** Passes a server's address to the driver, and asks it to connect before there is a message to send. */
   dial({ id, address }: { readonly id: NodeId; readonly address: string }): void {
     if (id === this.#s.options.id) return
     this.#addresses.set(id, address)
-    this.#s.effects.push({ kind: 'address', id, address, dial: true })
+    this.#s.step.effects.push({ kind: 'address', id, address, dial: true })
   }
 
   /**
@@ -65,40 +67,40 @@ export class Membership {
    */
   #keep({ clusterId, configServers }: Configuration): void {
     const s = this.#s
-    if (s.meta.clusterId === '' || !isSame(s.meta.configServers ?? [], configServers))
-      s.writeMeta({ clusterId, configServers })
+    if (s.role.meta.clusterId === '' || !isSame(s.role.meta.configServers ?? [], configServers))
+      s.disk.writeMeta({ clusterId, configServers })
   }
 
   /** Called when a newer epoch is active. Ends this server's role, whatever it was. */
   retire(): void {
     const s = this.#s
-    if (!s.activated) return
+    if (!s.role.activated) return
     this.#sealing.freeze()
-    s.deactivate()
+    s.role.deactivate()
     this.#lease.drop('a newer epoch is active')
     // These clerks are waiting for entries whose outcome the new epoch decides. Redirect the clerks to the new primary
     // without rejecting any of their requests.
-    for (const connection of this.#pending.connections()) s.reply(connection, movedMessage(s, 'requests', 0, 0, 0))
+    for (const connection of this.#pending.connections()) s.step.reply(connection, movedMessage(s, 'requests', 0, 0, 0))
     this.#pending.clear()
   }
 
   #maybeActivate(configuration: Configuration): void {
     const s = this.#s
-    const { epoch, checkpointId } = s.meta
-    if (s.activated || epoch === 0 || s.disk.durableMeta.epoch !== epoch) return
+    const { epoch, checkpointId } = s.role.meta
+    if (s.role.activated || epoch === 0 || s.disk.durableMeta.epoch !== epoch) return
     // The checkpoint id identifies the state from which an epoch starts. If that id differs, the configuration does not
     // describe the epoch that this replica entered, even though the epoch number is the same.
     if (configuration.checkpointId !== checkpointId || !configuration.members.includes(s.options.id)) return
     const own = configuration.servers.find((x) => x.id === s.options.id)
-    if (own !== undefined && own.storeId !== s.meta.storeId) return
-    assert(configuration.start === s.meta.start, 'an epoch has one start')
+    if (own !== undefined && own.storeId !== s.role.meta.storeId) return
+    assert(configuration.start === s.role.meta.start, 'an epoch has one start')
     // If the current process entered the epoch, the log is still exactly as it was when the replica acknowledged ENTER.
     // If the replica has restarted since then, the primary must first check and accept the log.
-    s.activate(configuration.members, s.recovered.meta.epoch !== epoch)
-    s.commitUpTo(configuration.start) // C2: all entries before an active epoch's start are committed
-    s.event('activated', { epoch, members: configuration.members, start: configuration.start })
+    s.role.activate(configuration.members, s.recovered.meta.epoch !== epoch)
+    s.role.commitUpTo(configuration.start) // C2: all entries before an active epoch's start are committed
+    s.step.event('activated', { epoch, members: configuration.members, start: configuration.start })
     this.#backup.activated()
-    if (s.primary === s.options.id && !s.sealed) this.#primary.begin()
+    if (s.role.primary === s.options.id && !s.role.sealed) this.#primary.begin()
   }
 }
 

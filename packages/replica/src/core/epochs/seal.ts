@@ -6,21 +6,22 @@ import type { Backup } from '../writes/backup.js'
 import type { Lease } from '../lease.js'
 import type { Reads } from '../reads/reads.js'
 import type { Replication } from '../writes/replication.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { Snapshots } from '../transfer/snapshots.js'
 
+type Needs = Pick<Services, 'disk' | 'due' | 'lifecycle' | 'log' | 'options' | 'role' | 'step' | 'time' | 'versions'>
 type SealMessage = Extract<ConfigToReplica, { kind: 'seal' }>
 type RelinquishMessage = Extract<ConfigToReplica, { kind: 'relinquish' }>
 
 export class Sealing {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #replication: Replication
   readonly #backup: Backup
   readonly #reads: Reads
   readonly #lease: Lease
   readonly #snapshots: Snapshots
 
-  constructor(s: Shared, r: Replication, backup: Backup, reads: Reads, lease: Lease, snapshots: Snapshots) {
+  constructor(s: Needs, r: Replication, backup: Backup, reads: Reads, lease: Lease, snapshots: Snapshots) {
     this.#s = s
     this.#replication = r
     this.#backup = backup
@@ -31,10 +32,10 @@ export class Sealing {
 
   onSeal(from: NodeId, m: SealMessage): void {
     const s = this.#s
-    const { epoch, sealedFor } = s.meta
+    const { epoch, sealedFor } = s.role.meta
     // If a different store is registered under this server's id, the new epoch must never start from this store's log.
-    const registered = s.configuration?.servers.find((x) => x.id === s.options.id)
-    if (registered !== undefined && registered.storeId !== s.meta.storeId) {
+    const registered = s.role.configuration?.servers.find((x) => x.id === s.options.id)
+    if (registered !== undefined && registered.storeId !== s.role.meta.storeId) {
       return this.#answer(from, m.epoch, 'the data directory of this replica is not the one that was registered')
     }
     // The store has lost data: it does not remember an epoch of which it was a member.
@@ -58,7 +59,7 @@ export class Sealing {
     const frozen = s.log.nextIndex
     s.disk.whenDurable(() => {
       // If an ENTER has changed the log in the meantime, the answer would no longer describe the sealed log.
-      if (!s.reloading && s.log.nextIndex === frozen) this.#answer(to, epoch, '') // the seal is durable before it is answered
+      if (!s.role.reloading && s.log.nextIndex === frozen) this.#answer(to, epoch, '') // the seal is durable before it is answered
     })
   }
 
@@ -79,10 +80,10 @@ export class Sealing {
    */
   promise(epoch: Epoch): void {
     const s = this.#s
-    if (s.meta.sealedFor >= epoch) return
+    if (s.role.meta.sealedFor >= epoch) return
     this.freeze()
-    s.writeMeta({ sealedFor: epoch })
-    s.event('sealed', { sealedFor: epoch, nextIndex: s.log.nextIndex, commitIndex: s.commitIndex })
+    s.disk.writeMeta({ sealedFor: epoch })
+    s.step.event('sealed', { sealedFor: epoch, nextIndex: s.log.nextIndex, commitIndex: s.role.commitIndex })
   }
 
   /**
@@ -91,8 +92,8 @@ export class Sealing {
    */
   freeze(): void {
     const s = this.#s
-    if (s.leading) this.#replication.close() // Admitted entries must be in the log.
-    s.stopLeading()
+    if (s.role.leading) this.#replication.close() // Admitted entries must be in the log.
+    s.lifecycle.stopLeading()
     this.#replication.stop()
     this.#backup.clear()
     this.#snapshots.endEpoch()
@@ -104,19 +105,20 @@ export class Sealing {
    */
   onRelinquish(from: NodeId, m: RelinquishMessage): void {
     this.#lease.relinquish(m.epoch)
-    this.#s.send(from, { kind: 'relinquished', group: this.#s.meta.group, epoch: m.epoch })
+    this.#s.step.send(from, { kind: 'relinquished', group: this.#s.role.meta.group, epoch: m.epoch })
   }
 
   #answer(to: NodeId, epoch: Epoch, reason: string): void {
     const s = this.#s
-    const { group, lineage, sealedFor, cut } = s.meta
+    const { group, lineage, sealedFor, cut } = s.role.meta
     // Do not send a successful seal reply if the replica has meanwhile entered `epoch` or promised a newer one.
-    if (reason === '' && (s.meta.epoch >= epoch || sealedFor !== epoch)) return
+    if (reason === '' && (s.role.meta.epoch >= epoch || sealedFor !== epoch)) return
     const { nextIndex, base } = s.log
     s.due.settleVersion()
-    const { commitIndex, versions } = s
+    const { versions } = s
+    const { commitIndex } = s.role
     const own = {
-      ownEpoch: s.meta.epoch,
+      ownEpoch: s.role.meta.epoch,
       sealedFor,
       nextIndex,
       base,
@@ -125,16 +127,25 @@ export class Sealing {
       ...(cut === undefined ? {} : { cut }),
     }
     const time = this.#time()
-    s.send(to, { kind: 'sealReply', group, epoch, ok: reason === '', reason, ...own, digest: versions.current, time })
+    s.step.send(to, {
+      kind: 'sealReply',
+      group,
+      epoch,
+      ok: reason === '',
+      reason,
+      ...own,
+      digest: versions.current,
+      time,
+    })
   }
 
   /** Estimates the log's time. That time continues to advance even though the group has no primary from now on. */
   #time(): MemberTime {
     const s = this.#s
-    const { sure, sureWord, kept, keptWord } = s.logTimes
-    const { earliestMs } = s
+    const { sure, sureWord, kept, keptWord } = s.time.logTimes
+    const { earliestMs } = s.time
     return {
-      epoch: s.clock.epoch,
+      epoch: s.time.clock.epoch,
       sureMs: Math.floor(sure),
       sureWordMs: Math.floor(sureWord),
       keptMs: Math.floor(kept),

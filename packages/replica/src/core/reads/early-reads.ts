@@ -3,7 +3,9 @@
 // were rejected instead, the clerk would retry at another member, be rejected there too, and then back off.
 import type { ConnectionId, Millis, ReadsMessage } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'recovered' | 'role' | 'step'>
 
 /**
  * The longest time that a read waits for the next epoch, in milliseconds. A limit is needed because the next epoch may
@@ -24,13 +26,13 @@ export interface EarlyRead {
 }
 
 export class EarlyReads {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   #reads: EarlyRead[] = []
   #until: Millis = Infinity
 
-  constructor(shared: Shared, lease: Lease) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease) {
+    this.#s = s
     this.#lease = lease
   }
 
@@ -44,7 +46,7 @@ export class EarlyReads {
   }
 
   add(read: EarlyRead): void {
-    if (this.#reads.length === 0) this.#until = this.#s.now + TIMEOUT_MS
+    if (this.#reads.length === 0) this.#until = this.#s.step.now + TIMEOUT_MS
     this.#reads.push(read)
   }
 
@@ -52,9 +54,9 @@ export class EarlyReads {
   take(): readonly EarlyRead[] {
     if (this.#reads.length === 0) return this.#reads
     const s = this.#s
-    if (s.running && s.params.leaseReads) this.#until = Math.min(this.#until, s.now + GRANT_MS)
-    else if (!this.#isBetween) this.#until = s.now
-    if (s.now < this.#until && !this.#lease.valid(s.now)) return []
+    if (s.role.running && s.role.params.leaseReads) this.#until = Math.min(this.#until, s.step.now + GRANT_MS)
+    else if (!this.#isBetween) this.#until = s.step.now
+    if (s.step.now < this.#until && !this.#lease.valid(s.step.now)) return []
     const reads = this.#reads
     this.#reads = []
     return reads
@@ -72,7 +74,8 @@ export class EarlyReads {
    * active.
    */
   get #isBetween(): boolean {
-    const { running, reloading, meta, recovered, configuration } = this.#s
+    const { recovered } = this.#s
+    const { running, reloading, meta, configuration } = this.#s.role
     if (running || reloading) return false
     // Wait only if the current process made the promise or entered the epoch. A promise or epoch that was read from the
     // disk after a restart may be arbitrarily old.

@@ -3,7 +3,9 @@
 // request arrived. Requests share rounds: a request that arrives during one round waits for the next.
 import type { Millis, NodeId, PingMessage, PongMessage, Sender } from '@coppice/protocol'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 
 /** A round that lacks an answer is abandoned after this many milliseconds. */
 const ROUND_MS = 250
@@ -17,7 +19,7 @@ export type PingOutcome = 'confirmed' | 'refused' | 'timeout'
 type Waiting = (outcome: PingOutcome) => void
 
 export class Ping implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   /**
    * The number of the round. It is unique across restarts, because a pong to a ping from before a restart must not
    * count.
@@ -28,9 +30,9 @@ export class Ping implements Task {
   #deadline: Millis = Infinity
   #next: Waiting[] = []
 
-  constructor(shared: Shared) {
-    this.#s = shared
-    this.#round = Math.floor(shared.random() * 2 ** 32) * 2 ** 20
+  constructor(s: Needs) {
+    this.#s = s
+    this.#round = Math.floor(s.random() * 2 ** 32) * 2 ** 20
   }
 
   /** Joins the next round, which begins after this moment. */
@@ -41,15 +43,21 @@ export class Ping implements Task {
 
   onPing(from: Sender, m: PingMessage): void {
     const s = this.#s
-    const known = s.isMember(from) || (!s.activated && m.epoch === s.meta.epoch)
+    const known = s.role.isMember(from) || (!s.role.activated && m.epoch === s.role.meta.epoch)
     if (!known) return
-    const ok = m.epoch === s.meta.epoch && s.activated && !s.sealed && !s.reloading // A ping counts only in an epoch that is known to be active.
-    s.send(from.id, { kind: 'pong', epoch: m.epoch, round: m.round, ok })
+    const ok = m.epoch === s.role.meta.epoch && s.role.activated && !s.role.sealed && !s.role.reloading // A ping counts only in an epoch that is known to be active.
+    s.step.send(from.id, { kind: 'pong', epoch: m.epoch, round: m.round, ok })
   }
 
   onPong(from: Sender, m: PongMessage): void {
     const s = this.#s
-    if (this.#running === undefined || m.round !== this.#round || m.epoch !== s.meta.epoch || !s.isMember(from)) return
+    if (
+      this.#running === undefined ||
+      m.round !== this.#round ||
+      m.epoch !== s.role.meta.epoch ||
+      !s.role.isMember(from)
+    )
+      return
     if (!m.ok) return this.#end('refused')
     this.#missing.delete(from.id)
     if (this.#missing.size === 0) this.#end('confirmed')
@@ -64,7 +72,7 @@ export class Ping implements Task {
   }
 
   tick(): void {
-    if (this.#s.now >= this.#deadline) this.#end('timeout')
+    if (this.#s.step.now >= this.#deadline) this.#end('timeout')
   }
 
   /** Fails the running ping round and the next one, because this replica's epoch has ended. */
@@ -81,11 +89,11 @@ export class Ping implements Task {
     this.#running = this.#next
     this.#next = []
     this.#round++
-    this.#missing = new Set(s.members.filter((id) => id !== s.options.id))
-    this.#deadline = s.now + ROUND_MS
+    this.#missing = new Set(s.role.members.filter((id) => id !== s.options.id))
+    this.#deadline = s.step.now + ROUND_MS
     s.scheduler.activate(this)
-    if (!s.running) return this.#end('refused')
-    for (const to of this.#missing) s.send(to, { kind: 'ping', epoch: s.meta.epoch, round: this.#round })
+    if (!s.role.running) return this.#end('refused')
+    for (const to of this.#missing) s.step.send(to, { kind: 'ping', epoch: s.role.meta.epoch, round: this.#round })
     if (this.#missing.size === 0) this.#end('confirmed')
   }
 

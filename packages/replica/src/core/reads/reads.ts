@@ -23,11 +23,30 @@ import type { Lease } from '../lease.js'
 import { EarlyReads } from './early-reads.js'
 import { Ping } from './ping.js'
 import type { PingOutcome } from './ping.js'
-import type { Primary } from '../writes/primary.js'
+import type { DivergenceCheck } from '../writes/divergence.js'
+import type { Proposer } from '../writes/proposer.js'
 import { refusedMessage } from '../writes/replies.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { LogPosition } from '../state/state-machine.js'
+
+type Needs = Pick<
+  Services,
+  | 'access'
+  | 'counts'
+  | 'due'
+  | 'log'
+  | 'options'
+  | 'random'
+  | 'recovered'
+  | 'role'
+  | 'rules'
+  | 'scheduler'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'time'
+>
 
 /**
  * A tick (a log entry that records the passage of time) counts as missing when it is this many milliseconds late. Some
@@ -65,9 +84,10 @@ interface Waiting extends Answers {
 }
 
 export class Reads implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
-  readonly #primary: Primary
+  readonly #proposer: Pick<Proposer, 'barrier'>
+  readonly #divergence: Pick<DivergenceCheck, 'isDiverged'>
   readonly #backlog: Backlog
   readonly ping: Ping
   readonly #early: EarlyReads
@@ -84,45 +104,47 @@ export class Reads implements Task {
    */
   #currentAt: Millis = -Infinity
 
-  constructor(shared: Shared, lease: Lease, primary: Primary, backlog: Backlog) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease, proposer: Proposer, backlog: Backlog, divergence: DivergenceCheck) {
+    this.#s = s
     this.#lease = lease
-    this.#primary = primary
+    this.#proposer = proposer
+    this.#divergence = divergence
     this.#backlog = backlog
-    this.ping = new Ping(shared)
-    this.#early = new EarlyReads(shared, lease)
+    this.ping = new Ping(s)
+    this.#early = new EarlyReads(s, lease)
     this.#position = {
       get nextIndex() {
-        return shared.log.nextIndex
+        return s.log.nextIndex
       },
       get elapsedMs() {
-        return shared.sureElapsedMs
+        return s.time.sureElapsedMs
       },
     }
   }
 
   onReads(connection: ConnectionId, m: ReadsMessage): void {
-    this.#ask(connection, m, this.#s.now, true)
+    this.#ask(connection, m, this.#s.step.now, true)
   }
 
   #ask(connection: ConnectionId, m: ReadsMessage, askedAt: Millis, mayWait: boolean): void {
     const s = this.#s
     // The clerk has seen entries that this replica does not have. Refusing the read preserves read-your-writes even if
     // the clock assumption A1 is violated.
-    if (m.minEpoch > s.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
-    if (s.reloading) return this.#refuse(connection, m, 'retry')
+    if (m.minEpoch > s.role.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
+    if (s.role.reloading) return this.#refuse(connection, m, 'retry')
     // The replica's state was discarded or has diverged, so the client must ask another member.
-    if (s.stateless || s.isDiverged) return this.#refuse(connection, m, 'moved')
-    const leased = this.#lease.valid(s.now) // (a) the clock is read after the request arrived
-    if (leased) this.#currentAt = s.now
+    if (s.state.stateless || this.#divergence.isDiverged) return this.#refuse(connection, m, 'moved')
+    const leased = this.#lease.valid(s.step.now) // (a) the clock is read after the request arrived
+    if (leased) this.#currentAt = s.step.now
     // PROTOCOL 10: if the caller uses a token, a stale read needs a lease or a ping round like any other read.
     // Otherwise this replica might not know that the token has been revoked.
-    if (m.stale && !s.access.asks(connection)) return this.#answer(connection, m, leased ? 0 : s.now - this.#currentAt)
+    if (m.stale && !s.access.asks(connection))
+      return this.#answer(connection, m, leased ? 0 : s.step.now - this.#currentAt)
     if (leased) return this.#answer(connection, m, 0, 0, askedAt)
     if (mayWait && this.#early.wait) return this.#waitForEpoch(connection, m, askedAt)
     // The replica is sealed and has no lease. Only the next epoch can show which replicas are current.
-    if (s.activated && s.sealed) return this.#refuse(connection, m, 'retry')
-    if (!s.activated || !this.#stillChosen()) return this.#refuse(connection, m, 'moved')
+    if (s.role.activated && s.role.sealed) return this.#refuse(connection, m, 'retry')
+    if (!s.role.activated || !this.#stillChosen()) return this.#refuse(connection, m, 'moved')
     const own = this.#keep(connection, m)
     if (own !== undefined) this.ping.join((outcome) => this.#onRound(outcome, connection, own, askedAt))
   }
@@ -163,9 +185,9 @@ export class Reads implements Task {
   }
 
   /** The commit index has advanced, so the answers that waited for it are sent. */
-  release(): void {
+  onCommitted(): void {
     if (this.#waiting.length === 0) return
-    const { commitIndex } = this.#s
+    const { commitIndex } = this.#s.role
     const waiting = this.#waiting
     let kept = 0
     for (const w of waiting) {
@@ -216,7 +238,7 @@ export class Reads implements Task {
   }
 
   tick(): void {
-    const { now } = this.#s
+    const { now } = this.#s.step
     if (this.#waiting.length === 0 || this.#waiting[0]!.deadline > now) return
     const late = this.#waiting.filter((w) => w.deadline <= now)
     this.#waiting = this.#waiting.filter((w) => w.deadline > now)
@@ -231,22 +253,28 @@ export class Reads implements Task {
     const s = this.#s
     this.#drop(message)
     if (outcome === 'confirmed') {
-      this.#currentAt = s.now
+      this.#currentAt = s.step.now
       return this.#answer(connection, message, 0, 0, askedAt)
     }
     // This replica or another one is sealed, so the epoch is ending.
-    if (outcome === 'refused' || !s.running) return this.#refuse(connection, message, 'retry')
+    if (outcome === 'refused' || !s.role.running) return this.#refuse(connection, message, 'retry')
     // An empty request only checks whether reads are served, which does not justify a log entry.
     if (message.count === 0) return this.#refuse(connection, message, 'retry')
     // Confirm the epoch through the log instead, by appending a barrier (an entry with no effect). Once the barrier is
     // committed, it proves that this epoch was still running when the barrier was appended.
-    const barrier = this.#primary.barrier()
+    const barrier = this.#proposer.barrier()
     if (barrier !== undefined) return this.#answer(connection, message, 0, barrier + 1, askedAt)
     // Only the primary can confirm the epoch by appending a log entry, so redirect the client.
     this.#refuse(connection, message, 'moved')
   }
 
-  #answer(connection: ConnectionId, m: ReadsMessage, ageMs: Millis, proof: Index = 0, askedAt = this.#s.now): void {
+  #answer(
+    connection: ConnectionId,
+    m: ReadsMessage,
+    ageMs: Millis,
+    proof: Index = 0,
+    askedAt = this.#s.step.now,
+  ): void {
     const { access, due } = this.#s
     const permit = access.permitOf(connection)
     const atLeast = Math.max(proof, permit.dep)
@@ -271,7 +299,7 @@ export class Reads implements Task {
     askedAt: Millis,
   ): Job {
     const s = this.#s
-    const { epoch } = s.meta
+    const { epoch } = s.role.meta
     const { firstReadId } = m
     const stateEnd = s.log.nextIndex
     const ready = this.#ready
@@ -287,21 +315,28 @@ export class Reads implements Task {
     const sendReady = (): void => {
       const answers = taken(ready)
       // The answers are also valid at the commit index, so a watch can continue from that index without a gap.
-      const minIndex = Math.max(readyDep, Math.min(s.commitIndex, stateEnd))
+      const minIndex = Math.max(readyDep, Math.min(s.role.commitIndex, stateEnd))
       this.#send({ connection, firstReadId, count: readyCount, epoch, minIndex, ageMs, askedAt, answers })
       ready.reset()
       readyCount = readyDep = 0
     }
     const keepLater = (): void => {
       const some = { connection, firstReadId, count: offsets.length, epoch, minIndex: laterDep, offsets }
-      this.#wait({ ...some, ageMs, askedAt, answers: taken(later), dep: laterDep, deadline: s.now + s.params.failMs })
+      this.#wait({
+        ...some,
+        ageMs,
+        askedAt,
+        answers: taken(later),
+        dep: laterDep,
+        deadline: s.step.now + s.role.params.failMs,
+      })
       later.reset()
       offsets = []
       laterDep = 0
     }
-    const { machine } = s
+    const { machine } = s.state
     const { slicing } = machine
-    const overdueAt = m.stale ? undefined : s.overdueAt(OVERDUE_MS)
+    const overdueAt = m.stale ? undefined : s.time.overdueAt(OVERDUE_MS)
     let at = m.ops.start
     let hasPaused = false
     s.supervision?.expectQueries(m.ops)
@@ -310,7 +345,7 @@ export class Reads implements Task {
       // One message with many small queries can request more data than fits in memory. Reject the remaining queries,
       // which the client then retries.
       if (bytes > MAX_MESSAGE_BYTES) {
-        s.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'overloaded'))
+        s.step.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'overloaded'))
         break
       }
       // The remaining queries wait for a later slice. During a pause, the log may have grown beyond the state.
@@ -353,16 +388,16 @@ export class Reads implements Task {
         }
       }
       // The epoch has ended during a long query, so its entries may never be committed.
-      if (s.meta.epoch !== epoch || s.reloading) {
+      if (s.role.meta.epoch !== epoch || s.role.reloading) {
         ready.length = head
-        s.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'retry'))
+        s.step.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'retry'))
         break
       }
       writeU32(ready.buffer, head, i)
       writeU32(ready.buffer, head + 4, ready.length - head - 8)
       bytes += ready.length - head
       const dep = Math.max(1 + version, atLeast) // dep = 1 + version: the entry itself must be committed
-      if (s.commitIndex >= dep) {
+      if (s.role.commitIndex >= dep) {
         readyCount++
         if (dep > readyDep) readyDep = dep
         // Send the answers so far, which keeps each message far below the connection's size limit.
@@ -386,7 +421,7 @@ export class Reads implements Task {
    * tells the client to retry instead.
    */
   #wait(w: Waiting): void {
-    if (this.#s.sealed) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
+    if (this.#s.role.sealed) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'retry')
     if (this.#full(w.count)) return this.#refuseSome(w.connection, w.firstReadId, w.offsets, 'overloaded')
     this.#waitingReads += w.count
     this.#waitingBytes += w.answers.length
@@ -396,11 +431,12 @@ export class Reads implements Task {
 
   #send(a: Answers): void {
     const { connection, firstReadId, count, epoch, minIndex, ageMs, askedAt, answers } = a
-    const { counts, now } = this.#s
+    const { counts } = this.#s
+    const { now } = this.#s.step
     counts.ended('read', 'ok', count)
     counts.reads.add(now - askedAt, count)
     const replies = { buffer: answers, start: 0, end: answers.length }
-    this.#s.reply(connection, { kind: 'readReplies', firstReadId, count, epoch, minIndex, ageMs, replies })
+    this.#s.step.reply(connection, { kind: 'readReplies', firstReadId, count, epoch, minIndex, ageMs, replies })
   }
 
   #giveUp(w: Waiting): void {
@@ -419,11 +455,11 @@ export class Reads implements Task {
 
   /** Whether this replica's epoch is still the newest one that it knows of. */
   #stillChosen(): boolean {
-    return (this.#s.configuration?.epoch ?? 0) <= this.#s.meta.epoch
+    return (this.#s.role.configuration?.epoch ?? 0) <= this.#s.role.meta.epoch
   }
 
   #refuse(connection: ConnectionId, m: ReadsMessage, reason: RefusalReason): void {
-    this.#s.reply(connection, refusedMessage(this.#s, 'reads', 0, m.firstReadId, m.count, reason))
+    this.#s.step.reply(connection, refusedMessage(this.#s, 'reads', 0, m.firstReadId, m.count, reason))
   }
 
   #refuseOne(
@@ -433,14 +469,14 @@ export class Reads implements Task {
     reason: 'invalid' | 'denied',
     problem: string,
   ): void {
-    this.#s.reply(connection, refusedMessage(this.#s, 'reads', 0, m.firstReadId + offset, 1, reason, problem))
+    this.#s.step.reply(connection, refusedMessage(this.#s, 'reads', 0, m.firstReadId + offset, 1, reason, problem))
   }
 
   /** A denial that depends on an uncommitted entry may be undone, so the client is told to retry instead. */
   #deny(connection: ConnectionId, m: ReadsMessage, refusal: Refusal, dep: Index): void {
     const s = this.#s
-    if (dep > s.commitIndex) return this.#refuse(connection, m, 'retry')
-    s.reply(connection, refusedMessage(s, 'reads', 0, m.firstReadId, m.count, 'denied', refusal.message))
+    if (dep > s.role.commitIndex) return this.#refuse(connection, m, 'retry')
+    s.step.reply(connection, refusedMessage(s, 'reads', 0, m.firstReadId, m.count, 'denied', refusal.message))
   }
 
   /** Rejects the reads at `offsets`, with one message for each range of adjacent offsets. */
@@ -448,7 +484,7 @@ export class Reads implements Task {
     for (let i = 0; i < offsets.length;) {
       let n = 1
       while (i + n < offsets.length && offsets[i + n] === offsets[i]! + n) n++
-      this.#s.reply(connection, refusedMessage(this.#s, 'reads', 0, firstReadId + offsets[i]!, n, reason))
+      this.#s.step.reply(connection, refusedMessage(this.#s, 'reads', 0, firstReadId + offsets[i]!, n, reason))
       i += n
     }
   }

@@ -19,10 +19,27 @@ import { checkedRecords } from '../log/log-chunk.js'
 import type { CheckedRecord } from '../log/log-chunk.js'
 import { Rebuild } from './rebuild.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { scanRecord } from '../state/supervision.js'
 import type { Snapshots } from './snapshots.js'
 
+type Needs = Pick<
+  Services,
+  | 'bytes'
+  | 'disk'
+  | 'due'
+  | 'lifecycle'
+  | 'log'
+  | 'options'
+  | 'random'
+  | 'recovered'
+  | 'role'
+  | 'scheduler'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'versions'
+>
 type Refused = Extract<ReplicaToReplicaControl, { kind: 'fetchRefused' }>
 
 const RETRY_MS = 400
@@ -65,7 +82,7 @@ const INVALID = 'invalid'
 export class Fetch implements Task {
   /** The number of bytes fetched in the current transfer. */
   bytes = 0
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #snapshots: Snapshots
   #goal: Goal | undefined
   #source = 0
@@ -88,11 +105,11 @@ export class Fetch implements Task {
   /** The state built from the chunks of `#incoming` that have arrived. */
   #rebuild: Rebuild | undefined
 
-  constructor(shared: Shared, snapshots: Snapshots) {
-    this.#s = shared
+  constructor(s: Needs, snapshots: Snapshots) {
+    this.#s = s
     this.#snapshots = snapshots
-    this.#left = shared.recovered.unfinished
-    this.#token = Math.floor(shared.random() * 2 ** 32) * 2 ** 16
+    this.#left = s.recovered.unfinished
+    this.#token = Math.floor(s.random() * 2 ** 32) * 2 ** 16
   }
 
   get active(): boolean {
@@ -112,7 +129,7 @@ export class Fetch implements Task {
     this.#refusals = 0
     this.#silences = 0
     this.#notServing = false
-    if (goal.what === 'log' && this.#s.recallState()) return
+    if (goal.what === 'log' && this.#s.lifecycle.recallState()) return
     this.#ask()
   }
 
@@ -144,7 +161,7 @@ export class Fetch implements Task {
     // The source may send records faster than they are applied.
     if (s.due.isOverfull) s.due.settle()
     const writes: DiskWrite[] = []
-    const before = s.meta.lineage
+    const before = s.role.meta.lineage
     let lineage = before
     let refusal: string | undefined
     for (const { header, bytes } of records) {
@@ -162,12 +179,12 @@ export class Fetch implements Task {
       this.bytes += bytes.length
     }
     if (lineage !== before) {
-      s.updateMeta({ lineage })
-      writes.push({ kind: 'meta', meta: s.meta })
+      s.role.updateMeta({ lineage })
+      writes.push({ kind: 'meta', meta: s.role.meta })
     }
-    if (writes.length > 0) s.write(writes, s.log.nextIndex)
+    if (writes.length > 0) s.disk.write(writes, s.log.nextIndex)
     // A source in a running epoch sends only committed entries, so the commit index can advance to the end of the log.
-    if (goal.committedOnly) s.commitUpTo(s.log.nextIndex)
+    if (goal.committedOnly) s.role.commitUpTo(s.log.nextIndex)
     if (refusal !== undefined) return this.#fail(INVALID, refusal)
     if (s.log.nextIndex === goal.to || (goal.committedOnly && m.end)) {
       this.stop()
@@ -227,7 +244,7 @@ export class Fetch implements Task {
     }
     if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
     const chunk = { kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes: m.bytes } as const
-    s.write([chunk], -1, () => {
+    s.disk.write([chunk], -1, () => {
       incoming.written()
       if (this.#incoming === incoming) this.#goOnWith(goal, incoming)
     })
@@ -248,22 +265,22 @@ export class Fetch implements Task {
     const resumed = left?.origin.snapshotId === snapshotId ? left : undefined
     this.#left = undefined
     if (left !== undefined && resumed === undefined)
-      s.write([{ kind: 'snapshotDrop', snapshotId: left.snapshotId }], -1)
+      s.disk.write([{ kind: 'snapshotDrop', snapshotId: left.snapshotId }], -1)
     const word = Math.floor(s.random() * 2 ** 32).toString(36)
     const ownId = `${goal.name}.${index}.${word}`
     const resumes = resumed === undefined ? {} : { resumes: resumed.snapshotId }
-    s.write([{ kind: 'snapshotBegin', snapshotId: ownId, origin, ...resumes }], -1)
+    s.disk.write([{ kind: 'snapshotBegin', snapshotId: ownId, origin, ...resumes }], -1)
     this.#incoming = new IncomingSnapshot(ownId, origin, version, ++this.#token)
     this.#token = this.#incoming.tokensEnd
     if (resumed !== undefined) {
       // The chunks from before the restart are already on the disk. They are loaded together with the other chunks once
       // the transfer is complete.
       this.#incoming.found(resumed.have)
-      s.event('transferResumed', { chunks: resumed.have.length, of: chunks })
+      s.step.event('transferResumed', { chunks: resumed.have.length, of: chunks })
     } else if (goal.rebuild) {
       this.#snapshots.discard('the state was discarded to load a snapshot')
       const { changeLogBytes, newestLogFormat } = s.options
-      this.#rebuild = new Rebuild(s.giveUpState(), version, s.bytes, changeLogBytes, newestLogFormat)
+      this.#rebuild = new Rebuild(s.state.giveUpState(), version, s.bytes, changeLogBytes, newestLogFormat)
     }
   }
 
@@ -288,7 +305,7 @@ export class Fetch implements Task {
   }
 
   get isActive(): boolean {
-    return this.#retryAt !== Infinity && !this.#s.reloading
+    return this.#retryAt !== Infinity && !this.#s.role.reloading
   }
 
   get wakeAt(): Millis {
@@ -296,7 +313,7 @@ export class Fetch implements Task {
   }
 
   tick(): void {
-    if (this.#goal === undefined || this.#s.now < this.#retryAt) return
+    if (this.#goal === undefined || this.#s.step.now < this.#retryAt) return
     if (this.#onItsWay) return this.#askAgain()
     this.#silences++
     // A partly fetched snapshot is worth waiting for, but not forever.
@@ -310,7 +327,8 @@ export class Fetch implements Task {
   }
 
   #dropIncoming(): void {
-    if (this.#incoming !== undefined) this.#s.write([{ kind: 'snapshotDrop', snapshotId: this.#incoming.ownId }], -1)
+    if (this.#incoming !== undefined)
+      this.#s.disk.write([{ kind: 'snapshotDrop', snapshotId: this.#incoming.ownId }], -1)
     this.#incoming = undefined
     this.#rebuild = undefined
   }
@@ -355,7 +373,7 @@ export class Fetch implements Task {
     const s = this.#s
     const goal = this.#goal!
     const to = this.#sourceId(goal)
-    const { group } = s.meta
+    const { group } = s.role.meta
     const token = this.#token
     this.#asked = to
     this.#onItsWay = false
@@ -364,9 +382,17 @@ export class Fetch implements Task {
       const from = s.log.nextIndex
       const end = Math.min(goal.to, Number.MAX_SAFE_INTEGER)
       const { committedOnly } = goal
-      s.send(to, { kind: 'fetchLog', group, token, from, fromEpoch: s.epochAt(from - 1), to: end, committedOnly })
+      s.step.send(to, {
+        kind: 'fetchLog',
+        group,
+        token,
+        from,
+        fromEpoch: s.role.epochAt(from - 1),
+        to: end,
+        committedOnly,
+      })
     } else if (this.#incoming === undefined) {
-      s.send(to, {
+      s.step.send(to, {
         kind: 'fetchSnapshot',
         group,
         token,
@@ -380,14 +406,14 @@ export class Fetch implements Task {
   }
 
   #retryLater(): void {
-    this.#retryAt = this.#s.now + RETRY_MS
+    this.#retryAt = this.#s.step.now + RETRY_MS
     this.#s.scheduler.activate(this)
   }
 
   #putChunk(to: NodeId, incoming: IncomingSnapshot, chunk: number): void {
     const { snapshotId } = incoming.origin
     const token = incoming.tokenOf(chunk)
-    this.#s.send(to, { kind: 'fetchSnapshot', group: this.#s.meta.group, token, snapshotId, chunk })
+    this.#s.step.send(to, { kind: 'fetchSnapshot', group: this.#s.role.meta.group, token, snapshotId, chunk })
   }
 
   /** Requests the next data, unless the disk is lagging. */
@@ -441,17 +467,18 @@ export class Fetch implements Task {
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
     this.#incoming = undefined
     this.stop()
-    s.updateMeta({ lineage, rewoundIn: s.meta.epoch })
-    if (s.meta.diverged !== undefined && index > s.meta.diverged.index) s.updateMeta({ diverged: undefined })
-    s.write(
+    s.role.updateMeta({ lineage, rewoundIn: s.role.meta.epoch })
+    if (s.role.meta.diverged !== undefined && index > s.role.meta.diverged.index)
+      s.role.updateMeta({ diverged: undefined })
+    s.disk.write(
       [
         { kind: 'snapshotCommit', header },
         { kind: 'cutSuffix', from: 0 },
-        { kind: 'meta', meta: s.meta },
+        { kind: 'meta', meta: s.role.meta },
       ],
       -1,
     )
-    s.event('transferDone', { how: 'full', index, bytes: totalBytes })
-    s.reloadWhenDurable(rebuilt)
+    s.step.event('transferDone', { how: 'full', index, bytes: totalBytes })
+    s.lifecycle.reloadWhenDurable(rebuilt)
   }
 }

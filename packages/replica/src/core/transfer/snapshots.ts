@@ -6,9 +6,27 @@ import type { DiskWrite } from '../io.js'
 import { lineageBelow } from '../log/lineage.js'
 import type { Replication } from '../writes/replication.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { SHORTEST_LOG } from '../space.js'
 import { StateImage } from './state-image.js'
+
+type Needs = Pick<
+  Services,
+  | 'bytes'
+  | 'disk'
+  | 'due'
+  | 'log'
+  | 'options'
+  | 'random'
+  | 'retention'
+  | 'role'
+  | 'scheduler'
+  | 'space'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'versions'
+>
 
 /** This many chunks are written together, and share the cost of one commit. */
 const CHUNKS_PER_WRITE = 4
@@ -50,7 +68,7 @@ interface Running {
 type SnapshotChunk = Extract<DiskWrite, { kind: 'snapshotChunk' }>
 
 export class Snapshots implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #replication: Replication
   #running: Running | undefined
   /**
@@ -59,16 +77,17 @@ export class Snapshots implements Task {
    */
   #stagger = 1
 
-  constructor(shared: Shared, replication: Replication) {
-    this.#s = shared
+  constructor(s: Needs, replication: Replication) {
+    this.#s = s
     this.#drawStagger()
     this.#replication = replication
   }
 
   get wantsCapture(): boolean {
     const run = this.#running
-    if (run !== undefined) return this.#mayCapture(run) && this.#s.now >= this.#pieceDueAt(run)
-    const { running, space, log, versions, options, supervision } = this.#s
+    if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
+    const { space, log, versions, options, supervision } = this.#s
+    const { running } = this.#s.role
     if (supervision === undefined && log.bytesSinceSnapshot < SOONEST * options.snapshotEveryBytes) return false
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
@@ -82,7 +101,7 @@ export class Snapshots implements Task {
    */
   get #isRequired(): boolean {
     const s = this.#s
-    return s.supervision !== undefined && s.log.snapshotIndex < s.requiredSnapshot
+    return s.supervision !== undefined && s.log.snapshotIndex < s.retention.requiredSnapshot
   }
 
   get isActive(): boolean {
@@ -92,10 +111,14 @@ export class Snapshots implements Task {
   /** When the next piece is due, unless the log grows faster. */
   get wakeAt(): Millis {
     const run = this.#running
-    if (run === undefined || this.#s.reloading || !this.#mayCapture(run)) return Infinity
+    if (run === undefined || this.#s.role.reloading || !this.#mayCapture(run)) return Infinity
     const dueAt = this.#pieceDueAt(run)
     // Once a piece is due, the driver sends `capture` at the end of a turn.
-    return dueAt > this.#s.now ? dueAt : Infinity
+    return dueAt > this.#s.step.now ? dueAt : Infinity
+  }
+
+  onCommitted(): void {
+    this.maybeCommit()
   }
 
   tick(): void {
@@ -130,7 +153,7 @@ export class Snapshots implements Task {
    * writes, a slightly slower learner would then restart forever.
    */
   get #shipping(): boolean {
-    return this.#s.now < this.#s.shippingUntil
+    return this.#s.step.now < this.#s.retention.shippingUntil
   }
 
   startIfDue(): void {
@@ -158,7 +181,7 @@ export class Snapshots implements Task {
     if (gathered.length === 0) return
     run.gathered = []
     run.inFlight += gathered.length
-    this.#s.write(gathered, -1, () => {
+    this.#s.disk.write(gathered, -1, () => {
       run.inFlight -= gathered.length
       for (const { bytes } of gathered) run.image.giveBack(bytes)
       if (this.#running === run) this.maybeCommit()
@@ -173,8 +196,8 @@ export class Snapshots implements Task {
     const s = this.#s
     const run = this.#running
     if (run === undefined || !run.captured || run.inFlight > 0) return
-    if (s.reloading) return // The log that this snapshot belongs to was truncated or replaced.
-    if (s.commitIndex < run.index) return // usable only once all its entries are committed
+    if (s.role.reloading) return // The log that this snapshot belongs to was truncated or replaced.
+    if (s.role.commitIndex < run.index) return // usable only once all its entries are committed
     // If another replica has started to copy from this one, do not commit the new snapshot until that transfer ends.
     // The condition is checked again whenever the commit index advances.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
@@ -183,10 +206,10 @@ export class Snapshots implements Task {
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version }
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
     // A sealed log is retained for replicas that must catch up (D6).
-    const cut = s.sealed ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
+    const cut = s.role.sealed ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
     if (cut > s.log.base) {
       // The old entries remain available for transfers until the snapshot that replaces them is durable.
-      s.write(
+      s.disk.write(
         [
           { kind: 'snapshotCommit', header },
           { kind: 'cutPrefix', below: cut },
@@ -194,11 +217,11 @@ export class Snapshots implements Task {
         -1,
         () => s.log.cutBelow(cut),
       )
-      s.event('logCut', { below: cut })
+      s.step.event('logCut', { below: cut })
     } else {
-      s.write([{ kind: 'snapshotCommit', header }], -1)
+      s.disk.write([{ kind: 'snapshotCommit', header }], -1)
     }
-    s.event('snapshotCommitted', { index, chunks, bytes: totalBytes })
+    s.step.event('snapshotCommitted', { index, chunks, bytes: totalBytes })
   }
 
   /**
@@ -206,7 +229,7 @@ export class Snapshots implements Task {
    * abandoned.
    */
   endEpoch(): void {
-    if (this.#running !== undefined && this.#s.commitIndex < this.#running.index)
+    if (this.#running !== undefined && this.#s.role.commitIndex < this.#running.index)
       this.discard('the epoch was sealed before the entries of the snapshot were committed')
   }
 
@@ -215,8 +238,8 @@ export class Snapshots implements Task {
     if (run === undefined) return
     this.#running = undefined
     run.image.release()
-    this.#s.write([{ kind: 'snapshotDrop', snapshotId: run.snapshotId }], -1)
-    this.#s.event('snapshotDiscarded', { index: run.index, reason })
+    this.#s.disk.write([{ kind: 'snapshotDrop', snapshotId: run.snapshotId }], -1)
+    this.#s.step.event('snapshotDiscarded', { index: run.index, reason })
   }
 
   #drawStagger(): void {
@@ -231,14 +254,14 @@ export class Snapshots implements Task {
     const index = s.log.nextIndex
     const word = Math.floor(s.random() * 2 ** 32).toString(36)
     this.#running = {
-      snapshotId: `s${s.meta.epoch}.${index}.${word}`,
+      snapshotId: `s${s.role.meta.epoch}.${index}.${word}`,
       index,
-      lineage: lineageBelow(s.meta.lineage, index),
+      lineage: lineageBelow(s.role.meta.lineage, index),
       bytesWritten: s.log.bytesWritten,
-      image: new StateImage(s, index, s.log.elapsedMs, s.bytes),
+      image: new StateImage(s.state, index, s.log.elapsedMs, s.bytes),
       // This is the version at `index`, because creating the image has applied all pending entries.
       version: s.versions.current,
-      pace: new CapturePace(s.now, Math.max(s.log.snapshotBytes, dueBytes), dueBytes),
+      pace: new CapturePace(s.step.now, Math.max(s.log.snapshotBytes, dueBytes), dueBytes),
       captured: false,
       chunks: 0,
       totalBytes: 0,
@@ -246,6 +269,6 @@ export class Snapshots implements Task {
       inFlight: 0,
     }
     s.scheduler.activate(this)
-    s.event('snapshotBegun', { index })
+    s.step.event('snapshotBegun', { index })
   }
 }

@@ -4,8 +4,12 @@ import { backoffMs, GENESIS_NEXT, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { MAX_CHUNKS } from './incoming-snapshot.js'
 import type { ReplicaInput } from '../io.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<
+  Services,
+  'bytes' | 'disk' | 'due' | 'log' | 'retention' | 'role' | 'state' | 'step' | 'supervision' | 'versions'
+>
 type FetchLog = Extract<ReplicaToReplicaControl, { kind: 'fetchLog' }>
 type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
 type Reason = Extract<ReplicaToReplicaControl, { kind: 'fetchRefused' }>['reason']
@@ -44,14 +48,14 @@ const MAX_DOUBLINGS = 4
 const PIN_MS = 10_000
 
 export class TransferSource {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #questions = new Map<number, Question>()
   /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
   #token = 0
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   onFetchLog(from: Sender, m: FetchLog): void {
@@ -59,22 +63,23 @@ export class TransferSource {
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
     // A store that is being rebuilt, or that has never been in an epoch, cannot be a source.
-    if (s.reloading || s.meta.epoch === 0) return this.#refuse(from.id, m.token, 'notServing')
+    if (s.role.reloading || s.role.meta.epoch === 0) return this.#refuse(from.id, m.token, 'notServing')
     // D2: uncommitted entries are sent only if they can no longer change: the log is sealed, or the entries precede the
     // current epoch.
-    if (!m.committedOnly && !s.sealed && m.to > s.meta.start) return this.#refuse(from.id, m.token, 'notServing')
+    if (!m.committedOnly && !s.role.sealed && m.to > s.role.meta.start)
+      return this.#refuse(from.id, m.token, 'notServing')
     // A learner can copy only from a replica in an active epoch, because only then is the commit index meaningful.
-    if (m.committedOnly && !s.activated) return this.#refuse(from.id, m.token, 'notServing')
-    s.shipUntil(s.now + PIN_MS)
+    if (m.committedOnly && !s.role.activated) return this.#refuse(from.id, m.token, 'notServing')
+    s.retention.shipUntil(s.step.now + PIN_MS)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
     if (this.#needsSnapshot(m)) return this.#refuse(from.id, m.token, 'compacted')
     // The preceding entry must be the same on both sides. Otherwise the logs have different histories.
-    if (m.from > s.log.nextIndex || s.epochAt(m.from - 1) !== m.fromEpoch)
+    if (m.from > s.log.nextIndex || s.role.epochAt(m.from - 1) !== m.fromEpoch)
       return this.#refuse(from.id, m.token, 'mismatch')
-    const have = m.committedOnly ? Math.min(s.commitIndex, s.disk.durableIndex) : s.disk.durableIndex
+    const have = m.committedOnly ? Math.min(s.role.commitIndex, s.disk.durableIndex) : s.disk.durableIndex
     const limit = Math.min(m.to, have)
     if (m.from >= limit) {
-      s.send(from.id, {
+      s.step.send(from.id, {
         kind: 'logChunk',
         token: m.token,
         from: m.from,
@@ -85,17 +90,19 @@ export class TransferSource {
       return
     }
     const token = this.#ask({ peer: from.id, token: m.token, limit })
-    if (token !== 0) s.effects.push({ kind: 'readLog', token, from: m.from, to: limit, maxBytes: LOG_PIECE_BYTES })
+    if (token !== 0) s.step.effects.push({ kind: 'readLog', token, from: m.from, to: limit, maxBytes: LOG_PIECE_BYTES })
   }
 
   onFetchSnapshot(from: Sender, m: FetchSnapshot): void {
-    if (this.#s.reloading || this.#s.meta.diverged !== undefined) return this.#refuse(from.id, m.token, 'notServing')
+    if (this.#s.role.reloading || this.#s.role.meta.diverged !== undefined)
+      return this.#refuse(from.id, m.token, 'notServing')
     if (m.snapshotId === '' && this.#isSnapshotTooOld(m)) return this.#refuse(from.id, m.token, 'noSnapshot')
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
-    this.#s.shipUntil(this.#s.now + PIN_MS)
+    this.#s.retention.shipUntil(this.#s.step.now + PIN_MS)
     const token = this.#ask({ peer: from.id, token: m.token, limit: 0 })
-    if (token !== 0) this.#s.effects.push({ kind: 'readSnapshot', token, snapshotId: m.snapshotId, chunk: m.chunk })
+    if (token !== 0)
+      this.#s.step.effects.push({ kind: 'readSnapshot', token, snapshotId: m.snapshotId, chunk: m.chunk })
   }
 
   onLogRead(input: Extract<ReplicaInput, { kind: 'logRead' }>): void {
@@ -105,7 +112,7 @@ export class TransferSource {
     // The log was compacted in the meantime.
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
-    this.#s.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records })
+    this.#s.step.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records })
   }
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
@@ -114,7 +121,7 @@ export class TransferSource {
     const { header, chunk, bytes } = input
     if (header === undefined || bytes === undefined) return this.#refuse(q.peer, q.token, 'noSnapshot')
     const { snapshotId, index, lineage, chunks, totalBytes, digest: version } = header
-    this.#s.shipUntil(this.#s.now + PIN_MS + totalBytes / LOADED_BYTES_PER_MS)
+    this.#s.retention.shipUntil(this.#s.step.now + PIN_MS + totalBytes / LOADED_BYTES_PER_MS)
     const crc = this.#s.bytes.crc32(bytes, 0, bytes.length)
     const message = {
       kind: 'snapshotChunk',
@@ -128,7 +135,7 @@ export class TransferSource {
       version,
     } as const
     this.#shipped(q, bytes.length)
-    this.#s.send(q.peer, { ...message, crc, bytes })
+    this.#s.step.send(q.peer, { ...message, crc, bytes })
   }
 
   /**
@@ -139,7 +146,7 @@ export class TransferSource {
    */
   #needsSnapshot({ from, committedOnly }: FetchLog): boolean {
     const s = this.#s
-    if (s.supervision === undefined || s.stateless) return false
+    if (s.supervision === undefined || s.state.stateless) return false
     s.due.settle()
     const { switchIndex } = s.versions
     return from <= switchIndex && (committedOnly || (from === GENESIS_NEXT && s.log.snapshotIndex > switchIndex))
@@ -148,8 +155,8 @@ export class TransferSource {
   /** Returns true if the requester should wait for a newer snapshot. This source then takes a new snapshot promptly. */
   #isSnapshotTooOld({ minIndex = 0 }: FetchSnapshot): boolean {
     const s = this.#s
-    s.requireSnapshot(minIndex)
-    return s.running && s.log.snapshotIndex < Math.max(minIndex, s.versions.switchIndex + 1)
+    s.retention.requireSnapshot(minIndex)
+    return s.role.running && s.log.snapshotIndex < Math.max(minIndex, s.versions.switchIndex + 1)
   }
 
   /**
@@ -158,7 +165,7 @@ export class TransferSource {
    */
   #isTooOld(from: Sender): boolean {
     const s = this.#s
-    if (from.version >= VERSIONS_PROTOCOL || s.stateless) return false
+    if (from.version >= VERSIONS_PROTOCOL || s.state.stateless) return false
     s.due.settle()
     return s.versions.hasSwitched
   }
@@ -169,7 +176,7 @@ export class TransferSource {
    */
   #underWay(peer: NodeId, token: number): boolean {
     const asked = this.#asked.get(peer)?.get(token)
-    return asked !== undefined && this.#s.now < asked.until
+    return asked !== undefined && this.#s.step.now < asked.until
   }
 
   #shipped(q: Question, bytes: number): void {
@@ -177,7 +184,7 @@ export class TransferSource {
     if (asked === undefined) return
     // If the request is repeated anyway, the link is slower than assumed.
     const factor = backoffMs(Math.min(asked.repeated++, MAX_DOUBLINGS), 1)
-    asked.until = this.#s.now + (SHIPPING_MS + bytes / SHIPPED_BYTES_PER_MS) * factor
+    asked.until = this.#s.step.now + (SHIPPING_MS + bytes / SHIPPED_BYTES_PER_MS) * factor
   }
 
   #ask(question: Question): number {
@@ -201,6 +208,6 @@ export class TransferSource {
 
   #refuse(to: NodeId, token: number, reason: Reason): void {
     if (reason !== 'onItsWay') this.#asked.get(to)?.delete(token)
-    this.#s.send(to, { kind: 'fetchRefused', group: this.#s.meta.group, token, reason })
+    this.#s.step.send(to, { kind: 'fetchRefused', group: this.#s.role.meta.group, token, reason })
   }
 }

@@ -4,27 +4,29 @@
 import type { Millis } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'access' | 'step'>
 
 /** The delay before the next ping round after a failed one, in milliseconds. */
 const PAUSE_MS = 100
 
 export class WatchLeaseGuard {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   readonly #ping: Ping
   #state: 'none' | 'asked' | 'confirmed' = 'none'
   #askAt: Millis = -Infinity
 
-  constructor(shared: Shared, lease: Lease, ping: Ping) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease, ping: Ping) {
+    this.#s = s
     this.#lease = lease
     this.#ping = ping
   }
 
   /** True if `take` cannot succeed now, because a ping round is in flight or has just failed. */
   get waits(): boolean {
-    return this.#state === 'asked' || this.#s.now < this.#askAt
+    return this.#state === 'asked' || this.#s.step.now < this.#askAt
   }
 
   /** Whether a ping round is in flight, or has succeeded and not been used. */
@@ -34,7 +36,7 @@ export class WatchLeaseGuard {
 
   /** The time of the next attempt after a failure, or Infinity if there was none. */
   get wakeAt(): Millis {
-    return this.#askAt > this.#s.now ? this.#askAt : Infinity
+    return this.#askAt > this.#s.step.now ? this.#askAt : Infinity
   }
 
   /** Discards an unused confirmation, because a ping round proves nothing about token changes that happen after it. */
@@ -48,12 +50,12 @@ export class WatchLeaseGuard {
    */
   take(): boolean {
     const s = this.#s
-    if (!s.access.callers.anyAsked || this.#lease.valid(s.now)) return true
+    if (!s.access.callers.anyAsked || this.#lease.valid(s.step.now)) return true
     if (this.#state === 'none' && !this.waits) {
       this.#state = 'asked'
       this.#ping.join((outcome) => {
         this.#state = outcome === 'confirmed' ? 'confirmed' : 'none'
-        if (outcome !== 'confirmed') this.#askAt = this.#s.now + PAUSE_MS
+        if (outcome !== 'confirmed') this.#askAt = this.#s.step.now + PAUSE_MS
       })
     }
     const confirmed = this.#state === 'confirmed'

@@ -28,10 +28,15 @@ import type { Lease } from '../lease.js'
 import type { Ping, PingOutcome } from '../reads/ping.js'
 import type { Reporter } from '../report.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { WatchLeaseGuard } from './lease-guard.js'
 import { isOf, takeBatch, Watch, WatchGroups, withoutPayloads } from './watch-groups.js'
 import type { WatchGroup } from './watch-groups.js'
+
+type Needs = Pick<
+  Services,
+  'access' | 'bytes' | 'log' | 'recovered' | 'role' | 'rules' | 'scheduler' | 'state' | 'step'
+>
 
 /** The bytes of changes that are scanned in one step, before other inputs get their turn. */
 const SCAN_BYTES = 1024 * 1024
@@ -70,7 +75,7 @@ interface Piece {
 }
 
 export class Watches implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   readonly #ping: Ping
   readonly #reporter: Reporter
@@ -104,14 +109,14 @@ export class Watches implements Task {
   /** The last time at which this replica was in a running epoch and not partitioned. */
   #fineAt: Millis = 0
 
-  constructor(shared: Shared, lease: Lease, reporter: Reporter, ping: Ping) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease, reporter: Reporter, ping: Ping) {
+    this.#s = s
     this.#lease = lease
     this.#ping = ping
     this.#reporter = reporter
-    this.#log = shared.recovered.changes
-    this.#groups = new WatchGroups(shared.bytes)
-    this.#right = new WatchLeaseGuard(shared, lease, ping)
+    this.#log = s.recovered.changes
+    this.#groups = new WatchGroups(s.bytes)
+    this.#right = new WatchLeaseGuard(s, lease, ping)
   }
 
   get size(): number {
@@ -137,7 +142,7 @@ export class Watches implements Task {
     const own = this.#byConnection.get(connection) ?? new Map<number, Watch>()
     if (own.size >= MAX_WATCHES_PER_CONNECTION || this.#count >= MAX_WATCHES)
       return this.#refuse(connection, m.watchId, 'overloaded')
-    if (this.#count === 0) this.#fineAt = this.#progressAt = s.now
+    if (this.#count === 0) this.#fineAt = this.#progressAt = s.step.now
     const watch = new Watch(connection, m.watchId, this.#groups.join(m.stream, m.exact, m.topic), m.from, m.credit)
     watch.topicsOnly = m.topicsOnly === true
     this.#byConnection.set(connection, own.set(m.watchId, watch))
@@ -146,7 +151,7 @@ export class Watches implements Task {
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)
     // Starting a watch determines the current position and the token's permissions. Like a read, this needs a lease
     // that is valid after the request arrived, or a ping round.
-    else if (this.#lease.valid(s.now)) this.#begin(watch)
+    else if (this.#lease.valid(s.step.now)) this.#begin(watch)
     else this.#ping.join((outcome) => this.#onRound(watch, outcome))
   }
 
@@ -179,7 +184,8 @@ export class Watches implements Task {
   }
 
   #endIfDenied(watch: Watch): boolean {
-    const { access, rules, commitIndex } = this.#s
+    const { access, rules } = this.#s
+    const { commitIndex } = this.#s.role
     const { stream, exact, topic } = watch.group
     const { refusal, allowed, dep } = access.permitOf(watch.connection)
     const denied = refusal ?? (allowed === undefined ? undefined : refusalOfWatch(rules, stream, exact, topic, allowed))
@@ -224,7 +230,7 @@ export class Watches implements Task {
   get hasChangesToSend(): boolean {
     if (this.#count === 0 || this.#right.waits) return false
     if (this.#behind.size > 0 || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
-    return this.#s.commitIndex > this.#headIndex
+    return this.#s.role.commitIndex > this.#headIndex
   }
 
   /** Delivers a bounded part of the committed changes. All pending entries must have been applied. */
@@ -255,9 +261,10 @@ export class Watches implements Task {
 
   tick(): void {
     if (this.#count === 0) return
-    const { now } = this.#s
+    const { now } = this.#s.step
     if (now >= this.#progressDueAt) this.#sendProgress()
-    if (this.#s.running && (this.#lease.holds(now) || this.#reporter.unanswered <= MAX_UNANSWERED)) this.#fineAt = now
+    if (this.#s.role.running && (this.#lease.holds(now) || this.#reporter.unanswered <= MAX_UNANSWERED))
+      this.#fineAt = now
     else if (now - this.#fineAt > TIMEOUT_MS) this.#endAll()
   }
 
@@ -266,20 +273,20 @@ export class Watches implements Task {
    * nothing.
    */
   settle(): void {
-    if (this.#count > 0 && (this.#s.reloading || this.#s.stateless || this.#isLeftOut())) this.#endAll()
-    if (!this.#s.running || !this.hasChangesToSend) this.#right.drop()
+    if (this.#count > 0 && (this.#s.role.reloading || this.#s.state.stateless || this.#isLeftOut())) this.#endAll()
+    if (!this.#s.role.running || !this.hasChangesToSend) this.#right.drop()
   }
 
   #mayServe(): boolean {
     const s = this.#s
-    const stuck = this.#count > 0 && s.now - this.#fineAt > TIMEOUT_MS
-    const cutOff = !this.#lease.valid(s.now) && this.#reporter.unanswered > MAX_UNANSWERED
-    return s.activated && !s.reloading && !s.stateless && !this.#isLeftOut() && !stuck && !cutOff
+    const stuck = this.#count > 0 && s.step.now - this.#fineAt > TIMEOUT_MS
+    const cutOff = !this.#lease.valid(s.step.now) && this.#reporter.unanswered > MAX_UNANSWERED
+    return s.role.activated && !s.role.reloading && !s.state.stateless && !this.#isLeftOut() && !stuck && !cutOff
   }
 
   #isLeftOut(): boolean {
     const s = this.#s
-    return (s.configuration?.epoch ?? 0) > s.meta.epoch
+    return (s.role.configuration?.epoch ?? 0) > s.role.meta.epoch
   }
 
   get #mayRelease(): boolean {
@@ -290,7 +297,7 @@ export class Watches implements Task {
   #advance(): void {
     const s = this.#s
     const log = this.#log
-    const { commitIndex } = s
+    const { commitIndex } = s.role
     if (this.#live === 0) {
       this.#head = log.seek(commitIndex)
       this.#headIndex = commitIndex
@@ -412,7 +419,7 @@ export class Watches implements Task {
     watch.next = next
     watch.at = at
     const { connection, watchId } = watch
-    this.#s.reply(connection, { kind: 'changes', watchId, epoch: this.#s.meta.epoch, next, changes })
+    this.#s.step.reply(connection, { kind: 'changes', watchId, epoch: this.#s.role.meta.epoch, next, changes })
   }
 
   /** Marks a watcher as caught up, and sends it a progress notification. */
@@ -450,7 +457,7 @@ export class Watches implements Task {
   #sendProgress(): void {
     for (const watch of this.#all())
       if (watch.state === 'live' && watch.at < this.#head) this.#send(watch, NOTHING, this.#headIndex, this.#head)
-    this.#progressAt = this.#s.now
+    this.#progressAt = this.#s.step.now
     this.#progressFrom = this.#head
   }
 
@@ -469,11 +476,11 @@ export class Watches implements Task {
   #end(watch: Watch, reason: WatchEndReason, floor: Index): void {
     const { connection, watchId } = watch
     this.#drop(connection, watchId)
-    this.#s.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.meta.epoch, reason, floor })
+    this.#s.step.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.role.meta.epoch, reason, floor })
   }
 
   #refuse(connection: ConnectionId, watchId: number, reason: WatchEndReason): void {
-    this.#s.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.meta.epoch, reason, floor: 0 })
+    this.#s.step.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.role.meta.epoch, reason, floor: 0 })
   }
 
   #drop(connection: ConnectionId, watchId: number): void {

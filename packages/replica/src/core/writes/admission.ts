@@ -12,9 +12,11 @@ import {
   SLOWEST_BYTES_PER_MS,
 } from '@coppice/protocol'
 import type { ConnectionId, Index, Millis, RequestsMessage, SkipMessage } from '@coppice/protocol'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import { refusedMessage } from './replies.js'
 import { bytesOf, endOf, firstOf, joinAdjacent, partOf, RequestQueue, type Lane, type Queued } from './request-queue.js'
+
+type Needs = Pick<Services, 'counts' | 'log' | 'options' | 'role' | 'rules' | 'step' | 'supervision'>
 
 /** The number of operations by which renewals may exceed the window. */
 const RENEWAL_RESERVE = 8_192
@@ -58,7 +60,7 @@ interface Round {
 }
 
 export class Admission {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #ports: AdmissionPorts
   readonly #queue = new RequestQueue()
   #window = newWindow()
@@ -71,8 +73,8 @@ export class Admission {
    */
   #affordable = 0
 
-  constructor(shared: Shared, ports: AdmissionPorts) {
-    this.#s = shared
+  constructor(s: Needs, ports: AdmissionPorts) {
+    this.#s = s
     this.#ports = ports
   }
 
@@ -88,7 +90,7 @@ export class Admission {
 
   /** `cpuMs` is the processor time that this process has used so far. */
   onHealth(cpuMs: Millis): void {
-    const at = this.#s.now
+    const at = this.#s.step.now
     const index = this.#ports.completedIndex()
     const before = this.#measured ?? { at, index, cpuMs }
     this.#measured = { at, index, cpuMs }
@@ -122,7 +124,8 @@ export class Admission {
 
   /** Handles a message whose turn has come, and times it. */
   admit(connection: ConnectionId, m: Queued): void {
-    const { log, now } = this.#s
+    const { log } = this.#s
+    const { now } = this.#s.step
     const before = log.nextIndex
     this.#ports.handle(connection, m)
     if (log.nextIndex > before) this.#window.onStarted(now, log.nextIndex, this.#inFlight)
@@ -130,7 +133,7 @@ export class Admission {
 
   /** Called after every step. Admits as many waiting requests as fit. */
   advance(): void {
-    this.#window.onCompleted(this.#s.now, this.#ports.completedIndex())
+    this.#window.onCompleted(this.#s.step.now, this.#ports.completedIndex())
     // Requests that are rejected or were executed before take no space, so another round may follow.
     while (this.#queue.lanes > 0) {
       const { taken } = this.#plan()
@@ -142,7 +145,7 @@ export class Admission {
 
   /** Handles all waiting messages, because this replica no longer leads and must redirect their senders. */
   flush(): void {
-    this.#window.restart(this.#s.now, Infinity)
+    this.#window.restart(this.#s.step.now, Infinity)
     while (this.#queue.lanes > 0) {
       const lane = this.#queue.next()
       this.#ports.handle(lane.connection, this.#queue.take(lane))
@@ -155,7 +158,7 @@ export class Admission {
 
   #enqueue(connection: ConnectionId, token: Index, m: Queued): void {
     const queue = this.#queue
-    const lane = queue.put(connection, token, m, this.#s.now)
+    const lane = queue.put(connection, token, m, this.#s.step.now)
     for (const skip of queue.takeSkips(lane)) this.#ports.handle(connection, skip)
     // No clerk has this many requests in flight.
     if (lane.items.length > CLERK_WINDOW) this.#reject(lane)
@@ -180,7 +183,7 @@ export class Admission {
   #serve(lane: Lane, round: Round): boolean {
     const { message, arrivedAt } = lane.items[0]!
     const taken = round.taken.get(lane) ?? []
-    if (taken.length === 0 && this.#s.now - arrivedAt > MAX_WAIT_MS + bytesOf(message) / SLOWEST_BYTES_PER_MS) {
+    if (taken.length === 0 && this.#s.step.now - arrivedAt > MAX_WAIT_MS + bytesOf(message) / SLOWEST_BYTES_PER_MS) {
       this.#reject(lane)
       return true
     }
@@ -204,7 +207,7 @@ export class Admission {
     const count = items.reduce((sum, { message }) => sum + (message.kind === 'skip' ? 0 : message.count), 0)
     this.#queue.remove(lane)
     const s = this.#s
-    s.reply(connection, refusedMessage(s, 'requests', clerkId, firstOf(items[0]!.message), count, 'overloaded'))
+    s.step.reply(connection, refusedMessage(s, 'requests', clerkId, firstOf(items[0]!.message), count, 'overloaded'))
   }
 
   /** The number of renewals with which the message begins, as far as the reserve has space for them. */
@@ -224,7 +227,7 @@ export class Admission {
   get #space(): number {
     // The host of a machine in another process already admits requests by the processor time of that process.
     if (this.#s.supervision?.workedMs !== undefined) return WINDOW.max - this.#inFlight
-    return Math.max(this.#window.space(this.#s.now, this.#inFlight), this.#affordable - this.#inFlight)
+    return Math.max(this.#window.space(this.#s.step.now, this.#inFlight), this.#affordable - this.#inFlight)
   }
 
   get #inFlight(): number {

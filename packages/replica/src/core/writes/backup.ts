@@ -9,8 +9,10 @@ import {
   openRecord,
 } from '@coppice/protocol'
 import type { AppendMessage, CommitMessage, Index, Millis, NodeId, RecordHeader, Sender } from '@coppice/protocol'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { StateHash } from './state-hash.js'
+
+type Needs = Pick<Services, 'bytes' | 'disk' | 'due' | 'log' | 'options' | 'recovered' | 'role' | 'step' | 'time'>
 
 /**
  * The maximum number of received ranges that one acknowledgement lists. The primary retransmits the entries above those
@@ -25,7 +27,7 @@ interface Early {
 }
 
 export class Backup {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #hash: StateHash
   /** The log records that arrived out of order, keyed by the index of their first entry. */
   readonly #early = new Map<Index, Early>()
@@ -46,10 +48,10 @@ export class Backup {
   /** Whether a data loss has been reported. It is reported only once. */
   #alarmed = false
 
-  constructor(shared: Shared, hash: StateHash) {
-    this.#s = shared
+  constructor(s: Needs, hash: StateHash) {
+    this.#s = s
     this.#hash = hash
-    this.#received = new RangeCounter(shared.log.nextIndex, MAX_OUT_OF_ORDER_OPERATIONS)
+    this.#received = new RangeCounter(s.log.nextIndex, MAX_OUT_OF_ORDER_OPERATIONS)
   }
 
   /** Called when a new epoch has been entered. `primary` is the server from which appends are expected. */
@@ -70,8 +72,8 @@ export class Backup {
    */
   activated(): void {
     const s = this.#s
-    if (s.primary === s.options.id) return this.clear()
-    if (this.#expected !== s.primary) this.clear()
+    if (s.role.primary === s.options.id) return this.clear()
+    if (this.#expected !== s.role.primary) this.clear()
     this.#drain()
     this.#ackDue = true
   }
@@ -79,48 +81,48 @@ export class Backup {
   onAppend(from: Sender, m: AppendMessage): void {
     const s = this.#s
     // R2: a record of another epoch, or one that arrives after a newer promise, is neither appended nor acknowledged.
-    if (m.epoch !== s.meta.epoch || s.sealed) return
+    if (m.epoch !== s.role.meta.epoch || s.role.sealed) return
     // Only the epoch's primary assigns indexes.
-    if (s.activated ? from.id !== s.primary || !s.isMember(from) : from.id !== this.#expected) return
-    this.lastContactAt = s.now
+    if (s.role.activated ? from.id !== s.role.primary || !s.role.isMember(from) : from.id !== this.#expected) return
+    this.lastContactAt = s.step.now
     let header: RecordHeader
     try {
       header = openRecord(m.record, s.bytes.crc32)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
-      s.event('linkRefused', { from: from.id, reason: error.message })
+      s.step.event('linkRefused', { from: from.id, reason: error.message })
       return
     }
     // The message and its record must have the same epoch and first index.
     if (header.epoch !== m.epoch || header.firstIndex !== m.prevIndex || header.entries === 0) return
-    s.clock.receive(header.epoch, header.elapsedMs, s.now, s.params.drift)
+    s.time.clock.receive(header.epoch, header.elapsedMs, s.step.now, s.role.params.drift)
     const end = header.firstIndex + header.entries
     if (end <= s.log.nextIndex) {
       this.#ackDue = true // a retransmission is re-acked, never an error
     } else if (header.firstIndex >= s.log.nextIndex) {
       this.#keep(header, m)
-      if (s.activated) this.#drain()
+      if (s.role.activated) this.#drain()
       // A large record takes long to write, so its arrival is acknowledged immediately to prevent a retransmission.
       if (m.record.length > FRAGMENT_BYTES) this.#ackDue = true
     } else {
       // Records are never split. If only a part of this record is in the log, entries from two different logs have been
       // mixed.
-      s.event('dataLossSuspected', {
+      s.step.event('dataLossSuspected', {
         from: from.id,
         index: header.firstIndex,
         reason: 'a record overlaps the end of the log',
       })
     }
-    if (s.activated) this.#follow(m.commitIndex)
+    if (s.role.activated) this.#follow(m.commitIndex)
   }
 
   onCommit(from: Sender, m: CommitMessage): void {
     const s = this.#s
-    if (m.epoch !== s.meta.epoch || s.sealed || from.id !== s.primary || !s.isMember(from)) return
-    this.lastContactAt = s.now
+    if (m.epoch !== s.role.meta.epoch || s.role.sealed || from.id !== s.role.primary || !s.role.isMember(from)) return
+    this.lastContactAt = s.step.now
     if (m.time !== undefined) {
-      s.clock.receive(m.epoch, m.time.elapsedMs, s.now, s.params.drift)
-      s.trueTime.receive(m.time.earliestMs, s.now, s.params.drift)
+      s.time.clock.receive(m.epoch, m.time.elapsedMs, s.step.now, s.role.params.drift)
+      s.time.trueTime.receive(m.time.earliestMs, s.step.now, s.role.params.drift)
     }
     this.#follow(m.commitIndex)
     // Send an acknowledgement if the primary has entries that this backup lacks, or if the primary may not know how far
@@ -130,7 +132,7 @@ export class Backup {
 
   get wantsFlush(): boolean {
     // R10: a backup that applies more slowly than its primary slows the primary down, by acknowledging later.
-    return this.#ackDue && this.#s.running && !this.#s.due.isOverfull
+    return this.#ackDue && this.#s.role.running && !this.#s.due.isOverfull
   }
 
   flush(): void {
@@ -139,7 +141,13 @@ export class Backup {
     this.#ackDue = false
     const holds = this.#received.ranges(MAX_REPORTED_RANGES)
     const durableIndex = s.disk.durableIndex // R2: only what is durable is acknowledged
-    s.send(s.primary, { kind: 'appendAck', epoch: s.meta.epoch, durableIndex, nextIndex: s.log.nextIndex, holds })
+    s.step.send(s.role.primary, {
+      kind: 'appendAck',
+      epoch: s.role.meta.epoch,
+      durableIndex,
+      nextIndex: s.log.nextIndex,
+      holds,
+    })
   }
 
   #keep(header: RecordHeader, m: AppendMessage): void {
@@ -172,8 +180,8 @@ export class Backup {
       this.#earlyBytes -= bytes.length
       // R1: the preceding entry must have the epoch that the primary states. Otherwise two logs use the same index for
       // different entries.
-      if (next.prevEntryEpoch !== s.epochAt(header.firstIndex - 1)) {
-        s.event('dataLossSuspected', {
+      if (next.prevEntryEpoch !== s.role.epochAt(header.firstIndex - 1)) {
+        s.step.event('dataLossSuspected', {
           index: header.firstIndex,
           reason: 'the preceding log entry has a different epoch on the primary',
         })
@@ -184,7 +192,7 @@ export class Backup {
       const end = header.firstIndex + header.entries
       s.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
       const write = { kind: 'record', firstIndex: header.firstIndex, entries: header.entries, bytes } as const
-      s.write([write], end, () => (this.#ackDue = true))
+      s.disk.write([write], end, () => (this.#ackDue = true))
       this.#hash.reached(end)
     }
   }
@@ -192,15 +200,15 @@ export class Backup {
   /** C1: the commit index follows the primary's, up to the end of this log. */
   #follow(commitIndex: Index): void {
     const s = this.#s
-    if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.meta.epoch && !s.acceptedByPrimary) {
+    if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.role.meta.epoch && !s.role.acceptedByPrimary) {
       // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. The
       // replica serves no reads under a lease, and will be replaced.
-      if (!this.#alarmed) s.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
+      if (!this.#alarmed) s.step.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
       this.#alarmed = true
       return
     }
-    s.markAcceptedByPrimary()
-    s.commitUpTo(Math.min(commitIndex, s.log.nextIndex))
+    s.role.markAcceptedByPrimary()
+    s.role.commitUpTo(Math.min(commitIndex, s.log.nextIndex))
   }
 }
 

@@ -8,11 +8,21 @@ import type { Epoch, Index, Millis, NodeId, ReplicaToReplicaControl, Sender, Sto
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Task } from '../scheduler.js'
-import type { DivergedMember, Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'disk' | 'due' | 'log' | 'options' | 'role' | 'state' | 'step'>
 type Message<Kind> = Extract<ReplicaToReplicaControl, { kind: Kind }>
 
 const COMPARE_EVERY_MS = 1_000
+
+/** A member whose state the primary has found to differ from its own, starting with the entry at `index`. */
+interface DivergedMember {
+  readonly id: NodeId
+  readonly index: Index
+  readonly command: string
+  /** True if a majority of the members disagrees with this member's state, so that the state must be rebuilt. */
+  readonly rebuild: boolean
+}
 
 /** A backup's disagreement with the primary about the effect of a log entry. */
 interface Dissent {
@@ -32,17 +42,37 @@ interface Round {
 }
 
 export class DivergenceCheck implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #lease: Lease
   #at: Millis = 0
   /** All entries below this index have been compared in this epoch. */
   #next: Index = 0
   #epoch: Epoch = 0
   #round: Round | undefined
+  readonly #diverged = new Map<StoreId, DivergedMember>()
+  /**
+   * The epoch in which this replica's state was found to differ from the primary's state, with no majority for either
+   * state. It is 0 if that has not happened.
+   */
+  #differsInEpoch: Epoch = 0
 
-  constructor(shared: Shared, lease: Lease) {
-    this.#s = shared
+  constructor(s: Needs, lease: Lease) {
+    this.#s = s
     this.#lease = lease
+  }
+
+  /**
+   * The members whose states have diverged, as found by this replica while it was the primary. The map is keyed by
+   * store id, because a server keeps its store when it rejoins.
+   */
+  get divergedMembers(): ReadonlyMap<StoreId, DivergedMember> {
+    return this.#diverged
+  }
+
+  /** Whether this replica's state must not be shown to clients. */
+  get isDiverged(): boolean {
+    const { diverged, epoch } = this.#s.role.meta
+    return diverged !== undefined || (this.#differsInEpoch > 0 && this.#differsInEpoch === epoch)
   }
 
   /**
@@ -50,21 +80,28 @@ export class DivergenceCheck implements Task {
    * service wake the core often enough.
    */
   get isActive(): boolean {
-    return this.#s.leading
+    return this.#s.role.leading
   }
 
   tick(): void {
     const s = this.#s
-    if (s.now < this.#at || !s.leading || !s.running || s.stateless || s.entryHashes === undefined) return
-    this.#at = s.now + COMPARE_EVERY_MS
-    const { group, epoch } = s.meta
+    if (
+      s.step.now < this.#at ||
+      !s.role.leading ||
+      !s.role.running ||
+      s.state.stateless ||
+      s.state.entryHashes === undefined
+    )
+      return
+    this.#at = s.step.now + COMPARE_EVERY_MS
+    const { group, epoch } = s.role.meta
     if (epoch !== this.#epoch) this.#beginEpoch()
     this.#decide()
-    if (s.meta.diverged !== undefined) return
-    for (const [storeId, member] of s.divergedMembers) this.#notify(storeId, member)
+    if (s.role.meta.diverged !== undefined) return
+    for (const [storeId, member] of this.#diverged) this.#notify(storeId, member)
     s.due.settle()
-    const { format, first = Infinity } = s.entryHashes
-    const to = s.commitIndex
+    const { format, first = Infinity } = s.state.entryHashes
+    const to = s.role.commitIndex
     const from = Math.max(this.#next, first, to - DEED_BLOCK * MAX_DEED_BLOCKS)
     if (from >= to) return
     this.#next = to
@@ -72,8 +109,8 @@ export class DivergenceCheck implements Task {
     if (hashes === undefined) return
     this.#round = { from, to, agreeing: new Set([s.options.id]), dissents: new Map() }
     const sums = sumsOf(hashes)
-    for (const id of s.members)
-      if (id !== s.options.id) s.send(id, { kind: 'deeds', group, epoch, format, from, to, sums })
+    for (const id of s.role.members)
+      if (id !== s.options.id) s.step.send(id, { kind: 'deeds', group, epoch, format, from, to, sums })
   }
 
   /**
@@ -82,15 +119,15 @@ export class DivergenceCheck implements Task {
    */
   onChecksums(from: Sender, m: Message<'deeds'>): void {
     const s = this.#s
-    if (!this.#isOfEpoch(from, m) || from.id !== s.primary || m.format !== s.entryHashes?.format) return
+    if (!this.#isOfEpoch(from, m) || from.id !== s.role.primary || m.format !== s.state.entryHashes?.format) return
     const hashes = s.log.nextIndex < m.to ? undefined : this.#hashesOf(m.from, m.to)
     if (hashes === undefined) return
-    const { group, epoch } = s.meta
+    const { group, epoch } = s.role.meta
     const block = sumsOf(hashes).findIndex((sum, i) => sum !== m.sums[i])
-    if (block === -1) return s.send(from.id, { kind: 'sameDeeds', group, epoch, to: m.to })
+    if (block === -1) return s.step.send(from.id, { kind: 'sameDeeds', group, epoch, to: m.to })
     const start = block * DEED_BLOCK
     const own = [...hashes.subarray(start, start + DEED_BLOCK)]
-    s.send(from.id, { kind: 'otherDeeds', group, epoch, from: m.from + start, hashes: own })
+    s.step.send(from.id, { kind: 'otherDeeds', group, epoch, from: m.from + start, hashes: own })
   }
 
   /** At the primary: counts a backup's answer. */
@@ -99,7 +136,7 @@ export class DivergenceCheck implements Task {
     const round = this.#round
     // Ignore a member that is already known to have diverged, because its later differences may all result from the
     // first difference.
-    if (round === undefined || !this.#isOfEpoch(from, m) || !s.leading || s.divergedMembers.has(from.storeId)) return
+    if (round === undefined || !this.#isOfEpoch(from, m) || !s.role.leading || this.#diverged.has(from.storeId)) return
     if (m.kind === 'sameDeeds') {
       if (m.to === round.to) round.agreeing.add(from.id)
     } else {
@@ -107,29 +144,34 @@ export class DivergenceCheck implements Task {
       const at = own?.findIndex((hash, i) => hash !== m.hashes[i]) ?? -1
       if (at === -1) return
       const index = m.from + at
-      round.dissents.set(from.id, { sender: from, index, hash: m.hashes[at]!, command: s.entryHashes!.nameOf(index) })
+      round.dissents.set(from.id, {
+        sender: from,
+        index,
+        hash: m.hashes[at]!,
+        command: s.state.entryHashes!.nameOf(index),
+      })
     }
-    if (round.agreeing.size + round.dissents.size >= s.members.length) this.#decide()
+    if (round.agreeing.size + round.dissents.size >= s.role.members.length) this.#decide()
   }
 
   /** At a backup: the primary has found that this member's state differs. */
   onDiverged(from: Sender, m: Message<'diverged'>): void {
     const s = this.#s
-    if (!this.#isOfEpoch(from, m) || from.id !== s.primary) return
+    if (!this.#isOfEpoch(from, m) || from.id !== s.role.primary) return
     if (m.rebuild) return this.#giveUp(m)
-    s.differsInEpoch = m.epoch
+    this.#differsInEpoch = m.epoch
   }
 
   #beginEpoch(): void {
     const s = this.#s
-    this.#epoch = s.meta.epoch
+    this.#epoch = s.role.meta.epoch
     // Comparison messages at the end of the previous epoch may have been lost, so the recent entries are compared
     // again.
     this.#next = 0
     this.#round = undefined
     // Forget the members that a majority found to have diverged. Each such member has recorded its own divergence, and
     // may have been rebuilt by now.
-    for (const [storeId, { rebuild }] of s.divergedMembers) if (rebuild) s.divergedMembers.delete(storeId)
+    for (const [storeId, { rebuild }] of this.#diverged) if (rebuild) this.#diverged.delete(storeId)
   }
 
   /**
@@ -141,30 +183,30 @@ export class DivergenceCheck implements Task {
     const round = this.#round
     this.#round = undefined
     if (round === undefined) return
-    const isMajority = (votes: number): boolean => 2 * votes > s.members.length
+    const isMajority = (votes: number): boolean => 2 * votes > s.role.members.length
     let dissents = [...round.dissents.values()].sort((a, b) => a.index - b.index)
     while (dissents.length > 0) {
       const { index, command } = dissents[0]!
       const here = dissents.filter((each) => each.index === index)
       dissents = dissents.slice(here.length)
       if (here.some(({ hash }) => isMajority(here.filter((each) => each.hash === hash).length))) {
-        s.event('statesDiffer', { id: s.options.id, command, index, rebuild: true })
+        s.step.event('statesDiffer', { id: s.options.id, command, index, rebuild: true })
         return this.#giveUp({ index, command })
       }
       const rebuild = isMajority(round.agreeing.size + dissents.length)
       for (const { sender } of here) {
         const member = { id: sender.id, index, command, rebuild }
-        s.event('statesDiffer', { ...member })
-        s.divergedMembers.set(sender.storeId, member)
+        s.step.event('statesDiffer', { ...member })
+        this.#diverged.set(sender.storeId, member)
         this.#notify(sender.storeId, member)
       }
     }
   }
 
   #notify(storeId: StoreId, { id, index, command, rebuild }: DivergedMember): void {
-    const { group, epoch } = this.#s.meta
-    if (this.#s.isMember({ id, storeId }))
-      this.#s.send(id, { kind: 'diverged', group, epoch, index, command: command.slice(0, 64), rebuild })
+    const { group, epoch } = this.#s.role.meta
+    if (this.#s.role.isMember({ id, storeId }))
+      this.#s.step.send(id, { kind: 'diverged', group, epoch, index, command: command.slice(0, 64), rebuild })
   }
 
   /**
@@ -172,18 +214,18 @@ export class DivergenceCheck implements Task {
    * restart.
    */
   #giveUp({ index, command }: { readonly index: Index; readonly command: string }): void {
-    if (this.#s.meta.diverged !== undefined) return
-    this.#s.writeMeta({ diverged: { index, command } })
+    if (this.#s.role.meta.diverged !== undefined) return
+    this.#s.disk.writeMeta({ diverged: { index, command } })
     this.#lease.drop('its state differs from that of the majority')
   }
 
   #isOfEpoch(from: Sender, { epoch }: { readonly epoch: number }): boolean {
-    return epoch === this.#s.meta.epoch && this.#s.isMember(from) && !this.#s.stateless
+    return epoch === this.#s.role.meta.epoch && this.#s.role.isMember(from) && !this.#s.state.stateless
   }
 
   #hashesOf(from: Index, to: Index): Uint32Array | undefined {
     this.#s.due.settle()
-    return this.#s.entryHashes?.hashesOf(from, to)
+    return this.#s.state.entryHashes?.hashesOf(from, to)
   }
 }
 

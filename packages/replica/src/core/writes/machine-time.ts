@@ -2,7 +2,9 @@
 // tick entry, so that the data expires at the same index on every replica. No ticks are logged while nothing is due.
 import type { Millis } from '@coppice/protocol'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'due' | 'role' | 'state' | 'step' | 'time'>
 
 /**
  * The minimum interval between two ticks, in ms. Data expires at most this late in log time, and no operation sees the
@@ -12,50 +14,48 @@ const TICK_MS = 10
 
 /** The primary's access to the log. */
 export interface LogTime {
-  /** The log's time now. */
-  elapsed(): Millis
   /** Appends a tick. */
   machineTick(): void
 }
 
 export class MachineTime implements Task {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #log: LogTime
   /** The log time of the last tick. A new epoch may start long after the previous one ended. */
   #lastElapsed: Millis = -Infinity
   /** No unapplied entry was admitted before this log time. */
   #dueSince: Millis = -Infinity
 
-  constructor(shared: Shared, log: LogTime) {
-    this.#s = shared
+  constructor(s: Needs, log: LogTime) {
+    this.#s = s
     this.#log = log
   }
 
   get isActive(): boolean {
-    return this.#s.leading
+    return this.#s.role.leading
   }
 
   get wakeAt(): Millis {
     const s = this.#s
     // No more entries enter the log in this epoch. The next primary will log any tick that is due.
-    if (!s.leading || !s.running || s.draining) return Infinity
-    if (s.meta.diverged !== undefined) return Infinity
+    if (!s.role.leading || !s.role.running || s.role.draining) return Infinity
+    if (s.role.meta.diverged !== undefined) return Infinity
     // What is due is known only once the pending entries have been applied.
     if (s.due.isBehind) return Infinity
-    const { machineDueAt } = s
+    const { machineDueAt } = s.state
     if (machineDueAt === Infinity) return Infinity
     const dueAt = Math.max(machineDueAt, this.#lastElapsed + TICK_MS)
-    return s.now + Math.max(0, dueAt - this.#log.elapsed())
+    return s.step.now + Math.max(0, dueAt - s.time.elapsedMs)
   }
 
   /** Whether pending entries were admitted so long ago that they may have created data that has already expired. */
   get hasOldEntries(): boolean {
-    return this.#s.due.any && this.#log.elapsed() >= this.#dueSince + TICK_MS
+    return this.#s.due.any && this.#s.time.elapsedMs >= this.#dueSince + TICK_MS
   }
 
   tick(): void {
-    if (this.#s.now < this.wakeAt) return
-    this.#lastElapsed = this.#log.elapsed()
+    if (this.#s.step.now < this.wakeAt) return
+    this.#lastElapsed = this.#s.time.elapsedMs
     this.#log.machineTick()
   }
 
@@ -66,7 +66,7 @@ export class MachineTime implements Task {
   beforeOperations(): void {
     const { due } = this.#s
     if (this.hasOldEntries) due.settle()
-    if (!due.any) this.#dueSince = this.#log.elapsed()
+    if (!due.any) this.#dueSince = this.#s.time.elapsedMs
     this.tick()
   }
 }

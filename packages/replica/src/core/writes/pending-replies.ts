@@ -1,7 +1,12 @@
 // Replies that wait for their entries to be committed (R3, PROTOCOL 6). The replies are kept across an epoch change
 // that keeps the log, because their entries are then committed in the new epoch.
-import type { ConnectionId, Index, ReplicaToClient } from '@coppice/protocol'
-import type { Shared } from '../shared.js'
+import type { ClerkId, ConnectionId, Index, ReplicaToClient } from '@coppice/protocol'
+import type { Task } from '../scheduler.js'
+import type { Services } from '../services.js'
+import type { Segment } from '../state/clerk-session.js'
+import { storedReplies } from './replies.js'
+
+type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'step'>
 
 interface Pending {
   /** The index of the entry that the reply depends on. */
@@ -10,16 +15,17 @@ interface Pending {
   readonly message: ReplicaToClient
 }
 
-export class PendingReplies {
-  readonly #s: Shared
+export class PendingReplies implements Task {
+  readonly isActive = true
+  readonly #s: Needs
   /** The replies to new entries, by ascending index. */
   #queue: Pending[] = []
   #head = 0
   /** Replies to retried requests whose original entries are not committed yet. */
   #duplicates: Pending[] = []
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   /**
@@ -28,24 +34,30 @@ export class PendingReplies {
    */
   add(index: Index, connection: ConnectionId, message: ReplicaToClient): void {
     // An entry that is applied in slices may have been committed before its reply exists.
-    if (index < this.#s.commitIndex && this.#queue.length === 0) this.#answer(connection, message)
+    if (index < this.#s.role.commitIndex && this.#queue.length === 0) this.#answer(connection, message)
     else this.#queue.push({ index, connection, message })
+  }
+
+  /** Queues the replies to requests that have just been executed. `bytes` holds all the replies. */
+  addReplies(connection: ConnectionId, clerkId: ClerkId, segment: Segment, bytes: Uint8Array): void {
+    for (const { lastIndex, message } of storedReplies(this.#s, clerkId, segment, bytes))
+      this.add(lastIndex, connection, message)
   }
 
   /** Sends the reply to a retried request once the original request's entry, at `index`, is committed. */
   addDuplicate(index: Index, connection: ConnectionId, message: ReplicaToClient): void {
-    const committed = index < this.#s.commitIndex // a duplicate is answered only when its original is committed
+    const committed = index < this.#s.role.commitIndex // a duplicate is answered only when its original is committed
     if (committed) this.#answer(connection, message)
     else this.#duplicates.push({ index, connection, message })
   }
 
   /** Called when the commit index has advanced. */
-  release(): void {
+  onCommitted(): void {
     const s = this.#s
     const queue = this.#queue
     while (this.#head < queue.length) {
       const p = queue[this.#head]!
-      if (p.index >= s.commitIndex) break // R3: the reply is sent only when its index < commitIndex.
+      if (p.index >= s.role.commitIndex) break // R3: the reply is sent only when its index < commitIndex.
       this.#head++
       this.#answer(p.connection, p.message)
     }
@@ -61,7 +73,7 @@ export class PendingReplies {
 
   #answer(connection: ConnectionId, message: ReplicaToClient): void {
     this.#s.counts.answered(message)
-    this.#s.reply(connection, message)
+    this.#s.step.reply(connection, message)
   }
 
   #releaseDuplicates(): void {

@@ -6,8 +6,13 @@ import { Tail } from '../log/log.js'
 import type { TailRecord } from '../log/log.js'
 import type { OpenRecord } from '../log/open-record.js'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { Supervision } from '../state/supervision.js'
+
+type Needs = Pick<
+  Services,
+  'activity' | 'counts' | 'disk' | 'due' | 'log' | 'options' | 'role' | 'step' | 'supervision' | 'time'
+>
 
 /**
  * While this many records are uncommitted, the next record stays open and keeps collecting operations. This spreads the
@@ -59,14 +64,14 @@ export class Replication implements Task {
   readonly tail = new Tail()
   /** How long the recently committed records waited for the members. */
   readonly recent = new Recent()
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #open: OpenRecord
   #backups: Backup[] = []
   /** The end of the records that have been closed and sent. */
   #closedTo: Index = 0
 
-  constructor(shared: Shared, open: OpenRecord) {
-    this.#s = shared
+  constructor(s: Needs, open: OpenRecord) {
+    this.#s = s
     this.#open = open
   }
 
@@ -79,10 +84,10 @@ export class Replication implements Task {
     this.stop()
     this.#closedTo = s.log.nextIndex
     const backup = (id: NodeId): Backup => {
-      const rest = { resendAt: Infinity, resends: 0, progressAt: s.now, sentAt: -Infinity, sentCommit: 0 }
+      const rest = { resendAt: Infinity, resends: 0, progressAt: s.step.now, sentAt: -Infinity, sentCommit: 0 }
       return { id, durable: start, received: new RangeCounter(start), ...rest }
     }
-    this.#backups = s.members.filter((id) => id !== s.options.id).map(backup)
+    this.#backups = s.role.members.filter((id) => id !== s.options.id).map(backup)
   }
 
   stop(): void {
@@ -91,7 +96,7 @@ export class Replication implements Task {
   }
 
   get wantsFlush(): boolean {
-    if (!this.#s.leading || this.#s.sealed) return false
+    if (!this.#s.role.leading || this.#s.role.sealed) return false
     return this.#mayClose || this.#owesCommit
   }
 
@@ -102,10 +107,10 @@ export class Replication implements Task {
    */
   flush(): void {
     const s = this.#s
-    if (!s.leading || s.sealed) return
+    if (!s.role.leading || s.role.sealed) return
     if (this.#mayClose) this.close()
     if (!this.#owesCommit) return
-    for (const b of this.#backups) if (b.sentCommit < s.commitIndex) this.#sendCommit(b)
+    for (const b of this.#backups) if (b.sentCommit < s.role.commitIndex) this.#sendCommit(b)
   }
 
   get #mayClose(): boolean {
@@ -120,7 +125,7 @@ export class Replication implements Task {
    */
   get #owesCommit(): boolean {
     if (this.tail.count > 0 || this.#open.entries > 0) return false
-    for (const b of this.#backups) if (b.sentCommit < this.#s.commitIndex) return true
+    for (const b of this.#backups) if (b.sentCommit < this.#s.role.commitIndex) return true
     return false
   }
 
@@ -141,14 +146,14 @@ export class Replication implements Task {
     if (entries === 0) return
     const end = firstIndex + entries
     if (s.supervision !== undefined) this.#applyFirst(s.supervision)
-    const bytes = this.#open.close(s.meta.epoch)
+    const bytes = this.#open.close(s.role.meta.epoch)
     s.log.appended(firstIndex, end, bytes.length, elapsedMs)
-    s.write([{ kind: 'record', firstIndex, entries, bytes }], end)
-    const record: TailRecord = { firstIndex, end, bytes, openedAt, closedAt: s.now, bytesBefore: this.tail.bytes }
-    for (const b of this.#backups) if (b.durable >= firstIndex) b.progressAt = s.now
+    s.disk.write([{ kind: 'record', firstIndex, entries, bytes }], end)
+    const record: TailRecord = { firstIndex, end, bytes, openedAt, closedAt: s.step.now, bytesBefore: this.tail.bytes }
+    for (const b of this.#backups) if (b.durable >= firstIndex) b.progressAt = s.step.now
     this.tail.push(record)
     this.#closedTo = end
-    if (s.sealed) return
+    if (s.role.sealed) return
     const message = this.#append(record)
     for (const b of this.#backups) {
       if (b.received.low >= firstIndex || b.resendAt === Infinity) this.#resendLater(b)
@@ -168,7 +173,7 @@ export class Replication implements Task {
   onAck(from: Sender, m: AppendAckMessage): void {
     const s = this.#s
     // R2: an acknowledgement from another epoch proves nothing about the log of this epoch.
-    if (!s.leading || s.sealed || m.epoch !== s.meta.epoch || !s.isMember(from)) return
+    if (!s.role.leading || s.role.sealed || m.epoch !== s.role.meta.epoch || !s.role.isMember(from)) return
     const b = this.#backups.find((x) => x.id === from.id)
     if (b === undefined) return
     const progress = m.nextIndex > b.received.low || m.durableIndex > b.durable
@@ -178,7 +183,7 @@ export class Replication implements Task {
     // most one unnecessary retransmission.
     b.received.reset(Math.max(m.nextIndex, b.durable), m.holds)
     if (progress) {
-      b.progressAt = s.now
+      b.progressAt = s.step.now
       b.resends = 0
       this.#resendLater(b)
     }
@@ -188,15 +193,16 @@ export class Replication implements Task {
   /** Raises the commit index as far as the members' disks allow. */
   advanceCommit(): void {
     const s = this.#s
-    if (!s.leading || s.sealed) return
+    if (!s.role.leading || s.role.sealed) return
     let least = s.disk.durableIndex
     for (const b of this.#backups) if (b.durable < least) least = b.durable // R3: commit is the least durable index over ALL members
-    s.commitUpTo(least)
-    this.tail.trim(s.commitIndex, this.#committed)
+    s.role.commitUpTo(least)
+    this.tail.trim(s.role.commitIndex, this.#committed)
   }
 
   readonly #committed = ({ firstIndex, end, openedAt, closedAt }: TailRecord): void => {
-    const { counts, now } = this.#s
+    const { counts } = this.#s
+    const { now } = this.#s.step
     counts.writes.add(now - openedAt, end - firstIndex)
     this.recent.add(now, now - closedAt)
   }
@@ -211,7 +217,7 @@ export class Replication implements Task {
   /** For how long the oldest closed record has waited for some member. */
   get oldestMs(): Millis {
     const { oldest } = this.tail
-    return oldest === undefined ? 0 : this.#s.now - oldest.closedAt
+    return oldest === undefined ? 0 : this.#s.step.now - oldest.closedAt
   }
 
   /** How many entries each backup lacks on its disk. */
@@ -221,11 +227,11 @@ export class Replication implements Task {
   }
 
   get isActive(): boolean {
-    return this.#s.leading
+    return this.#s.role.leading
   }
 
   get wakeAt(): Millis {
-    if (!this.#s.leading || this.#s.sealed) return Infinity
+    if (!this.#s.role.leading || this.#s.role.sealed) return Infinity
     let at = Infinity
     for (const b of this.#backups)
       at = Math.min(at, this.#heartbeatAt(b), b.received.low < this.#closedTo ? b.resendAt : Infinity)
@@ -234,16 +240,16 @@ export class Replication implements Task {
 
   tick(): void {
     const s = this.#s
-    if (!s.leading || s.sealed) return
+    if (!s.role.leading || s.role.sealed) return
     for (const b of this.#backups) {
-      if (b.received.low < this.#closedTo && s.now >= b.resendAt) this.#resend(b)
-      if (s.now >= this.#heartbeatAt(b)) this.#sendCommit(b)
+      if (b.received.low < this.#closedTo && s.step.now >= b.resendAt) this.#resend(b)
+      if (s.step.now >= this.#heartbeatAt(b)) this.#sendCommit(b)
     }
   }
 
   #heartbeatAt({ sentAt }: Backup): Millis {
-    if (!this.#s.quiescent) return sentAt + HEARTBEAT_MS
-    return this.#s.resting ? Infinity : sentAt + QUIESCENT_HEARTBEAT_MS
+    if (!this.#s.activity.quiescent) return sentAt + HEARTBEAT_MS
+    return this.#s.activity.resting ? Infinity : sentAt + QUIESCENT_HEARTBEAT_MS
   }
 
   /**
@@ -253,15 +259,16 @@ export class Replication implements Task {
   waiting(): { since: Millis; waitingFor: NodeId[] } | undefined {
     const s = this.#s
     const oldest = this.tail.oldest
-    if (!s.leading || oldest === undefined) return undefined
+    if (!s.role.leading || oldest === undefined) return undefined
     // A member that writes at a plausible rate is not faulty. Its timeout therefore includes the time to write this
     // record and the uncommitted records that preceded it. The timeout for a member that makes no progress at all
     // includes only the time for this record.
-    const { failMs } = s.params
-    const late = s.now - oldest.closedAt > failMs + (oldest.bytesBefore + oldest.bytes.length) / SLOWEST_BYTES_PER_MS
+    const { failMs } = s.role.params
+    const late =
+      s.step.now - oldest.closedAt > failMs + (oldest.bytesBefore + oldest.bytes.length) / SLOWEST_BYTES_PER_MS
     const stuckMs = failMs + oldest.bytes.length / SLOWEST_BYTES_PER_MS
     const waitingFor = this.#backups
-      .filter((b) => b.durable < oldest.end && (late || s.now - Math.max(b.progressAt, oldest.closedAt) > stuckMs))
+      .filter((b) => b.durable < oldest.end && (late || s.step.now - Math.max(b.progressAt, oldest.closedAt) > stuckMs))
       .map((b) => b.id)
     if (late && s.disk.durableIndex < oldest.end) waitingFor.push(s.options.id)
     return { since: oldest.closedAt, waitingFor }
@@ -269,11 +276,11 @@ export class Replication implements Task {
 
   #append(record: TailRecord): AppendMessage {
     const s = this.#s
-    const prevEntryEpoch = s.epochAt(record.firstIndex - 1)
-    const { commitIndex } = s
+    const prevEntryEpoch = s.role.epochAt(record.firstIndex - 1)
+    const { commitIndex } = s.role
     return {
       kind: 'append',
-      epoch: s.meta.epoch,
+      epoch: s.role.meta.epoch,
       prevIndex: record.firstIndex,
       prevEntryEpoch,
       commitIndex,
@@ -282,18 +289,18 @@ export class Replication implements Task {
   }
 
   #sendAppend(b: Backup, message: AppendMessage): void {
-    b.sentAt = this.#s.now
+    b.sentAt = this.#s.step.now
     b.sentCommit = message.commitIndex
-    this.#s.send(b.id, message)
+    this.#s.step.send(b.id, message)
   }
 
   #sendCommit(b: Backup): void {
     const s = this.#s
-    b.sentAt = s.now
-    b.sentCommit = s.commitIndex
-    const time = { elapsedMs: s.elapsedMs, earliestMs: s.earliestMs }
-    const { commitIndex } = s
-    s.send(b.id, { kind: 'commit', epoch: s.meta.epoch, commitIndex, nextIndex: this.#closedTo, time })
+    b.sentAt = s.step.now
+    b.sentCommit = s.role.commitIndex
+    const time = { elapsedMs: s.time.elapsedMs, earliestMs: s.time.earliestMs }
+    const { commitIndex } = s.role
+    s.step.send(b.id, { kind: 'commit', epoch: s.role.meta.epoch, commitIndex, nextIndex: this.#closedTo, time })
   }
 
   /** R1: retransmits a backup's missing records, a bounded amount at a time. */
@@ -313,6 +320,6 @@ export class Replication implements Task {
   #resendLater(b: Backup): void {
     const bytes = this.tail.bytesFrom(b.received.low)
     const doublings = bytes <= FRAGMENT_BYTES ? 0 : Math.min(b.resends, MAX_DOUBLINGS)
-    b.resendAt = this.#s.now + backoffMs(doublings, RESEND_AFTER_MS + bytes / RESEND_BYTES_PER_MS)
+    b.resendAt = this.#s.step.now + backoffMs(doublings, RESEND_AFTER_MS + bytes / RESEND_BYTES_PER_MS)
   }
 }

@@ -2,11 +2,13 @@
 import { MAX_PAGE_BYTES, readU32 } from '@coppice/protocol'
 import type { ClerkId, Index, RefusalReason, RefusedMessage, RepliesMessage, RequestId } from '@coppice/protocol'
 import type { Segment } from '../state/clerk-session.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'counts' | 'options' | 'role'>
 
 /** Builds the rejection of `count` consecutive requests, starting with the id `firstId`. */
 export function refusedMessage(
-  s: Shared,
+  s: Needs,
   of: RefusedMessage['of'],
   clerkId: ClerkId,
   firstId: RequestId,
@@ -21,7 +23,7 @@ export function refusedMessage(
 
 /** Redirects a client, because this replica is not the primary of an epoch that is known to be running. */
 export function movedMessage(
-  s: Shared,
+  s: Needs,
   of: RefusedMessage['of'],
   clerkId: ClerkId,
   firstId: RequestId,
@@ -34,12 +36,12 @@ export function movedMessage(
  * Returns the newest active epoch that this replica knows, and the primary to which clients should go. During a planned
  * change, that is the primary of the next epoch.
  */
-function whoLeads(s: Shared): { epoch: number; primary: string } {
-  const known = s.configuration
-  const { drain } = s
+function whoLeads(s: Needs): { epoch: number; primary: string } {
+  const known = s.role.configuration
+  const { drain } = s.role
   if (drain !== undefined && drain.target !== s.options.id && (known?.epoch ?? 0) < drain.epoch)
-    return { epoch: known?.epoch ?? s.meta.epoch, primary: drain.target }
-  return { epoch: known?.epoch ?? s.meta.epoch, primary: known?.members[0] ?? s.primary }
+    return { epoch: known?.epoch ?? s.role.meta.epoch, primary: drain.target }
+  return { epoch: known?.epoch ?? s.role.meta.epoch, primary: known?.members[0] ?? s.role.primary }
 }
 
 /**
@@ -47,12 +49,12 @@ function whoLeads(s: Shared): { epoch: number; primary: string } {
  * the replies, already encoded as in a message.
  */
 export function* storedReplies(
-  s: Shared,
+  s: Needs,
   clerkId: ClerkId,
   segment: Segment,
   bytes: Uint8Array,
 ): Generator<{ readonly lastIndex: Index; readonly message: RepliesMessage }> {
-  const { epoch } = s.meta
+  const { epoch } = s.role.meta
   for (let from = 0, start = 0; from < segment.count;) {
     let end = start
     let to = from

@@ -4,25 +4,26 @@
 import type { ClientToReplica, ConnectionId, Epoch, Index, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { hashOfTokens } from '../access/token-image.js'
 import type { Replication } from './replication.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 import type { StateHashing } from '../state/state-machine.js'
 
+type Needs = Pick<Services, 'bytes' | 'log' | 'options' | 'role' | 'state' | 'step'>
 type HashRequest = Extract<ClientToReplica, { kind: 'hash' }>
 type HashAt = Extract<ReplicaToReplicaControl, { kind: 'hashAt' }>
 
 /** Hashes the whole replicated state in one step, which is slow for a large state. */
-export function stateHash(s: Shared): string {
-  if (s.stateless) return 'rebuilding'
-  return `${s.machine.hash()}-${clerksHash(s)}`
+export function stateHash(s: Needs): string {
+  if (s.state.stateless) return 'rebuilding'
+  return `${s.state.machine.hash()}-${clerksHash(s)}`
 }
 
 /** Hashes the clerks and their tokens. */
-function clerksHash(s: Shared): string {
-  return `${s.table.hash()}${hashOfTokens(s.tokens, s.table, s.bytes)}`
+function clerksHash(s: Needs): string {
+  return `${s.state.table.hash()}${hashOfTokens(s.state.tokens, s.state.table, s.bytes)}`
 }
 
 export class StateHash {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #replication: Replication
   /**
    * The log index of the newest hash, whether that hash is requested, in progress or complete. The hash covers the
@@ -35,7 +36,7 @@ export class StateHash {
   #clerks = ''
   #hash = ''
 
-  constructor(s: Shared, replication: Replication) {
+  constructor(s: Needs, replication: Replication) {
     this.#s = s
     this.#replication = replication
   }
@@ -44,22 +45,22 @@ export class StateHash {
     const s = this.#s
     const { requestId } = m
     const answer = (index: Index, state: 'running' | 'done' | 'missed' | 'notPrimary', hash = ''): void =>
-      s.reply(connection, { kind: 'hashAnswer', requestId, index, state, hash })
+      s.step.reply(connection, { kind: 'hashAnswer', requestId, index, state, hash })
     if (m.index === 0) {
-      if (!s.leading || !s.running) return answer(0, 'notPrimary')
+      if (!s.role.leading || !s.role.running) return answer(0, 'notPrimary')
       // A hash that is already in progress serves both requests.
       if (this.#machine === undefined) this.#choose()
       return answer(this.#index, 'running')
     }
     if (m.index !== this.#index || this.#neverBegins) return answer(m.index, 'missed')
     // Do not report the hash until the hashed entries are committed, because uncommitted entries may still be replaced.
-    if (this.#hash === '' || s.commitIndex < m.index) return answer(m.index, 'running')
+    if (this.#hash === '' || s.role.commitIndex < m.index) return answer(m.index, 'running')
     answer(m.index, 'done', this.#hash)
   }
 
   onHashAt(from: Sender, { epoch, index }: HashAt): void {
     const s = this.#s
-    if (epoch !== s.meta.epoch || from.id !== s.primary || !s.isMember(from)) return
+    if (epoch !== s.role.meta.epoch || from.id !== s.role.primary || !s.role.isMember(from)) return
     if (s.log.nextIndex > index) return
     this.#want(index)
     this.reached(s.log.nextIndex)
@@ -68,7 +69,7 @@ export class StateHash {
   /** Called when the log has grown to `index`. Starts hashing if a hash was requested at that index. */
   reached(index: Index): void {
     if (index !== this.#index || this.#machine !== undefined || this.#hash !== '') return
-    if (this.#epoch !== this.#s.meta.epoch) return
+    if (this.#epoch !== this.#s.role.meta.epoch) return
     this.#begin()
   }
 
@@ -77,11 +78,11 @@ export class StateHash {
    * may reach the index with different entries.
    */
   get #neverBegins(): boolean {
-    return this.#machine === undefined && this.#hash === '' && this.#epoch !== this.#s.meta.epoch
+    return this.#machine === undefined && this.#hash === '' && this.#epoch !== this.#s.role.meta.epoch
   }
 
   get wantsSlice(): boolean {
-    return this.#machine !== undefined && !this.#s.reloading
+    return this.#machine !== undefined && !this.#s.role.reloading
   }
 
   /** Uses idle time to hash one slice. */
@@ -106,23 +107,23 @@ export class StateHash {
   #want(index: Index): void {
     this.drop()
     this.#index = index
-    this.#epoch = this.#s.meta.epoch
+    this.#epoch = this.#s.role.meta.epoch
   }
 
   #choose(): void {
     const s = this.#s
     this.#replication.close() // The index must end a record, because the other members apply whole records.
     this.#want(s.log.nextIndex)
-    const { group, epoch } = s.meta
-    for (const id of s.members) {
-      if (id !== s.options.id) s.send(id, { kind: 'hashAt', group, epoch, index: this.#index })
+    const { group, epoch } = s.role.meta
+    for (const id of s.role.members) {
+      if (id !== s.options.id) s.step.send(id, { kind: 'hashAt', group, epoch, index: this.#index })
     }
     this.#begin()
   }
 
   #begin(): void {
     const s = this.#s
-    this.#machine = s.machine.hashing?.()
+    this.#machine = s.state.machine.hashing?.()
     if (this.#machine === undefined) this.#hash = stateHash(s)
     else this.#clerks = clerksHash(s)
   }

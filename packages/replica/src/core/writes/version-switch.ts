@@ -4,8 +4,9 @@
 // group then keeps its version, and the primary logs which members the group is waiting for.
 import type { Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { Task } from '../scheduler.js'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
 
+type Needs = Pick<Services, 'disk' | 'log' | 'options' | 'role' | 'state' | 'step' | 'supervision' | 'versions'>
 type Ask = Extract<ReplicaToReplicaControl, { kind: 'askVersions' }>
 type Answer = Extract<ReplicaToReplicaControl, { kind: 'versions' }>
 
@@ -14,13 +15,16 @@ const ASK_EVERY_MS = 1_000
 
 /** The primary's access to the log. */
 export interface SwitchLog {
+  /** The time until which the primary admits no commands, because it waits for the members' versions. */
+  readonly admitsFrom: Millis
+  admitNow(): void
   /** Appends the switch entry. The group uses this version from the next entry on. */
   switchTo(version: string): void
 }
 
 export class VersionSwitch implements Task {
   readonly isActive = true
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #log: SwitchLog
   #askAt: Millis = -Infinity
   #round = 0
@@ -35,8 +39,8 @@ export class VersionSwitch implements Task {
    */
   configKnows = false
 
-  constructor(shared: Shared, log: SwitchLog) {
-    this.#s = shared
+  constructor(s: Needs, log: SwitchLog) {
+    this.#s = s
     this.#log = log
   }
 
@@ -66,34 +70,40 @@ export class VersionSwitch implements Task {
 
   get wakeAt(): Millis {
     const s = this.#s
-    if (!s.leading || s.versions.next === undefined || !s.running || s.draining) return Infinity
+    if (!s.role.leading || s.versions.next === undefined || !s.role.running || s.role.draining) return Infinity
     // A new primary asks the members at once, because it admits no commands until they have answered.
-    return this.#askedIn === s.meta.epoch || s.now >= s.admitsFrom ? this.#askAt : -Infinity
+    return this.#askedIn === s.role.meta.epoch || s.step.now >= this.#log.admitsFrom ? this.#askAt : -Infinity
   }
 
   tick(): void {
     const s = this.#s
-    if (s.now < this.wakeAt) return
+    if (s.step.now < this.wakeAt) return
     if (this.#round > 0) this.#reportUnsupportedMembers()
-    this.#askAt = s.now + ASK_EVERY_MS
-    this.#askedIn = s.meta.epoch
+    this.#askAt = s.step.now + ASK_EVERY_MS
+    this.#askedIn = s.role.meta.epoch
     this.#round++
     this.#supportedByMember.clear()
-    const { group, epoch } = s.meta
-    for (const id of s.members)
-      if (id !== s.options.id) s.send(id, { kind: 'askVersions', group, epoch, round: this.#round })
+    const { group, epoch } = s.role.meta
+    for (const id of s.role.members)
+      if (id !== s.options.id) s.step.send(id, { kind: 'askVersions', group, epoch, round: this.#round })
     this.#decide()
   }
 
   onAsk(from: Sender, { epoch, round }: Ask): void {
     const s = this.#s
-    if (epoch !== s.meta.epoch || from.id !== s.primary || !s.isMember(from)) return
-    s.send(from.id, { kind: 'versions', group: s.meta.group, epoch, round, versions: [...s.versions.offered] })
+    if (epoch !== s.role.meta.epoch || from.id !== s.role.primary || !s.role.isMember(from)) return
+    s.step.send(from.id, {
+      kind: 'versions',
+      group: s.role.meta.group,
+      epoch,
+      round,
+      versions: [...s.versions.offered],
+    })
   }
 
   onVersions(from: Sender, { epoch, round, versions }: Answer): void {
     const s = this.#s
-    if (epoch !== s.meta.epoch || round !== this.#round || !s.isMember(from)) return
+    if (epoch !== s.role.meta.epoch || round !== this.#round || !s.role.isMember(from)) return
     this.#supportedByMember.set(from.id, versions)
     this.#decide()
   }
@@ -101,19 +111,19 @@ export class VersionSwitch implements Task {
   #decide(): void {
     const s = this.#s
     if (this.wakeAt === Infinity || this.#missing().length > 0) return
-    s.admitsFrom = -Infinity
+    this.#log.admitNow()
     if (!this.configKnows) return
     const version = s.versions.newestOf(this.#supportedByMember.values())
     if (version === undefined) return
     this.#log.switchTo(version)
     // The next operation that needs a switch does not wait for the rest of this round.
     if (s.versions.next === undefined) this.#askAt = -Infinity
-    s.event('versionSwitched', { version, index: s.log.nextIndex - 1 })
+    s.step.event('versionSwitched', { version, index: s.log.nextIndex - 1 })
   }
 
   #missing(): NodeId[] {
     const s = this.#s
-    return s.members.filter((id) => id !== s.options.id && !this.#supportedByMember.has(id))
+    return s.role.members.filter((id) => id !== s.options.id && !this.#supportedByMember.has(id))
   }
 
   #reportUnsupportedMembers(): void {
@@ -123,12 +133,14 @@ export class VersionSwitch implements Task {
     const names = lacking.join(' ')
     if (names === this.#lastReported) return
     this.#lastReported = names
-    if (lacking.length > 0) s.event('versionWaits', { version, lacking })
+    if (lacking.length > 0) s.step.event('versionWaits', { version, lacking })
   }
 
   #lacking(version: string): NodeId[] {
     const s = this.#s
-    return s.members.filter((id) => id !== s.options.id && this.#supportedByMember.get(id)?.includes(version) !== true)
+    return s.role.members.filter(
+      (id) => id !== s.options.id && this.#supportedByMember.get(id)?.includes(version) !== true,
+    )
   }
 
   /**
@@ -137,10 +149,10 @@ export class VersionSwitch implements Task {
    */
   settle(): void {
     const s = this.#s
-    s.versions.pollMachine(s.leading)
-    if (s.leading && s.supervision?.neededLogFormat !== undefined) this.need(s.supervision.neededLogFormat)
-    if (!s.versions.hasSwitched || s.stateless || s.reloading) return
+    s.versions.pollMachine(s.role.leading)
+    if (s.role.leading && s.supervision?.neededLogFormat !== undefined) this.need(s.supervision.neededLogFormat)
+    if (!s.versions.hasSwitched || s.state.stateless || s.role.reloading) return
     const { current } = s.versions
-    if (s.meta.version !== current) s.writeMeta({ version: current })
+    if (s.role.meta.version !== current) s.disk.writeMeta({ version: current })
   }
 }

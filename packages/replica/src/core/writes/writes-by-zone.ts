@@ -1,7 +1,9 @@
 // Counts the operations that this primary has admitted, by the zone of their clerks. Only zones that contain a member
 // are reported, because the primary role can move only to a member.
 import type { ConnectionId, Millis, ZoneWrites } from '@coppice/protocol'
-import type { Shared } from '../shared.js'
+import type { Services } from '../services.js'
+
+type Needs = Pick<Services, 'role' | 'step'>
 
 /**
  * The number of times that the write counts are reported to the config leader in each affinity window, the period over
@@ -15,14 +17,14 @@ interface Tally {
 }
 
 export class WritesByZone {
-  readonly #s: Shared
+  readonly #s: Needs
   readonly #tallyByConnection = new Map<ConnectionId, Tally>()
   /** The counts of connections that have closed or have changed their zone. */
   readonly #past = new Map<string, number>()
   #reportedAt: Millis = -Infinity
 
-  constructor(shared: Shared) {
-    this.#s = shared
+  constructor(s: Needs) {
+    this.#s = s
   }
 
   /** Records the zone that this connection's clerk has declared. */
@@ -56,9 +58,10 @@ export class WritesByZone {
   /** Returns the counts for the next report, or undefined if none are due. */
   due(): ZoneWrites[] | undefined {
     const s = this.#s
-    const { mode, windowMs } = s.params.affinity
-    if (mode === 'off' || !s.leading || s.now - this.#reportedAt < windowMs / REPORTS_PER_WINDOW) return undefined
-    this.#reportedAt = s.now
+    const { mode, windowMs } = s.role.params.affinity
+    if (mode === 'off' || !s.role.leading || s.step.now - this.#reportedAt < windowMs / REPORTS_PER_WINDOW)
+      return undefined
+    this.#reportedAt = s.step.now
     return this.counted
   }
 
@@ -80,7 +83,7 @@ export class WritesByZone {
   }
 
   #zones(): ReadonlySet<string> {
-    const { members = [], servers = [] } = this.#s.configuration ?? {}
+    const { members = [], servers = [] } = this.#s.role.configuration ?? {}
     const zones = new Set<string>()
     for (const { id, zone } of servers) if (zone !== undefined && zone !== '' && members.includes(id)) zones.add(zone)
     return zones
