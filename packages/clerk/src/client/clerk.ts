@@ -34,7 +34,7 @@ import type {
 } from './api.js'
 import { type Call, newCall, observeEnd } from './calls/call.js'
 import { DirectPath } from './calls/direct.js'
-import { failure, refusalAtOnce, refusedCall, timeoutMessage } from './calls/failures.js'
+import { failure, refusalAtOnce, refusedCall, timeoutMessage, withoutStackTrace } from './calls/failures.js'
 import { RequestOutcomes, ambiguous } from './writes/request-outcomes.js'
 import type { Member } from './routing/members.js'
 import { OpenCalls } from './calls/open-calls.js'
@@ -286,7 +286,9 @@ export class Clerk implements ClerkLike {
     const { owner } = call
     const clerkId = owner instanceof Session ? owner.clerkId : undefined
     const outcome: Outcome = owner.withdraw(call)
-    this.#calls.fail(call, failure(call, code, message, { outcome, epoch: this.configuration?.epoch, clerkId, cause }))
+    const details = { outcome, epoch: this.configuration?.epoch, clerkId, cause }
+    const build = (): CoppiceError => failure(call, code, message, details)
+    this.#calls.fail(call, code === 'OVERLOADED' ? withoutStackTrace(build) : build())
   }
 
   #failAll(code: ErrorCode, message: string): void {

@@ -32,6 +32,21 @@ export function failure(call: Call, code: ErrorCode, message: string, details: F
   })
 }
 
+/**
+ * Returns what `build` returns, but records no stack trace for the errors that it creates. The trace of a call that is
+ * dropped shows only the clerk's timer, and capturing it costs more than the whole call.
+ */
+export function withoutStackTrace<T>(build: () => T): T {
+  const limit: unknown = Reflect.get(Error, 'stackTraceLimit')
+  // Unlike an assignment, `Reflect.set` does not throw if the program has frozen the built-in objects.
+  Reflect.set(Error, 'stackTraceLimit', 0)
+  try {
+    return build()
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', limit)
+  }
+}
+
 /** Returns the error that prevents a call from starting, if there is one. */
 export function refusalAtOnce(
   call: Call,
