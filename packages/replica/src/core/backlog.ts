@@ -1,11 +1,12 @@
 // Holds the client messages that need the state while the state machine is in the middle of long work (PROTOCOL 5 R10),
-// and delivers them in their order of arrival. All other messages are handled meanwhile.
+// and delivers them in their order of arrival, but renewals first (R9). All other messages are handled meanwhile.
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
-import type { ClientToReplica, ConnectionId, RefusedMessage } from '@coppice/protocol'
+import type { ClerkId, ClientToReplica, ConnectionId, RefusedMessage } from '@coppice/protocol'
 import type { Services } from './services.js'
+import { leadingRenewals } from './writes/renewals.js'
 import { refusedMessage } from './writes/replies.js'
 
-type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'role' | 'step'>
+type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'role' | 'rules' | 'step'>
 
 /** A message that reads or changes the state. */
 export type StateMessage = Extract<ClientToReplica, { kind: 'requests' | 'register' | 'skip' | 'reads' }>
@@ -25,7 +26,11 @@ export class Backlog {
   readonly writes = { operations: 0, bytes: 0 }
   readonly #s: Needs
   readonly #deliver: (connection: ConnectionId, message: StateMessage) => void
-  #held: Held[] = []
+  /** Renewals, and registrations, because a clerk may need another session for its renewals. */
+  #urgent: Held[] = []
+  #ordinary: Held[] = []
+  /** The number of held messages of each session. A renewal must not overtake them. */
+  readonly #countByClerk = new Map<ClerkId, number>()
   #bytes = 0
 
   constructor(s: Needs, deliver: (connection: ConnectionId, message: StateMessage) => void) {
@@ -34,25 +39,26 @@ export class Backlog {
   }
 
   get isEmpty(): boolean {
-    return this.#held.length === 0
+    return this.#size === 0
   }
 
   hold(connection: ConnectionId, message: StateMessage): void {
     const bytes = sizeOf(message)
     // R4: memory is bounded. Rejecting a request is safe here, because it has no log index yet.
-    const isFull = this.#held.length >= MAX_HELD || this.#bytes + bytes > MAX_UNCOMMITTED_BYTES
+    const isFull = this.#size >= MAX_HELD || this.#bytes + bytes > MAX_UNCOMMITTED_BYTES
     // Only authorized callers may use the space.
     if (isFull || this.#s.access.permitOf(connection).refusal !== undefined)
       return this.#s.step.reply(connection, overloaded(this.#s, message))
-    this.#held.push({ connection, message: owned(message) })
+    const queue = this.#isUrgent(message) ? this.#urgent : this.#ordinary
+    queue.push({ connection, message: owned(message) })
     this.#count(message, 1)
   }
 
   /** Delivers messages until the slice is spent. A core that is about to be replaced redirects all of them. */
   release(): void {
     const s = this.#s
-    while (this.#held.length > 0 && (s.role.reloading || (s.due.advance() && !s.due.isSpent))) {
-      const { connection, message } = this.#held.shift()!
+    while (this.#size > 0 && (s.role.reloading || (s.due.advance() && !s.due.isSpent))) {
+      const { connection, message } = this.#urgent.shift() ?? this.#ordinary.shift()!
       this.#count(message, -1)
       this.#deliver(connection, message)
       s.due.spend(MESSAGE_WORK + sizeOf(message) / BYTES_PER_WORK)
@@ -61,13 +67,28 @@ export class Backlog {
 
   clientGone(connection: ConnectionId): void {
     if (this.isEmpty) return
-    for (const each of this.#held) if (each.connection === connection) this.#count(each.message, -1)
-    this.#held = this.#held.filter((each) => each.connection !== connection)
+    const stays = (each: Held): boolean => each.connection !== connection
+    for (const each of [...this.#urgent, ...this.#ordinary]) if (!stays(each)) this.#count(each.message, -1)
+    this.#urgent = this.#urgent.filter(stays)
+    this.#ordinary = this.#ordinary.filter(stays)
+  }
+
+  get #size(): number {
+    return this.#urgent.length + this.#ordinary.length
+  }
+
+  #isUrgent(m: StateMessage): boolean {
+    if (m.kind !== 'requests') return m.kind === 'register'
+    return !this.#countByClerk.has(m.clerkId) && leadingRenewals(this.#s.rules, m, m.count) === m.count
   }
 
   #count(message: StateMessage, sign: 1 | -1): void {
     this.#bytes += sign * sizeOf(message)
-    if (message.kind !== 'requests') return
+    if (message.kind !== 'requests' && message.kind !== 'skip') return
+    const count = (this.#countByClerk.get(message.clerkId) ?? 0) + sign
+    if (count === 0) this.#countByClerk.delete(message.clerkId)
+    else this.#countByClerk.set(message.clerkId, count)
+    if (message.kind === 'skip') return
     this.writes.operations += sign * message.count
     this.writes.bytes += sign * sizeOf(message)
   }
@@ -83,7 +104,7 @@ export function owned<Message extends StateMessage>(message: Message): Message {
   return 'ops' in message ? { ...message, ops: ownOps(message.ops) } : message
 }
 
-export function overloaded(s: Needs, m: StateMessage): RefusedMessage {
+export function overloaded(s: Omit<Needs, 'rules'>, m: StateMessage): RefusedMessage {
   if (m.kind === 'requests') return refusedMessage(s, m.kind, m.clerkId, m.firstRequestId, m.count, 'overloaded')
   if (m.kind === 'reads') return refusedMessage(s, m.kind, 0, m.firstReadId, m.count, 'overloaded')
   if (m.kind === 'skip') return refusedMessage(s, m.kind, m.clerkId, m.from, m.to - m.from + 1, 'overloaded')

@@ -2,9 +2,12 @@
 import type { MutantDefinition } from './mutant.js'
 
 const ADMISSION = 'replica/dist/core/writes/admission.js'
+const BACKLOG = 'replica/dist/core/backlog.js'
+const PRIMARY = 'replica/dist/core/writes/primary.js'
 const SHEDDER = 'clerk/dist/client/calls/load-shedder.js'
 const TEN_TIMES = 'load-is-ten-times-the-capacity'
 const ERRATIC = 'burst-on-erratic-disks'
+const ADMITTED = 'renewal-arrives-behind-admitted-writes'
 const BURST = 'burst-of-expensive-writes'
 
 function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
@@ -60,4 +63,7 @@ export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
     'this.#leadingRenewals(m) :',
     '0 :',
   ),
+  mutant('renewal waits for admitted writes', ADMITTED, BACKLOG, '!this.#countByClerk.has(m.clerkId) &&', 'false &&'),
+  mutant('a burst enters the log before its cost is known', ADMITTED, PRIMARY, ' || this.#isAhead', ''),
+  mutant('registration waits for admitted writes', ADMITTED, BACKLOG, "return m.kind === 'register';", 'return false;'),
 ]

@@ -8,11 +8,11 @@ import {
   MAX_UNCOMMITTED_BYTES,
   MAX_UNCOMMITTED_OPERATIONS,
   MAX_VALUE_BYTES,
-  readU32,
   SLOWEST_BYTES_PER_MS,
 } from '@coppice/protocol'
 import type { ConnectionId, Index, Millis, RequestsMessage, SkipMessage } from '@coppice/protocol'
 import type { Services } from '../services.js'
+import { leadingRenewals } from './renewals.js'
 import { refusedMessage } from './replies.js'
 import { bytesOf, endOf, firstOf, joinAdjacent, partOf, RequestQueue, type Lane, type Queued } from './request-queue.js'
 
@@ -211,17 +211,9 @@ export class Admission {
   }
 
   /** The number of renewals with which the message begins, as far as the reserve has space for them. */
-  #leadingRenewals({ ops, count }: RequestsMessage): number {
-    const { rules } = this.#s
+  #leadingRenewals(m: RequestsMessage): number {
     // The window may have shrunk far below the operations in flight, which must not keep renewals out.
-    const most = Math.min(count, WINDOW.max + RENEWAL_RESERVE - this.#inFlight)
-    let renewals = 0
-    for (let at = ops.start; renewals < most; renewals++) {
-      const start = at + 4
-      at = start + readU32(ops.buffer, at)
-      if (at - ops.start > MAX_RECORD_BYTES || rules.isRenewal?.(ops.buffer, start, at) !== true) break
-    }
-    return renewals
+    return leadingRenewals(this.#s.rules, m, WINDOW.max + RENEWAL_RESERVE - this.#inFlight)
   }
 
   get #space(): number {

@@ -47,6 +47,12 @@ type Needs = Pick<
   | 'versions'
 >
 
+/**
+ * Once this many requests have an index, they are applied before further ones get theirs. The cost of a request is known
+ * only then, and a renewal can overtake only requests that have no index (R9).
+ */
+const MAX_UNAPPLIED = 32
+
 export class Primary implements Task {
   readonly machineTime: MachineTime
   readonly #s: Needs
@@ -169,11 +175,16 @@ export class Primary implements Task {
     this.#admission.clientGone(connection)
   }
 
+  /** The commands of a supervised machine are exempt, because its host has admitted them by their processor time. */
+  get #isAhead(): boolean {
+    return this.#operations.unapplied >= MAX_UNAPPLIED && this.#s.supervision === undefined
+  }
+
   #onRequests(connection: ConnectionId, m: RequestsMessage): void {
     const s = this.#s
     if (!this.#proposer.mayPropose)
       return s.step.reply(connection, movedMessage(s, 'requests', m.clerkId, m.firstRequestId, m.count))
-    if (s.due.mayHaveEntriesOf(m.clerkId) || this.machineTime.hasOldEntries) s.due.advance()
+    if (s.due.mayHaveEntriesOf(m.clerkId) || this.machineTime.hasOldEntries || this.#isAhead) s.due.advance()
     if (s.due.isSpent) return this.#backlog.hold(connection, m)
     const session = s.state.tableFor(m.clerkId).get(m.clerkId)
     const permit = s.access.permitOf(connection)
