@@ -1,6 +1,7 @@
 // Measures the memory that a million keys take, the duration of a restart with them, and how long the event loop stalls
 // while a snapshot is written. Starts a config server and replicas as child processes, loads the keys through a clerk,
-// then kills the primary with SIGKILL and restarts it.
+// then kills the primary with SIGKILL and restarts it. It then rewrites a fifth of the keys, stops the same replica
+// cleanly and restarts it again.
 //
 //   npm run bench:memory -- [--keys N] [--bytes N] [--replicas N] [--dir DIR]
 import { fork } from 'node:child_process'
@@ -20,12 +21,13 @@ const MiB = 1024 * 1024
 const IN_FLIGHT = 4_000
 /** The longest time for which keys are rewritten. */
 const MAX_MS = 120_000
+const mib = (n) => `${Math.round(n / MiB)} MiB`
 
 // ---- a server process: prints nothing, sends what its parent asks for
 async function serve(role, id, listen, dataDir, config, wanted) {
   const send = (message) => process.connected && process.send(message)
   const logger = {
-    event: (name, fields) => send({ event: name, fields }),
+    event: (name, fields) => send({ event: name, fields, cpu: process.cpuUsage() }),
     debug: () => undefined,
     warn: (text, fields) => send({ warning: text, fields }),
     error: (text, fields) => send({ error: text, fields }),
@@ -42,6 +44,7 @@ async function serve(role, id, listen, dataDir, config, wanted) {
     server = await startVkvReplica({ dataDir, id, group: 'main', listen, configServers: peers, logger })
   }
   process.on('message', () => send({ memory: process.memoryUsage() }))
+  process.on('SIGTERM', () => void server.leave(5_000).then(() => server.stop()))
   process.on('disconnect', () => void server.stop().then(() => process.exit(0)))
   const { exitCode } = await server.stopped
   process.exit(exitCode)
@@ -75,9 +78,9 @@ class Child {
     this.process.send('memory')
     return (await answer).memory
   }
-  async kill() {
+  async kill(signal = 'SIGKILL') {
     const exit = once(this.process, 'exit')
-    this.process.kill('SIGKILL')
+    this.process.kill(signal)
     await exit
   }
 }
@@ -108,6 +111,18 @@ async function load(clerk, keys, bytes, enough) {
   }
   await Promise.all(Array.from({ length: IN_FLIGHT }, worker))
   if (process.stderr.isTTY) process.stderr.write('\r\x1b[K')
+}
+
+/** Waits until a restarted replica has loaded its data, and prints the cost. */
+async function printRestart(child, after) {
+  const { fields, cpu } = await child.seen('recovered')
+  const seconds = (ms) => `${(ms / 1000).toFixed(2)} s`
+  console.log(
+    `restart after ${after}: ${seconds(performance.now() - child.begun)} from start of the process ` +
+      `(${seconds((cpu.user + cpu.system) / 1000)} of CPU time), of which ${seconds(fields.loadMs)} for ` +
+      `${mib(fields.snapshotBytes)} of snapshot and ${mib(fields.logBytes)} of log; ` +
+      `${fields.nextIndex - fields.snapshot} entries were replayed`,
+  )
 }
 
 async function measure({ keys, bytes, replicas, dir }) {
@@ -149,7 +164,6 @@ async function measure({ keys, bytes, replicas, dir }) {
 
     const { rss, heapUsed, external, arrayBuffers } = await primary.memory()
     const anonymous = anonymousMiB(primary.process.pid)
-    const mib = (n) => `${Math.round(n / MiB)} MiB`
     console.log(
       `primary ${claimed}: resident ${mib(rss)}` +
         (anonymous === undefined ? '' : ` (${Math.round(anonymous)} MiB of its own, the rest is mapped files)`) +
@@ -168,12 +182,14 @@ async function measure({ keys, bytes, replicas, dir }) {
     }
     await primary.kill()
     const again = start('replica', claimed)
-    const { fields } = await again.seen('recovered')
-    const total = performance.now() - again.begun
-    console.log(
-      `restart of ${claimed}: ${(total / 1000).toFixed(2)} s from start of the process, of which ${(fields.loadMs / 1000).toFixed(2)} s for ` +
-        `${mib(fields.snapshotBytes)} of snapshot and ${mib(fields.logBytes)} of log in ${fields.records} records`,
-    )
+    await printRestart(again, 'a kill')
+
+    await again.seen('activated')
+    await load(clerk, Math.ceil(keys / 5), bytes, () => true)
+    const stopping = performance.now()
+    await again.kill('SIGTERM')
+    console.log(`clean stop: ${((performance.now() - stopping) / 1000).toFixed(2)} s`)
+    await printRestart(start('replica', claimed), 'a clean stop')
     await clerk.close()
   } finally {
     for (const child of children.values()) child.process.kill('SIGKILL')

@@ -324,6 +324,7 @@ export class Cluster {
         snapshotEveryBytes: plan.snapshotEveryBytes,
         minLogBytesKept: plan.minLogBytesKept,
         changeLogBytes: plan.changeLogBytes,
+        ...(plan.snapshotEveryEntries === undefined ? {} : { snapshotEveryEntries: plan.snapshotEveryEntries }),
         ...(plan.sliceWork === undefined ? {} : { sliceWork: plan.sliceWork }),
         ...(plan.rests ? { restAfterMs: REST_AFTER_MS } : plan.idles ? { idleAfterMs: REST_AFTER_MS } : {}),
         ...(plan.clockErrorMs === undefined ? {} : { clockErrorMs: plan.clockErrorMs }),

@@ -117,6 +117,8 @@ export interface Plan {
   readonly watchers: boolean
   /** The bytes that replicas keep of recent changes for watchers, and of earlier versions of keys. */
   readonly changeLogBytes: number
+  /** The number of entries that triggers a snapshot. Default: as in production, which no workload reaches. */
+  readonly snapshotEveryEntries?: number | undefined
   /** The work that a replica does in one slice. Default: as in production, which no workload reaches. */
   readonly sliceWork?: number | undefined
   /** If true, clients use keys with a ttl, sessions and idempotency keys. */

@@ -25,6 +25,7 @@ function ofPieces(pieces: number) {
   const shared = {
     now: 0,
     running: true,
+    quiescent: false,
     reloading: false,
     sealed: false,
     commitIndex: 10,
@@ -71,7 +72,7 @@ function ofPieces(pieces: number) {
 }
 
 describe('pace', () => {
-  it('nothing_to_do_but_the_log_grows_the_capture_keeps_step', () => {
+  it('a snapshot keeps pace with the log', () => {
     const { shared, writes, captureAll } = ofPieces(10_000)
     let taken = 0
     for (let grown = 0; grown < 60; grown++) {
@@ -86,7 +87,7 @@ describe('pace', () => {
     expect(taken * 100 * 1024).toBeLessThan(91 * MiB)
   })
 
-  it('idle_the_capture_wakes_by_itself_and_goes_on_slowly', () => {
+  it('a snapshot continues slowly if the log does not grow', () => {
     const { shared, snapshots, writes, captureAll } = ofPieces(10_000)
     captureAll()
     let taken = 0
@@ -100,7 +101,34 @@ describe('pace', () => {
     expect(taken * 100 * 1024).toBeLessThan(11 * MiB)
   })
 
-  it('the_disk_does_not_answer_the_capture_waits_without_a_timer', () => {
+  it('a snapshot keeps pace although a busy driver offers one turn for each 400 KiB of log', () => {
+    const { shared, snapshots, writes } = ofPieces(10_000)
+    let chunks = 0
+    for (let turn = 0; turn < 150; turn++) {
+      shared.log.bytesWritten += 400 * 1024
+      snapshots.capture()
+      for (const w of writes.splice(0)) {
+        chunks += w.chunks.length
+        w.durable()
+      }
+    }
+    // The pace asks for 88 MiB.
+    expect(chunks * 100 * 1024).toBeGreaterThan(82 * MiB)
+  })
+
+  it('a quiescent replica completes its snapshot without a timer', () => {
+    const { shared, snapshots, writes, kinds, captureAll } = ofPieces(100)
+    shared.quiescent = true
+    for (let round = 0; round < 4; round++) {
+      if (!kinds.includes('snapshotCommit')) captureAll()
+      expect(snapshots.wakeAt).toBe(Infinity)
+      shared.log.bytesSinceSnapshot = 0
+      for (const w of writes.splice(0)) w.durable()
+    }
+    expect(kinds.at(-1)).toBe('snapshotCommit')
+  })
+
+  it('a snapshot waits for the disk without a timer', () => {
     const { shared, snapshots, writes, captureAll } = ofPieces(10_000)
     shared.log.bytesWritten += 100 * MiB
     captureAll()
@@ -111,7 +139,7 @@ describe('pace', () => {
     expect(snapshots.wantsCapture).toBe(true)
   })
 
-  it('dueAt_moreLog_sooner', () => {
+  it('more log makes the next piece due sooner', () => {
     const pace = new CapturePace(1_000, 100 * MiB, 100 * MiB)
     expect(pace.dueAt(0, 0)).toBe(1_000)
     expect(pace.dueAt(3 * MiB, 2 * MiB)).toBeCloseTo(1_000, 6)
@@ -138,19 +166,19 @@ describe('transfer', () => {
     return kinds.slice(5)
   }
 
-  it('snapshot_begun_before_it_replaces_what_is_shipped_only_when_it_ended', () => {
+  it('a new snapshot replaces one that is being copied only after the copy has ended', () => {
     expect(captured(200 * MiB)).toEqual(['transfer ended', 'snapshotCommit'])
   })
 
-  it('log_has_grown_too_long_it_waits_no_longer', () => {
+  it('a new snapshot does not wait for a copy once the log is too long', () => {
     expect(captured(1_024 * MiB)).toEqual(['snapshotCommit'])
   })
 })
 
 describe('memory', () => {
-  it('bytes_do_not_change_before_the_disk_has_them_and_the_last_ones_are_not_forgotten', () => {
+  it('the memory of a chunk is reused only after the chunk is on disk, and the last chunks are written too', () => {
     const { shared, writes, kinds, captureAll } = ofPieces(10)
-    shared.log.bytesWritten += 100 * MiB
+    shared.log.bytesWritten += MiB
     const memory = new Set<ArrayBufferLike>()
     let next = 0
     for (let round = 0; round < 10; round++) {
@@ -170,7 +198,7 @@ describe('memory', () => {
     expect(kinds[kinds.length - 1]).toBe('snapshotCommit')
   })
 
-  it('take_longerThanUsual_memoryOfItsOwn', () => {
+  it('the memory of an unusually long piece is not reused', () => {
     const spare = new SpareBytes(10)
     const usual = spare.take(4)
     const long = spare.take(11)

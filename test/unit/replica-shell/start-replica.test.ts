@@ -2,6 +2,7 @@ import { startConfigServer, type RunningConfigServer } from '@coppice/configsvc/
 import type { LogFields, Logger } from '@coppice/runtime/server'
 import type { EventName } from '@coppice/protocol'
 import type { ReplicaStorage, RunningReplica } from '@coppice/replica/server'
+import { connect } from '@coppice/vkv'
 import { startVkvReplica, type StartVkvReplicaOptions } from '@coppice/vkv/server'
 import { createServer } from 'node:net'
 import { once } from 'node:events'
@@ -74,7 +75,7 @@ async function start(
   return { replica, journal, dataDir }
 }
 
-test('startReplica_threeOfThem_formAnEpoch_andARestartedOneKeepsItsStore', async () => {
+test('three replicas form an epoch, and a restarted one keeps its store', async () => {
   const config = await startConfig(3)
   const all = await Promise.all(['r1', 'r2', 'r3'].map((id) => start(config.address, { id })))
   for (const { journal } of all) expect(await journal.seen('activated')).toMatchObject({ epoch: 1 })
@@ -85,7 +86,7 @@ test('startReplica_threeOfThem_formAnEpoch_andARestartedOneKeepsItsStore', async
   expect(await again.journal.seen('recovered')).toMatchObject({ epoch: 1 })
 })
 
-test('startReplica_takenPort_isRefusedAndFreesTheDirectory', async () => {
+test('a replica whose port is in use does not start, and frees its directory', async () => {
   const holder = createServer().listen(0, '127.0.0.1')
   await once(holder, 'listening')
   onCleanup(() => void holder.close())
@@ -95,7 +96,7 @@ test('startReplica_takenPort_isRefusedAndFreesTheDirectory', async () => {
   await start('127.0.0.1:1', { dataDir })
 })
 
-test('startReplica_directoryOfAnotherCluster_stopsWithExitCode1NamingBoth', async () => {
+test('a replica with the directory of another cluster stops with exit code 1', async () => {
   const blue = await startConfig(1)
   const { replica, journal, dataDir } = await start(blue.address)
   await journal.seen('activated')
@@ -110,7 +111,7 @@ test('startReplica_directoryOfAnotherCluster_stopsWithExitCode1NamingBoth', asyn
   expect(reason).toContain(`data directory ${dataDir} belongs to a different cluster`)
 })
 
-test('startReplica_writeFails_stopsWithExitCode1AndAcksNothing', async () => {
+test('a replica whose disk fails stops with exit code 1', async () => {
   const config = await startConfig(1)
   let store: ReplicaStorage | undefined
   const { replica, journal } = await start(config.address, { storage: (opened) => (store = opened) })
@@ -119,4 +120,43 @@ test('startReplica_writeFails_stopsWithExitCode1AndAcksNothing', async () => {
   const { exitCode, reason } = await replica.stopped
   expect(exitCode).toBe(1)
   expect(reason).toMatch(/^replica.lmdb: ENOSPC: no space left on device \(\d+ MiB free on its disk\)$/)
+})
+
+/** Writes less than makes a snapshot due, stops the replica and starts it again. Returns what the restart found. */
+async function restartAfterWrites(extra: Extra): Promise<{ lastWrite: number; recovered: LogFields }> {
+  const config = await startConfig(1)
+  const { replica, dataDir } = await start(config.address, { snapshotEveryBytes: 1_000_000, ...extra })
+  const db = await connect(`coppice://${config.address}`, { timeout: '60s' })
+  onCleanup(() => db.close())
+  const keys = Array.from({ length: 40 }, (_, i) => `key-${i}`)
+  const valueOf = (key: string): string => key.padEnd(10_000, '.')
+  const written = await Promise.all(keys.map((key) => db.kv.put(key, valueOf(key))))
+  await replica.stop()
+  expect(await replica.stopped).toEqual({ exitCode: 0, reason: 'stopped' })
+  const recovered = await (await start(config.address, { dataDir })).journal.seen('recovered')
+  expect(await Promise.all(keys.map((key) => db.kv.get(key)))).toEqual(keys.map(valueOf))
+  await db.close()
+  return { lastWrite: Math.max(...written.map(({ version }) => version)), recovered }
+}
+
+test('a restart after a clean stop loads a snapshot of the last write', { timeout: 60_000 }, async () => {
+  const { lastWrite, recovered } = await restartAfterWrites({})
+  expect(recovered['snapshot']).toBeGreaterThan(lastWrite)
+})
+
+test('a stop ends although its snapshot never does, and loses nothing', { timeout: 60_000 }, async () => {
+  let chunks = 0
+  const storage = (store: ReplicaStorage): ReplicaStorage => {
+    const write = store.write.bind(store)
+    // The chunks reach the disk, but the replica is never notified.
+    store.write = (token, writes) => {
+      const isSnapshot = writes.some(({ kind }) => kind === 'snapshotChunk')
+      if (isSnapshot) chunks += writes.length
+      write(isSnapshot ? -token : token, writes)
+    }
+    return store
+  }
+  const { recovered } = await restartAfterWrites({ storage })
+  expect(chunks).toBeGreaterThan(0)
+  expect(recovered['snapshot']).toBe(1)
 })

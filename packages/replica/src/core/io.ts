@@ -195,6 +195,11 @@ export type ReplicaInput =
   /** The process is shutting down. It waits briefly for the effect `left` before it exits. */
   | { readonly kind: 'leave' }
   /**
+   * The process is about to exit, and waits a limited time for the effect `mayStop`. The host sends this input when
+   * `wantsFinalSnapshot` is true.
+   */
+  | { readonly kind: 'stop' }
+  /**
    * The driver is idle, so the core can serialize one more piece of a snapshot or hash one more slice of the state. The
    * driver sends this input when `wantsCapture` is true, at most once per event loop turn.
    */
@@ -252,6 +257,8 @@ export type ReplicaEffect =
   | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis }
   /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
+  /** The answer to `stop`: all writes of the last snapshot have been started, or that snapshot cannot be completed. */
+  | { readonly kind: 'mayStop' }
   /**
    * Asks the host to replace this core with a new one that is built from the disk. The state in memory no longer
    * matches the store, because the log was truncated, a snapshot was installed, or the state was discarded. `rebuilt`,
@@ -297,6 +304,8 @@ export interface ReplicaOptions {
    */
   readonly snapshotEveryBytes: number
   readonly minLogBytesKept: number
+  /** The number of entries that triggers a snapshot. Default: about a million. The simulator uses a small value. */
+  readonly snapshotEveryEntries?: number
   /**
    * The size limit of the recent changes that are kept for watchers, in bytes. It must be the same on all members.
    * Default: CHANGE_LOG_BYTES. The simulator uses a small value.

@@ -117,6 +117,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return !this.#s.role.reloading && (this.#parts.snapshots.wantsCapture || this.#parts.hash.wantsSlice)
   }
 
+  /** Whether a snapshot would shorten the restart, so that the host should send `stop` before it exits. */
+  get wantsFinalSnapshot(): boolean {
+    return this.#parts.snapshots.wantsFinal
+  }
+
   step(now: Millis, input: ReplicaInput): readonly ReplicaEffect[] {
     const s = this.#s
     s.step.begin(now)
@@ -167,7 +172,10 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'apply':
         return this.#nextSlice()
       case 'leave':
+        parts.snapshots.beginFinal()
         return parts.leaving.begin()
+      case 'stop':
+        return parts.snapshots.stop()
       case 'capture':
         if (!this.wantsCapture) return
         parts.snapshots.capture()

@@ -62,7 +62,7 @@ export interface LivingServer {
   leave(): boolean
   suspend(): void
   resume(): void
-  /** Answers the requests that have been accepted, before a graceful stop. It must not take long. */
+  /** Completes the work that precedes a graceful stop, such as accepted requests. It must limit its own duration. */
   drain?(): Promise<void>
   /** Stops everything that could still use the store: the core, timers and links. */
   quieten(): Promise<void>

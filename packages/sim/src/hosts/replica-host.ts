@@ -78,8 +78,8 @@ export class ReplicaHost extends Host {
   }
 
   /**
-   * Simulates SIGTERM. The replica asks the group to continue without it, and exits when the group has done so or after
-   * `withinMs`.
+   * Simulates SIGTERM. The replica asks the group to continue without it, completes its last snapshot and exits. After
+   * `withinMs` it exits in any case.
    */
   leave(withinMs: number): void {
     if (!this.alive || this.paused) return
@@ -89,10 +89,18 @@ export class ReplicaHost extends Host {
     }
     this.onLeft = () => {
       this.onLeft = undefined
-      this.around.kernel.after(0, end)
+      this.around.kernel.after(0, () => this.incarnation === incarnation && this.stop(withinMs))
     }
     this.around.kernel.after(withinMs, end)
     this.input({ kind: 'leave' })
+  }
+
+  /** Simulates SIGINT. The replica completes its last snapshot and exits. After `withinMs` it exits in any case. */
+  stop(withinMs: number): void {
+    if (this.paused || this.#node?.wantsFinalSnapshot !== true) return this.crash('orderly end')
+    const { incarnation } = this
+    this.around.kernel.after(withinMs, () => this.incarnation === incarnation && this.crash('orderly end'))
+    this.input({ kind: 'stop' })
   }
 
   /** The host's disk is lost permanently. The replica returns under its old name with an empty store. */
@@ -273,6 +281,9 @@ export class ReplicaHost extends Host {
         return
       case 'left':
         this.onLeft?.()
+        return
+      case 'mayStop':
+        this.#whenDrained(() => this.around.kernel.after(0, () => this.crash('orderly end')))
         return
       case 'reload':
         this.note('reload')

@@ -16,6 +16,7 @@ import { ETCD_MUTANTS } from './etcd.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
+import { RESTART_MUTANTS } from './restarts.js'
 import { RESTORE_MUTANTS } from './restores.js'
 import { REST_MUTANTS } from './rests.js'
 import { SLICE_MUTANTS } from './slices.js'
@@ -51,6 +52,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OVERLOAD_MUTANTS,
   ...VERSION_MUTANTS,
   ...TOKEN_MUTANTS,
+  ...RESTART_MUTANTS,
   ...RESTORE_MUTANTS,
   ...REST_MUTANTS,
   ...ORDER_MUTANTS,

@@ -14,6 +14,7 @@ import { LOCK_SCENARIOS } from './mutant-locks.js'
 import { LOST_HOST_SCENARIOS } from './mutant-lost-hosts.js'
 import { READ_SCENARIOS } from './mutant-reads.js'
 import { REPLICATION_SCENARIOS } from './mutant-replication.js'
+import { RESTART_SCENARIOS } from './mutant-restarts.js'
 import { RESTORE_SCENARIOS } from './mutant-restores.js'
 import { REST_SCENARIOS } from './mutant-rests.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
@@ -60,6 +61,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...OVERLOAD_SCENARIOS,
   ...VERSION_SCENARIOS,
   ...TOKEN_SCENARIOS,
+  ...RESTART_SCENARIOS,
   ...RESTORE_SCENARIOS,
   ...REST_SCENARIOS,
   ...ORDER_SCENARIOS,

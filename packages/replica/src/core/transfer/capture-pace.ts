@@ -6,6 +6,8 @@ import type { Millis } from '@coppice/protocol'
 const PART_OF_INTERVAL = 2 / 3
 /** The minimum rate at which a snapshot is written, even if the log does not grow. */
 const MIN_BYTES_PER_MS = 1_049
+/** A snapshot is behind when this many bytes of it are overdue. */
+const MAX_OVERDUE_BYTES = 2 * 1024 * 1024
 
 export class CapturePace {
   readonly #begunAt: Millis
@@ -24,5 +26,10 @@ export class CapturePace {
   /** Returns when the next piece is due, given that `captured` bytes were written while the log grew by `logBytes`. */
   dueAt(captured: number, logBytes: number): Millis {
     return this.#begunAt + (captured - this.#perLogByte * logBytes) / MIN_BYTES_PER_MS
+  }
+
+  /** Whether the log grows faster than the snapshot is written. The arguments are those of `dueAt`. */
+  isBehind(captured: number, logBytes: number): boolean {
+    return this.#perLogByte * logBytes - captured > MAX_OVERDUE_BYTES
   }
 }

@@ -8,10 +8,12 @@ import type { Replication } from '../writes/replication.js'
 import type { Task } from '../scheduler.js'
 import type { Services } from '../services.js'
 import { SHORTEST_LOG } from '../space.js'
+import { intervalBytes, isWorthEarlySnapshot, type Replay } from './snapshot-schedule.js'
 import { StateImage } from './state-image.js'
 
 type Needs = Pick<
   Services,
+  | 'activity'
   | 'bytes'
   | 'disk'
   | 'due'
@@ -30,6 +32,10 @@ type Needs = Pick<
 
 /** This many chunks are written together, and share the cost of one commit. */
 const CHUNKS_PER_WRITE = 4
+/** A snapshot that is urgent or behind its pace captures this many times as many pieces per turn and per write. */
+const HURRY_FACTOR = 8
+/** A stop does not wait for the snapshot of a larger state, which could not be completed in time. */
+const MAX_FINAL_BYTES = 1024 * 1024 * 1024
 
 /**
  * The width of the random variation of the snapshot interval, as a fraction of the interval. The variation is centred
@@ -39,8 +45,6 @@ const STAGGER = 0.6
 /** No snapshot is due before the log has grown by this fraction of `snapshotEveryBytes`. */
 const SOONEST = SHORTEST_LOG * (1 - STAGGER / 2)
 
-/** However large the state is, the log grows by at most this multiple of `snapshotEveryBytes` between two snapshots. */
-const MAX_WAIT = 4
 /**
  * While another replica is copying from this one, the log may grow by this multiple of `snapshotEveryBytes` between two
  * snapshots.
@@ -76,6 +80,10 @@ export class Snapshots implements Task {
    * logs do not all write their states at once.
    */
   #stagger = 1
+  /** Whether a snapshot must begin regardless of the interval, because the process is about to stop. */
+  #isFinalDue = false
+  /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
+  #commitBy: Millis | undefined
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
@@ -86,13 +94,76 @@ export class Snapshots implements Task {
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
-    const { space, log, versions, options, supervision } = this.#s
-    const { running } = this.#s.role
-    if (supervision === undefined && log.bytesSinceSnapshot < SOONEST * options.snapshotEveryBytes) return false
+    const { log, options, supervision } = this.#s
+    const { quiescent } = this.#s.activity
+    const isShort = log.bytesSinceSnapshot < SOONEST * options.snapshotEveryBytes
+    if (isShort && supervision === undefined && !quiescent && !this.#isFinalDue) return false
+    if (!this.#mayBegin) return false
+    if (this.#isFinalDue || this.#isRequired || log.bytesSinceSnapshot >= this.#dueBytes) return true
+    return quiescent && !this.#shipping && this.#isWorthEarly
+  }
+
+  get #mayBegin(): boolean {
+    const { role, space, versions } = this.#s
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    if (versions.poisonedEntry !== undefined) return false
-    return running && space.fitsSnapshot && (log.bytesSinceSnapshot >= this.#dueBytes || this.#isRequired)
+    return role.running && space.fitsSnapshot && versions.poisonedEntry === undefined
+  }
+
+  /** The log after the newest snapshot, which may be the one in progress. */
+  get #replay(): Replay {
+    const { log } = this.#s
+    const run = this.#running
+    if (run === undefined) return { bytes: log.bytesSinceSnapshot, entries: log.nextIndex - log.snapshotIndex }
+    return { bytes: log.bytesWritten - run.bytesWritten, entries: log.nextIndex - run.index }
+  }
+
+  get #isWorthEarly(): boolean {
+    return isWorthEarlySnapshot(this.#s.options, this.#s.log.snapshotBytes, this.#replay)
+  }
+
+  /** Whether a stop should send `stop` first, because a snapshot would shorten the restart. */
+  get wantsFinal(): boolean {
+    if (this.#s.role.reloading || !this.#isSmallEnough) return false
+    return this.#running !== undefined || (this.#mayBegin && this.#isWorthEarly)
+  }
+
+  get #isSmallEnough(): boolean {
+    return (this.#s.state.machineSize?.bytes ?? this.#s.log.snapshotBytes) <= MAX_FINAL_BYTES
+  }
+
+  /**
+   * Begins the last snapshot before a stop. A member calls this before it leaves its group, because it would not learn
+   * afterwards whether its last entries were committed.
+   */
+  beginFinal(): void {
+    if (!this.#mayBegin || !this.#isSmallEnough || !this.#isWorthEarly) return
+    this.discard('the server stops, and takes a newer snapshot')
+    this.#isFinalDue = true
+    this.startIfDue()
+  }
+
+  /** Completes the last snapshot at full speed, and then emits `mayStop`. */
+  stop(): void {
+    const s = this.#s
+    this.#commitBy = s.step.now + s.role.params.failMs
+    s.scheduler.activate(this)
+    this.beginFinal()
+    this.maybeCommit()
+  }
+
+  settle(): void {
+    if (this.#commitBy === undefined || this.#delaysStop) return
+    this.#commitBy = undefined
+    this.#s.step.effects.push({ kind: 'mayStop' })
+  }
+
+  get #delaysStop(): boolean {
+    const { role, space, step } = this.#s
+    const run = this.#running
+    if (run === undefined) return this.#isFinalDue && this.#mayBegin
+    // The entries may never be committed, for example because the other members have stopped.
+    return !role.reloading && space.fitsSnapshot && (role.commitIndex >= run.index || step.now < this.#commitBy!)
   }
 
   /**
@@ -105,13 +176,15 @@ export class Snapshots implements Task {
   }
 
   get isActive(): boolean {
-    return this.#running !== undefined
+    return this.#running !== undefined || this.#commitBy !== undefined
   }
 
   /** When the next piece is due, unless the log grows faster. */
   get wakeAt(): Millis {
     const run = this.#running
-    if (run === undefined || this.#s.role.reloading || !this.#mayCapture(run)) return Infinity
+    if (run === undefined || this.#s.role.reloading) return Infinity
+    if (this.#commitBy !== undefined && this.#s.role.commitIndex < run.index) return this.#commitBy
+    if (!this.#mayCapture(run)) return Infinity
     const dueAt = this.#pieceDueAt(run)
     // Once a piece is due, the driver sends `capture` at the end of a turn.
     return dueAt > this.#s.step.now ? dueAt : Infinity
@@ -127,44 +200,57 @@ export class Snapshots implements Task {
 
   #mayCapture(run: Running): boolean {
     if (run.captured || !this.#s.space.fitsSnapshot) return false
-    return run.inFlight === 0 || run.gathered.length < CHUNKS_PER_WRITE - 1
+    return run.inFlight === 0 || run.gathered.length < this.#speedOf(run) * CHUNKS_PER_WRITE - 1
+  }
+
+  /** Whether no client would notice a snapshot at full speed, and waiting would cost wake-ups or delay a stop. */
+  get #isUrgent(): boolean {
+    return this.#s.activity.quiescent || this.#commitBy !== undefined
+  }
+
+  /** Returns the number of pieces to capture in one turn. A busy driver offers too few turns for one piece each. */
+  #speedOf(run: Running): number {
+    const isBehind = run.pace.isBehind(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
+    return isBehind || this.#isUrgent ? HURRY_FACTOR : 1
   }
 
   #pieceDueAt(run: Running): Millis {
     // A snapshot in progress keeps deleted and overwritten data in memory, so it hurries when memory is scarce.
-    if (this.#isRequired || this.#s.space.historyGrowthBytes === 0) return -Infinity
+    if (this.#isUrgent || this.#isRequired || this.#s.space.historyGrowthBytes === 0) return -Infinity
     return run.pace.dueAt(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
   }
 
-  /**
-   * The log growth after which the next snapshot is due. For a large state, this is about the size of the state itself,
-   * but it is bounded so that a recovery stays short.
-   */
+  /** The log growth after which the next snapshot is due. */
   get #dueBytes(): number {
     const { log, options, space } = this.#s
-    const every = options.snapshotEveryBytes
-    if (this.#shipping) return MAX_PIN * every
-    return space.logPart * this.#stagger * Math.max(every, Math.min(log.snapshotBytes, MAX_WAIT * every))
+    if (this.#shipping) return MAX_PIN * options.snapshotEveryBytes
+    return space.logPart * this.#stagger * intervalBytes(options, log.snapshotBytes, this.#replay)
   }
 
   /**
    * Whether another replica is copying from this one, in which case snapshots are postponed (D6). A new snapshot would
    * replace the one that is being fetched, and would compact the log that the other replica needs next. Under steady
-   * writes, a slightly slower learner would then restart forever.
+   * writes, a slightly slower learner would then restart forever. A stop ends the copying anyway.
    */
   get #shipping(): boolean {
-    return this.#s.step.now < this.#s.retention.shippingUntil
+    return this.#s.step.now < this.#s.retention.shippingUntil && this.#commitBy === undefined
   }
 
   startIfDue(): void {
     if (this.#running === undefined && this.wantsCapture && this.#s.due.advance()) this.#begin()
   }
 
-  /** Uses idle time to start a snapshot, or to write one piece of the snapshot in progress. */
+  /** Uses idle time to start a snapshot, or to continue the snapshot in progress. */
   capture(): void {
     if (!this.wantsCapture) return
     if (this.#running === undefined) return this.startIfDue()
     const run = this.#running
+    let pieces = this.#speedOf(run)
+    do this.#capturePiece(run)
+    while (--pieces > 0 && this.#mayCapture(run))
+  }
+
+  #capturePiece(run: Running): void {
     const bytes = run.image.next()
     if (bytes === undefined) {
       run.captured = true
@@ -173,7 +259,7 @@ export class Snapshots implements Task {
     }
     run.totalBytes += bytes.length
     run.gathered.push({ kind: 'snapshotChunk', snapshotId: run.snapshotId, chunk: run.chunks++, bytes })
-    if (run.gathered.length === CHUNKS_PER_WRITE) this.#writeGathered(run)
+    if (run.gathered.length >= this.#speedOf(run) * CHUNKS_PER_WRITE) this.#writeGathered(run)
   }
 
   #writeGathered(run: Running): void {
@@ -250,6 +336,7 @@ export class Snapshots implements Task {
     const s = this.#s
     const dueBytes = this.#dueBytes
     this.#drawStagger()
+    this.#isFinalDue = false
     this.#replication.close() // a snapshot ends where a record ends
     const index = s.log.nextIndex
     const word = Math.floor(s.random() * 2 ** 32).toString(36)

@@ -14,7 +14,9 @@ import { detached, type CoreStats, type CoreStatus } from './thread-messages.js'
 import type { FromThread, Health, ToThread } from './thread-messages.js'
 
 /** A core as its host uses it, in either thread. */
-export type HostedCore = DrivenCore<ReplicaInput, ReplicaEffect> & Pick<ReplicaNode, 'end'> & CoreStats
+export type HostedCore = DrivenCore<ReplicaInput, ReplicaEffect> &
+  Pick<ReplicaNode, 'end' | 'wantsFinalSnapshot'> &
+  CoreStats
 
 export interface CoreThreadOptions extends Pick<ThreadMember, 'machine' | 'pulsed'> {
   readonly logger: Logger
@@ -116,6 +118,7 @@ class StandIn implements HostedCore {
   end!: HostedCore['end']
   idle!: boolean
   resting!: boolean
+  wantsFinalSnapshot!: boolean
   figures!: CoreStats['figures']
   counted!: CoreStats['counted']
   tokens!: CoreStats['tokens']

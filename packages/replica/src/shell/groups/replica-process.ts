@@ -197,6 +197,8 @@ export class ReplicaProcess implements RunningServer {
   }
 
   async stop(): Promise<void> {
+    // The first group stops last, but its snapshot shares the time of the others.
+    void this.#host.takeFinalSnapshot()
     await this.#stopAdditional()
     await this.#first.stop()
   }

@@ -186,11 +186,12 @@ class ThreadHost {
 
   #status(withStats: boolean): CoreStatus {
     const core = this.#core!
-    const { end, idle, resting } = core
-    if (!withStats) return { end, idle, resting, stats: undefined }
+    const { end, idle, resting, wantsFinalSnapshot } = core
+    if (!withStats) return { end, idle, resting, wantsFinalSnapshot, stats: undefined }
     this.#statsAt = monotonicMs()
     const tokens = Array.from(core.tokens, ({ id, hashes }) => ({ id, hashes }))
-    return { end, idle, resting, stats: { figures: core.figures, counted: core.counted, format: core.format, tokens } }
+    const stats = { figures: core.figures, counted: core.counted, format: core.format, tokens }
+    return { end, idle, resting, wantsFinalSnapshot, stats }
   }
 
   /** The primary stays at most a few slices ahead of its backups, so that they acknowledge regularly too. */

@@ -46,6 +46,7 @@ export interface CoreStatus {
   readonly end: ReplicaEnd
   readonly idle: boolean
   readonly resting: boolean
+  readonly wantsFinalSnapshot: boolean
   readonly stats: CoreStats | undefined
 }
 

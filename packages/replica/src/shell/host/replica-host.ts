@@ -37,6 +37,7 @@ import { BulkReads } from '../store/bulk-reads.js'
 import { CallersAccess } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
+import { FinalSnapshot } from './final-snapshot.js'
 import { HeldClients, type ClientInput } from './held-clients.js'
 import { Leadership } from './leadership.js'
 import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
@@ -54,7 +55,10 @@ const REST_AFTER_MS = 10_000
 /** The first group of a process quiesces after this long without work, ms. */
 const IDLE_AFTER_MS = 3_000
 
-type HostEffect = Extract<ReplicaEffect, { kind: 'readLog' | 'readSnapshot' | 'keepTime' | 'left' | 'reload' }>
+type HostEffect = Extract<
+  ReplicaEffect,
+  { kind: 'readLog' | 'readSnapshot' | 'keepTime' | 'left' | 'mayStop' | 'reload' }
+>
 
 /** The resources that only the first replica of a process owns. */
 interface Own {
@@ -81,6 +85,7 @@ export class ReplicaHost implements LivingServer {
   readonly #own: Own | undefined
   readonly #machine: MachineView
   readonly #stalls = new StallMeter()
+  readonly #finalSnapshot = new FinalSnapshot()
   readonly #held = new HeldClients()
   /**
    * The identity of each connected client. Connections outlive a core, so each new core must be told these identities.
@@ -288,6 +293,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   leave(): boolean {
+    this.#finalSnapshot.startClock()
     // While its core is being loaded, the replica has no role that it would need to hand over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
     this.#driver.input({ kind: 'leave' })
@@ -302,13 +308,20 @@ export class ReplicaHost implements LivingServer {
     this.#driver?.resume()
   }
 
-  drain(): Promise<void> {
-    return this.#access.drain()
+  /** Resolves when a snapshot for a quick restart is written, if one is worthwhile and there is time for it. */
+  async takeFinalSnapshot(): Promise<void> {
+    if (this.dataDir === undefined || this.life.ended || this.#core?.wantsFinalSnapshot !== true) return
+    await this.#finalSnapshot.take(() => this.#driver?.input({ kind: 'stop' }))
+  }
+
+  async drain(): Promise<void> {
+    await Promise.all([this.takeFinalSnapshot(), this.#access.drain()])
   }
 
   async quieten(): Promise<void> {
     this.#driver?.stop()
     this.#thread?.stop()
+    this.#finalSnapshot.end()
     this.#own?.watch.stop()
     this.#own?.successors.stop()
     this.#reads.clear()
@@ -356,6 +369,8 @@ export class ReplicaHost implements LivingServer {
         return this.#times.keep(effect)
       case 'left':
         return this.life.left()
+      case 'mayStop':
+        return this.#finalSnapshot.end()
       case 'reload':
         return this.#reload(effect.rebuilt)
       default:

@@ -1,0 +1,57 @@
+// Mutants of the snapshots that keep a restart short (PROTOCOL 7).
+import type { MutantDefinition } from './mutant.js'
+
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+  return {
+    name,
+    rule: 'PROTOCOL 7',
+    edits: [{ file: `replica/dist/core/${file}.js`, find, replace }],
+    scenario,
+    seeds: 1,
+  }
+}
+
+export const RESTART_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'an idle group takes no snapshot',
+    'idle-group-takes-one-snapshot',
+    'transfer/snapshots',
+    'return quiescent && !this.#shipping',
+    'return false && !this.#shipping',
+  ),
+  mutant(
+    'an idle group takes a snapshot after every write',
+    'idle-group-takes-one-snapshot',
+    'transfer/snapshot-schedule',
+    'const EARLY_FRACTION = 1 / 4',
+    'const EARLY_FRACTION = 1 / 1000',
+  ),
+  mutant(
+    'a member leaves before it begins its last snapshot',
+    'members-take-a-snapshot-before-they-stop',
+    'replica-node',
+    '.beginFinal()',
+    '',
+  ),
+  mutant(
+    'a stop waits for uncommitted entries',
+    'primary-stops-with-an-uncommitted-entry',
+    'transfer/snapshots',
+    's.step.now + s.role.params.failMs',
+    'Infinity',
+  ),
+  mutant(
+    'a snapshot is used before its entries are committed',
+    'primary-stops-with-an-uncommitted-entry',
+    'transfer/snapshots',
+    'if (s.role.commitIndex < run.index)',
+    'if (false)',
+  ),
+  mutant(
+    'only bytes make a snapshot due',
+    'small-entries-bound-the-replay',
+    'transfer/snapshot-schedule',
+    'return entries > 0 ?',
+    'return false ?',
+  ),
+]
