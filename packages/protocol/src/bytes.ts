@@ -28,15 +28,19 @@ export function writeU32(b: Uint8Array, at: number, value: number): void {
 
 /** Reads an integer below 2^53 from eight bytes. */
 export function readU53(b: Uint8Array, at: number): number {
-  const high = readU32(b, at + 4)
+  if (at + 8 > b.length) throw new DecodeError('the data ends in the middle of a 64-bit integer')
+  const high = (b[at + 4]! | (b[at + 5]! << 8) | (b[at + 6]! << 16) | (b[at + 7]! << 24)) >>> 0
   if (high > 0x1f_ffff) throw new DecodeError('an integer in the data is above the limit of 2^53')
-  return high * TWO_32 + readU32(b, at)
+  return high * TWO_32 + ((b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0)
 }
 
 /** @internal Writes an integer below 2^53 into eight bytes at `at`, without a bounds check. */
 export function writeU53(b: Uint8Array, at: number, value: number): void {
-  writeU32(b, at, value >>> 0)
-  writeU32(b, at + 4, Math.floor(value / TWO_32))
+  const high = Math.floor(value / TWO_32)
+  for (let i = 0; i < 4; i++) {
+    b[at + i] = value >>> (8 * i)
+    b[at + 4 + i] = high >>> (8 * i)
+  }
 }
 
 /** Below this length in bytes, copying in a loop is cheaper than creating a view and making a native call. */

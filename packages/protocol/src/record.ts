@@ -166,19 +166,49 @@ export type Run =
   /** The state machine's description of the abort is in [start, end) of the record's bytes. */
   | { readonly kind: 'abort'; readonly index: Index; readonly start: number; readonly end: number }
 
+type RequestsRun = Extract<Run, { kind: 'requests' }>
+
+/** @internal The size of a run of requests without its operations. A client's message has the same layout. */
+export const REQUESTS_HEAD_BYTES = 1 + 8 + 8 + 8 + 4 + 4
+
+/** @internal Writes the head of a run of requests at `at`. `opsBytes` is the size of the operations that follow. */
+export function writeRequestsHead(
+  b: Uint8Array,
+  at: number,
+  kind: number,
+  run: Pick<RequestsRun, 'clerkId' | 'firstRequestId' | 'firstIncomplete' | 'count'>,
+  opsBytes: number,
+): void {
+  b[at] = kind
+  writeU53(b, at + 1, run.clerkId)
+  writeU53(b, at + 9, run.firstRequestId)
+  writeU53(b, at + 17, run.firstIncomplete)
+  writeU32(b, at + 25, run.count)
+  writeU32(b, at + 29, opsBytes)
+}
+
+/** @internal Reads a run of requests, whose kind byte has been read. */
+export function readRequests(r: Reader): RequestsRun {
+  const b = r.buffer
+  const at = r.skip(REQUESTS_HEAD_BYTES - 1) - 1
+  const opsStart = r.skip(readU32(b, at + 29))
+  return {
+    kind: 'requests',
+    clerkId: readU53(b, at + 1),
+    firstRequestId: readU53(b, at + 9),
+    firstIncomplete: readU53(b, at + 17),
+    count: readU32(b, at + 25),
+    opsStart,
+    opsEnd: r.at,
+  }
+}
+
 /** @internal Reads the run (one section of a log record) at the reader's current position. */
 export function readRun(r: Reader): Run {
   const kind = r.u8()
   switch (kind) {
-    case RUN_REQUESTS: {
-      const clerkId = r.u53()
-      const firstRequestId = r.u53()
-      const firstIncomplete = r.u53()
-      const count = r.u32()
-      const bytes = r.u32()
-      const opsStart = r.skip(bytes)
-      return { kind: 'requests', clerkId, firstRequestId, firstIncomplete, count, opsStart, opsEnd: opsStart + bytes }
-    }
+    case RUN_REQUESTS:
+      return readRequests(r)
     case RUN_REGISTER:
       return { kind: 'register', nonceStart: r.skip(NONCE_BYTES) }
     case RUN_SKIP:

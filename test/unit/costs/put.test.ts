@@ -113,7 +113,7 @@ test('the value of a put is copied at most 18 times', async () => {
   expect(copies).toBeLessThan(18.4)
 })
 
-test('a single put takes a bounded number of calls in the replica cores and their drivers', async () => {
+test('a single put takes a bounded number of calls in the cores, drivers, codecs and links', async () => {
   const session = new Session()
   session.connect()
   onCleanup(() => session.disconnect())
@@ -133,6 +133,7 @@ test('a single put takes a bounded number of calls in the replica cores and thei
       .flatMap(({ functions }) => functions)
       .reduce((sum, { ranges }) => sum + ranges[0]!.count / PUTS, 0)
   counts.set('cores', callsIn('/replica/src/core/')).set('drivers', callsIn('/node-driver.ts'))
-  // The totals of three replicas. `npm run bench:calls -- --functions 50` shows where they come from.
-  expect(strange({ cores: 800, drivers: 111 })).toEqual({})
+  counts.set('codecs', callsIn('/protocol/src/')).set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/'))
+  // The totals of three replicas and the client. `npm run bench:calls -- --functions 50` shows where they come from.
+  expect(strange({ cores: 800, drivers: 111, codecs: 1_020, links: 785 })).toEqual({})
 })

@@ -1,11 +1,20 @@
 // Encoders and decoders of the request and read messages between clerks and replicas (PROTOCOL 4, 6). Decoded
 // operations and replies are ranges of the frame, not copies.
-import { DecodeError, type Reader, Writer } from '../bytes.js'
+import { copyRange, DecodeError, type Reader, Writer, writeU32, writeU53 } from '../bytes.js'
 import { MAX_OPERATION_BYTES, MAX_RUN_REQUESTS } from '../limits.js'
 import type { RefusalReason } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
 import type { TextPort } from '../ports.js'
-import { checkOps, NONCE_BYTES, RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../record.js'
+import {
+  checkOps,
+  NONCE_BYTES,
+  RUN_REGISTER,
+  RUN_REQUESTS,
+  RUN_SKIP,
+  readRequests,
+  REQUESTS_HEAD_BYTES,
+  writeRequestsHead,
+} from '../record.js'
 import {
   KIND_ORDERED_REQUESTS,
   KIND_READS,
@@ -34,28 +43,19 @@ const REASONS: readonly RefusalReason[] = [
 const REFUSED_OF = ['requests', 'register', 'skip', 'reads'] as const
 
 export function encodeRequests(message: Extract<Message, { kind: 'requests' }>): Uint8Array {
-  const n = message.ops.end - message.ops.start
-  const w = new Writer(33 + n)
-  w.u8(message.ordered === true ? KIND_ORDERED_REQUESTS : RUN_REQUESTS)
-  w.u53(message.clerkId)
-  w.u53(message.firstRequestId)
-  w.u53(message.firstIncomplete)
-  w.u32(message.count)
-  w.u32(n)
-  w.rawRange(message.ops.buffer, message.ops.start, message.ops.end)
-  return w.view()
+  const { buffer, start, end } = message.ops
+  const b = new Uint8Array(REQUESTS_HEAD_BYTES + end - start)
+  const kind = message.ordered === true ? KIND_ORDERED_REQUESTS : RUN_REQUESTS
+  writeRequestsHead(b, 0, kind, message, end - start)
+  copyRange(buffer, start, end, b, REQUESTS_HEAD_BYTES)
+  return b
 }
 
 export function decodeRequests(r: Reader, ordered: true | undefined): Message {
-  const clerkId = r.u53()
-  const firstRequestId = r.u53()
-  const firstIncomplete = r.u53()
-  const count = countOf(r.u32())
-  const n = r.u32()
-  const start = r.skip(n)
+  const { clerkId, firstRequestId, firstIncomplete, count, opsStart: start, opsEnd: end } = readRequests(r)
   r.finish()
-  checkOps(r.buffer, start, start + n, count, MAX_OPERATION_BYTES)
-  const ops = { buffer: r.buffer, start, end: start + n }
+  checkOps(r.buffer, start, end, countOf(count), MAX_OPERATION_BYTES)
+  const ops = { buffer: r.buffer, start, end }
   return { kind: 'requests', clerkId, firstRequestId, firstIncomplete, count, ops, ordered }
 }
 
@@ -123,15 +123,16 @@ export function decodeReads(r: Reader): Message {
 }
 
 export function encodeReplies(message: Extract<Message, { kind: 'replies' }>): Uint8Array {
-  const w = new Writer(33 + message.replies.end - message.replies.start)
-  w.u8(KIND_REPLIES)
-  w.u53(message.clerkId)
-  w.u53(message.firstRequestId)
-  w.u32(message.count)
-  w.u32(message.epoch)
-  w.u53(message.minIndex)
-  w.rawRange(message.replies.buffer, message.replies.start, message.replies.end)
-  return w.view()
+  const { buffer, start, end } = message.replies
+  const b = new Uint8Array(33 + end - start)
+  b[0] = KIND_REPLIES
+  writeU53(b, 1, message.clerkId)
+  writeU53(b, 9, message.firstRequestId)
+  writeU32(b, 17, message.count)
+  writeU32(b, 21, message.epoch)
+  writeU53(b, 25, message.minIndex)
+  copyRange(buffer, start, end, b, 33)
+  return b
 }
 
 export function decodeReplies(r: Reader): Message {

@@ -101,7 +101,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   get wantsFlush(): boolean {
-    return this.#parts.replication.wantsFlush || this.#parts.backup.wantsFlush
+    return this.#s.role.leading ? this.#parts.replication.wantsFlush : this.#parts.backup.wantsFlush
   }
 
   /**
@@ -154,8 +154,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         s.disk.onWritten(input.token)
         return parts.replication.advanceCommit()
       case 'flush':
-        parts.replication.flush()
-        return parts.backup.flush()
+        return s.role.leading ? parts.replication.flush() : parts.backup.flush()
       case 'tick':
         s.scheduler.tick()
         return s.role.reloading ? undefined : s.time.saveIfDue()

@@ -45,23 +45,19 @@ function add(phase: number, run: Run): void {
 }
 
 function endTurn(): void {
-  for (let round = 0; round < MAX_ROUNDS; round++) {
-    for (let phase = 0; phase < PHASES; phase++) runAll(phase)
-    if (isDone()) break
+  let isDone = false
+  for (let round = 0; round < MAX_ROUNDS && !isDone; round++) {
+    for (let phase = 0; phase < PHASES; phase++) if (lists[phase]!.length > 0) runAll(phase)
+    isDone = lists[0]!.length === 0 && lists[1]!.length === 0 && lists[2]!.length === 0
   }
-  scheduled = !isDone()
+  scheduled = !isDone
   if (scheduled) setImmediate(endTurn)
-}
-
-function isDone(): boolean {
-  return lists[0]!.length === 0 && lists[1]!.length === 0 && lists[2]!.length === 0
 }
 
 // Runs the callbacks of one phase. A callback that throws must not prevent the others from running, so its error is
 // rethrown asynchronously as an uncaught exception.
 function runAll(phase: number): void {
   const list = lists[phase]!
-  if (list.length === 0) return
   lists[phase] = []
   for (let i = 0; i < list.length; i++) {
     try {

@@ -4,12 +4,7 @@
 import { MAX_FRAME_BYTES } from '@coppice/protocol'
 import { joined } from '../process/concat-bytes.js'
 import { uninitialized } from '../process/node-bytes.js'
-
-const BINARY_WHOLE = 0x82
-const MASKED = 0x80
-const LENGTH_16 = 126
-const LENGTH_64 = 127
-const MASK_BYTES = 4
+import { BINARY_WHOLE, LENGTH_16, LENGTH_64, MASK_BYTES, MASKED } from './frame-writer.js'
 
 /**
  * Frames of this size or more are assembled in reused memory, because allocating new memory for them would cost more

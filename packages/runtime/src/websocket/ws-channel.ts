@@ -1,10 +1,11 @@
-// A WebSocket as the channel of a link. Frames are read from its TCP socket directly
-// (frame-reader.ts).
+// A WebSocket as the channel of a link. Frames are read from and written to its TCP socket directly (frame-reader.ts,
+// frame-writer.ts).
 import type { createConnection as netConnection, Socket } from 'node:net'
 import { FRAGMENT_BYTES, isFragment, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import type { ClientOptions, WebSocket } from './ws.js'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import type { FrameReader } from './frame-reader.js'
+import { writeFrame } from './frame-writer.js'
 import type { PacedReads } from '../time/paced-reads.js'
 import { plain } from '../process/node-bytes.js'
 import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
@@ -19,6 +20,7 @@ const BINARY = { binary: true, compress: false } as const
 export class WsChannel implements Channel {
   owner!: ChannelOwner
   readonly #ws: WebSocket
+  readonly #isDialed: boolean
   #socket: Socket | undefined
   #reader: FrameReader | undefined
   #paced: PacedReads | undefined
@@ -31,6 +33,7 @@ export class WsChannel implements Channel {
    */
   constructor(ws: WebSocket, socket: Socket | undefined) {
     this.#ws = ws
+    this.#isDialed = socket === undefined
     if (socket !== undefined) this.#begin(socket, true)
     else {
       let upgraded: Socket
@@ -79,7 +82,9 @@ export class WsChannel implements Channel {
   }
 
   send(frame: Uint8Array, sent?: () => void): void {
-    this.#ws.send(frame, BINARY, sent)
+    // Once the closing handshake has begun, ws drops the frame, and counts it as buffered so that the sender stops.
+    if (this.#ws.readyState === CoppiceSocket.OPEN) writeFrame(this.#socket!, this.#isDialed, frame, sent)
+    else this.#ws.send(frame, BINARY, sent)
   }
 
   cork(): void {

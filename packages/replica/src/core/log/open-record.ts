@@ -4,6 +4,7 @@
 import {
   MAX_RECORD_BYTES,
   RECORD_HEADER_BYTES,
+  REQUESTS_HEAD_BYTES,
   RUN_ABORT,
   RUN_BARRIER,
   RUN_BIND,
@@ -17,6 +18,7 @@ import {
   RUN_TOUCH,
   Writer,
   sealRecord,
+  writeRequestsHead,
 } from '@coppice/protocol'
 import type { BytesPort, ClerkId, Epoch, Index, Millis, RequestId } from '@coppice/protocol'
 
@@ -73,12 +75,14 @@ export class OpenRecord {
     end: number,
   ): number {
     const w = this.#writer
-    w.u8(RUN_REQUESTS)
-    w.u53(clerkId)
-    w.u53(first)
-    w.u53(firstIncomplete)
-    w.u32(count)
-    w.u32(end - start)
+    const at = w.grow(REQUESTS_HEAD_BYTES)
+    writeRequestsHead(
+      w.buffer,
+      at,
+      RUN_REQUESTS,
+      { clerkId, firstRequestId: first, firstIncomplete, count },
+      end - start,
+    )
     const opsStart = w.length
     w.rawRange(ops, start, end)
     this.entries += count

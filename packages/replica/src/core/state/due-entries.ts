@@ -19,6 +19,10 @@ interface Pending {
 }
 
 export class DueEntries {
+  /** Whether any job is unfinished. */
+  any = false
+  /** How often jobs have run. While it stays the same, no entry is applied. */
+  runs = 0
   readonly #applier: Applier
   readonly #sliceWork: number
   /** The jobs from `#next` on are unfinished. Only the first of them may have begun. */
@@ -39,10 +43,6 @@ export class DueEntries {
   constructor(applier: Applier, sliceWork = SLICE_WORK) {
     this.#applier = applier
     this.#sliceWork = this.#left = sliceWork
-  }
-
-  get any(): boolean {
-    return this.#list.length > 0
   }
 
   /** Whether further work must wait for the next slice. */
@@ -73,6 +73,7 @@ export class DueEntries {
   /** Queues a job that needs the state, to run after all pending entries. */
   add(job: Job): void {
     this.#list.push({ job })
+    this.any = true
   }
 
   /** Queues the job that applies consecutive requests of this clerk. */
@@ -84,6 +85,7 @@ export class DueEntries {
   /** Queues a whole record whose header has been validated. */
   record(header: RecordHeader, bytes: Uint8Array): void {
     this.#list.push({ job: this.#applier.record(header, bytes), record: { header, bytes } })
+    this.any = true
     this.#recordEntries += header.entries
     this.#recordBytes += bytes.length
     // PROTOCOL 10: a replica must enforce a token change before it acknowledges it.
@@ -98,7 +100,7 @@ export class DueEntries {
 
   /** Applies all pending entries, however long that takes. Only rare events may rely on it to do any work. */
   settle(): void {
-    this.#runFor(Infinity)
+    if (this.any) this.#runFor(Infinity)
   }
 
   /**
@@ -129,6 +131,7 @@ export class DueEntries {
     const before = applier.work
     applier.pauseAt = before + work
     this.#isRunning = true
+    this.runs++
     try {
       do if (list[this.#next]!.job.next().done === true) this.#next++
       while (this.#next < list.length && applier.work < applier.pauseAt)
@@ -139,6 +142,7 @@ export class DueEntries {
     this.#left -= applier.work - before
     if (this.#next < list.length) return
     this.#list = []
+    this.any = false
     this.#clerks.clear()
     this.#next = this.#recordEntries = this.#recordBytes = 0
   }

@@ -6,7 +6,7 @@ import type { Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/p
 import type { Task } from '../scheduler.js'
 import type { Services } from '../services.js'
 
-type Needs = Pick<Services, 'disk' | 'log' | 'options' | 'role' | 'state' | 'step' | 'supervision' | 'versions'>
+type Needs = Pick<Services, 'disk' | 'due' | 'log' | 'options' | 'role' | 'state' | 'step' | 'supervision' | 'versions'>
 type Ask = Extract<ReplicaToReplicaControl, { kind: 'askVersions' }>
 type Answer = Extract<ReplicaToReplicaControl, { kind: 'versions' }>
 
@@ -29,6 +29,8 @@ export class VersionSwitch implements Task {
   #askAt: Millis = -Infinity
   #round = 0
   #askedIn = 0
+  /** The value of `due.runs` for which `settle` has done its work, or -1. */
+  #settledRuns = -1
   /** The members' answers in this round. */
   readonly #supportedByMember = new Map<NodeId, readonly string[]>()
   /** The members that were last logged as delaying the version switch. */
@@ -116,6 +118,7 @@ export class VersionSwitch implements Task {
     const version = s.versions.newestOf(this.#supportedByMember.values())
     if (version === undefined) return
     this.#log.switchTo(version)
+    this.#settledRuns = -1
     // The next operation that needs a switch does not wait for the rest of this round.
     if (s.versions.next === undefined) this.#askAt = -Infinity
     s.step.event('versionSwitched', { version, index: s.log.nextIndex - 1 })
@@ -149,6 +152,9 @@ export class VersionSwitch implements Task {
    */
   settle(): void {
     const s = this.#s
+    // Only an entry changes the version that is used or wanted. A supervised machine may also ask at other times.
+    if (s.due.runs === this.#settledRuns && s.supervision === undefined) return
+    this.#settledRuns = s.due.runs
     s.versions.pollMachine(s.role.leading)
     if (s.role.leading && s.supervision?.neededLogFormat !== undefined) this.need(s.supervision.neededLogFormat)
     if (!s.versions.hasSwitched || s.state.stateless || s.role.reloading) return
