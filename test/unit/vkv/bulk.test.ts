@@ -5,6 +5,7 @@ import { encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
 import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/prefetch.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
 import { hashKey } from '../../../packages/vkv/src/core/table/hash-index.js'
+import { Leaf } from '../../../packages/vkv/src/core/table/key-leaf.js'
 import { Table } from '../../../packages/vkv/src/core/table/table.js'
 import fc from '../seeded-fast-check.js'
 import { bytes, DrivenMachine, text } from './machine-help.js'
@@ -35,7 +36,7 @@ function loaded(pieces: readonly Uint8Array[]): Table {
   return table
 }
 
-test('load_inOrOutOfOrder_findsEveryKeyByHashAndByRange', () => {
+test('every key of a loaded snapshot is found by hash and by range, in whatever order it arrived', () => {
   const sizes = fc.constantFrom(1, 127, 128, 129, 769, 3_000)
   const property = fc.property(sizes, fc.array(fc.nat()), fc.constantFrom(50, 5_000, 1e6), (size, changed, piece) => {
     const table = loaded(piecesOf(size, changed, piece))
@@ -49,7 +50,43 @@ test('load_inOrOutOfOrder_findsEveryKeyByHashAndByRange', () => {
   fc.assert(property, { numRuns: 40 })
 })
 
-test.each([0, 1, 127, 128, 298])('load_key%iTwice_isRejected', (n) => {
+test('keys and values of any length and alignment survive a snapshot that is written while they change', () => {
+  // Few letters give long common prefixes, and keys that are prefixes of others.
+  const key = fc.string({ unit: fc.constantFrom('\0', 'a', 'é'), minLength: 1, maxLength: 14, size: 'max' })
+  const length = fc.oneof(fc.nat(9), fc.integer({ min: 225, max: 260 }))
+  const entries = fc.uniqueArray(fc.tuple(key, length), { selector: ([name]) => name, maxLength: 1_500, size: 'max' })
+  const property = fc.property(entries, fc.array(fc.nat(), { maxLength: 600, size: 'max' }), (pairs, changed) => {
+    const expected = pairs.map(([name, n]) => [name, `${n}-é-`.repeat(n).slice(0, n)] as const)
+    const source = new Table()
+    for (const [name, value] of expected) put(source, 1, name, value)
+    const capture = new TableCapture([source], { lastIndex: 1, elapsedMs: 0, onceBytes: 0 })
+    const pieces: Uint8Array[] = []
+    for (let piece; (piece = capture.next(5_000)) !== undefined;) {
+      pieces.push(piece.slice())
+      for (const n of changed.splice(0, 40)) put(source, 2, expected[n % expected.length]?.[0] ?? 'new', 'later')
+    }
+    const table = loaded(pieces)
+    expected.sort(([a], [b]) => Buffer.compare(bytes(a), bytes(b)))
+    const scanned: unknown[] = []
+    table.scan(bytes(''), 0, 0, false, (at) => scanned.push([text(table.keyOf(at)), text(table.valueOf(at))]) > 0)
+    expect(scanned).toEqual(expected)
+    // A removal finds its key through the hash index and through the tree's separators.
+    for (const name of expected.map(([each]) => bytes(each))) table.remove(table.find(name, 0, name.length), 3)
+    expect(table.count).toBe(0)
+  })
+  fc.assert(property, { numRuns: 25 })
+})
+
+test('a few keys that arrive early do not make the loader search the tree for all others', () => {
+  const pieces = piecesOf(5_000, [4_999, 2_500, 100], 5_000)
+  const searches = vi.spyOn(Leaf.prototype, 'lowerBound')
+  loaded(pieces)
+  const count = searches.mock.calls.length
+  searches.mockRestore()
+  expect(count).toBeLessThan(100)
+})
+
+test.each([0, 1, 127, 128, 298])('a snapshot that has key %i twice is rejected', (n) => {
   const piece = Buffer.concat(piecesOf(300, [], 1e6))
   piece.write(keyOf(n), piece.indexOf(keyOf(299)))
   expect(() => loaded([new Uint8Array(piece)])).toThrow('duplicate key')
@@ -74,7 +111,7 @@ test.each([
   ['operation', (key: Uint8Array) => encodePut(key, bytes('value'))],
   ['operation', (key: Uint8Array) => encodeDelete(key)],
   ['query', (key: Uint8Array) => encodeGet(key)],
-] as const)('prefetch_%s_loadsTheKeysThatTheBatchLooksUp', (what, encode) => {
+] as const)('prefetching a batch of %s requests loads the keys that it looks up', (what, encode) => {
   const machine = largeMachine()
   const keys = Array.from({ length: 20 }, (_, n) => bytes(keyOf(n * 1_000)))
   const prefetch = vi.spyOn(machine.keys, 'prefetch').mockReturnValue()
@@ -83,7 +120,7 @@ test.each([
   expect([...hashes.subarray(0, count)]).toEqual(keys.map((key) => hashKey(key, 0, key.length)))
 })
 
-test('prefetch_invalidRequests_changeNothing', () => {
+test('prefetching invalid requests changes nothing', () => {
   const machine = largeMachine()
   const before = machine.hash()
   const request = fc.uint8Array({ maxLength: 12, max: 3 })

@@ -139,6 +139,7 @@ export class TableLoader implements StateLoader {
 
   add(piece: Uint8Array): void {
     const r = new Reader(piece)
+    const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
     while (r.at < r.end) {
       const number = r.u8()
       if (number === HEADER) {
@@ -154,7 +155,7 @@ export class TableLoader implements StateLoader {
       const keyStart = r.skip(keyLength)
       const valueLength = r.u32()
       const valueStart = r.skip(valueLength)
-      if (!table.load(version, piece, keyStart, keyStart + keyLength, valueStart, valueStart + valueLength))
+      if (!table.load(version, piece, view, keyStart, keyStart + keyLength, valueStart, valueStart + valueLength))
         throw new DecodeError('the stored state has a duplicate key')
     }
     for (const table of this.#tables) table.indexLoaded()

@@ -45,6 +45,11 @@ export class Inner {
     return low
   }
 
+  /** Returns the separator that ends the interval of child `at`, or undefined for the last child. */
+  endOf(at: number): Uint8Array | undefined {
+    return this.#separators[at]
+  }
+
   /**
    * Inserts a child after child `at`. If the node overflows, it splits and returns its upper half with the separator.
    */

@@ -87,7 +87,7 @@ export class Leaf {
    * which is the first or the last position.
    */
   #fit(slab: Slab, at: number, first: boolean): void {
-    const common = commonLength(slab, this.handles[0]!, this.handles[this.count - 1]!)
+    const common = slab.commonLength(this.handles[0]!, this.handles[this.count - 1]!)
     if (first || common < this.#skip) this.#rehead(slab)
     else this.#heads[at] = recordHead(slab, this.handles[at]!, this.#skip)
   }
@@ -95,7 +95,7 @@ export class Leaf {
   #rehead(slab: Slab): void {
     const { handles, count } = this
     if (count === 0) return
-    this.#skip = commonLength(slab, handles[0]!, handles[count - 1]!)
+    this.#skip = slab.commonLength(handles[0]!, handles[count - 1]!)
     for (let i = 0; i < count; i++) this.#heads[i] = recordHead(slab, handles[i]!, this.#skip)
   }
 
@@ -116,18 +116,6 @@ export class Leaf {
 export function compareKey(slab: Slab, handle: number, key: Uint8Array, start: number, end: number): number {
   const at = slab.offsetOf(handle) + RECORD_HEADER
   return compareBytes(slab.bytesOf(handle), at, at + slab.keyLengthOf(handle), key, start, end)
-}
-
-/** Returns the length of the common prefix of two records' keys. */
-export function commonLength(slab: Slab, left: number, right: number): number {
-  const a = slab.bytesOf(left)
-  const b = slab.bytesOf(right)
-  const aAt = slab.offsetOf(left) + RECORD_HEADER
-  const bAt = slab.offsetOf(right) + RECORD_HEADER
-  const n = Math.min(slab.keyLengthOf(left), slab.keyLengthOf(right))
-  let same = 0
-  while (same < n && a[aAt + same] === b[bAt + same]) same++
-  return same
 }
 
 function recordHead(slab: Slab, handle: number, skip: number): number {

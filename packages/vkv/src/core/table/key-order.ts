@@ -4,7 +4,7 @@
 // nearby deletes (PROTOCOL 4, "deletes and ranges included").
 import { assert, type Index } from '@coppice/protocol'
 import { Inner } from './key-inner.js'
-import { commonLength, compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
+import { compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
 import { RECORD_HEADER, type Slab } from './slab.js'
 import { countWork, VISIT_WORK } from './work.js'
 
@@ -13,7 +13,7 @@ type Node = Leaf | Inner
 export class KeyOrder {
   readonly #slab: Slab
   #root: Node
-  /** The rightmost leaf. Keys that arrive in order, from a snapshot or an import, are appended without a descent. */
+  /** The rightmost leaf. Keys that arrive in order, as from an import, are appended without a descent. */
   #last: Leaf
   /**
    * The path of the last search from the root. The first `#depth` elements of `#path` are the inner nodes, and `#taken`
@@ -22,6 +22,13 @@ export class KeyOrder {
   readonly #path: Inner[] = []
   readonly #taken: number[] = []
   #depth = 0
+  /**
+   * The place after the record that `load` added last: a leaf, a position in it, and the separator that ends the leaf's
+   * interval. Every search from the root forgets the place.
+   */
+  #cursor: Leaf | undefined
+  #cursorAt = 0
+  #cursorEnd: Uint8Array | undefined
 
   constructor(slab: Slab) {
     this.#slab = slab
@@ -30,20 +37,18 @@ export class KeyOrder {
   }
 
   /** Adds a record if its key sorts after all others and the rightmost leaf has room. Returns whether it was added. */
-  append(handle: number): boolean {
+  #append(handle: number): boolean {
     const slab = this.#slab
     const last = this.#last
     if (last.count === 0 || last.count === LEAF_HANDLES) return false
-    const start = slab.offsetOf(handle) + RECORD_HEADER
-    const end = start + slab.keyLengthOf(handle)
-    if (compareKey(slab, last.handles[last.count - 1]!, slab.bytesOf(handle), start, end) >= 0) return false
+    if (!slab.isBefore(last.handles[last.count - 1]!, handle)) return false
     last.insert(slab, last.count, handle)
     return true
   }
 
   /** Adds a record whose key is not in the tree yet. */
   add(handle: number): void {
-    if (this.append(handle)) return
+    if (this.#append(handle)) return
     const slab = this.#slab
     const key = slab.bytesOf(handle)
     const start = slab.offsetOf(handle) + RECORD_HEADER
@@ -53,7 +58,49 @@ export class KeyOrder {
     if (leaf.count < LEAF_HANDLES) return leaf.insert(slab, at, handle)
     // If the new key sorts after all keys of the tree, keep the full leaf as it is and start a new leaf. Otherwise
     // split the leaf in the middle.
-    const keep = at === leaf.count && leaf.next === undefined ? leaf.count : leaf.count >>> 1
+    this.#split(leaf, at === leaf.count && leaf.next === undefined ? leaf.count : leaf.count >>> 1, at, handle)
+  }
+
+  /**
+   * Adds a record of a snapshot, and returns false if its key exists already. A snapshot lists its keys in order, except
+   * for those that changed while it was written. Most records therefore belong directly after the previous one.
+   */
+  load(handle: number): boolean {
+    const slab = this.#slab
+    let leaf = this.#cursor
+    if (leaf === undefined || leaf.count === LEAF_HANDLES || !this.#isAtCursor(leaf, handle)) {
+      const key = slab.bytesOf(handle)
+      const start = slab.offsetOf(handle) + RECORD_HEADER
+      const end = start + slab.keyLengthOf(handle)
+      leaf = this.#descend(key, start, end)
+      const at = leaf.lowerBound(slab, key, start, end)
+      if (at < leaf.count && compareKey(slab, leaf.handles[at]!, key, start, end) === 0) return false
+      if (leaf.count === LEAF_HANDLES) {
+        // Hardly any later record belongs before this one, so the left leaf stays as full as possible.
+        this.#split(leaf, Math.max(at, leaf.count >>> 1), at, handle)
+        return true
+      }
+      this.#cursor = leaf
+      this.#cursorAt = at
+      this.#cursorEnd = undefined
+      for (let depth = 0; depth < this.#depth; depth++)
+        this.#cursorEnd = this.#path[depth]!.endOf(this.#taken[depth]!) ?? this.#cursorEnd
+    }
+    leaf.insert(slab, this.#cursorAt++, handle)
+    return true
+  }
+
+  #isAtCursor(leaf: Leaf, handle: number): boolean {
+    const at = this.#cursorAt
+    if (!this.#slab.isBefore(leaf.handles[at - 1]!, handle)) return false
+    if (at < leaf.count) return this.#slab.isBefore(handle, leaf.handles[at]!)
+    const limit = this.#cursorEnd
+    return limit === undefined || compareKey(this.#slab, handle, limit, 0, limit.length) < 0
+  }
+
+  /** Splits the full leaf of the last descent after `keep` records, and inserts a record that belongs at position `at`. */
+  #split(leaf: Leaf, keep: number, at: number, handle: number): void {
+    const slab = this.#slab
     const right = leaf.split(slab, keep)
     if (right.next === undefined) this.#last = right
     // Compute the separator after inserting the new record, which may land on either side of the split.
@@ -163,6 +210,7 @@ export class KeyOrder {
 
   #descend(key: Uint8Array, start: number, end: number): Leaf {
     this.#depth = 0
+    this.#cursor = undefined
     let node = this.#root
     while (node instanceof Inner) {
       const at = node.childOf(key, start, end)
@@ -177,7 +225,7 @@ export class KeyOrder {
   #separator(left: number, right: number): Uint8Array {
     const slab = this.#slab
     const at = slab.offsetOf(right) + RECORD_HEADER
-    return slab.bytesOf(right).slice(at, at + commonLength(slab, left, right) + 1)
+    return slab.bytesOf(right).slice(at, at + slab.commonLength(left, right) + 1)
   }
 
   /** Inserts `child` after the child chosen by the last descent, and splits full nodes on the way up. */

@@ -21,6 +21,9 @@ const TWO_32 = 0x1_0000_0000
 
 /** A record up to this size fits in a slot. The value of a larger record gets its own buffer. */
 export const MAX_SLOT_BYTES = 16_384
+/** Up to this many bytes of key and value, a loop over words is faster than a native copy. */
+const MAX_WORDWISE_BYTES = 256
+const IS_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
 
 /**
  * The slot sizes. They grow in steps of 16 B up to 256 B, of 64 B up to 1 KiB, of 256 B up to 4 KiB, and of 1 KiB up to
@@ -130,6 +133,26 @@ export class Slab {
     for (let i = 0; i < length; i++) if (bytes[at + i] !== key[start + i]) return false
     return true
   }
+  /** Returns the length of the common prefix of two records' keys. */
+  commonLength(left: number, right: number): number {
+    const a = this.#pages[left >>> GRANULES_BITS]!
+    const b = this.#pages[right >>> GRANULES_BITS]!
+    const aAt = this.offsetOf(left) + RECORD_HEADER
+    const bAt = this.offsetOf(right) + RECORD_HEADER
+    const n = Math.min(a.words[(aAt >> 2) - 1]! & 0xffff, b.words[(bAt >> 2) - 1]! & 0xffff)
+    let same = 0
+    while (same + 4 <= n && a.words[(aAt + same) >> 2] === b.words[(bAt + same) >> 2]) same += 4
+    while (same < n && a.bytes[aAt + same] === b.bytes[bAt + same]) same++
+    return same
+  }
+  /** Returns whether the left record's key sorts before the right one's. */
+  isBefore(left: number, right: number): boolean {
+    const same = this.commonLength(left, right)
+    if (same === this.keyLengthOf(right)) return false
+    if (same === this.keyLengthOf(left)) return true
+    const at = RECORD_HEADER + same
+    return this.bytesOf(left)[this.offsetOf(left) + at]! < this.bytesOf(right)[this.offsetOf(right) + at]!
+  }
   /** Returns the buffer of a large value, or undefined if the value follows the key in the slot. */
   largeOf(handle: number): Uint8Array | undefined {
     const page = this.#pages[handle >>> GRANULES_BITS]!
@@ -167,6 +190,41 @@ export class Slab {
       this.#largeBytes += valueLength
       for (let i = 0; i < 4; i++) page.bytes[valueAt + i] = place >>> (8 * i)
     } else copyRange(value, valueStart, valueEnd, page.bytes, valueAt)
+    return handle
+  }
+
+  /**
+   * Like `add`, for a key and a later value in the same bytes, which `view` covers. A small record is copied in words,
+   * which takes a fraction of the time of two calls of `copyRange`.
+   */
+  load(
+    version: number,
+    b: Uint8Array,
+    view: DataView,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+  ): number {
+    const keyLength = keyEnd - keyStart
+    const length = keyLength + valueEnd - valueStart
+    if (length > MAX_WORDWISE_BYTES || valueEnd + 3 > b.length)
+      return this.add(version, b, keyStart, keyEnd, b, valueStart, valueEnd)
+    const slotClass = classFor(RECORD_HEADER + length)
+    const handle = this.#take(slotClass)
+    const { words, bytes } = this.#pages[handle >>> GRANULES_BITS]!
+    let word = (handle & GRANULE_MASK) << 2
+    words[word++] = version >>> 0
+    words[word++] = Math.floor(version / TWO_32)
+    words[word++] = valueEnd - valueStart
+    words[word++] = keyLength | (slotClass << 16)
+    let at = keyStart
+    for (; at + 4 <= keyEnd; at += 4) words[word++] = view.getInt32(at, IS_LITTLE_ENDIAN)
+    // The value's first word leaves space for the rest of the key, and its last word may end in the slot's padding.
+    let restAt = word << 2
+    for (let from = valueStart - (keyEnd - at); from < valueEnd; from += 4)
+      words[word++] = view.getInt32(from, IS_LITTLE_ENDIAN)
+    while (at < keyEnd) bytes[restAt++] = b[at++]!
     return handle
   }
 

@@ -134,17 +134,20 @@ export class Table {
 
   /**
    * Inserts a record of a snapshot, but not into the hash index. Call `indexLoaded` before any other method. Returns
-   * false if the key exists already, in which case the table must be discarded.
+   * false if the key exists already, in which case the table must be discarded. `view` covers `b`.
    */
-  load(version: Index, b: Uint8Array, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number): boolean {
+  load(
+    version: Index,
+    b: Uint8Array,
+    view: DataView,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+  ): boolean {
     const hash = hashKey(b, keyStart, keyEnd)
-    const handle = this.#slab.add(version, b, keyStart, keyEnd, b, valueStart, valueEnd)
-    // A key that sorts after all others is new. Snapshots list nearly all keys in order.
-    if (!this.#order.append(handle)) {
-      this.indexLoaded()
-      if (this.#index.find(hash, b, keyStart, keyEnd) !== 0) return false
-      this.#order.add(handle)
-    }
+    const handle = this.#slab.load(version, b, view, keyStart, keyEnd, valueStart, valueEnd)
+    if (!this.#order.load(handle)) return false
     if (this.#loaded.push(hash | 0, handle | 0) >= 2 * LOAD_BATCH) this.indexLoaded()
     return true
   }
