@@ -8,14 +8,17 @@
 //   piece:  (entry | header | u8 254) …      the header comes first; 254 pads a piece that would be empty
 //   entry:  u8 table · u53 version · u16 n · key · u32 n · value
 //   header: u8 255 · u8 format · u53 lastIndex · u53 elapsed · u53 bytes of idempotency keys · tables × (u53 count · u53 lastDelete)
-import { DecodeError, Reader, readU32, Writer, type Index, type Millis } from '@coppice/protocol'
+import { DecodeError, Reader, readU32, Writer, writeU32, writeU53, type Index, type Millis } from '@coppice/protocol'
 import type { StateCapture, StateLoader } from '@coppice/replica'
 import { CopyOnWriteBuffer } from './copy-on-write-buffer.js'
+import { MAX_WORDWISE_BYTES } from './slab.js'
 import type { Table } from './table.js'
 import { TableWalk } from './table-walk.js'
 
 const HEADER = 255
 const NOTHING = 254
+/** The offset of the key in an entry. */
+const KEY_AT = 11
 /** The snapshot formats for the tables of vkv/3 and of vkv/4. */
 export const FIRST_FORMAT = 2
 export const MERGING_FORMAT = 3
@@ -40,6 +43,9 @@ export class TableCapture implements StateCapture {
   #preserved = new CopyOnWriteBuffer()
   /** The piece that was returned last. */
   readonly #out = new Writer(0)
+  /** A view of `#viewed`, the buffer of `#out` when the view was made. */
+  #view = new DataView(this.#out.buffer.buffer)
+  #viewed = this.#out.buffer
   #released = false
 
   constructor(tables: readonly Table[], marks: MachineMarks, format = FIRST_FORMAT) {
@@ -75,7 +81,7 @@ export class TableCapture implements StateCapture {
     if (out.length < maxBytes) {
       this.#walk.go(
         () => out.length >= maxBytes,
-        (number, table, handle) => writeEntry(out, number, table, handle),
+        (number, table, handle) => this.#writeWalked(number, table, handle),
       )
     }
     if (out.length > 0) return out.view()
@@ -90,6 +96,25 @@ export class TableCapture implements StateCapture {
     this.#walk.release()
     this.#preserved = new CopyOnWriteBuffer()
     while (this.#removed.length > 0) this.#freeRemoved(undefined)
+  }
+
+  /** The fast path of `writeEntry` for the small records that the walk visits. */
+  #writeWalked(number: number, table: Table, handle: number): void {
+    const out = this.#out
+    const keyLength = table.keyLengthOf(handle)
+    const valueLength = table.valueLengthOf(handle)
+    if (keyLength + valueLength > MAX_WORDWISE_BYTES) return writeEntry(out, number, table, handle)
+    const at = out.grow(KEY_AT + keyLength + 4 + valueLength + 3)
+    out.length -= 3
+    const { buffer } = out
+    if (buffer !== this.#viewed) this.#view = new DataView((this.#viewed = buffer).buffer)
+    buffer[at] = number
+    writeU53(buffer, at + 1, table.versionOf(handle))
+    this.#view.setUint16(at + KEY_AT - 2, keyLength, true)
+    // The first copy puts the value in its place. The key and the value's length then overwrite what precedes it.
+    table.copyWords(handle, keyLength + valueLength, this.#view, at + KEY_AT + 4)
+    table.copyWords(handle, keyLength, this.#view, at + KEY_AT)
+    writeU32(buffer, at + KEY_AT + keyLength, valueLength)
   }
 
   /** Frees one deleted record, after writing it to `out`. */

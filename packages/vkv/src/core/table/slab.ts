@@ -22,7 +22,7 @@ const TWO_32 = 0x1_0000_0000
 /** A record up to this size fits in a slot. The value of a larger record gets its own buffer. */
 export const MAX_SLOT_BYTES = 16_384
 /** Up to this many bytes of key and value, a loop over words is faster than a native copy. */
-const MAX_WORDWISE_BYTES = 256
+export const MAX_WORDWISE_BYTES = 256
 const IS_LITTLE_ENDIAN = new Uint8Array(Uint16Array.of(1).buffer)[0] === 1
 
 /**
@@ -226,6 +226,13 @@ export class Slab {
       words[word++] = view.getInt32(from, IS_LITTLE_ENDIAN)
     while (at < keyEnd) bytes[restAt++] = b[at++]!
     return handle
+  }
+
+  /** Copies the first `length` bytes of a record's key and value in words, and so overwrites up to three more bytes. */
+  copyWords(handle: number, length: number, to: DataView, at: number): void {
+    const { words } = this.#pages[handle >>> GRANULES_BITS]!
+    let word = (this.offsetOf(handle) + RECORD_HEADER) >> 2
+    for (const end = at + length; at < end; at += 4) to.setInt32(at, words[word++]!, IS_LITTLE_ENDIAN)
   }
 
   /** Overwrites the version and the value in place. Returns false if the new value needs another size class. */

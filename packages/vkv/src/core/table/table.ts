@@ -216,6 +216,11 @@ export class Table {
     copyRange(this.#slab.bytesOf(handle), from, from + n, out.buffer, to)
   }
 
+  /** See `Slab.copyWords`. The value must not be large. */
+  copyWords(handle: number, length: number, to: DataView, at: number): void {
+    this.#slab.copyWords(handle, length, to, at)
+  }
+
   /** Returns a view of the value, which the table's next change may overwrite. A large value is never overwritten. */
   valueOf(handle: number): Uint8Array {
     const large = this.#slab.largeOf(handle)
