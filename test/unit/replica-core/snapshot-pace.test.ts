@@ -175,6 +175,18 @@ describe('transfer', () => {
   })
 })
 
+it.each([
+  { epoch: 1, last: 'snapshotCommit' },
+  { epoch: 2, last: 'cutPrefix' },
+])('a sealed log of epoch 1 is compacted only after a newer epoch has started: epoch $epoch', ({ epoch, last }) => {
+  const { shared, writes, kinds, captureAll } = ofPieces(0)
+  Object.assign(shared, { sealed: true, running: false, configuration: { epoch } })
+  Object.assign(shared.log, { cutPoint: () => 5, bytesWritten: 129 * MiB })
+  captureAll()
+  for (const w of writes.splice(0)) w.durable()
+  expect(kinds.at(-1)).toBe(last)
+})
+
 describe('memory', () => {
   it('the memory of a chunk is reused only after the chunk is on disk, and the last chunks are written too', () => {
     const { shared, writes, kinds, captureAll } = ofPieces(10)

@@ -291,8 +291,10 @@ export class Snapshots implements Task {
     const { snapshotId, index, lineage, chunks, totalBytes, version } = run
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version }
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
-    // A sealed log is retained for replicas that must catch up (D6).
-    const cut = s.role.sealed ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
+    // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
+    const { sealed, configuration, meta } = s.role
+    const isRetained = sealed && (configuration?.epoch ?? 0) <= meta.epoch
+    const cut = isRetained ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
     if (cut > s.log.base) {
       // The old entries remain available for transfers until the snapshot that replaces them is durable.
       s.disk.write(
