@@ -210,6 +210,8 @@ export class Snapshots implements Task {
 
   /** Returns the number of pieces to capture in one turn. A busy driver offers too few turns for one piece each. */
   #speedOf(run: Running): number {
+    // Larger writes need more memory.
+    if (this.#s.space.historyGrowthBytes === 0) return 1
     const isBehind = run.pace.isBehind(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
     return isBehind || this.#isUrgent ? HURRY_FACTOR : 1
   }
