@@ -1,5 +1,5 @@
-// `coppice doctor` as an operator meets it: one fault after the other in real clusters, each with its
-// cause and what mends it.
+// `coppice doctor` reports one fault after the other in real clusters, each with its cause and its remedy. Where a fault
+// lasts, the tests poll, because doctor waits only briefly for a server on a busy host.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -18,7 +18,7 @@ const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-doctor-'))
-/** Beside the cluster. */
+/** Servers that are not part of `cluster`. */
 const others: ServerProcess[] = []
 let cluster: Cluster
 beforeAll(async () => {
@@ -46,7 +46,7 @@ async function doctor(...args: string[]): Promise<Found[]> {
 }
 
 const fromAfar = (...more: string[]): Promise<Found[]> => doctor('--config', [...cluster.addresses, ...more].join())
-/** On the machine of a server. */
+/** Runs doctor on the host of a server. */
 const besides = ({ dataDir }: ServerProcess): Promise<Found[]> =>
   doctor('--config', cluster.addresses.join(), '--data', dataDir)
 
@@ -57,16 +57,16 @@ const finding = (name: string, cause: string, next: string) =>
     next: expect.stringMatching(next),
   })
 
-test('healthyCluster_nothingIsFound', async () => {
+test('doctor finds nothing in a healthy cluster', async () => {
   // On a busy host, a new cluster may have an election, a failover or a slow disk write to report at first.
   await expect.poll(() => fromAfar(), { timeout: 90_000 }).toEqual([])
 })
 
-test('programThatEndsNoWatches', async () => {
+test('doctor reports a client that never ends its watches', async () => {
   const db = await cluster.connect()
   const watches = Array.from({ length: 1_100 }, (_, i) => db.kv.watch(`user/${i}/`))
   await Promise.all(watches.map((watch) => watch.ready))
-  expect(await fromAfar()).toContainEqual(finding('watches', 'one client has 1100 of the', 'end each watch'))
+  await expect.poll(() => fromAfar()).toContainEqual(finding('watches', 'one client has 1100 of the', 'end each watch'))
   await db.close()
 })
 
@@ -100,7 +100,7 @@ test('doctor reports a backup replica that is paused, has exited or has corrupt 
   )
 })
 
-test('noMajorityOfConfigServers', async () => {
+test('doctor reports that the config service has no quorum', async () => {
   const two = cluster.configServers.slice(1)
   await Promise.all(two.map((server) => server.kill()))
   expect(await fromAfar()).toContainEqual(
@@ -113,7 +113,7 @@ test('noMajorityOfConfigServers', async () => {
   await Promise.all(two.map((server) => server.start()))
 })
 
-test('addressesOfTwoClusters_ofNone_andOfARemovedConfigServer', async () => {
+test('doctor reports addresses of another cluster, of no server and of a removed config server', async () => {
   const address = await freeAddress()
   const args = ['--id', 'c1', '--listen', address, '--peers', `c1=${address}`, '--data', join(dir, 'other')]
   const other = new ServerProcess({ id: 'c1', kind: 'config', address, dataDir: join(dir, 'other') }, [
@@ -143,7 +143,7 @@ test('addressesOfTwoClusters_ofNone_andOfARemovedConfigServer', async () => {
   ])
 })
 
-test('replicaThatOnlyThisClientCannotReach_isNotSaidToHaveFailed', async () => {
+test('a replica that only this client cannot reach is not reported as failed', async () => {
   // The replica reaches the config server, but advertises an address at which nothing listens.
   const [config, listen, advertised] = [await freeAddress(), await freeAddress(), await freeAddress()]
   const servers = [
@@ -204,18 +204,22 @@ async function closedCluster(name: string, ca: TestCa, options: IssueOptions): P
   ]
 }
 
-test('closedCluster_tokenMissingOrRevoked_certificateThatEnds', async () => {
+test('doctor reports a missing token, a revoked token and a certificate that expires soon', async () => {
   const ca = await TestCa.create()
   const [c1] = await closedCluster('shop', ca, { toMs: Date.now() + HOUR_MS })
   const url = `coppice://${c1!.address}?ca=${ca.fingerprint}`
-  expect(await doctor('--config', url)).toContainEqual(finding('token', 'requires a token', 'coppice token create'))
+  await expect
+    .poll(() => doctor('--config', url))
+    .toContainEqual(finding('token', 'requires a token', 'coppice token create'))
   const files = { ca: join(dir, 'shop-c1.ca'), cert: join(dir, 'shop-c1.cert'), key: join(dir, 'shop-c1.key') }
   const admin = connectAdmin([c1!.address], { timeout: '30s' }, secureDial({ credentials: Credentials.ofFiles(files) }))
   const { secret } = await until('a token', () => admin.tokens.create({ id: 'app', scopes: ['read'] }))
-  expect(await doctor('--config', url, '--token', secret)).toContainEqual(
-    finding('certificate', 'the certificate of r1 expires on', '--cert'),
-  )
+  await expect
+    .poll(() => doctor('--config', url, '--token', secret))
+    .toContainEqual(finding('certificate', 'the certificate of r1 expires on', '--cert'))
   await admin.tokens.revoke('app')
   admin.close()
-  expect(await doctor('--config', url, '--token', secret)).toContainEqual(finding('token', 'token', 'coppice token ls'))
+  await expect
+    .poll(() => doctor('--config', url, '--token', secret))
+    .toContainEqual(finding('token', 'token', 'coppice token ls'))
 })

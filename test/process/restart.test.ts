@@ -1,5 +1,5 @@
-// `coppice restart`: every process of a cluster is replaced under load, and no caller notices; what
-// is not whole is not touched.
+// `coppice restart` replaces every process of a cluster under load without a failed call, and leaves an unhealthy
+// cluster alone.
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -36,7 +36,19 @@ function members(): Promise<readonly string[]> {
   })
 }
 
-test('dryRun_printsThePlan_andTouchesNothing', async () => {
+/** The problems in the next update of the dashboard. */
+async function dashboardProblems(): Promise<string[]> {
+  const { body } = await fetch(`http://${dev.clusterJson.configServers[0]!.address}/page/look`)
+  let text = ''
+  for await (const part of body!) {
+    text += Buffer.from(part).toString()
+    const update = /^data: (.*)\n/m.exec(text)
+    if (update !== null) return JSON.parse(update[1]!).problems
+  }
+  throw new Error(`the dashboard sent no update: ${text}`)
+}
+
+test('a dry run prints the plan and restarts nothing', async () => {
   const before = pidById()
   const [primary, ...backups] = await members()
   const { code, out } = await dev.coppice(['restart', '--dry-run', '-o', 'json'])
@@ -74,7 +86,7 @@ test('a restart of the whole cluster under load fails no call', async () => {
     expect(steps).toHaveLength(before.size + 1)
 })
 
-test('secondRestartMeanwhile_isRefused', async () => {
+test('a concurrent restart is refused', async () => {
   const [backup] = (await members()).slice(1)
   // The first restart waits in its step until the second one has ended.
   const [begun, proceed] = [join(dev.dataDir, 'begun'), join(dev.dataDir, 'proceed')]
@@ -90,7 +102,7 @@ test('secondRestartMeanwhile_isRefused', async () => {
   })
 })
 
-test('execThatFails_stopsThere_withWhatToDo', async () => {
+test('a failing --exec command stops the restart, which says how to continue', async () => {
   const before = pidById()
   const { code, err } = await dev.coppice(['restart', '--exec', 'echo cannot {id} >&2; exit 3'])
   expect(code).toBe(1)
@@ -100,7 +112,7 @@ test('execThatFails_stopsThere_withWhatToDo', async () => {
   expect(pidById()).toEqual(before)
 })
 
-test('execThatDoesNotRestart_isNoticed', async () => {
+test('an --exec command that does not restart its server is noticed', async () => {
   // A primary would first have to hand over within the two seconds.
   const [, backup] = await members()
   const { code, err } = await dev.coppice(['restart', backup!, '--exec', ': {id}', '--within', '2s'])
@@ -108,7 +120,7 @@ test('execThatDoesNotRestart_isNoticed', async () => {
   expect(err).toContain(`${backup} has not exited`)
 })
 
-test('exec_restartsTheNamedServers', async () => {
+test('--exec restarts only the named servers', async () => {
   const before = pidById()
   const [, backup] = await members()
   const script = `process.kill(JSON.parse(require('fs').readFileSync(process.argv[1])).replicas.find(r => r.id === process.argv[2]).pid, 'SIGTERM')`
@@ -119,7 +131,7 @@ test('exec_restartsTheNamedServers', async () => {
   expect(changed.map(({ id }) => id)).toEqual([backup])
 })
 
-test('badRequests_areRefusedByName', async () => {
+test('unknown servers and unusable commands are refused by name', async () => {
   expect(await dev.coppice(['restart', 'r9'])).toMatchObject({
     code: 3,
     err: expect.stringContaining('no server named r9'),
@@ -132,13 +144,21 @@ test('badRequests_areRefusedByName', async () => {
   })
 })
 
-test('clusterThatIsNotWhole_isNotTouched', async () => {
+test('restart refuses an unhealthy cluster for the problem that status, doctor and the dashboard report', async () => {
   expect((await dev.coppice(['chaos', 'kill', 'c3', '--no-restart'])).code).toBe(0)
   const before = pidById()
+  const effect =
+    '2 of 3 config servers are up (c1, c2), which is a quorum, but one more failure stops the config service'
+  const problem = `c3 does not answer. ${effect}. Start it again: "coppice chaos resume c3`
+  const json = async (command: string) => JSON.parse((await dev.coppice([command, '-o', 'json'])).out)
+  await expect.poll(async () => (await json('status')).problems).toContainEqual(expect.stringContaining(problem))
+  await expect.poll(dashboardProblems).toContainEqual(expect.stringContaining(problem))
+  const finding = expect.objectContaining({ cause: expect.stringContaining('c3 does not answer'), effect })
+  await expect.poll(() => json('doctor')).toMatchObject({ healthy: false, findings: expect.arrayContaining([finding]) })
   const { code, err } = await dev.coppice(['restart', '--timeout', '5s'])
   expect(code).toBe(4)
   expect(err).toContain('nothing was restarted')
-  expect(err).toContain('config server c3 does not answer')
+  expect(err).toContain(problem)
   const after = pidById()
   for (const [id, pid] of before) if (id !== 'c3') expect(after.get(id)).toBe(pid)
   expect((await dev.coppice(['chaos', 'resume', 'c3'])).code).toBe(0)

@@ -5,6 +5,7 @@ export type { KnownClient, KnownClients } from './audit/client-registry.js'
 export type { TokenFingerprints } from './routes/audit.js'
 export { wordsOfEvent, type LoggedEvent, type Happened } from './event-messages.js'
 export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
+export { restartBlockersOf } from './findings/restart-blockers.js'
 export { wordsOfFinding, type Finding } from './findings/finding.js'
 export { minReplicasOf } from './findings/group-health.js'
 export type {

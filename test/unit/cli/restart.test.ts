@@ -1,18 +1,15 @@
-// A rolling restart: in which order, who takes over, what the operator's command becomes, and what
-// keeps a cluster from being whole.
+// A rolling restart: its order, the successor of the primary, the operator's command, and what it waits for.
 import { describe, expect, it } from 'vitest'
 import type { AdminClient } from '@coppice/clerk'
-import { CoppiceError, STATE_DIFFERS } from '@coppice/protocol'
+import { DEFAULT_PARAMS, STATE_DIFFERS } from '@coppice/protocol'
 import type { ConfigState, GroupFigures, ProcessStatus } from '@coppice/protocol'
 import { ExitError } from '../../../packages/server/src/base/exit.js'
 import { KnowsOneGroup } from '../../../packages/cli/src/groups/ask-groups.js'
-import { checkHealth } from '../../../packages/cli/src/restart/health.js'
+import { blockersOf, type Health } from '../../../packages/cli/src/restart/readiness.js'
 import { successorOf, targetsOf } from '../../../packages/cli/src/restart/order.js'
 import type { Target } from '../../../packages/cli/src/restart/order.js'
 import { rollingRestart } from '../../../packages/cli/src/restart/rolling.js'
 import { commandFor, restartByCommand } from '../../../packages/cli/src/restart/restart-methods.js'
-
-const SILENCE = new CoppiceError('no answer', { code: 'UNAVAILABLE', outcome: 'not-applied', retryable: true })
 
 /** A cluster that answers from memory: c1 leads, r2 is primary, r4 a spare. */
 class FakeCluster {
@@ -24,7 +21,7 @@ class FakeCluster {
   readonly others = new Map<string, GroupFigures>([
     ['orders', { epoch: 3, wanted: 3, serving: 3, silent: 0, spares: 1, hasPrimary: 1 }],
   ])
-  readonly groups = () => Promise.resolve(this.others)
+  groupStats = () => Promise.resolve(this.others)
 
   get state(): ConfigState {
     const entry = (id: string): { id: string; storeId: string; address: string } => ({
@@ -34,17 +31,31 @@ class FakeCluster {
     })
     const { members, epoch } = this
     const [configServers, servers] = [['c1', 'c2', 'c3'].map(entry), ['r1', 'r2', 'r3', 'r4'].map(entry)]
-    return { group: 'main', epoch, members, wanted: 3, configServers, servers, history: [], params: {} } as never
+    return {
+      group: 'main',
+      epoch,
+      members,
+      wanted: 3,
+      configServers,
+      servers,
+      history: [],
+      formerConfigServers: [],
+      params: DEFAULT_PARAMS,
+    } as never
+  }
+
+  readonly checkHealth = async (): Promise<Health> => {
+    const { state } = this
+    const servers = [...state.configServers, ...state.servers].map(({ id, address }) => {
+      const changed = this.changed.get(id)
+      const askedAt = performance.now()
+      const status = changed === 'silent' ? undefined : { ...this.#status(id), ...changed }
+      return { id, address, kind: id.startsWith('c') ? 'config' : 'replica', zone: null, askedAt, status } as const
+    })
+    return { state, servers, problems: await blockersOf({ state, servers }, this.groupStats(), 'server') }
   }
 
   readonly admin = {
-    getGroup: () => Promise.resolve({ leader: 'c1', state: this.state }),
-    status: (address: string) => {
-      const id = address.split(':')[0]!
-      const changed = this.changed.get(id)
-      if (changed === 'silent') return Promise.reject(SILENCE)
-      return Promise.resolve({ ...this.#status(id), ...changed })
-    },
     handover: (to: string) => {
       this.log.push(`handover ${to}`)
       this.members = [to, ...this.members.filter((id) => id !== to)]
@@ -79,72 +90,75 @@ class FakeCluster {
 }
 
 describe('targetsOf', () => {
-  it('configServersThenTheirLeader_spares_backups_primaryLast', async () => {
-    const targets = targetsOf(await checkHealth(new FakeCluster()))
+  it('orders config servers, their leader, spares, backups and the primary', async () => {
+    const targets = targetsOf(await new FakeCluster().checkHealth())
     expect(targets.map(({ id }) => id)).toEqual(['c2', 'c3', 'c1', 'r4', 'r1', 'r3', 'r2'])
   })
 })
 
 describe('successorOf', () => {
-  it('prefersWhoNeedsNoRestartAnyMore', () => {
+  it('prefers a backup that has already been restarted', () => {
     expect(successorOf(['r1', 'r2', 'r3'], new Set(['r1', 'r2']))).toBe('r3')
     expect(successorOf(['r1', 'r2', 'r3'], new Set(['r1', 'r2', 'r3']))).toBe('r2')
     expect(successorOf(['r1'], new Set(['r1']))).toBeUndefined()
   })
 })
 
-describe('lookAt', () => {
+describe('a restart', () => {
   const problems = async (change: (cluster: FakeCluster) => void): Promise<string> => {
     const cluster = new FakeCluster()
     change(cluster)
-    return (await checkHealth(cluster)).problems.join('; ')
+    return (await cluster.checkHealth()).problems.join('; ')
   }
-  it('wholeCluster_hasNoProblem_aSilentSpareIsNone', async () => {
+  it('does not wait for a spare that is down', async () => {
     expect(await problems((c) => c.changed.set('r4', 'silent'))).toBe('')
   })
   it.each([
-    ['config server c2 does not answer', 'c2', 'silent'],
+    ['c2 does not answer. 2 of 3 config servers are up', 'c2', 'silent'],
     ['the config service has no leader', 'c1', { role: 'configsvc' }],
     ['config server c3: no leader is known', 'c3', { note: 'no leader is known' }],
-    ['member r3 does not answer', 'r3', 'silent'],
+    ['r3 does not answer. Group main fails over', 'r3', 'silent'],
+    ['c2:1 is registered as the address of c2, but c3 answers there', 'c2', { id: 'c3' }],
     ['member r3 holds no lease', 'r3', { lease: 'none' }],
     ['member r1 is backup of epoch 6, not yet backup of epoch 7', 'r1', { epoch: 6 }],
     ['member r2: sealed for epoch 8', 'r2', { note: 'sealed for epoch 8' }],
     ['member r1 is behind the primary', 'r2', { commitIndex: 50_000, durableIndex: 50_000 }],
-  ] as const)('says_%s', async (words, id, change) => {
+  ] as const)('waits while %s', async (words, id, change) => {
     expect(await problems((c) => c.changed.set(id, change))).toContain(words)
   })
-  it('stateThatDiffers_isNone_forARestartBringsTheMendedMachine', async () => {
+  it('does not wait for diverged state, which a corrected state machine cures', async () => {
     const note = `${STATE_DIFFERS} that of r1, first by the command draw at index 7`
     expect(await problems((c) => c.changed.set('r2', { note }))).toBe('')
     expect(await problems((c) => c.changed.set('r2', { note: `r2 is short of room; ${note}` }))).toBe(
       'member r2: r2 is short of room',
     )
   })
-  it('says_missingMembers', async () => {
-    expect(await problems((c) => (c.members = ['r2', 'r1']))).toContain('2 of 3 members (r2, r1)')
+  it('waits for missing members', async () => {
+    expect(await problems((c) => (c.members = ['r2', 'r1']))).toContain('group main has 2 of 3 members')
   })
 })
 
-describe('lookAt_otherGroups', () => {
+describe('a restart of a cluster with several groups', () => {
   const problemsWith = async (change: object): Promise<readonly string[]> => {
     const cluster = new FakeCluster()
     cluster.others.set('orders', { ...cluster.others.get('orders')!, ...change })
-    return (await checkHealth(cluster)).problems
+    return (await cluster.checkHealth()).problems
   }
-  it('oneThatLacksAMember_isWaitedFor', async () => {
+  it('waits for a group that lacks a member or a primary', async () => {
     expect(await problemsWith({ serving: 2 })).toEqual([
       'only 2 of 3 members of group orders answer; see: coppice --group orders status',
     ])
     expect(await problemsWith({ hasPrimary: 0 })).toEqual(['group orders has no primary now'])
   })
-  it('oneThatWasNeverFormed_isNot', async () => {
+  it('does not wait for a group that has never formed', async () => {
     expect(await problemsWith({ epoch: 0, serving: 0, hasPrimary: 0 })).toEqual([])
   })
-  it('configServersThatKnowOneGroup_areNoProblem_andWhoeverDoesNotAnswerIs', async () => {
-    const admin = new FakeCluster().admin
-    const failing = async (error: Error): Promise<readonly string[]> =>
-      (await checkHealth({ admin, groups: () => Promise.reject(error) })).problems
+  it('waits for the list of groups, unless the config servers can host only one', async () => {
+    const cluster = new FakeCluster()
+    const failing = async (error: Error): Promise<readonly string[]> => {
+      cluster.groupStats = () => Promise.reject(error)
+      return (await cluster.checkHealth()).problems
+    }
     expect(await failing(new KnowsOneGroup(1, 'c1 runs a version that can host only one group'))).toEqual([])
     expect(await failing(new ExitError(5, 'c1 does not answer'))).toEqual(['c1 does not answer'])
   })
@@ -152,11 +166,11 @@ describe('lookAt_otherGroups', () => {
 
 describe('rollingRestart', () => {
   const run = (cluster: FakeCluster, ids: readonly string[]): ReturnType<typeof rollingRestart> => {
-    const { admin, groups } = cluster
+    const { admin, checkHealth } = cluster
     const restart = (target: Target): Promise<void> => cluster.restart(target)
-    return rollingRestart(ids, { admin, groups, restart, withinMs: 500, onProgress: () => undefined })
+    return rollingRestart(ids, { admin, checkHealth, restart, withinMs: 500, onProgress: () => undefined })
   }
-  it('primary_handsOverFirst', async () => {
+  it('hands over before it restarts the primary', async () => {
     const cluster = new FakeCluster()
     const steps = await run(cluster, ['r2', 'r1', 'c2'])
     expect(cluster.log).toEqual(['restart c2', 'restart r1', 'handover r1', 'restart r2'])
@@ -165,7 +179,7 @@ describe('rollingRestart', () => {
       'restart backup',
     ])
   })
-  it('clusterThatDoesNotHeal_stopsIt_withWhatIsDoneAndHowToGoOn', async () => {
+  it('stops if the cluster does not recover, and says how to continue', async () => {
     const cluster = new FakeCluster()
     const restart = cluster.restart.bind(cluster)
     cluster.restart = (target) => {
@@ -177,7 +191,7 @@ describe('rollingRestart', () => {
     )
     expect(cluster.log).toEqual(['restart c2', 'restart r1'])
   })
-  it('processThatGoesOn_wasNotRestarted', async () => {
+  it('notices a process that has not exited', async () => {
     const cluster = new FakeCluster()
     cluster.restart = () => Promise.resolve()
     await expect(run(cluster, ['c2'])).rejects.toThrow('c2 has not exited')
@@ -186,14 +200,14 @@ describe('rollingRestart', () => {
 
 describe('commandFor', () => {
   const target = { id: 'r1', kind: 'replica', address: '[fd00::7]:7111', part: 'backup' } as const
-  it('putsInWhatIsTheServersOwn_leavesTheRest', () => {
+  it('fills in the placeholders and leaves other braces alone', () => {
     const command = commandFor('ssh {host} restart {id} {port} {kind} ${HOME} {a,b}', target)
     expect(command).toBe('ssh fd00::7 restart r1 7111 replica ${HOME} {a,b}')
   })
-  it('nothingThatAShellWouldRead_isPutIn', () => {
+  it('refuses a value that a shell would interpret', () => {
     expect(() => commandFor('ssh {host}', { ...target, address: '$(reboot):1' })).toThrow('host of r1')
   })
-  it('commandThatNamesNoServer_isRefused', () => {
+  it('refuses a command that names no server', () => {
     expect(() => restartByCommand('systemctl restart coppice')).toThrow('must identify the server')
   })
 })

@@ -1,6 +1,6 @@
-// What a closer look finds: each kind of trouble by its name, with the server and the command, and
-// nothing where all is well.
-import { findingsOf } from '@coppice/lookout/words'
+// The findings of `doctor`: each kind of problem is named with its server and its remedy, and agrees with what `status`,
+// the dashboard and `restart` report.
+import { findingsOf, problemsOf, restartBlockersOf, wordsOfFinding } from '@coppice/lookout/words'
 import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/words'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
@@ -68,7 +68,7 @@ function server(id: string, { status, vitals, more }: Changes = {}): InspectedSe
   }
 }
 
-/** A cluster in which these are as they are said to be, and all others are well. */
+/** A healthy cluster, apart from `changes`. */
 function cluster(changes: Readonly<Record<string, Changes>> = {}, state: Partial<ConfigState> = {}): InspectedCluster {
   const ids = ['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4']
   return { state: { ...STATE, ...state }, servers: ids.map((id) => server(id, changes[id])) }
@@ -83,11 +83,11 @@ const replica = (vitals: Partial<NonNullable<Vitals['replica']>>): Changes => {
   return { vitals: { replica: { diskMs: 2, watches: { count: 0, mostOfOne: 0 }, writes: [], ...vitals } } }
 }
 
-test('allIsWell_nothingIsFound', () => {
+test('a healthy cluster has no finding', () => {
   expect(findingsOf(cluster(), 'server')).toEqual([])
 })
 
-test.each(['dev', 'run', 'server'] as const)('groupOfOneMember_isAdvice_under %s', (by) => {
+test.each(['dev', 'run', 'server'] as const)('a group of one member gets advice when it was started by %s', (by) => {
   const single = cluster(
     { r2: { status: { role: 'spare' } }, r3: { status: { role: 'spare' } } },
     { members: ['r1'], wanted: 1 },
@@ -181,27 +181,27 @@ test.each([
   expect(found[0]!.next).toContain(next)
 })
 
-test('notAdmitted_nothingElseIsGuessed', () => {
+test('a refused client gets that finding and no other', () => {
   const found = findingsOf({ state: undefined, refusal: 'this token is over', servers: [] }, 'server')
   expect(found).toHaveLength(1)
   expect(found[0]).toMatchObject({ name: 'token', next: expect.stringContaining('coppice token create') })
 })
 
-test('noConfigServer_theirReasonsAndCures', () => {
+test('unreachable config servers are reported with their reasons and remedies', () => {
   const servers = ['c1', 'c2'].map((id) => server(id, dead('ended', 'nothing listens there', 'Start it')))
   const [found] = findingsOf({ state: undefined, servers }, 'server')
   expect(found).toMatchObject({ name: 'config-servers', cause: expect.stringMatching(/: nothing listens there$/) })
   expect(found!.next).toBe('Start it')
 })
 
-test('aCutThatBothEndsSee_isToldOnce_andAnOldOneNotAtAll', () => {
+test('a broken link that both ends see is reported once, and an old one not at all', () => {
   const both = { r1: { vitals: { links: [unreached('r3')] } }, r3: { vitals: { links: [unreached('r1')] } } }
   expect(findingsOf(cluster(both), 'server')).toHaveLength(1)
   const old = { ...unreached('r3'), failure: { reason: 'no answer', agoMs: 60_000 } }
   expect(findingsOf(cluster({ r1: { vitals: { links: [old] } } }), 'server')).toEqual([])
 })
 
-test('clockOfWhoeverLooks_isNamed_notThoseOfTheServers', () => {
+test('a wrong clock of the inspecting host is not blamed on the servers', () => {
   const ids = ['c1', 'c2', 'c3', 'r1', 'r2', 'r3', 'r4']
   const changes = Object.fromEntries(ids.map((id) => [id, { more: { clockAheadMs: 90_000 } }]))
   expect(findingsOf(cluster(changes), 'server')).toMatchObject([
@@ -223,3 +223,77 @@ test.each([
     { name: 'slow-link', cause: 'r3 has a slow link', effect, next: expect.stringContaining('network path') },
   ])
 })
+
+const refused = (address: string, agoMs: number, group = 'main') => {
+  return { name: 'strangerRefused', fields: { group, id: 'r2', address }, agoMs } as const
+}
+
+test.each([
+  ['has joined as a new member', [refused('r2:1', 9_000), registered('r2', 'r2:1')], {}],
+  ['was restarted with its previous directory', [refused('r2:1', 9_000)], { uptimeMs: 5_000 }],
+  ['is still refused in another group', [refused('r2:1', 500, 'orders')], {}],
+])('a member that lost its data and %s is not reported as two processes', (_, events, status) => {
+  expect(findingsOf(cluster({ c1: { more: { events } }, r2: { status } }), 'server')).toEqual([])
+})
+
+test('a second process is reported while it is refused, also after the first one has registered or restarted', () => {
+  for (const address of ['b:1', 'r2:1']) {
+    const events = [refused(address, 30_500), registered('r2', 'r2:1'), refused(address, 500)]
+    const found = findingsOf(cluster({ c1: { more: { events } }, r2: { status: { uptimeMs: 5_000 } } }), 'server')
+    expect(found).toMatchObject([{ name: 'twice' }])
+  }
+})
+
+/** The problems according to `doctor`, to `status` and the dashboard, and to `restart`. */
+function verdicts(inspected: InspectedCluster) {
+  const { state, servers, liveness } = inspected
+  const seen = servers.map(({ id, kind, status }) => ({
+    id,
+    kind,
+    role: status?.role ?? 'unreachable',
+    epoch: status?.epoch ?? null,
+    conditions: status?.conditions,
+  }))
+  return {
+    doctor: findingsOf(inspected, 'server')
+      .filter(({ isAdvice }) => isAdvice !== true)
+      .map(wordsOfFinding),
+    status: problemsOf(state, seen, 'server', { liveness }),
+    restart: restartBlockersOf(inspected, 'server'),
+  }
+}
+
+test('doctor, status and restart agree for every set of servers that are down or cut off from the client', () => {
+  const ids = cluster().servers.map(({ id }) => id)
+  for (let set = 0; set < 2 ** ids.length; set++) {
+    const silent = ids.filter((_, i) => (set >> i) & 1)
+    const changes = ids.map((id) => [
+      id,
+      silent.includes(id) ? { more: { status: undefined } } : { status: { lease: 500 } },
+    ])
+    for (const down of [silent, [], undefined]) {
+      const among = (prefix: string) => {
+        const all = ids.filter((id) => id.startsWith(prefix))
+        return { up: all.filter((id) => !down?.includes(id)), down: all.filter((id) => down?.includes(id)) }
+      }
+      const main = { ...among('r'), members: STATE.members, wanted: 3, eligible: down?.includes('r4') ? [] : ['r4'] }
+      const liveness = down && { leader: 'c1', configServers: among('c'), groups: { main } }
+      const { doctor, status, restart } = verdicts({ ...cluster(Object.fromEntries(changes)), liveness })
+      expect(doctor).toEqual(status)
+      expect(status).toEqual(expect.arrayContaining(restart))
+      expect(status.length > 0).toBe(silent.length > 0)
+      // Only a spare may be missing during a restart.
+      expect(restart.length > 0).toBe(silent.some((id) => id !== 'r4'))
+    }
+  }
+})
+
+test.each(['poisoned-entry', 'state-differs', 'upgrade-failed'])(
+  'status reports the condition %s as doctor does',
+  (code) => {
+    const conditions = [{ code, message: 'it has failed', index: 7, server: 'r2' }]
+    const { doctor, status } = verdicts(cluster({ r1: { status: { note: 'it has failed', conditions } } }))
+    expect(doctor).toHaveLength(1)
+    expect(status).toEqual(doctor)
+  },
+)

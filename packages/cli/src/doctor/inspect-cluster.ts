@@ -1,14 +1,16 @@
-// Inspects a cluster: the responses of its servers in all groups, and the processes on this host.
+// Inspects a cluster for `doctor`. In addition to what `status` collects, it asks for each server's counters and events,
+// diagnoses the servers that do not respond, and inspects the other groups and the processes on this host.
 import type { InspectedServer, InspectedCluster } from '@coppice/lookout/words'
 import type { ConfigState } from '@coppice/protocol'
 import { configAddresses } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
+import { collect, registered, type GroupAnswer, type Probe } from '../health/collect.js'
+import { knownServers, UNKNOWN, type KnownServer } from '../health/known-servers.js'
+import { disagrees } from '../health/liveness.js'
 import { diagnose, diagnoseGiven, ofOtherCluster } from './diagnose.js'
 import { serversHere, type ServerHere } from './local-servers.js'
-import { ServerQueries, type ServerResponse } from './server-queries.js'
-import { disagrees, settledLiveness, type Probed } from './liveness.js'
 import { inspectOtherGroups } from './other-groups.js'
-import { withoutAliases, knownServers, UNKNOWN, type KnownServer } from './known-servers.js'
+import { ServerQueries, type ServerResponse } from './server-queries.js'
 
 /** The results of the inspection. */
 export interface View extends InspectedCluster {
@@ -25,49 +27,43 @@ export async function inspectCluster(settings: Settings): Promise<View> {
   // make the findings contradict each other.
   const states = [state, ...(view.otherGroups ?? []).map((each) => each.state)]
   const isOutdated = states.some(({ group, members }) => liveness.groups[group]?.members.join() !== members.join())
-  return isOutdated || disagrees(liveness, servers.map(probed), state.group) ? inspectOnce(settings) : view
-}
-
-function probed({ id, address, status }: InspectedServer): Probed {
-  return { id, address, role: status?.role ?? 'unreachable' }
+  return isOutdated || disagrees(liveness, servers, state.group) ? inspectOnce(settings) : view
 }
 
 async function inspectOnce(settings: Settings): Promise<View> {
   const [queries, here] = await Promise.all([ServerQueries.begin(settings), serversHere(settings)])
+  const probe: Probe<InspectedServer> = {
+    way: queries.way,
+    group: () => askEachConfigServer(settings, queries),
+    server: async (known, state) => inspectedServer(known, await queries.of(known), here, state),
+  }
+  const collected = await collect(settings, probe)
+  const { state, servers, liveness } = collected
+  if (state === undefined) return { ...collected, unseen: unseen(servers), here }
+  const { otherGroups, skipped } = await inspectOtherGroups(queries, state.group, registered(servers, state), liveness)
+  const partly =
+    skipped.length === 0 ? [] : [`these groups were checked only for failed replicas: ${skipped.join(', ')}`]
+  return { ...collected, otherGroups, unseen: [...unseen(servers), ...partly], here }
+}
+
+/** Asks every given address for the group, because the addresses may belong to several clusters. */
+async function askEachConfigServer(settings: Settings, queries: ServerQueries): Promise<GroupAnswer> {
   // Each server is queried as soon as it is discovered, so that the timeouts of unresponsive servers overlap.
   const ask = (state?: ConfigState): void => {
     for (const server of knownServers(settings, state)) void queries.of(server)
   }
   ask()
-  const groups = await Promise.all(
+  const responses = await Promise.all(
     configAddresses(settings).map(async (address) => {
       const response = await queries.groupAt(address)
       ask(response.state)
       return response
     }),
   )
-  const state = stateOf(groups.flatMap((response) => response.state ?? []))
-  const all = await Promise.all(
-    knownServers(settings, state).map(async (server) => ({ server, said: await queries.of(server) })),
-  )
-  // Drop duplicate answers, and unresponsive addresses in --config that the config service does not know. Such an
-  // address belongs to a removed config server, or to no server at all.
-  const distinct = withoutAliases(all, state, ({ server, said }) => ({
-    ...('status' in said && said.status),
-    address: server.address,
-  }))
-  const some = distinct.filter(({ server, said }) => state === undefined || server.id !== UNKNOWN || 'status' in said)
-  const servers = await Promise.all(some.map(({ server, said }) => inspectedServer(server, said, here, state)))
-  const refusal = state === undefined ? groups.find((response) => response.refusal !== undefined)?.refusal : undefined
-  if (state === undefined) return { state, servers, refusal, unseen: unseen(servers), here }
-  const ofCluster = servers.filter(({ id }) =>
-    [...state.configServers, ...state.servers].some((each) => each.id === id),
-  )
-  const liveness = await settledLiveness(ofCluster.map(probed), queries.way, state.group)
-  const { otherGroups, skipped } = await inspectOtherGroups(queries, state.group, ofCluster, liveness)
-  const partly =
-    skipped.length === 0 ? [] : [`these groups were checked only for failed replicas: ${skipped.join(', ')}`]
-  return { state, servers, otherGroups, liveness, unseen: [...unseen(servers), ...partly], here }
+  const state = stateOf(responses.flatMap((response) => response.state ?? []))
+  return state === undefined
+    ? { state, refusal: responses.find(({ refusal }) => refusal !== undefined)?.refusal }
+    : { state }
 }
 
 /** Picks the cluster that most of the responses come from, and returns the newest state reported for that cluster. */

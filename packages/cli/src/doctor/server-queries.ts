@@ -8,7 +8,7 @@ import { wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { ServerEvents, type SeenEvent } from '../events/server-events.js'
 import { silentOf, type Silent } from './diagnose.js'
-import type { KnownServer } from './known-servers.js'
+import type { KnownServer } from '../health/known-servers.js'
 
 /** A server that has not responded within this time counts as stalled. */
 const TIMEOUT_MS = 1_500

@@ -1,14 +1,16 @@
 // The order of a rolling restart. The config servers come first, with the config leader last among them, so that a
 // problem with the restart shows before any member is affected. Then come the spares, the backups, and finally the
 // primary.
+import type { InspectedServer } from '@coppice/lookout/words'
 import type { NodeId } from '@coppice/protocol'
-import type { Health, ServerHealth } from './health.js'
+import type { Health } from './readiness.js'
 
 export type Part = 'config server' | 'config leader' | 'spare' | 'backup' | 'primary'
 
 export interface Target {
   readonly id: NodeId
-  readonly kind: ServerHealth['kind']
+  /** The subcommand of `coppice server` that runs it. */
+  readonly kind: 'configsvc' | 'replica'
   readonly address: string
   /** The server's current role, which a handover or an election can change. */
   readonly part: Part
@@ -20,13 +22,22 @@ const ORDER: readonly Part[] = ['config server', 'config leader', 'spare', 'back
 export function targetsOf({ state, servers }: Pick<Health, 'state' | 'servers'>): Target[] {
   const targets = servers
     .filter(({ status }) => status !== undefined)
-    .map((seen): Target => ({ id: seen.id, kind: seen.kind, address: seen.address, part: partOf(seen, state.members) }))
+    .map((seen): Target => ({
+      id: seen.id,
+      kind: kindOf(seen.kind),
+      address: seen.address,
+      part: partOf(seen, state.members),
+    }))
   const rank = ({ part }: Target): number => ORDER.indexOf(part)
   return targets.sort((x, y) => rank(x) - rank(y) || (x.id < y.id ? -1 : 1))
 }
 
-function partOf({ id, kind, status }: ServerHealth, members: readonly NodeId[]): Part {
-  if (kind === 'configsvc') return status?.role === 'leader' ? 'config leader' : 'config server'
+export function kindOf(kind: InspectedServer['kind']): Target['kind'] {
+  return kind === 'config' ? 'configsvc' : kind
+}
+
+function partOf({ id, kind, status }: InspectedServer, members: readonly NodeId[]): Part {
+  if (kind === 'config') return status?.role === 'leader' ? 'config leader' : 'config server'
   const at = members.indexOf(id)
   return at < 0 ? 'spare' : at === 0 ? 'primary' : 'backup'
 }

@@ -2,12 +2,13 @@
 // hands its role over to a backup. The restart keeps no state, so an interruption leaves the cluster in the same
 // condition as the restart of any single process.
 import { randomBytes } from 'node:crypto'
+import { setTimeout as pause } from 'node:timers/promises'
+import type { AdminClient } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { checkHealth } from './health.js'
-import type { Asked, Health } from './health.js'
-import { successorOf, targetsOf } from './order.js'
+import { kindOf, successorOf, targetsOf } from './order.js'
 import type { Part, Target } from './order.js'
+import type { Health } from './readiness.js'
 import type { Restart } from './restart-methods.js'
 
 const POLL_MS = 200
@@ -19,6 +20,12 @@ const SILENT_MS = 10_000
  */
 const SETTLE_MS = 5_000
 
+/** The cluster that is being restarted. */
+interface Asked {
+  readonly admin: AdminClient
+  /** Rejects if no config server returns the group. */
+  readonly checkHealth: () => Promise<Health>
+}
 export interface RollingOptions extends Asked {
   readonly restart: Restart
   /** The time that each step may take until the cluster is healthy again, in ms. */
@@ -47,7 +54,7 @@ export async function requireHealthy(asked: Asked): Promise<Health> {
   if (health.problems.length === 0) return health
   throw new ExitError(
     EXIT.conditionNotMet,
-    `nothing was restarted, because the cluster is not healthy: ${health.problems.join('; ')}. See "coppice status"`,
+    `nothing was restarted, because the cluster is not healthy: ${describe(health.problems)}. See "coppice status"`,
   )
 }
 
@@ -104,7 +111,8 @@ async function restartOne(target: Target, options: RollingOptions): Promise<Heal
   const since = performance.now()
   await restart(target, withinMs)
   const health = await untilHealthy(options, since + withinMs - performance.now(), ({ servers }) => {
-    const { status, askedAt } = servers.find(({ kind, id }) => kind === target.kind && id === target.id)!
+    const { status, askedAt = 0 } =
+      servers.find(({ kind, id }) => id === target.id && kindOf(kind) === target.kind) ?? {}
     if (status === undefined) return `${target.id} is not up: "coppice doctor" says why`
     // An uptime longer than the time since the restart request means that the old process is still running.
     return status.uptimeMs < askedAt - since ? undefined : `${target.id} has not exited`
@@ -125,7 +133,7 @@ async function handOver(to: NodeId, options: RollingOptions): Promise<Health> {
 
 function healthyOrThrow(health: Health, message: string): Health {
   if (health.problems.length === 0) return health
-  throw new ExitError(EXIT.error, `${message}: ${health.problems.join('; ')}`)
+  throw new ExitError(EXIT.error, `${message}: ${describe(health.problems)}`)
 }
 
 /**
@@ -141,7 +149,7 @@ async function untilHealthy(
   let lastReported = ''
   let reportAt = performance.now() + SILENT_MS
   for (;;) {
-    const health = await checkHealth(asked).catch((error: unknown) => {
+    const health = await asked.checkHealth().catch((error: unknown) => {
       // An election is in progress, or the quorum is lost. This counts as a failure only after the deadline.
       if (performance.now() >= deadline) throw error
       return undefined
@@ -150,7 +158,7 @@ async function untilHealthy(
       const own = problem(health)
       const problems = [...(own === undefined ? [] : [own]), ...health.problems]
       if (problems.length === 0 || performance.now() >= deadline) return { ...health, problems }
-      const message = problems.join('; ')
+      const message = describe(problems)
       if (performance.now() > reportAt && message !== lastReported) {
         reportAt = performance.now() + SILENT_MS
         lastReported = message
@@ -161,8 +169,9 @@ async function untilHealthy(
   }
 }
 
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
+/** Joins problems, some of which are whole sentences, for use inside a message. */
+function describe(problems: readonly string[]): string {
+  return problems.map((problem) => problem.replace(/\.$/, '')).join('; ')
 }
 
 /** Builds an error with the cause, the servers already restarted, and the command that continues the restart. */

@@ -1,7 +1,9 @@
 // The result of inspecting a cluster. Anything unknown is left out and produces no finding.
 import type {
   ConfigState,
+  GroupFigures,
   GroupHere,
+  GroupName,
   Liveness,
   NodeId,
   ProcessStatus,
@@ -98,6 +100,8 @@ export interface InspectedCluster {
     readonly { readonly state: ConfigState; readonly servers: readonly InspectedServer[] }[] | undefined
   /** The config leader's view; undefined when there is no leader or it could not be asked. */
   readonly liveness?: Liveness | undefined
+  /** The config leader's stats of all groups, if they were requested. */
+  readonly groupStats?: ReadonlyMap<GroupName, GroupFigures> | undefined
   /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
   readonly options?: string | undefined
 }

@@ -8,8 +8,10 @@ import { LATELY_MS, type InspectedServer, type InspectedCluster } from './inspec
  */
 const TURNS = 3
 
+type Events = NonNullable<InspectedServer['events']>
+
 export function nameFindings(looked: InspectedCluster): Finding[] {
-  return [...astray(looked), ...elsewhere(looked), ...twice(looked)]
+  return [...astray(looked), ...misaddressed(looked.servers), ...twice(looked)]
 }
 
 /**
@@ -28,7 +30,8 @@ function astray({ state, servers }: InspectedCluster): Finding[] {
     }))
 }
 
-function elsewhere({ servers }: InspectedCluster): Finding[] {
+/** Finds registered addresses at which another server of the cluster answers. */
+export function misaddressed(servers: readonly InspectedServer[]): Finding[] {
   return servers.flatMap(({ id, address, kind, status }) => {
     if (status === undefined || status.id === id || status.id === '') return []
     const option = kind === 'config' ? '--peers' : '--advertise'
@@ -43,13 +46,13 @@ function elsewhere({ servers }: InspectedCluster): Finding[] {
   })
 }
 
-function twice({ servers }: InspectedCluster): Finding[] {
+function twice({ state, servers }: InspectedCluster): Finding[] {
   const events = servers.flatMap(({ events: own = [] }) => own.filter(({ agoMs }) => agoMs < LATELY_MS))
   return servers.flatMap((server) => {
     const places = events.flatMap(({ name, fields }) =>
       name === 'serverRegistered' && fields['id'] === server.id ? [String(fields['address'])] : [],
     )
-    const stranger = events.find(({ name, fields }) => name === 'strangerRefused' && fields['id'] === server.id)
+    const stranger = refusalOfTwin(server, state?.group, events)
     const addresses = new Set(places)
     const takesTurns = places.length >= TURNS && addresses.size > 1
     // Report a refused process with the same id only if the registered server is healthy. Otherwise the refused process
@@ -67,6 +70,26 @@ function twice({ servers }: InspectedCluster): Finding[] {
       },
     ]
   })
+}
+
+/**
+ * Finds the refusal of another process with this server's id. The server itself is refused too while it runs without its
+ * data, so a refusal does not count if the server has been restarted since, or if the refused address has registered.
+ * Only the inspected group counts, because the server may still be refused in other groups.
+ */
+function refusalOfTwin(
+  { id, status }: InspectedServer,
+  group: string | undefined,
+  all: Events,
+): Events[number] | undefined {
+  const events = all.filter(({ fields }) => fields['id'] === id && (fields['group'] ?? group) === group)
+  const registrations = events.filter(({ name }) => name === 'serverRegistered')
+  return events.find(
+    ({ name, fields, agoMs }) =>
+      name === 'strangerRefused' &&
+      agoMs < (status?.uptimeMs ?? Infinity) &&
+      !registrations.some((each) => each.agoMs <= agoMs && each.fields['address'] === fields['address']),
+  )
 }
 
 function isWell({ status }: InspectedServer): boolean {

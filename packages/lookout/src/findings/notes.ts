@@ -4,30 +4,37 @@ import { findCondition, type ConditionCode, type StatusCondition } from '@coppic
 import type { Finding } from './finding.js'
 import type { InspectedCluster } from './inspection.js'
 import { commandOf, type Context } from './remedies.js'
+import type { ServerSummary } from './server-summary.js'
 
-/**
- * Turns the servers' status notes into findings. `isCovered` is true if other findings already report the problem in
- * the config leader's note. `eligible` lists the spares that could become members.
- */
-export function noteFindings(
-  { state, servers }: InspectedCluster,
-  isCovered: boolean,
+/** Reports the failures of a group's state machine. `eligible` lists the spares that could become members. */
+export function stateMachineFindings(
+  group: string | undefined,
+  seen: readonly ServerSummary[],
   eligible: readonly string[],
   context: Context,
 ): Finding[] {
-  const command = (args: string): string => commandOf(context, args, state?.group)
-  const groups = state === undefined ? {} : { groups: [state.group] }
-  const inGroup = state === undefined ? '' : ` in group ${state.group}`
+  const command = (args: string): string => commandOf(context, args, group)
+  const groups = group === undefined ? {} : { groups: [group] }
+  const inGroup = group === undefined ? '' : ` in group ${group}`
+  return seen.flatMap((server) => {
+    const poisoned = findCondition(server, 'poisoned-entry')
+    if (poisoned !== undefined) return [{ ...poisonedEntry(poisoned, command), ...groups }]
+    const differs = findCondition(server, 'state-differs')
+    if (differs !== undefined)
+      return [{ ...statesDiffer(`${server.id}${inGroup}`, differs, eligible[0] ?? 'SPARE', command), ...groups }]
+    const upgrade = findCondition(server, 'upgrade-failed')
+    return upgrade === undefined ? [] : [{ ...notUpgraded(upgrade, command), ...groups }]
+  })
+}
+
+/**
+ * Turns the config servers' notes into findings. `isCovered` is true if other findings already report the problem in
+ * the config leader's note.
+ */
+export function noteFindings({ state, servers }: InspectedCluster, isCovered: boolean): Finding[] {
   return servers.flatMap(({ id, kind, status }) => {
     const { note = '', role } = status ?? {}
     const has = (code: ConditionCode): boolean => findCondition(status, code) !== undefined
-    const poisoned = findCondition(status, 'poisoned-entry')
-    if (poisoned !== undefined) return [{ ...poisonedEntry(poisoned, command), ...groups }]
-    const differs = findCondition(status, 'state-differs')
-    if (differs !== undefined)
-      return [{ ...statesDiffer(`${id}${inGroup}`, differs, eligible[0] ?? 'SPARE', command), ...groups }]
-    const upgrade = findCondition(status, 'upgrade-failed')
-    if (upgrade !== undefined) return [{ ...notUpgraded(upgrade, command), ...groups }]
     if (kind !== 'config' || note === '' || status?.version === '') return []
     // Skip these conditions, because other findings report them.
     if (has('no-leader') || has('not-formed') || (state !== undefined && has('unknown-store'))) return []

@@ -1,13 +1,12 @@
 // coppice restart: restarts the servers of a cluster one at a time, while the cluster keeps serving.
-import type { GroupView } from '@coppice/clerk'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
+import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { durationOption } from '../../base/options.js'
 import { note, print, printJson, table } from '../../base/output.js'
-import { allGroups } from '../../groups/ask-groups.js'
 import { withRestartLock } from '../../restart/restart-lock.js'
-import type { Health } from '../../restart/health.js'
+import { checkHealth, type Health } from '../../restart/readiness.js'
 import { successorOf, targetsOf } from '../../restart/order.js'
 import type { Target } from '../../restart/order.js'
 import { rollingRestart, requireHealthy } from '../../restart/rolling.js'
@@ -64,7 +63,7 @@ Examples:
       const restart: Restart | undefined =
         exec !== undefined ? restartByCommand(exec) : dryRun === true ? undefined : restartByDev(settings)
       await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-        const asked = { admin, groups: (view: GroupView) => allGroups(settings, view) }
+        const asked = { admin, checkHealth: () => checkHealth(settings, admin, clusterOptionsOf(command)) }
         const health = await requireHealthy(asked)
         const chosen = chosenOf(health, ids)
         for (const line of remarks(health, chosen)) note(line)

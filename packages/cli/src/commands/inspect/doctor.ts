@@ -9,7 +9,7 @@ import { onOneLine, paint, print, printJson } from '../../base/output.js'
 import { admission } from '../../doctor/admission.js'
 import { fenceFindings } from '../../doctor/fences.js'
 import { serversHere } from '../../doctor/local-servers.js'
-import { startedBy } from '../../doctor/known-servers.js'
+import { startedBy } from '../../health/known-servers.js'
 import { inspectCluster, type View } from '../../doctor/inspect-cluster.js'
 
 export function addDoctor(program: Command): void {

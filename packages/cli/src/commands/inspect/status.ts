@@ -1,6 +1,5 @@
 // coppice status: prints the status that each server of the cluster reports.
-import type { AdminClient } from '@coppice/clerk'
-import { availabilityOf, problemsOf, wordsOfFinding } from '@coppice/lookout/words'
+import { availabilityOf, problemsOf, wordsOfFinding, type InspectedCluster } from '@coppice/lookout/words'
 import {
   conditionsOf,
   type Affinity,
@@ -10,21 +9,20 @@ import {
   type ProcessStatus,
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
-import { askServer, ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { authModeFindings, authModeOf, type AuthMode, type SecurityAnswer } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
-import { httpWayTo } from '../../base/ask-http.js'
 import { clusterOptionsOf } from '../../base/command-line.js'
 import { askDowngrade, describeDowngrade, type Downgrade } from '../../doctor/downgrade.js'
-import { settledLiveness } from '../../doctor/liveness.js'
+import { collect, type Probe } from '../../health/collect.js'
+import { askGroupStats, statusProbe, type AskedServer } from '../../health/status-probe.js'
 import { settingsFor, wayTo, withAdmin } from '../../base/context.js'
 import { endWithReader, note, paint, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { withoutAliases, knownServers, startedBy, UNKNOWN, type KnownServer } from '../../doctor/known-servers.js'
+import { startedBy, UNKNOWN, type KnownServer } from '../../health/known-servers.js'
 import { certificateFindings } from '../../security/certificate-problems.js'
 import { authModeAt } from '../../security/ask-security.js'
 import { trustOf } from '../../security/trust.js'
-import { allGroups } from '../../groups/ask-groups.js'
 import { groupsTable } from '../../groups/groups-table.js'
 import type { Reach } from '../../base/http-route.js'
 
@@ -104,7 +102,7 @@ export function addStatus(program: Command): void {
       const settings = settingsFor(command)
       if (command.opts<{ watch?: boolean }>().watch === true) endWithReader()
       for (;;) {
-        const { status, failure } = await statusOf(settings, clusterOptionsOf(command))
+        const { status, cluster, failure } = await statusOf(settings, clusterOptionsOf(command))
         if (
           command.opts<{ watch?: boolean }>().watch === true &&
           process.stdout.isTTY === true &&
@@ -115,7 +113,7 @@ export function addStatus(program: Command): void {
         if (failure !== undefined) note(`${paint('red', 'error:', process.stderr)} ${messageOf(failure)}`)
         if (command.opts<{ watch?: boolean }>().watch !== true) {
           process.exitCode = failure === undefined ? EXIT.ok : exitCodeOf(failure)
-          if (failure === undefined && command.opts<{ check?: boolean }>().check === true) await check(settings)
+          if (failure === undefined && command.opts<{ check?: boolean }>().check === true) check(cluster)
           return
         }
         await new Promise((resolve) => setTimeout(resolve, WATCH_MS))
@@ -124,9 +122,8 @@ export function addStatus(program: Command): void {
 }
 
 /** Throws when the cluster cannot serve. */
-async function check(settings: Settings): Promise<void> {
-  const { inspectCluster } = await import('../../doctor/inspect-cluster.js')
-  const { hasQuorum, stopped } = availabilityOf(await inspectCluster(settings))
+function check(cluster: InspectedCluster): void {
+  const { hasQuorum, stopped } = availabilityOf(cluster)
   if (!hasQuorum) throw new ExitError(EXIT.noQuorum, 'the config service has no quorum')
   if (stopped.length > 0)
     throw new ExitError(EXIT.conditionNotMet, `these groups cannot accept writes: ${stopped.join(', ')}`)
@@ -135,53 +132,54 @@ async function check(settings: Settings): Promise<void> {
 /**
  * Queries all servers. Without a quorum, `failure` holds the error, and the rows still show the servers that respond.
  */
-async function statusOf(settings: Settings, options: string): Promise<{ status: Status; failure: unknown }> {
+async function statusOf(
+  settings: Settings,
+  options: string,
+): Promise<{ status: Status; cluster: InspectedCluster; failure: unknown }> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const own = await ownOf(settings)
-    let failure: unknown
-    const view = await admin.getGroup().catch((error: unknown) => {
-      // The servers are up but reject this client, so further requests are pointless.
-      if (exitCodeOf(error) === EXIT.auth) throw error
-      failure = error
-      return undefined
-    })
-    const [groups, ...asked] = await Promise.all([
-      view === undefined ? NO_GROUPS : allGroups(settings, view).catch(() => NO_GROUPS),
-      ...knownServers(settings, view?.state).map((known) => ask(admin, settings.group, known, own)),
-    ])
-    // Omit an unreachable address in --config that the config service does not know. Such an address belongs to a
-    // config server that was removed or is waiting to be added, or to no server at all.
-    const lines = withoutAliases(asked, view?.state, (line) => line).filter(
-      ({ id, role }) => view === undefined || id !== UNKNOWN || role !== 'unreachable',
-    )
+    const [own, probe] = await Promise.all([ownOf(settings), statusProbe(settings, admin)])
+    const server: Probe<Answers>['server'] = async (known, state) => {
+      const [asked, mode] = await Promise.all([
+        probe.server(known, state),
+        authModeAt(known.address, own.trust, own.reach),
+      ])
+      return { ...asked, mode }
+    }
+    const collected = await collect(settings, { ...probe, server })
+    const { state, servers, liveness, failure } = collected
+    const groups = await askGroupStats(settings, collected).catch(() => NO_GROUPS)
+    const lines = servers.map((each) => lineOf(each, settings.group, own))
     const trust = trustOf(settings)
     const certificates = trust === undefined ? [] : await certificateFindings(lines, trust)
-    const way = await httpWayTo(settings)
-    const liveness = view === undefined ? undefined : await settledLiveness(lines, way, settings.group)
     const replicas = lines.filter(({ kind, role }) => kind === 'replica' && role !== 'unreachable')
-    const downgrade = await askDowngrade(replicas, [...new Set([settings.group, ...groups.keys()])], way, liveness)
+    const downgrade = await askDowngrade(
+      replicas,
+      [...new Set([settings.group, ...groups.keys()])],
+      probe.way,
+      liveness,
+    )
     const status = {
-      clusterId: view?.state.clusterId ?? null,
+      clusterId: state?.clusterId ?? null,
       group: settings.group,
-      epoch: view?.state.epoch ?? null,
-      machine: machineOf(lines, view?.state.members[0]),
+      epoch: state?.epoch ?? null,
+      machine: machineOf(lines, state?.members[0]),
       leader: lines.find(({ role }) => role === 'leader')?.id ?? null,
-      primary: view?.state.members[0] ?? null,
-      members: view?.state.members ?? [],
-      affinity: view?.state.params.affinity.mode ?? null,
+      primary: state?.members[0] ?? null,
+      members: state?.members ?? [],
+      affinity: state?.params.affinity.mode ?? null,
       unreachable: lines.filter(({ role }) => role === 'unreachable').map(({ id }) => id),
       problems:
-        view === undefined
+        state === undefined
           ? problemsOf(undefined, lines.map(named), startedBy(settings), { options })
           : [
-              ...problemsOf(view.state, lines, startedBy(settings), { liveness, options }),
+              ...problemsOf(state, lines, startedBy(settings), { liveness, options }),
               ...[...authModeFindings(lines), ...certificates].map(wordsOfFinding),
             ],
       processes: lines,
       groups: [...groups].map(([group, stats]) => ({ group, ...stats })),
       downgrade,
     }
-    return { status, failure }
+    return { status, cluster: { ...collected, groupStats: groups }, failure }
   })
 }
 
@@ -209,11 +207,16 @@ async function ownOf(settings: Settings): Promise<Own> {
   return { trust: ca === undefined ? undefined : { ca }, reach: settings, lacking: isComplete ? 0 : 1 }
 }
 
-async function ask(admin: AdminClient, group: string, known: KnownServer, own: Own): Promise<Line> {
-  const { id, address, kind, zone } = known
-  const [answer, mode] = await Promise.all([askServer(admin, kind, address), authModeAt(address, own.trust, own.reach)])
+/** A server's status and its authentication mode. */
+interface Answers extends AskedServer {
+  readonly mode: SecurityAnswer['door'] | null
+}
+
+function lineOf(server: Answers, group: string, own: Own): Line {
+  const { address, kind, zone, mode, status: answer, silence = '' } = server
   const authMode = mode === null ? null : authModeOf(mode)
-  if ('silence' in answer) {
+  if (answer === undefined) {
+    const id = server.id === address ? UNKNOWN : server.id
     const unknown = {
       pid: null,
       uptimeMs: null,
@@ -230,7 +233,7 @@ async function ask(admin: AdminClient, group: string, known: KnownServer, own: O
       door: mode,
       lacking: 0,
     }
-    return { id, kind, group, role: 'unreachable', address, zone, ...unknown, note: answer.silence }
+    return { id, kind, group, role: 'unreachable', address, zone, ...unknown, note: silence }
   }
   const { role, pid, uptimeMs, epoch, nextIndex, commitIndex, durableIndex, lease, note: remark } = answer
   return {

@@ -1,6 +1,7 @@
 // Fetches the config leader's view of all servers. That view distinguishes a failed server from one that only this
 // client cannot reach.
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { InspectedServer } from '@coppice/lookout/words'
 import type { Liveness } from '@coppice/protocol'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
 
@@ -11,25 +12,18 @@ const MARGIN_MS = 300
 const USUAL_TIMEOUT_MS = 1_000
 const LONGEST_WAIT_MS = 5_000
 
-/** A server, and whether it responded to this client. */
-export interface Probed {
-  readonly id: string
-  readonly address: string
-  readonly role: string
-}
-
 /**
  * Asks the config leader which servers are up, either directly or through another server. Returns undefined if there is
  * no leader, or if the leader's version is too old.
  */
-export async function askLiveness(servers: readonly Probed[], way: HttpWay): Promise<Liveness | undefined> {
-  const ask = async ({ address }: Probed): Promise<Liveness> => {
+export async function askLiveness(servers: readonly InspectedServer[], way: HttpWay): Promise<Liveness | undefined> {
+  const ask = async ({ address }: InspectedServer): Promise<Liveness> => {
     const { status, body } = await askHttp(address, '/liveness', way, { withinMs: TIMEOUT_MS })
     if (status !== 200) throw new Error(body)
     return JSON.parse(body) as Liveness
   }
-  const responding = servers.filter(({ role }) => role !== 'unreachable')
-  const leaders = responding.filter(({ role }) => role === 'leader')
+  const responding = servers.filter(({ status }) => status !== undefined)
+  const leaders = responding.filter(({ status }) => status?.role === 'leader')
   return Promise.any((leaders.length > 0 ? leaders : responding).map(ask)).catch(() => undefined)
 }
 
@@ -38,7 +32,7 @@ export async function askLiveness(servers: readonly Probed[], way: HttpWay): Pro
  * notice a recent change and asks again.
  */
 export async function settledLiveness(
-  servers: readonly Probed[],
+  servers: readonly InspectedServer[],
   way: HttpWay,
   group: string,
 ): Promise<Liveness | undefined> {
@@ -54,8 +48,12 @@ export async function settledLiveness(
 }
 
 /** Whether the leader can reach a server that this client cannot, or the other way round. */
-export function disagrees({ configServers, groups }: Liveness, servers: readonly Probed[], group: string): boolean {
+export function disagrees(
+  { configServers, groups }: Liveness,
+  servers: readonly InspectedServer[],
+  group: string,
+): boolean {
   const ups = [configServers, ...Object.values(groups)].flatMap(({ up }) => up)
   const downs = [...configServers.down, ...(groups[group]?.down ?? [])]
-  return servers.some(({ id, role }) => (role === 'unreachable' ? ups : downs).includes(id))
+  return servers.some(({ id, status }) => (status === undefined ? ups : downs).includes(id))
 }

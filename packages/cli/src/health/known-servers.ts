@@ -50,6 +50,8 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
     'config',
     configAddresses(settings).map((address) => ({ id: UNKNOWN, address })),
   )
+  // A member takes precedence over a former replica that is still registered with the same address.
+  add('replica', state?.servers.filter(({ id }) => state.members.includes(id)) ?? [])
   add('replica', state?.servers ?? [])
   add('replica', dev?.replicas ?? [])
   return [...byAddress.values()].sort((x, y) => order(x) - order(y) || (x.id < y.id ? -1 : 1))

@@ -1,0 +1,43 @@
+// Collects a cluster's state as `status` does, and lists what keeps a rolling restart from taking its next step.
+import type { AdminClient } from '@coppice/clerk'
+import { restartBlockersOf, type InspectedCluster, type StartedBy } from '@coppice/lookout/words'
+import type { ConfigState } from '@coppice/protocol'
+import { messageOf } from '@coppice/server/internal/base'
+import type { Settings } from '../base/settings.js'
+import { KnowsOneGroup } from '../groups/ask-groups.js'
+import { collect, registered } from '../health/collect.js'
+import { startedBy } from '../health/known-servers.js'
+import { askLiveness } from '../health/liveness.js'
+import { askGroupStats, statusProbe, type AskedServer } from '../health/status-probe.js'
+
+export interface Health {
+  readonly state: ConfigState
+  /** The registered servers. */
+  readonly servers: readonly AskedServer[]
+  /** The reasons why no server may be restarted now. */
+  readonly problems: readonly string[]
+}
+
+/** Throws if no config server returns the group. `options` select the cluster in suggested commands. */
+export async function checkHealth(settings: Settings, admin: AdminClient, options: string): Promise<Health> {
+  const cluster = { ...(await collect(settings, await statusProbe(settings, admin), askLiveness)), options }
+  const { state, failure } = cluster
+  if (state === undefined) throw failure
+  const problems = await blockersOf(cluster, askGroupStats(settings, cluster), startedBy(settings))
+  return { state, servers: registered(cluster.servers, state), problems }
+}
+
+/** Lists the problems of `cluster`. Without its `stats`, other groups may be at risk, unless the servers cannot host any. */
+export function blockersOf(
+  cluster: InspectedCluster,
+  stats: Promise<InspectedCluster['groupStats']>,
+  by: StartedBy,
+): Promise<string[]> {
+  return stats.then(
+    (groupStats) => restartBlockersOf({ ...cluster, groupStats }, by),
+    (error: unknown) => {
+      const blockers = restartBlockersOf(cluster, by)
+      return blockers.length > 0 || error instanceof KnowsOneGroup ? blockers : [messageOf(error)]
+    },
+  )
+}
