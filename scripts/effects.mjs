@@ -12,6 +12,7 @@ import { connectAdmin } from '@coppice/clerk'
 import { SeededRandom } from '@coppice/protocol'
 import { connect } from '@coppice/vkv'
 import { bank } from './effects/bank.mjs'
+import { pause } from '../test/kit/index.mjs'
 import { Parts } from './effects/parts.mjs'
 import { shop } from './effects/shop.mjs'
 import { count, timesIn } from './effects/times.mjs'
@@ -34,7 +35,6 @@ const DELIVERED_WITHIN_MS = 10 * 60_000
 const PART = 10_000
 const MAX_FINDINGS = 20
 
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 const random = new SeededRandom(Number(flags.seed))
 const killed = new Map()
 /** Orders, by the idempotency keys of their mails. */

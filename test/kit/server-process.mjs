@@ -16,6 +16,8 @@ export class ServerProcess {
   openFiles
   /** @type {((event: LoggedEvent) => void) | undefined} Is called with each event. */
   onEvent
+  /** @type {((line: string) => void) | undefined} Is called with each line on stderr. */
+  onLine
   /** @type {string | undefined} The working directory of the next run. */
   cwd
   /** @type {string[]} The script and the arguments of the next run. */
@@ -105,6 +107,7 @@ export class ServerProcess {
   }
 
   #onLine(line) {
+    this.onLine?.(line)
     const event = line.startsWith('{') ? JSON.parse(line) : undefined
     if (event === undefined) this.#messages += `${line}\n`
     else if (event.event !== undefined) {

@@ -1,7 +1,5 @@
 // A cluster of 7b201c16 with a user's state machine is upgraded server by server, from another directory, while
 // clients of both releases call it. No call fails, and none is lost or executed twice.
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -9,8 +7,9 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { connectAdmin } from '@coppice/clerk'
 import { connect, type Db } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
-import { COMMAND, runNode, withoutSettings } from '../kit/command.mjs'
-import { freeAddress, isSoak, pause, until, within } from '../kit/index.mjs'
+import { COMMAND, runNode } from '../kit/command.mjs'
+import { freeAddress, isSoak, pause, until } from '../kit/index.mjs'
+import { ServerProcess } from '../kit/server-process.mjs'
 import { shop } from '../released/7b201c16/shop-2.mjs'
 import { unpackPackages } from '../released/archive.mjs'
 import { Load } from './support/load.js'
@@ -52,28 +51,39 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
   const at: Record<string, string> = {}
   for (const id of [...CONFIG_SERVERS, ...REPLICAS]) at[id] = await freeAddress()
   const config = CONFIG_SERVERS.map((id) => at[id]!)
-  const stops = new Map<string, (signal: NodeJS.Signals) => Promise<unknown>>()
+  const servers = new Map<string, ServerProcess>()
   let log = ''
-  function start(id: string, release: keyof typeof commands, hold?: string): void {
-    const role = CONFIG_SERVERS.includes(id)
-      ? ['configsvc', '--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
-      : ['replica', '--config', config.join(), '--machines', directories[release]]
-    const args = [commands[release], 'server', ...role, '--id', id, '--listen', at[id]!, '--data', join(data, id)]
-    const cwd = release === 'today' ? scratch : directories.released
-    const child = spawn(process.execPath, args, { cwd, env: { ...withoutSettings(), COPPICE_HOLD_VERSION: hold } })
-    for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (log += data))
-    const ended = once(child, 'close')
-    stops.set(id, (signal) => (child.kill(signal), within(`end of ${id}`, ended)))
+  function start(id: string, release: keyof typeof commands, hold?: string): Promise<void> {
+    const kind = CONFIG_SERVERS.includes(id) ? 'config' : 'replica'
+    const role =
+      kind === 'config'
+        ? ['configsvc', '--peers', CONFIG_SERVERS.map((each) => `${each}=${at[each]}`).join()]
+        : ['replica', '--config', config.join(), '--machines', directories[release]]
+    const where = { id, kind, address: at[id]!, dataDir: join(data, id) } as const
+    const flags = [
+      '--id',
+      id,
+      '--listen',
+      where.address,
+      '--data',
+      where.dataDir,
+      ...(hold ? ['--hold-version', hold] : []),
+    ]
+    const server = new ServerProcess(where, [commands[release], 'server', ...role, ...flags])
+    server.cwd = release === 'today' ? scratch : directories.released
+    server.onLine = (line) => (log += `${line}\n`)
+    servers.set(id, server)
+    return server.start()
   }
   const clients: { close(): unknown }[] = []
   onTestFinished(async () => {
     await Promise.all(clients.map((client) => client.close()))
     // After SIGTERM the replicas would wait to leave their groups, which have no config servers any more.
-    await Promise.all([...stops.values()].map((stop) => stop('SIGKILL')))
+    await Promise.all([...servers.values()].map((server) => server.kill()))
     rmSync(scratch, { recursive: true, force: true })
   }, 90_000)
 
-  for (const id of Object.keys(at)) start(id, 'released')
+  await Promise.all(Object.keys(at).map((id) => start(id, 'released')))
   const admins = ['main', 'shop'].map((group) => connectAdmin(config, { group, timeout: '30s' }))
   clients.push(...admins)
   const isReady = async (id: string) => (await fetch(`http://${at[id]}/readyz`)).ok
@@ -113,8 +123,8 @@ test('a rolling upgrade under load, with one rollback, fails no call', { timeout
     ['r1', 'today'],
   ]
   for (const [id, release, hold] of steps) {
-    await stops.get(id)!('SIGTERM')
-    start(id, release, hold)
+    await servers.get(id)!.stop()
+    await start(id, release, hold)
     await whole(admins)
     await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])
   }

@@ -7,19 +7,22 @@
 //
 //   npm run bench:locks [-- --rounds 5] [--ttl 2]
 import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { freePorts } from '../../../test/kit/index.mjs'
+import { isInstalled, startEtcd, stop } from '../../../scripts/etcd/servers.mjs'
+import { supervise } from '../../../test/kit/command.mjs'
+import { Dev } from '../../../test/kit/dev.mjs'
+import { freePorts, pause, until } from '../../../test/kit/index.mjs'
 
 const HERE = fileURLToPath(new URL('.', import.meta.url))
-const COMMAND = fileURLToPath(new URL('../../../packages/cli/bin/coppice.js', import.meta.url))
 /** The number of increments by the other worker while the first one is stopped. */
 const OTHERS = 3
-const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 const { values: flags } = parseArgs({
   options: { rounds: { type: 'string', default: '5' }, ttl: { type: 'string', default: '2' } },
@@ -27,7 +30,6 @@ const { values: flags } = parseArgs({
 const rounds = Number(flags.rounds)
 const ttlMs = Number(flags.ttl) * 1_000
 const dir = mkdtempSync(join(tmpdir(), 'coppice-locks-'))
-const running = new Set()
 
 async function measure(name, servers) {
   const stopped = new Worker(name, servers)
@@ -40,9 +42,9 @@ async function measure(name, servers) {
     const late = stopped.go()
     await stopped.next('computing')
     stopped.child.kill('SIGSTOP')
-    const until = performance.now() + 3 * ttlMs
+    const resumeAt = performance.now() + 3 * ttlMs
     for (let i = 0; i < OTHERS; i++) if ((await other.go()).ended === 'wrote') acknowledged++
-    await sleep(Math.max(0, until - performance.now()))
+    await pause(Math.max(0, resumeAt - performance.now()))
     stopped.child.kill('SIGCONT')
     const ended = await late
     if (ended.ended === 'wrote') {
@@ -67,8 +69,7 @@ class Worker {
       stdio: ['pipe', 'pipe', 'inherit'],
       cwd: HERE,
     })
-    running.add(this.child)
-    this.ended = new Promise((resolve) => this.child.once('exit', resolve))
+    this.ended = supervise(this.child)
     createInterface({ input: this.child.stdout }).on('line', (line) => {
       const event = JSON.parse(line)
       const at = this.#waiting.findIndex(({ name }) => event[name] !== undefined)
@@ -85,97 +86,41 @@ class Worker {
   }
   async end() {
     this.child.stdin.end()
-    await Promise.race([this.ended, sleep(5_000)])
+    await Promise.race([this.ended, pause(5_000)])
     this.child.kill('SIGKILL')
-    running.delete(this.child)
   }
 }
 
-// ---- the servers
 async function startRedis() {
   if (!isInstalled('redis-server')) return undefined
   const ports = await freePorts(3)
-  for (const port of ports) {
+  const children = ports.map((port) => {
     const place = join(dir, `redis-${port}`)
     mkdirSync(place)
-    serve('redis-server', ['--port', String(port), '--bind', '127.0.0.1', '--dir', place, '--appendonly', 'yes'])
-  }
-  await Promise.all(ports.map(untilOpen))
-  return ports.join(',')
+    const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', place, '--appendonly', 'yes']
+    const child = spawn('redis-server', args, { stdio: 'ignore' })
+    void supervise(child)
+    return child
+  })
+  for (const port of ports)
+    await until(`Redis on port ${port}`, async () => {
+      const socket = connect(port, '127.0.0.1')
+      await once(socket, 'connect')
+      return socket.destroy()
+    })
+  return { target: ports.join(), close: () => Promise.all(children.map((child) => stop(child))) }
 }
 
-async function startEtcd() {
+async function startEtcdMembers() {
   if (!isInstalled('etcd')) return undefined
-  const ports = await freePorts(6)
-  const members = [0, 1, 2].map((i) => ({
-    name: `e${i}`,
-    client: `http://127.0.0.1:${ports[2 * i]}`,
-    peer: `http://127.0.0.1:${ports[2 * i + 1]}`,
-  }))
-  const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(',')
-  for (const { name, client, peer } of members) {
-    const clients = ['--listen-client-urls', client, '--advertise-client-urls', client]
-    const peers = ['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer]
-    const common = ['--name', name, '--data-dir', join(dir, name), '--initial-cluster', cluster, '--log-level', 'error']
-    serve('etcd', [...common, ...clients, ...peers])
-  }
-  for (const { client } of members) {
-    for (;;) {
-      const answer = await fetch(`${client}/health`).then(
-        (response) => response.json(),
-        () => undefined,
-      )
-      if (answer?.health === 'true') break
-      await sleep(100)
-    }
-  }
-  return members.map(({ client }) => client).join(',')
+  const { addresses, close } = await startEtcd(3)
+  return { target: addresses.map((address) => `http://${address}`).join(), close }
 }
 
 async function startCoppice() {
-  const args = [COMMAND, 'dev', '--data', join(dir, 'coppice'), '--port', '0', '--spares', '0']
-  const dev = serve(process.execPath, args, 'pipe')
-  let text = ''
-  return new Promise((resolve) => {
-    dev.stdout.on('data', (chunk) => {
-      text += chunk
-      const ready = /ready: (coppice:\S+)/.exec(text)
-      if (ready !== null) resolve(ready[1])
-    })
-  })
-}
-
-function serve(program, args, stdout = 'ignore') {
-  const child = spawn(program, args, { stdio: ['ignore', stdout, 'ignore'] })
-  running.add(child)
-  child.once('exit', () => running.delete(child))
-  return child
-}
-
-async function stopAll() {
-  const ends = [...running].map((child) => new Promise((resolve) => child.once('exit', resolve)))
-  for (const child of running) child.kill('SIGCONT')
-  for (const child of running) child.kill('SIGINT')
-  await Promise.race([Promise.all(ends), sleep(10_000)])
-  for (const child of running) child.kill('SIGKILL')
-  running.clear()
-}
-
-function isInstalled(program) {
-  return spawnSync(program, ['--version'], { stdio: 'ignore' }).error === undefined
-}
-
-async function untilOpen(port) {
-  const { connect } = await import('node:net')
-  for (;;) {
-    const open = await new Promise((resolve) => {
-      const socket = connect(port, '127.0.0.1', () => resolve(true))
-      socket.once('error', () => resolve(false))
-      socket.once('connect', () => socket.destroy())
-    })
-    if (open) return
-    await sleep(50)
-  }
+  const dev = new Dev(join(dir, 'coppice'))
+  await dev.start(['--spares', '0'])
+  return { target: dev.url, close: () => dev.remove() }
 }
 
 /** Installs the clients of the other systems, in the versions of their lock file. */
@@ -195,7 +140,7 @@ try {
   const rows = []
   for (const [name, start] of [
     ['redlock', startRedis],
-    ['etcd3', startEtcd],
+    ['etcd3', startEtcdMembers],
     ['coppice', startCoppice],
   ]) {
     const servers = await start()
@@ -203,8 +148,7 @@ try {
       console.error(`${name}: its server is not installed; left out`)
       continue
     }
-    rows.push(await measure(name, servers))
-    await stopAll()
+    rows.push(await measure(name, servers.target).finally(servers.close))
   }
   console.log(
     `\n${rounds} rounds: a holder is stopped for ${(3 * ttlMs) / 1_000} s with a ttl of ${ttlMs / 1_000} s, another counts on\n`,
@@ -213,6 +157,5 @@ try {
   console.log(`| ${columns.join(' | ')} |\n|${columns.map(() => ' --- ').join('|')}|`)
   for (const row of rows) console.log(`| ${row.join(' | ')} |`)
 } finally {
-  await stopAll()
   rmSync(dir, { recursive: true, force: true })
 }

@@ -9,12 +9,11 @@ import { readFileSync } from 'node:fs'
 import net from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { until } from '../../../test/kit/index.mjs'
+import { pause, until } from '../../../test/kit/index.mjs'
 import { Dev } from '../../../test/kit/dev.mjs'
 
 const HERE = fileURLToPath(import.meta.url)
 const LOCK = 'measured'
-const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 if (process.argv[2] === '--wait') await waitersProcess(process.argv[3], Number(process.argv[4]))
 else await main()
@@ -71,7 +70,7 @@ async function main() {
     const begun = performance.now()
     await until('queue of all waiters', async () => (await queued(db)) === waiters, 600_000)
     console.log(`${waiters} waiters in ${children.length} process(es) queued after ${since(begun)}`)
-    await sleep(5_000)
+    await pause(5_000)
 
     const processes = [
       ...dev.servers,
@@ -81,7 +80,7 @@ async function main() {
     const idleMs = Number(flags.idle) * 1_000
     const before = processes.map(({ pid }) => usageOf(pid))
     const socketsBefore = await Promise.all(children.map(socketsOf))
-    await sleep(idleMs)
+    await pause(idleMs)
     const after = processes.map(({ pid }) => usageOf(pid))
     const socketsAfter = await Promise.all(children.map(socketsOf))
     console.log(`\nidle for ${flags.idle} s:\n`)

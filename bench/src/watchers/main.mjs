@@ -10,6 +10,7 @@ import { systemClock, systemRandom } from '@coppice/runtime'
 import { connect } from '@coppice/vkv'
 import { STREAM_KEYS } from '@coppice/vkv/core'
 import { Dev } from '../../../test/kit/dev.mjs'
+import { until } from '../../../test/kit/index.mjs'
 
 const MiB = 1024 * 1024
 const TICKS_PER_SECOND = 100
@@ -57,7 +58,7 @@ async function measure({ configServers, replicas }) {
       },
     )
   }
-  while (synced < watchers) await sleep(50)
+  await until('start of all watches', () => synced >= watchers, 600_000)
   await sleep(2_000)
   const [messages, bytes] = [traffic.messages, received(traffic)]
   const idle = await usage(replicas, seconds)

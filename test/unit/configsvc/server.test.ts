@@ -9,7 +9,7 @@ import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { wsDialer } from '@coppice/runtime'
 import { createLogger, wsTransport } from '@coppice/runtime/server'
 import { afterEach, describe, expect, it } from 'vitest'
-import { freeAddress } from '../../kit/index.mjs'
+import { freeAddress, until } from '../../kit/index.mjs'
 import { startConfigWire, stopAllWires } from '../../conformance/wire-kit.js'
 
 const dirs: string[] = []
@@ -47,13 +47,14 @@ async function ask(address: string, message: ClientToConfig): Promise<ConfigToCl
   }
 }
 
-async function untilLeader(addresses: readonly string[]): Promise<string> {
-  for (;;) {
+function untilLeader(addresses: readonly string[]): Promise<string> {
+  return until('config leader', async () => {
     for (const address of addresses) {
       const answer = await ask(address, { kind: 'getConfig', requestId: 1, group: 'main' }).catch(() => undefined)
       if (answer?.kind === 'config' && answer.configuration !== null && answer.leader !== '') return answer.leader
     }
-  }
+    return undefined
+  })
 }
 
 const logger = createLogger({ id: 'test', role: 'config', level: 'silent' })

@@ -7,6 +7,7 @@ import { startVkvReplica, type StartVkvReplicaOptions } from '@coppice/vkv/serve
 import { createServer } from 'node:net'
 import { once } from 'node:events'
 import { expect, test } from 'vitest'
+import { freeAddress } from '../../kit/index.mjs'
 import { freshDir, onCleanup } from './support.js'
 
 /** A logger that remembers, and promises of events to come. */
@@ -35,12 +36,7 @@ class Journal implements Logger {
 
 async function startConfig(wanted: number): Promise<RunningConfigServer> {
   // The port must be known to be its own peer.
-  const probe = createServer().listen(0, '127.0.0.1')
-  await once(probe, 'listening')
-  const { port } = probe.address() as { port: number }
-  probe.close()
-  await once(probe, 'close')
-  const address = `127.0.0.1:${port}`
+  const address = await freeAddress()
   const peers = [{ id: 'c1', address }]
   const server = await startConfigServer({
     dataDir: freshDir(),
