@@ -27,7 +27,7 @@ async function failureOf(promise: Promise<unknown>): Promise<CoppiceError> {
   throw new Error('it did not fail')
 }
 
-test('connect_configServersHang_abortedOrTimedOut', async () => {
+test('a connect to hanging config servers can be aborted, and times out', async () => {
   for (const server of cluster.configServers) server.signal('SIGSTOP')
   try {
     const controller = new AbortController()
@@ -88,14 +88,14 @@ async function writesInTrouble(
   return primary
 }
 
-test('writes_primaryHangsForAWhile_resolveSaysWhatTheyWere', async () => {
+test('resolve settles the writes that were sent to a primary that hangs for a while', async () => {
   await cluster.whole()
   const db = await connect(cluster.addresses)
   await writesInTrouble(db, 'hung', async (primary) => primary.signal('SIGCONT'))
   await db.close()
 })
 
-test('writes_primaryDies_resolveSaysWhatTheyWereAfterTheFailover', async () => {
+test('resolve settles the writes that were sent to a dead primary after the failover', async () => {
   await cluster.whole()
   const db = await connect(cluster.addresses)
   const killed = await writesInTrouble(db, 'dead', (primary) => primary.kill())

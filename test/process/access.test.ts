@@ -45,7 +45,7 @@ const lastUses = async () =>
     ]),
   )
 
-test('init_printsAnApplicationTokenWithoutAdminRights', async () => {
+test('init prints an application token without admin rights', async () => {
   expect((await lastUses())['application']).toBeNull()
   expect((await withToken(printed.appToken, 'kv', 'put', 'a', '1')).code).toBe(0)
   expect((await withToken(printed.appToken, 'token', 'create', 'mine', '--scope', 'admin')).code).toBe(7)
@@ -54,7 +54,7 @@ test('init_printsAnApplicationTokenWithoutAdminRights', async () => {
   expect(Date.parse((await lastUses())['application'])).toBeLessThanOrEqual(Date.now())
 })
 
-test('doctor_ofASingleHost_warnsOfTheOnlyCopy_andFailsOnlyWithStrict', async () => {
+test('doctor warns that a single host has the only copy, and fails only with --strict', async () => {
   const { code, out } = await host.coppice(['doctor', '-o', 'json'])
   const findings: { isAdvice: boolean }[] = JSON.parse(out).findings
   expect(findings).toContainEqual(
@@ -83,7 +83,7 @@ test('a metrics token reads the metrics of all groups, and no data', async () =>
   await db.close()
 })
 
-test('tokenForSeveralGroups_isRotatedAndRevokedInAll_andANamesakeIsLeftAlone', async () => {
+test('a token for several groups is rotated and revoked in all, and another token of that name is kept', async () => {
   const codes = (token: string) =>
     Promise.all(
       ['main', 'orders'].map(async (group) => (await withToken(token, '--group', group, 'kv', 'put', 'b', '1')).code),
@@ -135,7 +135,7 @@ test('the audit log names callers and actions, limits entries for denials, and s
   expect(Date.parse((await lastUses())['application'])).toBeGreaterThanOrEqual(Date.parse(used))
 })
 
-test('unlock_withAFencingToken_releasesOnlyThatHolder', async () => {
+test('unlock with a fencing token releases only that holder', async () => {
   const db = await connect(printed.url, { token: printed.appToken })
   const lock = await db.lock('nightly')
   expect((await withToken(printed.token, 'unlock', 'nightly', '--token', String(lock.token + 1))).code).toBe(3)
@@ -154,13 +154,13 @@ function onTerminal(line: string, answer: string): Promise<string> {
   return new Promise((resolve) => child.once('close', () => resolve(text)))
 }
 
-test.skipIf(SCRIPT === undefined)('massDeletion_asksOnATerminal', async () => {
+test.skipIf(SCRIPT === undefined)('a mass deletion asks for confirmation on a terminal', async () => {
   const line = `coppice kv del --prefix '' --data ${host.dataDir}`
   expect(await onTerminal(line, 'n')).toMatch(/Delete all 2 keys in group main\?[^]*nothing was deleted/)
   expect(await onTerminal(line, 'y')).toContain('deleted 2 keys')
 })
 
-test('massDeletion_inAScript_doesNotAsk_andThePrintedUndoWorksForItsGroup', async () => {
+test('a mass deletion in a script does not ask, and prints an undo command for its group', async () => {
   await operator('--group', 'orders', 'kv', 'put', "it's/1", 'kept')
   const { code, err } = await host.coppice(['--group', 'orders', 'kv', 'del', '--prefix', "it's/"])
   expect(code).toBe(0)
@@ -168,7 +168,7 @@ test('massDeletion_inAScript_doesNotAsk_andThePrintedUndoWorksForItsGroup', asyn
   expect(await operator('--group', 'orders', 'kv', 'get', "it's/1")).toBe('kept')
 })
 
-test('dropOld_isRefused_whileAClientTrustsOnlyTheOldCa', async () => {
+test('--drop-old is refused while a client trusts only the old CA', async () => {
   const old = await connect(printed.url, { token: printed.appToken })
   await old.kv.put('c', '1')
   const url = await operator('certs', 'rotate-ca')
@@ -190,7 +190,7 @@ test('dropOld_isRefused_whileAClientTrustsOnlyTheOldCa', async () => {
   expect((await auditLog()).filter(({ action }) => action === 'ca.rotate')).not.toEqual([])
 })
 
-test('dropOld_withForce_ignoresSuchClients', async () => {
+test('--drop-old with --force ignores such clients', async () => {
   const { url } = JSON.parse(await operator('invite', '--machines', '1', '-o', 'json'))
   const old = await connect(url, { token: printed.appToken })
   await old.kv.put('c', '3')
@@ -199,7 +199,7 @@ test('dropOld_withForce_ignoresSuchClients', async () => {
   await old.close()
 })
 
-test('configServer_whileNoMemberCanVerifyTokens_servesNoPageToAnyToken', async () => {
+test('a config server serves no page to any token while no member can verify tokens', async () => {
   const currentCa = await operator('certs', 'ca')
   await host.stop()
   const dataDir = join(host.dataDir, 'c1')

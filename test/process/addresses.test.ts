@@ -39,7 +39,7 @@ async function cluster(): Promise<{ configs: string[]; servers: ServerProcess[] 
   return { configs, servers }
 }
 
-test('allAddressesChanged_everythingIsThere', async () => {
+test('all data is kept when every address changes', async () => {
   const before = await cluster()
   const first = await connect(before.configs, { timeout: '60s' })
   await first.kv.put('kept', 'yes')
@@ -59,7 +59,7 @@ test('allAddressesChanged_everythingIsThere', async () => {
   await Promise.all(after.servers.map((server) => server.kill()))
 })
 
-test('listensOnAllInterfaces_othersAreToldWhereItIs', async () => {
+test('a server that listens on all interfaces advertises a usable address', async () => {
   const [c9, r9] = [await freeAddress(), await freeAddress()]
   const port = r9.slice(r9.lastIndexOf(':') + 1)
   await start('c9', c9, '--listen', c9, '--peers', `c9=${c9}`, '--wanted', '1')
@@ -70,7 +70,7 @@ test('listensOnAllInterfaces_othersAreToldWhereItIs', async () => {
   admin.close()
 })
 
-test('addressThatNobodyCanDial_isRefusedWithTheFlagThatMendsIt', async () => {
+test('an address that cannot be dialed is refused, and the error names the flag', async () => {
   const dataDir = join(dir, 'r8')
   const args = ['--id', 'r8', '--data', dataDir, '--listen', '127.0.0.1:0', '--config', 'c1=127.0.0.1:1']
   const command = [COMMAND, 'server', 'replica', ...args, '--advertise', '0.0.0.0:7111']
@@ -81,7 +81,7 @@ test('addressThatNobodyCanDial_isRefusedWithTheFlagThatMendsIt', async () => {
   })
 })
 
-test('newReplica_noConfigServerAnswers_saysWhomItWaitsFor_butFirstWhatIsWrong', async () => {
+test('a new replica reports its own mistakes first, and then the config servers that it waits for', async () => {
   const nobody = await freeAddress()
   const args = [
     'server',

@@ -52,26 +52,26 @@ async function connected(kind: (typeof KIND)[number]): Promise<RawClient> {
   return raw
 }
 
-test.each(KIND)('garbageFrame_at_%s_closesNamingIt', async (kind) => {
+test.each(KIND)('a garbage frame to %s closes the connection with the reason', async (kind) => {
   const raw = await connected(kind)
   raw.ws.send(Buffer.from([0x7e, 1, 2, 3]))
   const { code, reason } = await raw.closed
   expect({ code, reason }).toEqual({ code: 1002, reason: expect.stringContaining('message kind 126') })
 })
 
-test.each(KIND)('frameOverLimit_at_%s_closesNamingTheLimit', async (kind) => {
+test.each(KIND)('an oversized frame to %s closes the connection and names the limit', async (kind) => {
   const raw = await connected(kind)
   raw.ws.send(Buffer.alloc(MAX_FRAME_BYTES + 1))
   expect(await raw.closed).toEqual({ code: 1009, reason: `frame above the limit of ${MAX_FRAME_BYTES} bytes` })
 })
 
-test.each(KIND)('textFrame_at_%s_closesNamingIt', async (kind) => {
+test.each(KIND)('a text frame to %s closes the connection with the reason', async (kind) => {
   const raw = await connected(kind)
   raw.ws.send('GET / HTTP/1.1')
   expect(await raw.closed).toEqual({ code: 1003, reason: expect.stringContaining('text frame') })
 })
 
-test.each(KIND)('wrongClusterId_at_%s_isRefusedByName', async (kind) => {
+test.each(KIND)('a wrong cluster id is refused by %s with the reason', async (kind) => {
   const raw = new RawClient((await target(kind)).address)
   await raw.hello({ clusterId: 'somebody-elses' })
   const refusal = jsonOf(await raw.frames.next())
@@ -79,7 +79,7 @@ test.each(KIND)('wrongClusterId_at_%s_isRefusedByName', async (kind) => {
   expect((await raw.closed).code).toBe(1008)
 })
 
-test.each(KIND)('wrongProtocolVersion_at_%s_isRefusedByName', async (kind) => {
+test.each(KIND)('a wrong protocol version is refused by %s with the reason', async (kind) => {
   const raw = new RawClient((await target(kind)).address)
   await raw.hello({ version: PROTOCOL_VERSION + 7 })
   const reason = `protocol version mismatch: one end uses version ${PROTOCOL_VERSION + 7}, the other version ${PROTOCOL_VERSION}`
@@ -87,7 +87,7 @@ test.each(KIND)('wrongProtocolVersion_at_%s_isRefusedByName', async (kind) => {
   expect((await raw.closed).code).toBe(1008)
 })
 
-test('unknownOperation_isRefusedByName', async () => {
+test('an unknown operation is refused by name', async () => {
   const error = await db.clerk.submit(Uint8Array.of(250, 1, 2, 3)).catch((caught: unknown) => caught)
   expect(error).toMatchObject({ code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
   expect((error as Error).message).toContain('250')
@@ -95,14 +95,14 @@ test('unknownOperation_isRefusedByName', async () => {
   expect(query).toMatchObject({ code: 'INVALID_ARGUMENT' })
 })
 
-test('keyOverLimit_isUsageError', async () => {
+test('a key above the limit is a usage error', async () => {
   const ran = await coppice('kv', 'put', 'k'.repeat(1_025), 'value')
   expect(ran).toMatchObject({ code: 2, out: '' })
   expect(ran.err).toMatch(/has 1025 bytes, above the limit of 1024/)
   await expect(db.kv.put('k'.repeat(1_024), 'fits')).resolves.toMatchObject({ value: 'fits' })
 })
 
-test('valueOf17MiB_isUsageError_beforeItIsSent', async () => {
+test('a value of 17 MiB is a usage error before it is sent', async () => {
   const file = join(cluster.dir, 'large')
   writeFileSync(file, Buffer.alloc(17 * 1024 * 1024))
   const ran = await coppice('kv', 'put', 'large', '--file', file)
@@ -116,7 +116,7 @@ test('valueOf17MiB_isUsageError_beforeItIsSent', async () => {
   await db.kv.delete('large')
 })
 
-test('reconfigureTo_unknownServer_isNotFoundByName', async () => {
+test('reconfigure names an unknown server as not found', async () => {
   const ran = await coppice('reconfigure', '--to', 'r1,nobody,r2')
   expect(ran).toMatchObject({ code: 3, out: '' })
   expect(ran.err).toContain('nobody')
@@ -131,7 +131,7 @@ test('reconfigureTo_unknownServer_isNotFoundByName', async () => {
   expect(after.history.filter(({ cause }) => cause === 'operator')).toEqual([])
 })
 
-test('reconfigureTo_duplicateServer_isUsageErrorByName', async () => {
+test('reconfigure names a duplicate server in a usage error', async () => {
   const ran = await coppice('reconfigure', '--to', 'r1,r2,r1')
   expect(ran).toMatchObject({ code: 2, out: '' })
   expect(ran.err).toContain('r1 is named twice')
@@ -139,7 +139,7 @@ test('reconfigureTo_duplicateServer_isUsageErrorByName', async () => {
   expect(result).toMatchObject({ ok: false, message: expect.stringContaining('r1') })
 })
 
-test('configFile_withMisspeltField_isUsageErrorByName', async () => {
+test('a misspelled field in the config file is named in a usage error', async () => {
   const cwd = join(cluster.dir, 'misspelt')
   mkdirSync(cwd)
   writeFileSync(join(cwd, 'coppice.json'), JSON.stringify({ tiemout: '5s' }))
@@ -168,21 +168,21 @@ const replicaArgs = (id: string, listen: string, data: string, of = cluster): st
   return ['replica', '--id', id, '--listen', listen, '--config', config, '--data', data]
 }
 
-test('takenPort_isNamed', async () => {
+test('a port that is in use is named', async () => {
   const { address } = cluster.replicas[0]!
   const { code, words } = await refusedStart(replicaArgs('r9', address, join(cluster.dir, 'r9')))
   const [host, port] = address.split(':')
   expect({ code, words }).toEqual({ code: 1, words: expect.stringContaining(`port ${port} of ${host} is taken`) })
 })
 
-test('dataDirInUse_isNamedWithItsHolder', async () => {
+test('a data directory that is in use is named with its holder', async () => {
   const { dataDir, id, pid } = cluster.replicas[0]!
   const { code, words } = await refusedStart(replicaArgs(id, await freeAddress(), dataDir))
   expect({ code, words }).toEqual({ code: 1, words: expect.stringContaining(dataDir) })
   expect(words).toContain(`pid ${pid}`)
 })
 
-test('dataDirOfAnotherServer_isNamed', async () => {
+test('the data directory of another server is refused by name', async () => {
   const { code, words } = await inDirOf(async (other) =>
     refusedStart(replicaArgs('r9', await freeAddress(), other.replicas[0]!.dataDir, other)),
   )
@@ -190,14 +190,14 @@ test('dataDirOfAnotherServer_isNamed', async () => {
   expect(words).toContain('r9')
 })
 
-test('dataDirOfAnotherCluster_isNamed', async () => {
+test('a replica refuses the data directory of another cluster', async () => {
   const { code, words } = await inDirOf(async (other) =>
     refusedStart(replicaArgs('r1', await freeAddress(), other.replicas[0]!.dataDir)),
   )
   expect({ code, words }).toEqual({ code: 1, words: expect.stringMatching(/data directory .* cluster/) })
 })
 
-test('dataDirOfAnotherCluster_atConfigServer_isNamed', async () => {
+test('a config server refuses the data directory of another cluster', async () => {
   const { code, words } = await inDirOf(async (other) => {
     const { dataDir } = other.configServers[0]!
     await other.configServers[0]!.stop()
@@ -234,11 +234,11 @@ test('a flipped byte in a log is reported, and the other members continue', asyn
   pids = cluster.processes.map(({ pid }) => pid)
 })
 
-test('bystander_noticedNothing', async () => {
+test('another client was not affected by the bad input', async () => {
   await bystander.finish()
 })
 
-test('checkHistory_ofAnArray_saysWhatIsWanted', async () => {
+test('check-history rejects an array and names the expected format', async () => {
   const file = join(cluster.dir, 'array.json')
   writeFileSync(file, JSON.stringify([{ process: 0, type: 'invoke', f: 'get', key: 'k' }], null, 2))
   expect(await runCommand(['check-history', file])).toMatchObject({

@@ -29,7 +29,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-test('crashPoints_areSeven', () => {
+test('there are seven crash points', () => {
   expect(CRASH_POINTS).toHaveLength(7)
 })
 

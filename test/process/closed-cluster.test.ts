@@ -84,12 +84,12 @@ async function refusal(work: Promise<unknown>): Promise<string> {
   return (error as CoppiceError).message
 }
 
-test('connect_withoutAToken_orWithAnUnknownOne_isRefused', async () => {
+test('a client with no token or an unknown token is refused', async () => {
   expect(await refusal(connect(url))).toContain('token')
   expect(await refusal(connect(url, { token: 'cop_nobody' }))).toContain('token')
 })
 
-test('connect_withoutTls_orToAnotherCa_isRefusedBeforeTheTokenIsShown', async () => {
+test('a connection without TLS or to another CA fails before the token is sent', async () => {
   const stranger = await TestCa.create('stranger')
   expect(await refusal(connect(url.split('?')[0]))).toContain('TLS only')
   expect(await refusal(connect(url, { ca: stranger.fingerprint }))).toContain('a CA that is not trusted here')
@@ -110,13 +110,13 @@ test('a token with prefixes reaches only the keys, locks and watches under them'
   await db.kv.put('orders/3', 'still served')
 })
 
-test('transaction_ofAReadOnlyToken_isRefusedForItsThirdStep', async () => {
+test('the transaction of a read-only token is refused for its third step', async () => {
   const db = await client(await newToken('--scope', 'read'))
   const txn = db.kv.txn().get('a').get('b').put('c', 'x')
   expect(await refusal(txn.commit())).toContain('step 3 of a transaction needs the scope write')
 })
 
-test('revoke_endsATokenThatIsInUse_andRotateKeepsTheSecretBefore', async () => {
+test('revoking ends a token that is in use, and rotating keeps the previous secret valid', async () => {
   const first = await newToken('app', '--scope', 'read,write')
   const db = await client(first)
   await db.kv.put('a', '1')
@@ -132,7 +132,7 @@ test('revoke_endsATokenThatIsInUse_andRotateKeepsTheSecretBefore', async () => {
   expect(await refusal(connect(url, { token: second }))).toContain('revoked')
 })
 
-test('http_ofAClosedCluster_takesATokenFromProgramsAndBrowsers', async () => {
+test('HTTP accepts a token from programs and from browsers', async () => {
   const token = await newToken('page', '--scope', 'read')
   const address = new URL(url.replace('coppice:', 'http:')).host
   const way = { trust: { ca: [ca.fingerprint] } }
@@ -142,7 +142,7 @@ test('http_ofAClosedCluster_takesATokenFromProgramsAndBrowsers', async () => {
   expect(JSON.parse((await ask({ token })).body)).toMatchObject({ id: 'c1' })
 })
 
-test('etcdApi_ofAClosedCluster_takesTokens_andTheirPrefixes', async () => {
+test('the etcd API accepts tokens and enforces their prefixes', async () => {
   const secret = await newToken('patroni', '--scope', 'read,write,lock', '--prefix', 'service/')
   const ask = async (path: string, question: object, token = secret) => {
     const asked = { question, withinMs: 30_000 }
@@ -173,7 +173,7 @@ test('etcdApi_ofAClosedCluster_takesTokens_andTheirPrefixes', async () => {
   })
 })
 
-test('etcdApi_ofATokenWithPrefixes_readsThePastOfItsKeys_andWatchesFromThere', async () => {
+test('a token with prefixes can read and watch the history of its keys through the etcd API', async () => {
   const b64 = (text: string): string => Buffer.from(text).toString('base64')
   const ask = async (path: string, question: object, token: string) => {
     const asked = { question, withinMs: 30_000 }
@@ -201,7 +201,7 @@ test('etcdApi_ofATokenWithPrefixes_readsThePastOfItsKeys_andWatchesFromThere', a
   expect(values.slice(-2)).toEqual([b64('old'), b64('new')])
 })
 
-test('page_ofAClosedCluster_showsTheLocksThatItsTokenMayList', async () => {
+test('the dashboard shows only the locks that its token may list', async () => {
   const db = await client(await newToken('--scope', 'lock'))
   const lock = await db.lock('a/1')
   const address = new URL(url.replace('coppice:', 'http:')).host
@@ -216,12 +216,12 @@ test('page_ofAClosedCluster_showsTheLocksThatItsTokenMayList', async () => {
   expect(await locks('', '--prefix', 'b/')).toMatchObject({ status: 403, body: expect.stringContaining('b/') })
 })
 
-test('token_thatHasExpired_isRefusedByThatName', async () => {
+test('an expired token is refused as expired', async () => {
   const secret = await newToken('--scope', 'read', '--expires', '1ms')
   expect(await refusal(connect(url, { token: secret }))).toContain('expired')
 })
 
-test('command_withAToken_fromAFileOrTheEnvironment_endsWith7WhenItIsNotAllowed', async () => {
+test('the command takes a token from a file or the environment, and exits with 7 when it is denied', async () => {
   const secret = await newToken('reader', '--scope', 'read')
   const file = join(dir, 'token')
   writeFileSync(file, `${secret}\n`)
@@ -237,13 +237,13 @@ test('command_withAToken_fromAFileOrTheEnvironment_endsWith7WhenItIsNotAllowed',
   expect(await runCommand(['kv', 'count'], { env: { COPPICE_URL: url } })).toMatchObject({ code: 7 })
 })
 
-test('bench_withATokenForOtherKeys_saysSoBeforeItMeasures', async () => {
+test('bench reports a token for other keys before it measures', async () => {
   const env = { COPPICE_URL: url, COPPICE_TOKEN: await newToken('--scope', 'read,write', '--prefix', 'orders/') }
   const { code, err } = await runCommand(['bench', 'put', '--keys', '10'], { env })
   expect({ code, err }).toMatchObject({ code: 7, err: expect.stringMatching(/put "bench\/.*begin with "orders\/"/) })
 })
 
-test('tokenLs_namesAllButNoSecret', async () => {
+test('token ls lists all tokens and no secret', async () => {
   const secret = await newToken('listed', '--scope', 'write', '--prefix', 'a/', '--prefix', 'b/', '--expires', '90d')
   expect(JSON.parse((await asOperator('token', 'rotate', 'listed', '-o', 'json')).out)).toMatchObject({ url })
   const { out } = await asOperator('token', 'ls', '-o', 'json')

@@ -72,7 +72,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-test('backup_holdsAllGroups_orNamesThoseThatItLeavesOut', async () => {
+test('a backup holds all groups, or names those that it leaves out', async () => {
   expect(await json(old, 'backup', 'verify', file('all.backup'))).toMatchObject({ groups: ['main', 'orders', 'shop'] })
   const one = await json(old, '--group', 'orders', 'backup', file('orders.backup'))
   expect(one).toMatchObject({
@@ -96,7 +96,7 @@ test('group create --restore restores one group under a new name', async () => {
   expect((await old.coppice(['--group', 'orders', 'kv', 'get', 'a'])).out.trim()).toBe('1')
 })
 
-test('groupCreateRestore_readsFormatOne_whichEarlierReleasesWrote', async () => {
+test('group create --restore reads the backup format 1 of earlier releases', async () => {
   // A replica that is a spare of this group has no state to offer.
   const response = await until('a member of the group', async () => {
     for (const { address } of old.clusterJson.replicas) {
@@ -112,7 +112,7 @@ test('groupCreateRestore_readsFormatOne_whichEarlierReleasesWrote', async () => 
   expect((await old.coppice(['--group', 'earlier', 'kv', 'get', 'a'])).out.trim()).toBe('1')
 })
 
-test('callThatWaitedInTheBackup_isSentAgainAfterARestore_andLaterCallsOnce', async () => {
+test('a call that was pending in the backup is sent again after a restore, and later calls run once', async () => {
   await json(old, '--group', 'bank', 'reconfigure', '--to', 'r1,r2')
   await until('the answer', async () => (await call(old, 'shop', 'read')).answers === 1, 120_000)
   await json(old, 'group', 'create', 'shop-2', '--restore', file('all.backup'), '--source', 'shop')
@@ -121,25 +121,29 @@ test('callThatWaitedInTheBackup_isSentAgainAfterARestore_andLaterCallsOnce', asy
   expect((await call(old, 'bank', 'read')).sum).toBe(5 + 5 + 100)
 })
 
-test('logOfTwoVersions_isRestored_withTheNewestSourceOnly_orWithNoSourceAtAll', { timeout: 400_000 }, async () => {
-  await old.signal('SIGTERM')
-  writeFileSync(file('counter.mjs'), source(2))
-  await old.start([], { COPPICE_MACHINES: dir })
-  await until('the upgrade', async () => (await call(old, 'bank', 'read')).sum === 1_110)
-  await untilServing(old)
-  await json(old, 'backup', file('upgraded.backup'))
-  await json(old, 'group', 'create', 'bank-2', '--restore', file('upgraded.backup'), '--source', 'bank')
-  expect((await call(old, 'bank-2', 'read')).sum).toBe(1_110)
-  await old.signal('SIGTERM')
+test(
+  'a log of two machine versions is restored with only the newest source, or with no source',
+  { timeout: 400_000 },
+  async () => {
+    await old.signal('SIGTERM')
+    writeFileSync(file('counter.mjs'), source(2))
+    await old.start([], { COPPICE_MACHINES: dir })
+    await until('the upgrade', async () => (await call(old, 'bank', 'read')).sum === 1_110)
+    await untilServing(old)
+    await json(old, 'backup', file('upgraded.backup'))
+    await json(old, 'group', 'create', 'bank-2', '--restore', file('upgraded.backup'), '--source', 'bank')
+    expect((await call(old, 'bank-2', 'read')).sum).toBe(1_110)
+    await old.signal('SIGTERM')
 
-  const whole = readFileSync(file('upgraded.backup'))
-  writeFileSync(file('cut.backup'), whole.subarray(0, -9))
-  expect(await restored.coppice(['restore', file('cut.backup')])).toMatchObject({ code: 4 })
-  expect(existsSync(join(restored.dataDir, 'r1', 'replica.lmdb'))).toBe(false)
+    const whole = readFileSync(file('upgraded.backup'))
+    writeFileSync(file('cut.backup'), whole.subarray(0, -9))
+    expect(await restored.coppice(['restore', file('cut.backup')])).toMatchObject({ code: 4 })
+    expect(existsSync(join(restored.dataDir, 'r1', 'replica.lmdb'))).toBe(false)
 
-  await json(restored, 'backup', 'extract', file('upgraded.backup'), file('archives'))
-  await restored.start([...SMALL, '--restore', file('upgraded.backup')], { COPPICE_MACHINES: file('archives') })
-  expect((await until('the restored group', () => call(restored, 'bank', 'read'))).sum).toBe(1_110)
-  await untilServing(restored, 'orders')
-  expect((await restored.coppice(['--group', 'orders', 'kv', 'get', 'a'])).out.trim()).toBe('1')
-})
+    await json(restored, 'backup', 'extract', file('upgraded.backup'), file('archives'))
+    await restored.start([...SMALL, '--restore', file('upgraded.backup')], { COPPICE_MACHINES: file('archives') })
+    expect((await until('the restored group', () => call(restored, 'bank', 'read'))).sum).toBe(1_110)
+    await untilServing(restored, 'orders')
+    expect((await restored.coppice(['--group', 'orders', 'kv', 'get', 'a'])).out.trim()).toBe('1')
+  },
+)

@@ -28,7 +28,7 @@ function killedBehind(lines: number, url: string, dir: string): Promise<string[]
   })
 }
 
-test('clientsKilledWhereverTheyAre_primaryToo_everyStoredEditIsMergedOnce', async () => {
+test('every stored edit is merged once while clients and the primary are killed', async () => {
   const url = `coppice://${dev.clusterJson.configServers.map(({ address }) => address).join(',')}`
   const dirs = ['ada', 'bob'].map((name) => join(dev.dataDir, name))
   const stored: string[] = []

@@ -31,7 +31,7 @@ async function status(): Promise<Status> {
   return JSON.parse(out) as Status
 }
 
-test('status_everyProcessWithRoleAndPid', async () => {
+test('status shows every process with its role and pid', async () => {
   // "ready" means that the first epoch is chosen. The spare's registration and the primary's lease may come later.
   const { processes } = await until('all roles, and a lease of the primary', async () => {
     const now = await status()
@@ -44,7 +44,7 @@ test('status_everyProcessWithRoleAndPid', async () => {
   expect(processes.map(({ pid }) => pid).sort()).toEqual(dev.servers.map(({ pid }) => pid).sort())
 })
 
-test('kv_fromTheShell', async () => {
+test('the kv commands work from a shell', async () => {
   expect((await dev.coppice(['kv', 'put', 'greeting', 'hello'])).code).toBe(0)
   expect((await dev.coppice(['kv', 'get', 'greeting'])).out).toBe('hello')
   const bytes = Buffer.from([0, 255, 10, 128])
@@ -59,13 +59,13 @@ test('kv_fromTheShell', async () => {
   expect((await dev.coppice(['kv', 'del', 'bytes'])).code).toBe(3)
 })
 
-test('lock_exitCodeAndTokenOfTheCommand', async () => {
+test('lock passes its token to the command and returns its exit code', async () => {
   const ran = await dev.coppice(['lock', 'nightly', '--', 'sh', '-c', 'echo "token $COPPICE_LOCK_TOKEN"; exit 7'])
   expect(ran.code).toBe(7)
   expect(ran.out).toMatch(/^token [1-9]\d*\n$/)
 })
 
-test('lock_heldByAnother_exitCode4', async () => {
+test('lock exits with 4 when another process holds the lock', async () => {
   const holder = dev.coppice(['lock', 'busy', '--', 'cat'], { stdin: '' })
   // A second command waits for the first, which ends at once because its input does.
   expect((await holder).code).toBe(0)
@@ -86,13 +86,13 @@ test('lock_heldByAnother_exitCode4', async () => {
   expect((await long).code).toBe(0)
 })
 
-test('secondDevOnTheSameData_refusedByName', async () => {
+test('a second dev cluster on the same data is refused by name', async () => {
   const second = await dev.coppice(['dev', '--port', '0'])
   expect(second.code).toBe(1)
   expect(second.err).toContain(`in use by coppice dev (pid ${dev.clusterJson.dev.pid})`)
 })
 
-test('chaosKill_comesBackByItself_unlessHeldDown', async () => {
+test('a server that chaos kills is restarted, unless --no-restart is given', async () => {
   const { id, pid } = dev.clusterJson.replicas.at(-1)!
   expect((await dev.coppice(['chaos', 'kill', id])).code).toBe(0)
   await allGone([pid])
@@ -105,7 +105,7 @@ test('chaosKill_comesBackByItself_unlessHeldDown', async () => {
   await until('restart', () => ![0, again].includes(dev.clusterJson.replicas.at(-1)!.pid))
 })
 
-test('statusWhileAConfigServerIsDown_namesIt_exitCode0', async () => {
+test('status names a config server that is down, and exits with 0', async () => {
   // Whoever was killed before may still be starting.
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
   const { id, pid } = dev.clusterJson.configServers.at(-1)!
@@ -124,7 +124,7 @@ test('statusWhileAConfigServerIsDown_namesIt_exitCode0', async () => {
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })
 
-test('statusWhileTheConfigServiceIsStopped_saysHowManyAreNeeded', async () => {
+test('status says how many config servers are needed while the config service is stopped', async () => {
   const down = dev.clusterJson.configServers.slice(0, 2)
   for (const { id } of down) expect((await dev.coppice(['chaos', 'kill', id, '--no-restart'])).code).toBe(0)
   await allGone(down.map(({ pid }) => pid))
@@ -137,7 +137,7 @@ test('statusWhileTheConfigServiceIsStopped_saysHowManyAreNeeded', async () => {
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })
 
-test('newEpoch_isPrinted', async () => {
+test('dev prints a new epoch', async () => {
   const { epoch } = await status()
   expect((await dev.coppice(['chaos', 'kill', 'primary'])).code).toBe(0)
   const printed = () => [...dev.out.matchAll(/^epoch (\d+): r\d/gm)].map((match) => Number(match[1]))
@@ -145,7 +145,7 @@ test('newEpoch_isPrinted', async () => {
   await until('an answer of everybody', async () => (await status()).unreachable.length === 0)
 })
 
-test('chaos_unknownName_exitCode3', async () => {
+test('chaos exits with 3 for an unknown server', async () => {
   expect(await dev.coppice(['chaos', 'kill', 'r9'])).toMatchObject({ code: 3 })
 })
 
@@ -160,7 +160,7 @@ test('an interrupted cluster leaves no process, and a second start continues wit
   expect((await status()).epoch).toBeGreaterThanOrEqual(before.epoch)
 })
 
-test('killed9_childrenNoticeAndEnd', async () => {
+test('the servers exit when dev is killed', async () => {
   const pids = dev.servers.map(({ pid }) => pid)
   expect(await dev.signal('SIGKILL')).toEqual({ code: null, signal: 'SIGKILL' })
   await allGone(pids)

@@ -60,7 +60,7 @@ const untilComplete = () =>
     120_000,
   )
 
-test('singleCopy_getsMembers', async () => {
+test('the printed command adds members to a group with a single copy', async () => {
   const { undo } = JSON.parse(await coppice('reconfigure --to r1 --group orders -o json'))
   expect(undo).toMatch(/ --group orders$/)
   expect(await followAdvice('redundancy', /r1 holds the only copy/)).toEqual([
@@ -69,7 +69,7 @@ test('singleCopy_getsMembers', async () => {
   expect(await membersOf('orders')).toHaveLength(3)
 })
 
-test('pausedReplica_isResumed', async () => {
+test('the printed command resumes a paused replica', async () => {
   const r3 = cluster.byId('r3')
   r3.signal('SIGSTOP')
   await followAdvice('members', /stopped by a signal/, `--data ${r3.dataDir}`)
@@ -93,7 +93,7 @@ test('the printed commands let members that have lost their data join again', as
   expect(await coppice('kv get paid --group orders')).toBe('yes')
 })
 
-test('replicaWithoutAGroup_isExtended_andAFarPrimaryIsMoved', async () => {
+test('the printed commands extend a group to a replica, and move a distant primary', async () => {
   const [address, dataDir] = [await freeAddress(), join(cluster.dir, 'r4')]
   const args = `server replica --id r4 --listen ${address} --config ${cluster.addresses.join()} --zone east --no-adopt-groups`
   const r4 = new ServerProcess({ id: 'r4', kind: 'replica', address, dataDir }, [
@@ -120,7 +120,7 @@ async function followAdviceWhileWriting(write: () => Promise<unknown>): Promise<
   await writing
 }
 
-test('groupsThatLostTooManyMembers_resume_andKeepTheirTargetSize', async () => {
+test('the printed commands resume groups that lost too many members, and keep their target size', async () => {
   await coppice('reconfigure --to r1,r2,r3 --group orders')
   await until('the same members in main', () => coppice('reconfigure --to r1,r2,r3'))
   await cluster.byId('r4').stop()

@@ -38,7 +38,7 @@ const SAYS_WHEN_CLOSED = [
   `process.on('exit', () => console.log(ticks < 19 ? 'ended' : 'hung'))`,
 ]
 
-test('program_withClosedClusters_endsByItself', async () => {
+test('a program exits by itself after it has closed its clusters', async () => {
   const result = await ended([
     `const clusters = await Promise.all([startEmbedded(), startEmbedded({ configServers: 3 })])`,
     `for (const cluster of clusters) {`,
@@ -57,7 +57,7 @@ test('program_withClosedClusters_endsByItself', async () => {
   expect(result).toEqual({ code: 0, out: 'ended\n', err: '' })
 })
 
-test('program_withStoresInADirectory_endsByItself', async () => {
+test('a program with stores in a directory exits by itself', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-embedded-'))
   const result = await ended([
     `const cluster = await startEmbedded({ storage: ${JSON.stringify(dir)}, listen: true })`,
@@ -71,7 +71,7 @@ test('program_withStoresInADirectory_endsByItself', async () => {
   rmSync(dir, { recursive: true })
 })
 
-test('callsUnderWay_whenItIsClosed_failAndNothingElseDoes', async () => {
+test('closing a cluster fails the calls in flight and nothing else', async () => {
   const result = await ended([
     `const cluster = await startEmbedded()`,
     `const db = await cluster.connect()`,
@@ -87,7 +87,7 @@ test('callsUnderWay_whenItIsClosed_failAndNothingElseDoes', async () => {
   expect(result).toEqual({ code: 0, out: 'CLOSED\nCLOSED CLOSED\n', err: '' })
 })
 
-test('otherProcess_reachesAClusterThatListens', async () => {
+test('another process can connect to a cluster that listens', async () => {
   const { startEmbedded } = await import('@coppice/embedded')
   const cluster = await startEmbedded({ listen: true })
   const db = await cluster.connect()

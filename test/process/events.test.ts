@@ -10,7 +10,7 @@ const dev = new Dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 
-test('all_inTheOrderInWhichTheyHappened', async () => {
+test('the events of all servers are shown in the order in which they happened', async () => {
   // The command leaves out a server that is slow to answer, and says so.
   const { out, code } = await until('an answer of every server', async () => {
     const ran = await dev.coppice(['events', '-o', 'json', '-n', '1000'])
@@ -51,7 +51,7 @@ test('following the events continues through the crash and the restart of a serv
   }
 })
 
-test('nobodyAnswers_isSaid', async () => {
+test('events reports that no server answers', async () => {
   const address = await freeAddress()
   const { code, err } = await dev.coppice(['events', '--config', address, '--timeout', '500ms'])
   expect(code).toBe(5)

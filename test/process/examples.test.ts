@@ -73,7 +73,7 @@ too late: clock is not for sale
   'exactly-once-counter.mjs': /^400 increments, 3 primaries killed: the counter says 400$/m,
 }
 
-test.each(Object.keys(SAYS))('example_%s', async (name) => {
+test.each(Object.keys(SAYS))('the example %s prints what it should', async (name) => {
   const { code, out, err } = await runExample(name)
   expect({ code, err: err.replace(/^killed .*\n/gm, '') }).toEqual({ code: 0, err: '' })
   const says = SAYS[name]!

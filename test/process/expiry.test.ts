@@ -74,7 +74,7 @@ async function trouble(): Promise<void> {
   await cluster.whole()
 }
 
-test('ttl_throughKillsAndChanges_neverEarlyAndInTheEndGone', async () => {
+test('a key expires, and never early, through kills and reconfigurations', async () => {
   let busy = true
   const early: string[] = []
   let late = 0
@@ -104,7 +104,7 @@ test('ttl_throughKillsAndChanges_neverEarlyAndInTheEndGone', async () => {
   process.stdout.write(`  ${keys} keys with a ttl, the latest was seen gone ${late.toFixed(0)} ms after its time\n`)
 })
 
-test('session_throughKillsAndChanges_livesOn', async () => {
+test('a session survives kills and reconfigurations', async () => {
   const session = await db.session({ ttl: '20s', name: 'of the test' })
   await db.kv.put('mine', 'v', { session })
   await trouble()
@@ -115,7 +115,7 @@ test('session_throughKillsAndChanges_livesOn', async () => {
   expect(await db.kv.get('mine')).toBeUndefined()
 })
 
-test('session_processKilled_endsWithItsKeyAndNotBeforeItsTime', async () => {
+test('the session of a killed process ends with its key, and not early', async () => {
   const client = new Client('session', `${SESSION_TTL_MS}ms`, 'theirs')
   const id = Number((await client.says('open')).split(' ')[1])
   const longerThanItsTtl = pause(SESSION_TTL_MS + 500)
@@ -134,7 +134,7 @@ test('session_processKilled_endsWithItsKeyAndNotBeforeItsTime', async () => {
   })
 })
 
-test('session_revokedByAnOperator_itsProcessLearnsWhy', async () => {
+test('a process learns that an operator has revoked its session', async () => {
   const session = await db.session({ ttl: SESSION_TTL_MS })
   const aborted = new Promise<unknown>((resolve) => {
     session.signal.addEventListener('abort', () => resolve(session.signal.reason), { once: true })
@@ -145,7 +145,7 @@ test('session_revokedByAnOperator_itsProcessLearnsWhy', async () => {
   expect(await runCommand(['session', 'revoke', String(session.id), ...config])).toMatchObject({ code: 3 })
 })
 
-test('idempotencyKey_clientKilledAtAnyMoment_secondOneDoesItOnce', async () => {
+test('a write under an idempotency key happens once, whenever its first client is killed', async () => {
   let dead = 0
   let done = 0
   for (let i = 0; i < 8; i++) {
@@ -167,7 +167,7 @@ test('idempotencyKey_clientKilledAtAnyMoment_secondOneDoesItOnce', async () => {
   process.stdout.write(`  ${dead} clients died without an answer, ${done} with one\n`)
 })
 
-test('command_putsWithATtlAndUnderAnIdempotencyKey', async () => {
+test('the command puts with a ttl and under an idempotency key', async () => {
   const config = ['--config', cluster.addresses.join(',')]
   const put = (value: string) => runCommand(['kv', 'put', 'cli', value, '--idempotency-key', 'cli 1', ...config])
   const first = await put('a')

@@ -130,7 +130,7 @@ async function expectLinearizable(text: string): Promise<void> {
   expect(result.verdict, result.verdict === 'illegal' ? `${file}: ${result.message}` : file).toBe('ok')
 }
 
-test('troubles_changedTheGroupEachInItsWay', async () => {
+test('each kind of fault has changed the group', async () => {
   const causes = (await cluster.view()).state.history.map(({ cause }) => cause)
   const times = (wanted: string): number => causes.filter((cause) => cause === wanted).length
   // Three kinds of trouble take the primary away for longer than it takes to miss it, and four are
@@ -139,7 +139,7 @@ test('troubles_changedTheGroupEachInItsWay', async () => {
   expect(times('operator')).toBeGreaterThanOrEqual(3)
 })
 
-test('putCondPutTxn_historyIsLinearizable', async () => {
+test('the history of puts, conditional puts and transactions is linearizable', async () => {
   const { recorder, moves } = history
   await expectLinearizable(recorder.text)
   expect(moves.flatMap(({ problems }) => problems)).toEqual([])
@@ -148,7 +148,7 @@ test('putCondPutTxn_historyIsLinearizable', async () => {
   process.stdout.write(`  ${recorder.events.length} events, ${made} moves\n`)
 })
 
-test('watch_everyChangeOnceInOrder', async () => {
+test('a watch delivers every change once and in order', async () => {
   const { writer, watchers } = watched
   await writer.stop()
   for (const watcher of watchers) await watcher.finish(writer.written)
@@ -156,7 +156,7 @@ test('watch_everyChangeOnceInOrder', async () => {
   process.stdout.write(`  ${writer.written.size} changes, ${watchers.length} watchers\n`)
 })
 
-test('lock_fencesOnlyGrow_noStaleWriteIsDone', async () => {
+test('fencing tokens only grow, and no stale write is applied', async () => {
   const { record, clients } = locks
   await Promise.all(clients.map((client) => client.end()))
   const journal = await record.finish(db)
@@ -190,7 +190,7 @@ test('the history of cached reads is linearizable', async () => {
   process.stdout.write(`  ${caches.events} events, ${caches.hits} reads answered by caches, ${caches.misses} not\n`)
 })
 
-test('cacheThatIsToldOfNoWrite_historyIsNotLinearizable', async () => {
+test('the history of a cache that receives no invalidations is not linearizable', async () => {
   const naive = new CacheLoad(cluster.addresses)
   const names = ['x', 'y']
   for (const name of names) naive.add(name, 'naive')

@@ -38,7 +38,7 @@ async function untilMembers(group: string, ids: readonly string[]): Promise<void
   }
 }
 
-test('groups_areCreatedOnline_andListed', async () => {
+test('groups are created online and listed', async () => {
   for (const group of FURTHER) {
     const { code, out } = await command('group', 'create', group, '-o', 'json')
     // An abandoned attempt uses up an epoch number, so the first epoch need not be 1.
@@ -73,12 +73,12 @@ test('every group continues and regains its members when a member of all groups 
   await Promise.all(loads.map((load) => load.finish()))
 })
 
-test('keysOfOneGroup_areNotInAnother', async () => {
+test('the keys of one group are not visible in another', async () => {
   await Promise.all(dbs.map((db, i) => db.kv.put('whose', GROUPS[i]!)))
   expect(await Promise.all(dbs.map((db) => db.kv.get('whose')))).toEqual(GROUPS)
 })
 
-test('removedGroup_isGone_itsDataIsPutAside_andItsNameIsNotUsedAgain', async () => {
+test('a removed group is gone, its data is moved aside, and its name stays reserved', async () => {
   expect(await command('group', 'rm', 'seats')).toMatchObject({ code: 2, err: expect.stringContaining('--yes') })
   const { out } = await command('group', 'rm', 'seats', '--yes', '-o', 'json')
   const { data } = JSON.parse(out) as { data: { id: string; data: string }[] }
@@ -103,7 +103,7 @@ test('removedGroup_isGone_itsDataIsPutAside_andItsNameIsNotUsedAgain', async () 
   })
 })
 
-test('serverThatWasDownWhenAGroupEnded_putsItAside_whenItIsBack', async () => {
+test('a server that was down when a group was removed moves its data aside when it returns', async () => {
   const r3 = cluster.replicas.find(({ id }) => id === 'r3')!
   await r3.kill()
   expect(await command('group', 'rm', 'bills', '--yes')).toMatchObject({ code: 0 })

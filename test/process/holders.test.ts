@@ -19,7 +19,7 @@ const holder = (url: string, call: string): string => `
   console.log('holds')`
 
 test.concurrent.for([`db.lock('l', { ttl: '1h' })`, `db.elect('e', { ttl: '1h' })`, `db.session({ ttl: '1h' })`])(
-  'holder_%s_outlivesAnOutage_andExitsAfterClose',
+  'a process that has called %s survives an outage, and exits after close',
   async (call, { onTestFinished }) => {
     const cluster = await startEmbedded({ listen: true, replicas: 1 })
     onTestFinished(() => cluster.close())

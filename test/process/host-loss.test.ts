@@ -96,7 +96,7 @@ async function record(firing: readonly string[], ...patterns: RegExp[]): Promise
 const serving = (group: string, count: number): RegExp =>
   new RegExp(`^coppice_members\\{group="${group}",state="serving".* ${count}$`, 'm')
 
-test('singleHost_isReportedAsASingleCopy_andThePrintedInviteLetsHostsJoin', async () => {
+test('a single host is reported as a single copy, and the printed invite lets hosts join', async () => {
   await first.start(['init', '--listen', await listenAddress(0)])
   ca = await succeeds('certs', 'ca')
   metricsToken = await succeeds('token', 'create', 'prometheus', '--scope', 'metrics')
@@ -110,7 +110,7 @@ test('singleHost_isReportedAsASingleCopy_andThePrintedInviteLetsHostsJoin', asyn
   await doctorFinds([])
 })
 
-test('hostThatJoinsLater_hostsAllGroups_andOneScrapeHasThemAll', async () => {
+test('a host that joins later hosts all groups, and one scrape covers them all', async () => {
   await succeeds('group', 'create', 'orders')
   await succeeds('--group', 'orders', 'kv', 'put', 'paid', 'yes')
   await join(3)
@@ -126,7 +126,7 @@ test('hostThatJoinsLater_hostsAllGroups_andOneScrapeHasThemAll', async () => {
   await checkPasses()
 })
 
-test('runningHost_isNotRemoved', async () => {
+test('a running host is not removed', async () => {
   expect(await first.coppice(['host', 'remove', 'r2'])).toMatchObject({
     code: 4,
     err: expect.stringContaining('still running'),
@@ -134,7 +134,7 @@ test('runningHost_isNotRemoved', async () => {
   expect((await first.coppice(['host', 'remove', 'r9'])).code).toBe(3)
 })
 
-test('lostHost_firesAlthoughASpareStepsIn_andThePrintedCommandRemovesIt', async () => {
+test('a lost host fires an alert although a spare replaces it, and the printed command removes it', async () => {
   await hosts[2]!.crash()
   const down = [
     /^coppice_config_server_up\{config_server="c3".* 0$/m,
@@ -189,7 +189,7 @@ test('groups with two of three members are reported, and a new host completes th
   await db.close()
 })
 
-test('lostMajority_isSaidToBeStopped_andNoCommandIsOfferedThatNeedsAQuorum', async () => {
+test('a lost majority is reported as stopped, and no suggested command needs a quorum', async () => {
   await Promise.all([hosts[3]!.crash(), hosts[4]!.crash()])
   const found = await doctorFinds(['config-servers', 'members', 'members'])
   expect(found.slice(1).map(({ cause }) => cause.split(':')[0])).toEqual([

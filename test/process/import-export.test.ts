@@ -52,11 +52,11 @@ async function roundTrip(name: string, trouble?: () => Promise<void>): Promise<v
   expect(digestOf(target)).toBe(digestOf(TREE))
 }
 
-test('tree_importedAndExported_isEqual', async () => {
+test('an imported tree is exported unchanged', async () => {
   await roundTrip('plain')
 })
 
-test('tree_primaryKilledHalfWay_isEqual', async () => {
+test('an imported tree is exported unchanged although the primary was killed during the import', async () => {
   await roundTrip('primary-killed', async () => {
     const primary = await cluster.primary()
     await primary.kill()

@@ -22,7 +22,7 @@ afterAll(async () => {
 const coppice = (args: readonly string[], options?: RunOptions): Promise<Ran> =>
   runCommand(['--config', cluster.addresses.join(','), ...args], options)
 
-test('ls_pagesOneAfterTheOther_inBothDirections', async () => {
+test('ls pages through the keys in both directions', async () => {
   const listed: string[] = []
   let next: string[] = []
   for (let more = true; more;) {
@@ -44,7 +44,7 @@ test('ls_pagesOneAfterTheOther_inBothDirections', async () => {
   expect((await coppice(['kv', 'count', 'list/', '--after', 'list/09', '-o', 'json'])).out).toBe('{"count":2}\n')
 })
 
-test('put_ifAbsent_exitCode4WhenThereIsOne_ttlIsInTheJsonOfAGet', async () => {
+test('put --if-absent exits with 4 for an existing key, and get reports the ttl in JSON', async () => {
   const put = ['kv', 'put', 'once/1', 'mine', '--if-absent', '--ttl', '1h']
   expect((await coppice(put)).code).toBe(0)
   expect(await coppice(put)).toMatchObject({ code: 4, err: expect.stringContaining('the key has version') as string })
@@ -53,7 +53,7 @@ test('put_ifAbsent_exitCode4WhenThereIsOne_ttlIsInTheJsonOfAGet', async () => {
   expect(got.ttlMs).toBeLessThanOrEqual(3_600_000)
 })
 
-test('incr_addsOnce_keepsTheTtl_refusesWhatIsNoNumber', async () => {
+test('incr adds once, keeps the ttl, and refuses a value that is not a number', async () => {
   expect(await coppice(['kv', 'incr', 'visits', '--ttl', '1h'])).toMatchObject({ code: 0, out: '1\n' })
   expect(await coppice(['kv', 'incr', 'visits', '--', '-3'])).toMatchObject({ code: 0, out: '-2\n' })
   expect((await coppice(['kv', 'put', 'visits', 'many', '--ttl', 'keep'])).code).toBe(0)
@@ -62,7 +62,7 @@ test('incr_addsOnce_keepsTheTtl_refusesWhatIsNoNumber', async () => {
   expect((await coppice(['kv', 'incr', 'visits', 'x'])).code).toBe(2)
 })
 
-test('txn_fileAndStdin_exitCodeSaysWhetherItHeld', async () => {
+test('txn reads a file or stdin, and its exit code says whether the conditions held', async () => {
   const file = join(dir, 'order.json')
   const order = `{
     "if":   [{ "key": "order/1", "exists": false }],
@@ -92,7 +92,7 @@ test('txn_fileAndStdin_exitCodeSaysWhetherItHeld', async () => {
   expect(await coppice(['kv', 'get', 'a'])).toMatchObject({ code: 0, out: '' })
 })
 
-test('txn_withANameAndATtl_doneOnce_itsKeyEnds', async () => {
+test('a txn with an idempotency key and a ttl is applied once, and its key expires', async () => {
   const order = `{
     "idempotencyKey": "payment-2",
     "then": [{ "put": "order/2", "value": "paid" }, { "put": "code/2", "value": "4711", "ttl": "50ms" }]

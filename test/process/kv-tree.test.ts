@@ -33,7 +33,7 @@ async function move(verb: 'import' | 'export', dir: string, prefix: string, exit
   return JSON.parse(ran.out) as Moved
 }
 
-test('import_oddNamesLinksAndTooLargeFiles_listedByName', async () => {
+test('import lists odd names, links and oversized files by name', async () => {
   const dir = join(scratch, 'odd')
   mkdirSync(join(dir, 'sub', 'deeper'), { recursive: true })
   writeFileSync(join(dir, 'empty'), '')
@@ -53,7 +53,7 @@ test('import_oddNamesLinksAndTooLargeFiles_listedByName', async () => {
   expect(readFileSync(join(out, 'sub', 'deeper', 'large-enough')).equals(Buffer.alloc(16 * 1024 * 1024, 7))).toBe(true)
 })
 
-test('export_hostileKeys_nothingOutsideTheDirectory', async () => {
+test('export writes nothing outside its directory, whatever the keys are', async () => {
   const db = await cluster.connect()
   const hostile = ['../escaped', '/absolute', 'a/../../escaped', 'ok/../../../escaped', '']
   for (const name of hostile) await db.kv.put(`hostile/${name}`, 'x')

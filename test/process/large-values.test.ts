@@ -67,7 +67,7 @@ test('concurrent values of the maximum size arrive whole, while small operations
   await expect.poll(needless, { timeout: 10_000 }).toEqual([])
 })
 
-test('valueAboveTheLimit_isRefusedBeforeItIsSent', async () => {
+test('a value above the limit is refused before it is sent', async () => {
   const tooLarge = db.kv.put('too-large', new Uint8Array(MAX_VALUE_BYTES + 1))
   await expect(tooLarge).rejects.toMatchObject({ code: 'TOO_LARGE', outcome: 'not-applied' })
   await expect(db.kv.put('too-large', new Uint8Array(17 * 1024 * 1024))).rejects.toMatchObject({ attempts: 0 })

@@ -67,7 +67,7 @@ async function runsBesideTheNext(lock: string, { pid }: Pick<Worker, 'pid'>): Pr
 }
 
 test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
-  'lockCommand_endedBy%s_keepsTheLockUntilTheWorkHasEnded',
+  'lock keeps the lock after %s until its command has ended',
   async (name) => {
     const lock = `ended-by-${name}`
     const worker = await working(lock, 1_000)
@@ -78,7 +78,7 @@ test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
 )
 
 test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
-  'electCommand_gets%s_passesItOn_andLeadsUntilTheWorkHasEnded',
+  'elect forwards %s, and leads until its command has ended',
   async (name) => {
     const election = `leader-gets-${name}`
     const worker = await working(election, 500, ['--grace', '1h'], 'elect')
@@ -89,13 +89,13 @@ test.each(['SIGTERM', 'SIGQUIT', 'SIGINT', 'SIGUSR2', 'SIGHUP'] as const)(
   },
 )
 
-test('lockCommand_killed9_itsWorkEndsBeforeTheNextHolder', async () => {
+test('the command of a killed lock process ends before the next holder starts', async () => {
   const worker = await working('killed', 60_000, ['--ttl', SHORT_TTL])
   worker.holder.kill('SIGKILL')
   expect(await runsBesideTheNext('killed', worker)).toBe(false)
 })
 
-test('lockCommand_standsStill_itsWorkEndsBeforeTheNextHolder_andExitCodeIs4', async () => {
+test('the command of a stalled lock process ends before the next holder starts, and the exit code is 4', async () => {
   const worker = await working('stopped', 60_000, ['--ttl', SHORT_TTL])
   worker.holder.kill('SIGSTOP')
   expect(await runsBesideTheNext('stopped', worker)).toBe(false)
@@ -103,7 +103,7 @@ test('lockCommand_standsStill_itsWorkEndsBeforeTheNextHolder_andExitCodeIs4', as
   expect((await worker.ran).code).toBe(4)
 })
 
-test.skipIf(process.platform !== 'linux')('lockCommand_stoppedByCtrlZ_itsWorkStandsStill_untilBothGoOn', async () => {
+test.skipIf(process.platform !== 'linux')('Ctrl-Z suspends lock and its command until both are resumed', async () => {
   const worker = await working('paused', 0)
   worker.holder.kill('SIGTSTP')
   await until('the work to stand still', () => isPaused(worker.pid))
@@ -114,14 +114,14 @@ test.skipIf(process.platform !== 'linux')('lockCommand_stoppedByCtrlZ_itsWorkSta
   expect((await worker.ran).code).toBe(143)
 })
 
-test('lockCommand_workThatDoesNotEnd_isKilledAfterTheGrace', async () => {
+test('a command that does not end is killed after the grace period', async () => {
   const worker = await working('stubborn', 600_000, ['--grace', '300ms'])
   worker.holder.kill('SIGTERM')
   expect((await worker.ran).code).toBe(143)
   expect(startTimeOf(worker.pid)).toBe(undefined)
 })
 
-test('lockCommand_leavesSomethingInTheBackground_keepsTheLockForIt', async () => {
+test('lock keeps the lock for a process that its command left in the background', async () => {
   const file = join(dir, 'background')
   const shell = `${process.execPath} ${SLOW} ${file} 0 >/dev/null 2>&1 & exit 3`
   const ran = runCommand(['--config', config, 'lock', 'background', '--', 'sh', '-c', shell])
@@ -152,7 +152,7 @@ console.log('asks')`
 
 // `script` of util-linux gives it a terminal.
 test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
-  'lockCommand_onATerminal_commandReadsIt_andGetsCtrlCOnce',
+  'on a terminal, the command reads the input and gets Ctrl-C once',
   async () => {
     const file = join(dir, 'counts.cjs')
     writeFileSync(file, COUNTS)
@@ -185,7 +185,7 @@ test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
 
 // `timeout` makes a process group of its own.
 test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each(['SIGTERM', 'SIGKILL'] as const)(
-  'lockCommand_onATerminal_workInAGroupOfItsOwn_endsBeforeTheNextHolder_%s',
+  'on a terminal, a command in its own process group ends before the next holder starts (%s)',
   async (name) => {
     const lock = `own-group-${name}`
     const file = join(dir, lock)
@@ -216,7 +216,7 @@ test.each(['lock', 'elect'])('%sCommand_endedForWhatWasNearlyLost_nextFindsItExp
 })
 
 test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script'))(
-  'lockCommand_onATerminal_orphanInAGroupOfItsOwn_keepsTheLock',
+  'on a terminal, an orphan in its own process group keeps the lock',
   async () => {
     const file = join(dir, 'orphan')
     const shell = `timeout -s KILL 30 ${process.execPath} ${SLOW} ${file} 0 & until [ -e ${file} ]; do sleep 0.1; done`
@@ -246,7 +246,7 @@ prototype.spawn = function (options) {
 }`
 
 test.runIf(process.platform === 'linux')(
-  'lockCommand_killed9AsItsCommandBegins_thatEndsBeforeTheNextHolder',
+  'a command whose lock process is killed as it starts ends before the next holder starts',
   async () => {
     const file = join(dir, 'dies.cjs')
     writeFileSync(file, DIES)
@@ -256,7 +256,7 @@ test.runIf(process.platform === 'linux')(
   },
 )
 
-test('electCommand_hangupThatItsCommandOutlived_campaignsAgainAfterALoss', async () => {
+test('elect campaigns again after a loss, if its command has survived a hangup', async () => {
   const file = join(dir, 'reloads')
   const shell = `[ -e ${file} ] && exit 7; trap 'touch ${file}.read' HUP; touch ${file}; while :; do sleep 0.1; done`
   let holder!: ChildProcess
@@ -274,7 +274,7 @@ test('electCommand_hangupThatItsCommandOutlived_campaignsAgainAfterALoss', async
 test.skipIf(process.platform !== 'linux' || !existsSync('/usr/bin/script')).each([
   ['commandEndsRightBehindASigterm', 'trap "exit 6" TERM; kill $PPID; sleep 0.03; exit 6', 6],
   ['sigtermToTheWholeGroupIsIgnored', 'trap "" TERM; sleep 1; kill 0; exec sleep 60', 137],
-])('lockCommand_onATerminal_%s_ends', async (lock, shell, code) => {
+])('lock ends on a terminal (%s)', async (lock, shell, code) => {
   const line = `exec ${process.execPath} ${COMMAND} --config ${config} lock ${lock} --grace 2s -- sh -c '${shell}'`
   const terminal = spawn('/usr/bin/script', ['-qec', line, '/dev/null'], { env: { ...process.env, SHELL: '/bin/sh' } })
   expect((await once(terminal, 'exit'))[0]).toBe(code)
@@ -298,7 +298,7 @@ test.each(['lock', 'elect'])('%sCommand_getsSIGUSR1WhileItWaits_waitsOn', async 
 test.each([
   ['free', 'free'],
   ['expired', 'expired'],
-])('giveBack_commandNeverRan_lockWas_%s_nextFindsIt_%s', async (was, next) => {
+])('if the command never ran and the lock was %s, the next holder finds it %s', async (was, next) => {
   const name = `never-ran-${was}`
   if (was === 'expired') await (await db.lock(name)).abandon()
   await giveBack(await db.lock(name), undefined)

@@ -80,7 +80,7 @@ test('fencing and the queue hold while clients and members are killed and stoppe
   expect(refusals()).toBeGreaterThan(0)
 })
 
-test('lockCommand_stoppedPastItsTtl_itsCommandIsEndedAndExitCodeIs4', async () => {
+test('lock ends its command and exits with 4 after it was stopped for longer than its ttl', async () => {
   let holder: ChildProcess | undefined
   const begun: string[] = []
   const command = ['sh', '-c', 'echo $COPPICE_LOCK_TOKEN; sleep 600']

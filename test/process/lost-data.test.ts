@@ -35,7 +35,7 @@ async function read(key: string): Promise<string | undefined> {
   return (await cluster.connect()).kv.get(key)
 }
 
-test('configServer_withoutItsRegister_isRefusedByName', async () => {
+test('a config server that has lost its register is refused by name', async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   const server = cluster.configServers[0]!
   await server.kill()
@@ -45,7 +45,7 @@ test('configServer_withoutItsRegister_isRefusedByName', async () => {
   expect(words).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: the file is missing`)
 })
 
-test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {
+test('a config server with an empty directory does not count towards a majority', async () => {
   cluster = await Cluster.start({ replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const [first, second, third] = cluster.configServers as [ServerProcess, ServerProcess, ServerProcess]
@@ -61,7 +61,7 @@ test('configServer_onAnEmptyDirectory_makesNoMajority', async () => {
   expect(await read('k')).toBe('v')
 })
 
-test('allConfigServers_onEmptyDirectories_doctorSaysSo_andTheReplicaKeepsItsData', async () => {
+test('doctor reports that all config servers have lost their data, and the replica keeps its own', async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.configServers[0]!)
@@ -70,7 +70,7 @@ test('allConfigServers_onEmptyDirectories_doctorSaysSo_andTheReplicaKeepsItsData
   expect(await read('k')).toBe('v')
 })
 
-test('onlyMember_onAnEmptyDirectory_groupIsSaidToBeStopped', async () => {
+test('a group whose only member has an empty directory is reported as stopped', async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1 })
   await (await cluster.connect()).kv.put('k', 'v')
   const bringBack = await startEmpty(cluster.replicas[0]!)

@@ -29,7 +29,7 @@ afterAll(async () => {
 const coppice = (...args: readonly string[]): Promise<Ran> =>
   runCommand(['--config', cluster.addresses.join(','), 'kv', ...args])
 
-test('merge_textsEditedAtTwoPlaces_getShowsBoth', async () => {
+test('get shows both edits of a text that was merged from two places', async () => {
   const merge = (...args: readonly string[]) => coppice('merge', 'notes', '--type', 'text', ...args)
   const base = file('base.txt', 'tent\nmap\nrope\n')
   expect(await merge('--mine', base)).toMatchObject({ code: 0, err: '' })

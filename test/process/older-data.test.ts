@@ -85,7 +85,7 @@ test('copies of all data directories are served again, and clients that saw newe
   expect(await fresh.kv.get('a')).toBe('old')
 })
 
-test('allMembersOlder_oneComesBackWithItsNewerData_theAdviceWorks', async () => {
+test('the printed advice works when all members have older data and one returns with newer data', async () => {
   const [first, second] = cluster.replicas as [ServerProcess, ServerProcess]
   const config = ['--config', cluster.addresses.join(',')]
   const printed = (message: RegExp): Promise<RegExpExecArray> =>

@@ -44,7 +44,7 @@ function server(kind: 'config' | 'replica', id: string, address: string, args: r
 
 const flagsOf = ({ ca, cert, key }: Paths): string[] => ['--ca', ca, '--cert', cert, '--key', key]
 
-test('certificatesFromElsewhere_theClusterIsClosed', async () => {
+test('a cluster with external certificates requires authentication', async () => {
   const ca = await TestCa.create()
   const [c1, r1] = [await freeAddress(), await freeAddress()]
   const own = await certificate(ca, 'ours/config/c1', 'c1')
@@ -69,7 +69,7 @@ test('certificatesFromElsewhere_theClusterIsClosed', async () => {
   await db.close()
 })
 
-test('certificatesOfAnIntermediateCa_areTrustedByEitherFingerprint_andTheCommandMakesTheFirstToken', async () => {
+test('certificates of an intermediate CA are trusted by either fingerprint, and the command creates the first token', async () => {
   const root = await TestCa.create()
   const [intermediate, sibling] = [await root.intermediate(), await root.intermediate('sibling')]
   const [c5, r5] = [await freeAddress(), await freeAddress()]
@@ -90,7 +90,7 @@ test('certificatesOfAnIntermediateCa_areTrustedByEitherFingerprint_andTheCommand
     await expect(connect(`coppice://${c5}`, { ca, token })).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
-test('oneOfTheThreeFlags_isRefusedByName', async () => {
+test('one of the three certificate flags alone is refused by name', async () => {
   const address = await freeAddress()
   const alone = server('config', 'c3', address, ['--peers', `c3=${address}`, '--cert', join(dir, 'c1.crt')])
   expect(await alone.runToEnd()).toMatchObject({

@@ -54,7 +54,7 @@ async function callsOf(version: number): Promise<{ calls: Calls; close(): Promis
   return { calls: db.machine(seats) as unknown as Calls, close: () => db.close() }
 }
 
-test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async () => {
+test('a TypeScript module is hosted and upgraded, but cannot change without a new version', async () => {
   write(1, 'free', 'old.free')
   await start()
   const first = await callsOf(1)
@@ -88,7 +88,7 @@ test('moduleInTypeScript_isHosted_andGetsANewVersion_butNoOtherMeaning', async (
   await second.close()
 })
 
-test('backup_holdsTheCodeOfAllVersions_andIsRestoredWithOrWithoutTheModule', async () => {
+test('a backup holds the code of all versions, and is restored with or without the module', async () => {
   const backup = join(dir, 'seats.backup')
   await dev.coppice(['backup', backup])
   // The log starts with commands of the first version.

@@ -52,7 +52,7 @@ test.skipIf(BROWSER === undefined)(
   },
 )
 
-test.skipIf(BROWSER === undefined)('page_aMemberMadeLeaderByItsButton_leads', async () => {
+test.skipIf(BROWSER === undefined)('a button of the dashboard makes a member the primary', async () => {
   const [, first] = await shown(/Healthy: (r\d) is the primary/)
   const another = page.getByRole('button', { name: /^Make primary r\d$/ }).first()
   const [, next] = /(r\d)$/.exec((await another.getAttribute('aria-label'))!)!
@@ -91,7 +91,7 @@ test.skipIf(BROWSER === undefined)(
   },
 )
 
-test.skipIf(BROWSER === undefined)('page_openedBeforeAnythingWasNoted_showsAnEmptyChart', async () => {
+test.skipIf(BROWSER === undefined)('the dashboard shows an empty chart before the first sample', async () => {
   // As text: the runner of the tests would rewrite the import.
   const message = await page.evaluate(`import('/page/chart.js').then(({ Chart }) => {
     const chart = new Chart('Calls', ' a second')
@@ -102,38 +102,41 @@ test.skipIf(BROWSER === undefined)('page_openedBeforeAnythingWasNoted_showsAnEmp
   expect(message).toContain('no data yet')
 })
 
-test.skipIf(BROWSER === undefined)('page_belowThePathOfAProxy_showsAllGroups_andNamesTheGroupOfEvents', async () => {
-  expect((await dev.coppice(['group', 'create', 'orders'])).code).toBe(0)
-  const upstream = dev.clusterJson.configServers[0]!.address
-  const outside: string[] = []
-  const proxy = createServer(({ url = '', method }, response) => {
-    if (!url.startsWith('/ops/coppice/')) return void (outside.push(url), response.writeHead(404).end())
-    const forward = request(`http://${upstream}${url.slice('/ops/coppice'.length)}`, { method }, (answer) => {
-      answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
+test.skipIf(BROWSER === undefined)(
+  'behind a proxy path, the dashboard shows all groups and names the group of each event',
+  async () => {
+    expect((await dev.coppice(['group', 'create', 'orders'])).code).toBe(0)
+    const upstream = dev.clusterJson.configServers[0]!.address
+    const outside: string[] = []
+    const proxy = createServer(({ url = '', method }, response) => {
+      if (!url.startsWith('/ops/coppice/')) return void (outside.push(url), response.writeHead(404).end())
+      const forward = request(`http://${upstream}${url.slice('/ops/coppice'.length)}`, { method }, (answer) => {
+        answer.pipe(response.writeHead(answer.statusCode!, answer.headers))
+      })
+      response.once('close', () => forward.destroy())
+      forward.on('error', () => response.destroy()).end()
     })
-    response.once('close', () => forward.destroy())
-    forward.on('error', () => response.destroy()).end()
-  })
-  await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
-  const direct = page
-  page = await browser!.newPage()
-  try {
-    await page.goto(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ops/coppice/`)
-    await shown(/main\s+r\d\s+3 of 3\s+r\d\s+healthy\s+orders\s+r\d\s+3 of 3\s+r\d\s+healthy/)
-    await page.getByRole('link', { name: 'orders' }).click()
-    await shown(/group orders of cluster/)
-    await shown(/r\d is the primary of epoch \d+ \(group orders\)/)
-    await shown(/c\d activated epoch .*\(group main\)/)
-    await shown(/No lock is held/)
-    expect(outside).toEqual([])
-  } finally {
-    await page.close()
-    page = direct
-    proxy.close().closeAllConnections()
-  }
-})
+    await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
+    const direct = page
+    page = await browser!.newPage()
+    try {
+      await page.goto(`http://127.0.0.1:${(proxy.address() as AddressInfo).port}/ops/coppice/`)
+      await shown(/main\s+r\d\s+3 of 3\s+r\d\s+healthy\s+orders\s+r\d\s+3 of 3\s+r\d\s+healthy/)
+      await page.getByRole('link', { name: 'orders' }).click()
+      await shown(/group orders of cluster/)
+      await shown(/r\d is the primary of epoch \d+ \(group orders\)/)
+      await shown(/c\d activated epoch .*\(group main\)/)
+      await shown(/No lock is held/)
+      expect(outside).toEqual([])
+    } finally {
+      await page.close()
+      page = direct
+      proxy.close().closeAllConnections()
+    }
+  },
+)
 
-test.skipIf(BROWSER === undefined)('page_itsServerGone_goesOnAtAnother', async () => {
+test.skipIf(BROWSER === undefined)('the dashboard continues at another server when its own is gone', async () => {
   const [, from] = await shown(/live from (\w+)/)
   await dev.coppice(['chaos', 'kill', from!, '--no-restart'])
   await shown(new RegExp(`live from (?!${from})\\w+`))

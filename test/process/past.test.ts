@@ -29,7 +29,7 @@ function modelAt({ written }: Writer, at: number): string[] {
   return [...found.values()].toSorted()
 }
 
-test('range_at100MomentsOfABusyRun_isWhatWasThereThen', async () => {
+test('a range at each of 100 past indexes of a busy run returns the keys of that time', async () => {
   const writer = new Writer(db, 'busy/', 12)
   await writer.more(500)
   const [, backup] = await cluster.members()
@@ -59,7 +59,7 @@ test('range_at100MomentsOfABusyRun_isWhatWasThereThen', async () => {
   }
 })
 
-test('undo_whatChangedAfterThePlan_staysAndIsNamed_watchersAreToldOfTheRest', async () => {
+test('undo keeps and names the keys that changed after its plan, and watchers see the other changes', async () => {
   // The last two are no text, and read alike.
   const keys = ['a', 'b', 'c', 'd'].map((name) => Buffer.from(`plan/${name}`))
   keys.push(Buffer.from('plan/\xfe', 'latin1'), Buffer.from('plan/\xff', 'latin1'))

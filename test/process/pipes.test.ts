@@ -40,7 +40,7 @@ function exitOf(child: ChildProcess): Promise<number | null> {
   return within('end of the command', new Promise((resolve) => child.once('exit', resolve)))
 }
 
-test('exitCode_readerHasGone_isTheSame', async () => {
+test('the exit code stays the same when the reader of the output is gone', async () => {
   const folder = mkdtempSync(join(dir, 'tree-'))
   // Together with the prefix its key is too long.
   writeFileSync(join(folder, 'x'.repeat(100)), '')
@@ -57,7 +57,7 @@ test('exitCode_readerHasGone_isTheSame', async () => {
   }
 })
 
-test('watch_nobodyReads_endsWhenItIsTold', async () => {
+test('a watch whose output is not read ends on a signal', async () => {
   const child = start(['kv', 'watch', 'full/'])
   const ended = exitOf(child)
   let written = 0
@@ -87,7 +87,7 @@ test.each([
   silent.close()
 })
 
-test('backup_nobodyReads_endsWhenItIsTold', async () => {
+test('a backup whose output is not read ends on a signal', async () => {
   for (let i = 0; i < 4; i++) await db.kv.bytes.put(`noise/${i}`, randomBytes(1_000_000))
   const child = start(['backup', '-'])
   const ended = exitOf(child)
@@ -96,7 +96,7 @@ test('backup_nobodyReads_endsWhenItIsTold', async () => {
   expect(await ended).toBe(130)
 })
 
-test.runIf(existsSync('/proc/self/syscall'))('lock_toldToEndWhileItWaitsForItsToken_ends', async () => {
+test.runIf(existsSync('/proc/self/syscall'))('lock ends on a signal while it waits for its token', async () => {
   const args = [COMMAND, '--config', config, '--token-file', '-', 'lock', 'x', '--', 'true']
   const child = spawn(process.execPath, args, { env: withoutSettings() })
   const ended = exitOf(child)

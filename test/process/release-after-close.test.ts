@@ -2,7 +2,7 @@
 import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test } from 'vitest'
 
-test.each(['after', 'during'])('release_%sClose_resolves', async (when) => {
+test.each(['after', 'during'])('a release resolves %s a close', async (when) => {
   const cluster = await startEmbedded()
   onTestFinished(() => cluster.close())
   const [db, next] = [await cluster.connect(), await cluster.connect()]

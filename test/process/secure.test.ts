@@ -42,7 +42,7 @@ async function client(url: string, token?: string): Promise<Db> {
 
 const plainUrl = (): string => `coppice://${dev.clusterJson.configServers.map(({ address }) => address).join()}`
 
-test('close_beforeTheCertificates_isRefused', async () => {
+test('enforcing authentication is refused before the servers have certificates', async () => {
   expect(await dev.coppice(['secure', '--close'])).toMatchObject({
     code: 4,
     err: expect.stringContaining('run "coppice secure" without --enforce first'),
@@ -77,7 +77,7 @@ test('securing a cluster under load fails no call, and afterwards only clients w
   await expect(connect(plainUrl(), { timeout: '10s' })).rejects.toThrow('TLS only')
 })
 
-test('secure_givenAgain_changesNothing', async () => {
+test('a second secure changes nothing', async () => {
   const { code, out } = await dev.coppice(['secure', '-o', 'json'])
   expect({ code, ...(JSON.parse(out) as object) }).toEqual({ code: 0, url: line.url, token: null, silent: [] })
   const db = await client(line.url, line.token)

@@ -56,7 +56,7 @@ class Program {
   }
 }
 
-test('shoppingList_twoTerminals_editWhileTheClusterIsAway_bothHaveEverything', async () => {
+test('two terminals that edit the list while the cluster is down end with all edits', async () => {
   const ada = new Program('terminal.mjs', ['ada'])
   const ben = new Program('terminal.mjs', ['ben'])
   ada.type('milk')
@@ -99,7 +99,7 @@ test.skipIf(BROWSER === undefined)(
 )
 
 test.skipIf(BROWSER === undefined)(
-  'notesInABrowser_twoPeopleTypeOffline_thenOneRunsAVersionWithOneMoreField',
+  'two browsers type offline, and one then runs a version with an additional field',
   async () => {
     const url = await served(ports[0]!)
     const browser = await startBrowser()
@@ -141,29 +141,32 @@ test.skipIf(BROWSER === undefined)(
   },
 )
 
-test.skipIf(BROWSER === undefined)('clientInABrowser_largeValues_andPagesThatAreNotAdmitted', async () => {
-  const [own, foreign] = [await served(ports[0]!), await served(ports[1]!)]
-  const browser = await startBrowser()
-  const connected = (timeout: string): string =>
-    `import('@coppice/vkv').then(({ connect }) => connect('coppice://${cluster}', { timeout: '${timeout}' }))`
-  try {
-    const page = await opened(browser, own)
-    const sum = `${connected('60s')}.then(async (db) => {
+test.skipIf(BROWSER === undefined)(
+  'a client in a browser handles large values, and pages of other origins are refused',
+  async () => {
+    const [own, foreign] = [await served(ports[0]!), await served(ports[1]!)]
+    const browser = await startBrowser()
+    const connected = (timeout: string): string =>
+      `import('@coppice/vkv').then(({ connect }) => connect('coppice://${cluster}', { timeout: '${timeout}' }))`
+    try {
+      const page = await opened(browser, own)
+      const sum = `${connected('60s')}.then(async (db) => {
       const large = new Uint8Array(3_000_000).map((_, i) => i % 251)
       await db.kv.bytes.put('large', large)
       const value = await db.kv.bytes.get('large')
       await db.close()
       return value.length === large.length && value.every((byte, i) => byte === large[i])
     })`
-    expect(await page.evaluate(sum)).toBe(true)
-    const stranger = await opened(browser, foreign)
-    expect(await stranger.evaluate(`${connected('2s')}.catch((error) => error.code + ': ' + error.message)`)).toContain(
-      `--allow-origin ${foreign}`,
-    )
-  } finally {
-    await browser.close()
-  }
-})
+      expect(await page.evaluate(sum)).toBe(true)
+      const stranger = await opened(browser, foreign)
+      expect(
+        await stranger.evaluate(`${connected('2s')}.catch((error) => error.code + ': ' + error.message)`),
+      ).toContain(`--allow-origin ${foreign}`)
+    } finally {
+      await browser.close()
+    }
+  },
+)
 
 const servers = new Map<number, Program>()
 

@@ -34,7 +34,7 @@ async function found(trouble: () => Promise<void>): Promise<(string | undefined)
   return [await db.kv.get('ends'), await db.kv.get('stays')]
 }
 
-test('ttl_primaryIsKilled_isOverWhenItIsOver', async () => {
+test('a ttl ends on time although the primary is killed', async () => {
   const dead = await cluster.primary()
   expect(await found(() => dead.kill())).toEqual([undefined, 'v'])
   await dead.start()

@@ -33,7 +33,7 @@ test('watches deliver every change once and in order while each member is killed
   for (const watcher of watchers) await watcher.finish(writer.written)
 })
 
-test('memberStandsStill_watchesBegunMeanwhile_areToldWhatFollows', async () => {
+test('watches that start while a member is stalled receive the later changes', async () => {
   const clients = await Promise.all(Array.from({ length: 6 }, () => cluster.connect()))
   for (const client of clients) await client.kv.put('still/known', 'v')
   // Each client asks a member at random: nearly surely some ask this one.
@@ -62,7 +62,7 @@ test('memberStandsStill_watchesBegunMeanwhile_areToldWhatFollows', async () => {
   for (const client of clients) await client.close()
 })
 
-test('disjointMembers_watchersGoOnWithoutAGap', async () => {
+test('watches continue without a gap when all members are replaced', async () => {
   const watchers = await watchersOf(cluster, 'moves/', 3)
   const writer = new Writer(db, 'moves/', 4)
   await writer.more()
@@ -98,7 +98,7 @@ test('a watch from a past index continues a page of a range without a gap', asyn
   for (const [key, value] of state) expect(value).toBe(await db.kv.get(key))
 })
 
-test('command_kvWatch_oneLineAChange_endsWith130', async () => {
+test('kv watch prints one line for each change, and exits with 130 on Ctrl-C', async () => {
   const { version } = await db.kv.put('cli/a', 'first')
   await db.kv.delete('cli/a')
   const config = cluster.addresses.join(',')

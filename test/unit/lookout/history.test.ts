@@ -12,7 +12,7 @@ function noted(seconds: number, highAt = -1): History {
   return history
 }
 
-test('history_ofThreeDays_holdsOneInBoundedMemory', () => {
+test('a history of three days keeps one day in bounded memory', () => {
   const seconds = (3 * DAY_MS) / 1_000
   const history = noted(seconds)
   const rows = history.rows(DAY_MS)
@@ -25,12 +25,12 @@ test('history_ofThreeDays_holdsOneInBoundedMemory', () => {
   expect(history.rows(15 * 60_000).length).toBe(900)
 })
 
-test('history_thinnedOut_keepsTheWorst', () => {
+test('a thinned history keeps the worst values', () => {
   const rows = noted(3_600, 1_234).rows(DAY_MS)
   expect(rows.filter(([, , worst]) => worst === 99)).toHaveLength(1)
 })
 
-test('history_clockSetBack_goesOn', () => {
+test('the history continues when the clock is set back', () => {
   const history = noted(100)
   history.add([START_MS - DAY_MS, 101, 1])
   expect(history.last).toEqual([START_MS - DAY_MS, 101, 1])

@@ -18,7 +18,7 @@ async function pastOf(servers: Record<string, number[][]>): Promise<Past> {
   return past
 }
 
-test('table_ofAllServers_addsUpToWhatTheyCounted', async () => {
+test('the table of all servers adds up their counters', async () => {
   const past = await pastOf({ r1: rowsOf(0, 61), r2: rowsOf(300, 61) })
   const grown = (now: object, before: object): number | undefined => growth(now, before, 'writes')
   const [times, writes] = past.table([grown])
@@ -26,7 +26,7 @@ test('table_ofAllServers_addsUpToWhatTheyCounted', async () => {
   expect(writes).toEqual([null, ...new Array(59).fill(2 * 10)])
 })
 
-test('now_isOfTheServersThatAnswer_alsoWhereTheCountingBeganAnew', async () => {
+test('the current values come from the servers that answer, also after a counter was reset', async () => {
   const past = await pastOf({ r1: rowsOf(0, 2) })
   const writes = (now: object, before: object): number | undefined => rate(now, before, 'writes')
   const look = (atMs: number, first: number, second: number, silence: string | null = null): void =>

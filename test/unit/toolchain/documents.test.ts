@@ -18,7 +18,7 @@ const documents = [
 ]
 const sources = under('packages', '.ts').filter((file) => file.includes('/src/'))
 
-test('featureTable_everyNamedTestIsThere', () => {
+test('every test that the table of features names exists', () => {
   const named = [...read('docs/features.md').matchAll(/\]\(\.\.\/(test\/[^)]+\.test\.ts)\)(?: `([^`]+)`)?/g)]
   expect(named.length).toBeGreaterThan(20)
   const missing = named.filter(([, file, name]) => {
@@ -55,7 +55,7 @@ function anchorsOf(document: string): string[] {
   return anchors
 }
 
-test('links_leadToFilesAndHeadings', () => {
+test('links lead to existing files and headings', () => {
   const broken = documents.flatMap((document) =>
     [...read(document).matchAll(/\]\((?!https?:)([^)#\s]*)(?:#([^)\s]+))?\)/g)]
       .filter(([, file, anchor]) => {
@@ -68,13 +68,13 @@ test('links_leadToFilesAndHeadings', () => {
   expect(broken).toEqual([])
 })
 
-test('architecture_everyNamedFileIsThere', () => {
+test('every file that ARCHITECTURE.md names exists', () => {
   const named = [...read('ARCHITECTURE.md').matchAll(/`([a-z]+\/src\/[^`]+\.ts)`/g)].map(([, file]) => file!)
   expect(named.length).toBeGreaterThan(20)
   expect(named.filter((file) => !existsSync(join(root, 'packages', file)))).toEqual([])
 })
 
-test('rules_citedByTheCode_areInTheProtocol_andTheOtherWayRound', () => {
+test('the code cites exactly the rules of the protocol', () => {
   const protocol = read('docs/protocol.md')
   const rules = [...protocol.matchAll(/^(?:- )?\*\*([A-Z]\d+)\*\*/gm)].map(([, rule]) => rule!)
   const sections = [...protocol.matchAll(/^#+ (\d(?:\.\d)?) /gm)].map(([, section]) => section!)
