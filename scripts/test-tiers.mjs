@@ -1,6 +1,6 @@
 // Assigns every test file to a tier. A new unit test runs in `npm test`, and a new process or fuzz
 // test in `npm run test:full`, unless it is listed here.
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './setup.mjs'
 
@@ -85,8 +85,18 @@ const ALONE = [
 /** Long simulator runs, which depend on no real time and have long timeouts. */
 const WHEN_IDLE = ['fuzz/seeds-', 'fuzz/recovery.', 'scenario/mutants.', 'scenario/scenarios.', 'scenario/deaths.']
 
-/** How a file is scheduled: `alone`, `whenIdle` (on the CPU time that other tests leave), or `paired` with one other. */
+/** The unit tests of pure code. Most of them take less time than loading the sources does. */
+const PURE = [...FAST, 'unit/replica-core/', 'unit/vkv/', 'unit/sim/']
+/** A test that mocks, does I/O or uses the state of its process needs a process of its own. */
+const IMPURE = /\bvi\b|\bprocess\.|globalThis|'node:|@coppice\/embedded|\/server'/
+
+/**
+ * How a file is scheduled: `alone`, `whenIdle` (on the CPU time that other tests leave), `shared` (with the modules that
+ * its worker has already loaded), or `paired` with one other.
+ */
 export function scheduleOf(file) {
+  const isPure = PURE.some((prefix) => file.startsWith(`test/${prefix}`))
+  if (isPure && !IMPURE.test(readFileSync(join(root, file), 'utf8'))) return 'shared'
   if (ALONE.some((name) => file === `test/process/${name}.test.ts`)) return 'alone'
   return WHEN_IDLE.some((prefix) => file.startsWith(`test/${prefix}`)) ? 'whenIdle' : 'paired'
 }

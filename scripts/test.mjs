@@ -58,6 +58,7 @@ try {
   await Promise.all(plan.checks.map(([what, ...command]) => check(what, command)))
   // The adapters are built before any test runs, because the build rewrites files that tests read.
   if (plan.projects.includes('suites')) await buildAdapters()
+  await runFiles('unit', 'shared')
   await runFiles('unit', 'paired')
   await runFiles('fuzz', 'paired')
   await Promise.all([runFiles('fuzz', 'whenIdle'), runClusters()])
@@ -94,7 +95,7 @@ async function runFiles(project, schedule) {
   await stage(schedule === 'paired' ? project : `${project} (${schedule})`, async () => {
     const dir = mkdtempSync(join(tmpdir(), 'coppice-test-'))
     const json = join(dir, 'report.json')
-    const flags = [...(plan.flags ?? []), ...(schedule === 'alone' ? ['--no-file-parallelism'] : [])]
+    const flags = { alone: ['--no-file-parallelism'], shared: ['--no-isolate'] }[schedule] ?? plan.flags ?? []
     const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${json}`]
     const vitest = [bin('vitest', 'vitest.mjs'), 'run', '--project', project, ...flags, ...reporters, ...files]
     const { code } = await (schedule === 'whenIdle' ? runWhenIdle(vitest) : run(vitest, 'inherit'))
