@@ -35,7 +35,10 @@ export class HostReconciler {
   /** Reconciles now, and periodically until `stop`. */
   start(): void {
     this.#look()
-      .catch((error: unknown) => this.#logOnce(`cannot check the state of the cluster: ${messageOf(error)}`))
+      .catch((error: unknown) => {
+        // The shutdown closes the admin client, which fails a pending call.
+        if (!this.#stopped) this.#logOnce(`cannot check the state of the cluster: ${messageOf(error)}`)
+      })
       .finally(() => {
         if (this.#stopped) return
         this.#timer = setTimeout(() => this.start(), this.#machine.settled ? SETTLED_MS : GROWING_MS)

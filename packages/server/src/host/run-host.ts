@@ -44,8 +44,9 @@ export async function runHost(dataDir: string, machine: Machine, options: RunOpt
   }
   // Stop the whole host if a server is fenced, which means that a restore or recovery has replaced its cluster. That
   // server would otherwise be restarted forever, and the host's other server belongs to the same replaced cluster.
-  servers.onDeath = () => {
+  servers.onDeath = (id, how) => {
     if (fenceOfHost(dataDir, machine) !== undefined) void ending.stop()
+    else if (!ending.begun) note(`${id} died (${how}) and is started again`)
   }
   const isVoter = machine.configServers.some(({ id }) => id === machine.configServer.id)
   const started = Promise.all([

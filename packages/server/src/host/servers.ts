@@ -1,5 +1,4 @@
 // The two server processes of a host: starts them, restarts them when they die, and stops them in order.
-import { note } from '../base/note.js'
 import { Child } from '../process/child.js'
 import type { Machine } from './machine-file.js'
 import { configServerArguments, replicaArguments } from './server-arguments.js'
@@ -12,8 +11,8 @@ export class MachineServers {
   readonly #commandFile: string
   #configServer: Child | undefined
   #replica: Child | undefined
-  /** Called when a server has died. */
-  onDeath: () => void = () => undefined
+  /** Called when a server has died. It is started again unless `stop` is called. */
+  onDeath: (id: string, how: string) => void = () => undefined
 
   constructor(settings: ServerSettings, commandFile: string) {
     this.#commandFile = commandFile
@@ -30,14 +29,14 @@ export class MachineServers {
       this.#commandFile,
       machine.configServer.id,
       configServerArguments(machine, this.#settings),
-      () => this.onDeath(),
+      (how) => this.onDeath(machine.configServer.id, how),
     )
     return this.#configServer.start()
   }
 
   startReplica(machine: Machine): Promise<void> {
-    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings), () =>
-      this.onDeath(),
+    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings), (how) =>
+      this.onDeath(machine.replica.id, how),
     )
     return this.#replica.start()
   }
@@ -58,7 +57,7 @@ export class MachineServers {
   }
 }
 
-function childOf(commandFile: string, id: string, args: readonly string[], onDeath: () => void): Child {
+function childOf(commandFile: string, id: string, args: readonly string[], onDeath: (how: string) => void): Child {
   return new Child({
     id,
     supervisor: { by: 'run' },
@@ -66,9 +65,7 @@ function childOf(commandFile: string, id: string, args: readonly string[], onDea
     args,
     restartMs: RESTART_MS,
     onChange: (what, detail) => {
-      if (what !== 'died') return
-      note(`${id} died (${detail}) and is started again`)
-      onDeath()
+      if (what === 'died') onDeath(detail)
     },
   })
 }
