@@ -78,6 +78,9 @@ export function paramsOfNewGroup(given: Partial<Params> = {}): Params {
   return paramsProblem(params) === undefined ? params : { ...DEFAULT_PARAMS, ...given }
 }
 
+/** @internal A quiescent replica of a process's first group sends at least this many reports per failure timeout. */
+export const IDLE_REPORTS_PER_FAIL_MS = 3
+
 /** @internal D_r: the duration of a lease by the holder's clock (L4), which is D (1−ρ)/(1+ρ). */
 export function holderLeaseMs(params: Params): number {
   return (params.leaseMs * (1 - params.drift)) / (1 + params.drift)

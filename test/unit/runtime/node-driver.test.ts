@@ -47,6 +47,7 @@ class TestCore implements DrivenCore<Input, Effect> {
   wantsApply = false
   wantsCapture = false
   resting = false
+  idle = false
   readonly inputs: string[] = []
   answer: (input: Input) => Effect[] = () => []
   step(now: number, input: Input): Effect[] {
@@ -406,5 +407,16 @@ test('a quiescent core gets no health checks, and the gap does not count as a st
     driver.onPulse()
   }
   expect(core.inputs).toContain('60000 health')
+  driver.stop()
+})
+
+test('an idle core that is woken only by its inputs gets a health check about once a second', () => {
+  const { clock, core, driver } = setUp({ health: true })
+  core.idle = true
+  for (let i = 0; i < 10; i++) {
+    driver.input({ kind: 'tick' })
+    clock.advance(300)
+  }
+  expect(core.inputs.filter((input) => input.endsWith('health'))).toEqual(['300 health', '1500 health', '2700 health'])
   driver.stop()
 })

@@ -366,6 +366,7 @@ export class Leadership {
     const chosen = this.#chosenToSend()
     for (const id of this.#electorate.audience)
       this.#host.out.send(id, { kind: 'confirm', ballot: this.ballot, round, chosen })
+    this.#pace.onRound(now, this.#host.out)
   }
 
   /**
@@ -495,6 +496,7 @@ export class Leadership {
       ballot,
       electedAt,
       processes: this.#processes,
+      pace: this.#pace,
       update: (mutate, done) => proposer.update(mutate, done),
       afterRound: (run) => {
         if (rounds.afterRound(run)) this.#beginRound() // P4: a waiting request starts a round at once

@@ -22,7 +22,7 @@ export type LinkKind = 'config-config' | 'replica-config' | 'replica-replica' | 
 // receiver's protocol core then rejects any message that was sent in the wrong direction.
 const CONTROL: Record<LinkKind, z.ZodType> = {
   'config-config': configToConfigSchema,
-  'replica-config': z.union([replicaToConfigSchema, configToReplicaSchema]),
+  'replica-config': z.discriminatedUnion('kind', [replicaToConfigSchema, configToReplicaSchema]),
   'replica-replica': replicaToReplicaControlSchema,
   'client-config': z.union([clientToConfigSchema, configToClientSchema]),
   'client-replica': z.union([clientToReplicaControlSchema, replicaToClientControlSchema]),

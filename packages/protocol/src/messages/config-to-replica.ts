@@ -104,6 +104,11 @@ const resume = z.strictObject({ kind: z.literal('resume'), group, epoch: index }
 const mayLeave = z.strictObject({ kind: z.literal('mayLeave'), group })
 /** Asks a member to probe these servers for a moment, and to report the round trips (PROTOCOL 2.8). Since protocol 9. */
 const measure = z.strictObject({ kind: z.literal('measure'), group, servers: z.array(nodeIdSchema).max(MAX_PROBED) })
+/**
+ * The idle leader's heartbeat. It answers a report to which the leader had nothing to say, and asks for the next one
+ * (PROTOCOL 2). Since protocol 9.
+ */
+const heartbeat = z.strictObject({ kind: z.literal('heartbeat'), group })
 /** @internal */
 export const configToReplicaSchema = z.discriminatedUnion('kind', [
   grant,
@@ -118,6 +123,7 @@ export const configToReplicaSchema = z.discriminatedUnion('kind', [
   resume,
   mayLeave,
   measure,
+  heartbeat,
   askAccess,
 ])
 /** @internal A message from a config server to a replica (PROTOCOL 2, 3). */

@@ -99,6 +99,11 @@ export const reportSchema = z.strictObject({
   rests: z.literal(true).optional(),
   /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
   idle: z.literal(true).optional(),
+  /**
+   * The version of an idle replica's configuration. If that version is current, the leader may answer with its next
+   * heartbeat instead of at once. Since protocol 9.
+   */
+  knownVersion: index.optional(),
   /** Writes by zone, which a primary reports periodically while affinity is on. */
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
   /** The free disk space for writes in bytes, minus the space needed for the next snapshot. */

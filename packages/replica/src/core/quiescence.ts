@@ -13,7 +13,15 @@ import type { Replication } from './writes/replication.js'
 type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'role' | 'step' | 'versions'>
 
 /** The messages that servers exchange even when there is no work to do. They do not wake a replica. */
-const IDLE_MESSAGES: ReadonlySet<string> = new Set(['grant', 'answer', 'commit', 'appendAck', 'measure', 'probe'])
+const IDLE_MESSAGES: ReadonlySet<string> = new Set([
+  'grant',
+  'answer',
+  'heartbeat',
+  'commit',
+  'appendAck',
+  'measure',
+  'probe',
+])
 
 export class Quiescence implements Task {
   readonly isActive = true

@@ -146,7 +146,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const parts = this.#parts
     switch (input.kind) {
       case 'message':
-        return onServerMessage(s, parts, input.from, input.message)
+        onServerMessage(s, parts, input.from, input.message)
+        // The idle leader's heartbeat takes the place of the reporter's timer, on whose ticks other parts rely.
+        return input.message.kind === 'heartbeat' ? this.#tick() : undefined
       case 'client':
         if (input.version < MERGES_PROTOCOL) parts.primary.onOlderClient(input.connection)
         return onClientMessage(s, parts, input.connection, input.message)
@@ -156,8 +158,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'flush':
         return s.role.leading ? parts.replication.flush() : parts.backup.flush()
       case 'tick':
-        s.scheduler.tick()
-        return s.role.reloading ? undefined : s.time.saveIfDue()
+        return this.#tick()
       case 'caller':
         s.access.callers.is(input.connection, input.caller)
         return parts.tokenRevalidator.said(input.connection, parts.upkeep.connections.has(input.connection))
@@ -184,6 +185,12 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         if (!this.wantsApply) s.due.nextSlice()
         return onHealth(s, parts, input)
     }
+  }
+
+  #tick(): void {
+    const s = this.#s
+    s.scheduler.tick()
+    if (!s.role.reloading) s.time.saveIfDue()
   }
 
   #nextSlice(): void {

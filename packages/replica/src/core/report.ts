@@ -1,6 +1,6 @@
 // Sends reports to the config service (PROTOCOL 2, 3 L1). A report serves as registration, heartbeat and lease request.
 // A replica sends its reports to the config leader, or to all config servers until the leader is known.
-import { backoffMs, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
+import { backoffMs, IDLE_REPORTS_PER_FAIL_MS, SLOWEST_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
 import { SHORT_LEASE_MS, type Lease } from './lease.js'
 import type { Replication } from './writes/replication.js'
@@ -32,8 +32,6 @@ const RESTING_MS = 300_000
  */
 const SLOWEST_FACTOR = 4
 const SLOWEST_RESTING_FACTOR = 16
-/** A quiescent replica of a process's first group sends this many reports per failure timeout. */
-const REPORTS_PER_FAIL_MS = 3
 /** A short lease is renewed this many times within its duration. */
 const RENEWALS_PER_LEASE = 3
 /** The interval between two reports is renewMs, plus or minus this fraction of it. */
@@ -100,10 +98,10 @@ export class Reporter implements Task {
     if (s.step.now < this.wakeAt) return
     if (s.role.leading) this.#reportedLeading = s.role.meta.epoch
     this.#sentAt = s.step.now
+    if (this.#unanswered >= MAX_UNANSWERED) this.#leader = ''
     const report = this.#report()
     const everyMs = this.#intervalMs * (s.role.leaving ? LEAVING_PART : this.#slowness)
     this.#at = s.step.now + this.#jittered(everyMs)
-    if (this.#unanswered >= MAX_UNANSWERED) this.#leader = ''
     this.#unanswered++
     if (this.#leader !== '') s.step.send(this.#leader, report)
     else {
@@ -119,6 +117,19 @@ export class Reporter implements Task {
     this.#s.space.ofGroup = m.noSpace
     this.#leader = from
     this.#unanswered = 0
+  }
+
+  /**
+   * Replies to the idle leader's heartbeat with a report. The replica's own timer is then only a fallback, and is set to
+   * the longest usual interval so that the next heartbeat comes first.
+   */
+  onHeartbeat(from: NodeId): void {
+    if (from !== this.#leader || !this.#s.activity.quiescent) return
+    this.#unanswered = 0
+    this.soon()
+    // The leader is not late with its answer to this report before the fallback is due.
+    this.#unanswered = 0
+    this.#at = this.#s.step.now + this.#intervalMs * (1 + JITTER)
   }
 
   onAnswer(from: NodeId, m: Answer): void {
@@ -170,7 +181,7 @@ export class Reporter implements Task {
     const { quiescent, resting } = this.#s.activity
     const { params } = this.#s.role
     if (this.#isLeaseShort) return SHORT_LEASE_MS / RENEWALS_PER_LEASE
-    return quiescent && !resting ? Math.max(params.renewMs, params.failMs / REPORTS_PER_FAIL_MS) : params.renewMs
+    return quiescent && !resting ? Math.max(params.renewMs, params.failMs / IDLE_REPORTS_PER_FAIL_MS) : params.renewMs
   }
 
   get #slowness(): number {
@@ -215,6 +226,10 @@ export class Reporter implements Task {
     const { diskMs } = this.#timing
     const trouble = this.#trouble()
     const writes = this.#writes.due()
+    const isIdle = s.activity.quiescent && !s.activity.resting
+    // A heartbeat neither names the leader nor ends a shortage of space, so these need a full answer.
+    const needsAnswer = !isIdle || this.#leader === '' || s.space.ofGroup !== undefined
+    const knownVersion = needsAnswer ? undefined : s.role.configuration?.version
     return {
       kind: 'report',
       group: meta.group,
@@ -242,7 +257,8 @@ export class Reporter implements Task {
       ...(writes === undefined ? {} : { writes }),
       ...(s.role.leaving || this.#leavesToRebuild ? { leaving: true as const } : {}),
       ...(s.activity.resting ? { rests: true as const } : {}),
-      ...(s.activity.quiescent && !s.activity.resting ? { idle: true as const } : {}),
+      ...(isIdle ? { idle: true as const } : {}),
+      ...(knownVersion === undefined ? {} : { knownVersion }),
       // The wanted number of members is sent only before the first epoch. Afterwards it is stored in the register.
       ...(wanted === undefined || meta.epoch > 0 ? {} : { wanted }),
     }

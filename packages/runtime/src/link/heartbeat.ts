@@ -1,27 +1,27 @@
-// The heartbeat timer that all links of a process share. A link measures silence in ticks of this timer (beats) instead
-// of in milliseconds. The timer does not tick while the process is stalled, so a stall does not make the process
-// consider all its peers dead.
-import { clearInterval, setInterval, type Timer } from '../time/timers.js'
+// The heartbeat timer that all links of a process share. A link measures silence by adding up the beats of this timer,
+// and a beat never counts for more than its interval. A stall thus does not make the process consider all its peers dead.
+import { clearInterval, monotonicMs, setInterval, type Timer } from '../time/timers.js'
 
-/** The interval at which links check their state. */
+/** The longest interval between two beats. */
 const BEAT_MS = 500
-/** A link is closed after this many heartbeat ticks without a received frame, which is 3 s. */
-export const DEAD_BEATS = 6
-/** The number of heartbeat ticks between two pings. */
-export const PING_BEATS = 2
+/** The shortest interval between two beats. */
+const EARLY_BEAT_MS = BEAT_MS / 2
+/** A link is closed after this many ms without a received frame. */
+export const DEAD_MS = 3_000
+/** A link sends a ping after this many ms without a sent frame. */
+export const PING_MS = 1_000
 
 export interface Beating {
-  onBeat(): void
+  onBeat(elapsedMs: number): void
 }
 
 const members = new Set<Beating>()
 let timer: Timer | undefined
+let beatAt = 0
 
 export function joinHeartbeat(member: Beating): void {
   members.add(member)
-  timer ??= setInterval(() => {
-    for (const each of members) each.onBeat()
-  }, BEAT_MS).unref()
+  if (timer === undefined) restartTimer()
 }
 
 export function leaveHeartbeat(member: Beating): void {
@@ -29,4 +29,30 @@ export function leaveHeartbeat(member: Beating): void {
   if (members.size > 0) return
   clearInterval(timer)
   timer = undefined
+}
+
+/**
+ * Brings the next beat forward if it is due soon. An idle server calls this when it is awake anyway, so that its links
+ * need no wake-up of their own, and its pings arrive while the other servers are awake too.
+ */
+export function beatEarly(): void {
+  const elapsedMs = monotonicMs() - beatAt
+  if (timer === undefined || elapsedMs < EARLY_BEAT_MS) return
+  restartTimer()
+  beat(Math.min(elapsedMs, BEAT_MS))
+}
+
+function restartTimer(): void {
+  // Node still wakes up at the time of a cleared timer, unless that timer kept the process alive.
+  timer?.ref?.()
+  clearInterval(timer)
+  beatAt = monotonicMs()
+  timer = setInterval(() => {
+    beatAt = monotonicMs()
+    beat(BEAT_MS)
+  }, BEAT_MS).unref()
+}
+
+function beat(elapsedMs: number): void {
+  for (const each of members) each.onBeat(elapsedMs)
 }

@@ -25,7 +25,7 @@ import {
 } from './close-codes.js'
 import { ClusterAgreement } from './cluster-agreement.js'
 import { FIRST_TRANSPORT_KIND, FRAME_HELLO, FRAME_PING, FRAME_REFUSED, frameOf, FRAMING } from './framing.js'
-import { DEAD_BEATS, joinHeartbeat, leaveHeartbeat, PING_BEATS } from './heartbeat.js'
+import { DEAD_MS, joinHeartbeat, leaveHeartbeat, PING_MS } from './heartbeat.js'
 import { headerLength, knowsGroups, speakerIn, type GroupAddress } from './group-frames.js'
 import {
   certificateRefusal,
@@ -111,9 +111,10 @@ export class Link {
   #hasReceived = false
   /** Bytes of all frames received, fragments of an unfinished message included. */
   receivedBytes = 0
-  #silentBeats = 0
-  #beats = 0
-  /** Whether a message was sent since the last heartbeat tick. If so, no ping is needed. */
+  /** For how long no frame has been received, and no message or ping has been sent, as of the last beat. */
+  #silentMs = 0
+  #unusedMs = 0
+  /** Whether a message was sent since the last beat. If so, no ping is needed. */
   #hasSent = false
   #failure = ''
   #isRefused = false
@@ -257,19 +258,22 @@ export class Link {
     this.#endChannel(reason, CLOSE_NORMAL)
   }
 
-  onBeat(): void {
+  onBeat(elapsedMs: number): void {
     this.#uploads?.check(monotonicMs())
-    this.#silentBeats = this.#hasReceived || this.#channel.isBehind === true ? 0 : this.#silentBeats + 1
+    this.#silentMs = this.#hasReceived || this.#channel.isBehind === true ? 0 : this.#silentMs + elapsedMs
+    this.#unusedMs = this.#hasSent ? 0 : this.#unusedMs + elapsedMs
     this.#hasReceived = false
-    this.#beats++
-    if (this.#silentBeats >= DEAD_BEATS) {
+    if (this.#silentMs >= DEAD_MS) {
       const reason = this.#state === 'open' ? 'nothing received for 3 s' : 'no handshake within 3 s'
       this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)
-    } else if (this.#state === 'open' && this.#beats % PING_BEATS === 0) {
-      const { clusterId } = this.#owner.hello()
-      if (!this.#hasSent || clusterId !== this.#announced) this.#sendPing(clusterId)
+    } else if (this.#state === 'open' && (this.#unusedMs >= PING_MS || this.#hasNewClusterId)) {
+      this.#sendPing(this.#owner.hello().clusterId)
     }
     this.#hasSent = false
+  }
+
+  get #hasNewClusterId(): boolean {
+    return this.#announced === '' && this.#owner.hello().clusterId !== ''
   }
 
   #sendHello(hello: Hello): void {
@@ -279,6 +283,7 @@ export class Link {
 
   #sendPing(clusterId: ClusterId): void {
     this.#announced = clusterId
+    this.#unusedMs = 0
     this.#queue.frame(frameOf(FRAME_PING, nodeText.encode(clusterId)))
   }
 

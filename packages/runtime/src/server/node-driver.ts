@@ -3,6 +3,7 @@
 // event loop turn, however many inputs the turn had. The driver knows nothing about the protocol.
 import { Durations, latestOf } from '@coppice/protocol'
 import type { Clock, CommonEffect, ConnectionId, Core, EventName, Millis, NodeId } from '@coppice/protocol'
+import { beatEarly } from '../link/heartbeat.js'
 import { setIdle } from '../time/housekeeping.js'
 import { joinPulse, leavePulse, PULSED_FROM_MS } from '../time/pulse.js'
 import { afterSending } from '../time/turn.js'
@@ -81,6 +82,8 @@ export interface NodeDriverOptions<I, E> {
 const HEALTH_EVERY_MS = 100
 /** An idle core is woken after this long without an input, so that a stall of the process is still noticed. */
 const IDLE_HEALTH_MS = 400
+/** An idle core that its inputs keep from being woken still has its health checked at about this interval. */
+const IDLE_CHECK_MS = 1_000
 /**
  * A health check that is more than this many ms late is assumed to have been delayed by a stall, not by ordinary work.
  */
@@ -121,6 +124,7 @@ export class NodeDriver<I, E> {
   #idle = false
   #cancelHealth: (() => void) | undefined
   #healthAt: Millis
+  #checkedAt: Millis = -Infinity
   /** The clock uncertainty that was last reported to the core; 0 for a new core. */
   #reportedDoubt: Millis = 0
   #turnEndSet = false
@@ -169,6 +173,7 @@ export class NodeDriver<I, E> {
     }
     // The core must learn of a stall or a clock jump before it processes any input that waited in the meantime.
     if (this.#options.health !== undefined && this.#hasNews()) this.#checkHealth()
+    else if (this.#idle && this.#clock.now() >= this.#checkedAt + IDLE_CHECK_MS) this.#checkHealth()
     this.#run(input)
   }
 
@@ -381,6 +386,7 @@ export class NodeDriver<I, E> {
     const now = this.#clock.now()
     this.#healthAt = Math.max(now, Math.min(wakeAt, now + IDLE_HEALTH_MS))
     if (this.#healthAt !== this.#wakeSetFor) this.#armWake(this.#healthAt)
+    beatEarly()
   }
 
   #armHealth(): void {
@@ -410,6 +416,7 @@ export class NodeDriver<I, E> {
     const now = this.#clock.now()
     const late = now - this.#healthAt
     this.loopDelays.add(Math.max(0, late))
+    this.#checkedAt = now
     this.#healthAt = now + HEALTH_EVERY_MS
     // Set the wake-up timer again, because timers do not count the time during which the host was suspended.
     if (late > STALL_MS) this.#wakeSetFor = Infinity

@@ -8,6 +8,8 @@ import * as timers from 'node:timers'
 export interface Timer {
   /** Stops the timer from keeping the process alive. */
   unref(): this
+  /** Undoes `unref`. Browsers have no such method. */
+  ref?(): this
 }
 
 type SetTimer = (run: () => void, delayMs: number) => Timer

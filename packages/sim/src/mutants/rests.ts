@@ -2,6 +2,7 @@
 import type { MutantDefinition } from './mutant.js'
 
 const GROUP = 'configsvc/dist/core/group'
+const REPORT = 'replica/dist/core/report.js'
 const LIVENESS = 'configsvc/dist/core/liveness'
 
 export const REST_MUTANTS: readonly MutantDefinition[] = [
@@ -38,12 +39,12 @@ export const REST_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 2',
     edits: [
       {
-        file: 'replica/dist/core/report.js',
-        find: 'params.failMs / REPORTS_PER_FAIL_MS',
+        file: REPORT,
+        find: 'params.failMs / IDLE_REPORTS_PER_FAIL_MS',
         replace: 'params.failMs * 2',
       },
     ],
-    scenario: 'first-group-quiesces-and-loses-its-primary',
+    scenario: 'idle-cluster-shares-one-heartbeat',
     seeds: 1,
   },
   {
@@ -51,6 +52,50 @@ export const REST_MUTANTS: readonly MutantDefinition[] = [
     rule: 'P5',
     edits: [{ file: `${LIVENESS}/idle-pace.js`, find: '/ HEARTBEATS_PER_TIMEOUT', replace: '* 2' }],
     scenario: 'first-group-quiesces-and-loses-its-primary',
+    seeds: 1,
+  },
+  {
+    name: 'a replica does not reply to the heartbeat of an idle leader',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: REPORT, find: 'from !== this.#leader || ', replace: 'true || ' }],
+    scenario: 'idle-cluster-shares-one-heartbeat',
+    seeds: 1,
+  },
+  {
+    name: 'an idle replica reports only when it gets a heartbeat',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: REPORT, find: 'now + this.#intervalMs * (1 + JITTER)', replace: 'now + Infinity' }],
+    scenario: 'idle-cluster-shares-one-heartbeat',
+    seeds: 1,
+  },
+  {
+    name: 'a heartbeat hides a new configuration',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: `${GROUP}/controller.js`, find: '!== chosen.version ||', replace: '=== undefined ||' }],
+    scenario: 'idle-cluster-gets-news',
+    seeds: 1,
+  },
+  {
+    name: 'a heartbeat hides a shortage of space',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: `${GROUP}/controller.js`, find: ' || this.#noSpace.noSpace !== undefined', replace: '' }],
+    scenario: 'idle-cluster-gets-news',
+    seeds: 1,
+  },
+  {
+    name: 'a heartbeat hides the end of a shortage of space',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: REPORT, find: ' || s.space.ofGroup !== undefined', replace: '' }],
+    scenario: 'idle-cluster-gets-news',
+    seeds: 1,
+  },
+  {
+    name: 'a replica that gets heartbeats has no ticks',
+    rule: 'PROTOCOL 2',
+    edits: [
+      { file: 'replica/dist/core/replica-node.js', find: "input.message.kind === 'heartbeat'", replace: 'false' },
+    ],
+    scenario: 'idle-backup-accepts-a-second-watch',
     seeds: 1,
   },
   {

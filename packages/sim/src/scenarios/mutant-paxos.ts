@@ -16,7 +16,7 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
     await change(s)
     await change(s)
     const heal = s.lose((_from, _to, m) => m.kind === 'propose' && m.version > newestVersion(s))
-    ask(s, s.leader)
+    toggleAffinity(s, s.leader)
     await s.sleep(20)
     replay()
     await s.sleep(100)
@@ -86,7 +86,7 @@ export const PAXOS_SCENARIOS: readonly Scenario[] = [
       const ids = others.map(({ id }) => id)
       const version = newestVersion(s) + 1
       s.cut(first.id, ids)
-      ask(s, first)
+      toggleAffinity(s, first)
       await s.until(() => first.view?.accepted(DEFAULT_GROUP)?.version === version)
       const second = await elected(s, others)
       const steppedDown = await s.until(() => first.view?.isLeader === false, 2_000)
@@ -133,7 +133,7 @@ async function elected(s: Script, candidates: readonly ConfigHost[]): Promise<Co
  * Asks a config leader to toggle the affinity mode. This creates one new version of the Paxos register and starts no
  * epoch.
  */
-function ask(s: Script, leader: ConfigHost): void {
+export function toggleAffinity(s: Script, leader: ConfigHost): void {
   const adminId = s.fresh()
   const affinity = s.c.oracle.registers.newest!.params.affinity?.mode === 'auto' ? 'off' : 'auto'
   const request: ClientToConfig = { kind: 'admin', requestId: 1, adminId, group: DEFAULT_GROUP, to: [], affinity }
@@ -142,7 +142,7 @@ function ask(s: Script, leader: ConfigHost): void {
 
 async function change(s: Script): Promise<void> {
   const before = newestVersion(s)
-  ask(s, s.leader)
+  toggleAffinity(s, s.leader)
   await s.until(() => newestVersion(s) > before)
   await s.sleep(20)
 }

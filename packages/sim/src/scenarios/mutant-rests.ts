@@ -1,15 +1,20 @@
 // Directed scenarios about an idle group that becomes quiescent, while another group proves the liveness of its servers
 // (PROTOCOL 2).
+import type { NodeId } from '@coppice/protocol'
+import { FREE_BYTES } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
+import { toggleAffinity } from './mutant-paxos.js'
 import type { Scenario } from './scenarios.js'
 
 /**
  * The most messages that a quiescent cluster may send in two seconds. For comparison, a cluster that renews its leases
  * sends more than 300.
  */
-const MAX_IDLE_MESSAGES = 90
+const MAX_IDLE_MESSAGES = 76
+/** The replies to a heartbeat are sent within this many ms. */
+const BURST_MS = 20
 
 /** Waits until all members have reported that they are quiescent. */
 async function untilAllRest(s: Script): Promise<void> {
@@ -64,6 +69,72 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     },
     { idles: true },
   ),
+  // The idle leader's heartbeat is the only timer: it answers the reports, and the replicas reply to it. A
+  // replica that gets no heartbeats must still report in time.
+  scripted(
+    'idle-cluster-shares-one-heartbeat',
+    async (s) => {
+      const { failMs } = s.c.plan.params
+      await untilAllRest(s)
+      await s.sleep(3 * failMs)
+      let roundAt = s.c.kernel.now
+      const apart: string[] = []
+      const stop = s.onMessage((_from, _to, { kind }) => {
+        if (kind === 'confirm') roundAt = s.c.kernel.now
+        else if (kind === 'answer' || (kind === 'report' && s.c.kernel.now > roundAt + BURST_MS)) apart.push(kind)
+      })
+      await s.sleep(2 * failMs)
+      stop()
+      check(apart.length === 0, 'I10', () => `an idle cluster sent ${apart.join(', ')} apart from its heartbeat`)
+
+      const restore = s.loseKinds('heartbeat')
+      await s.sleep(2 * failMs)
+      restore()
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a member that got no heartbeats was taken for dead')
+
+      await s.sleep(failMs)
+      s.crash(s.leader)
+      await s.sleep(4 * failMs)
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a new config leader took an idle member for dead')
+      s.cut(s.members[1]!.id, s.c.names)
+      check(await s.until(() => s.running(2), failMs + 200), 'I10', () => 'an idle backup is not removed in time')
+    },
+    { idles: true, healMs: 25_000 },
+  ),
+  // A heartbeat carries no news, so it must not take the place of an answer that has some.
+  scripted(
+    'idle-cluster-gets-news',
+    async (s) => {
+      const { failMs } = s.c.plan.params
+      const { registers } = s.c.oracle
+      const versions = new Map<NodeId, number | undefined>()
+      const shortages = new Map<NodeId, string | undefined>()
+      s.onMessage((_from, to, message) => {
+        if (message.kind !== 'answer') return
+        versions.set(to, message.configuration?.version)
+        shortages.set(to, message.noSpace)
+      })
+      const expectAll = async (news: string, hasNews: (id: NodeId) => boolean): Promise<void> => {
+        const isKnown = await s.until(() => s.members.every(({ id }) => hasNews(id)), failMs)
+        check(isKnown, 'I10', () => `an idle member does not learn of ${news}`)
+        await s.sleep(2 * failMs)
+      }
+      await untilAllRest(s)
+      await s.sleep(3 * failMs)
+      const { version } = registers.newest!
+      toggleAffinity(s, s.leader)
+      await expectAll('a new configuration', (id) => (versions.get(id) ?? 0) > version)
+      // The group can do without one full member, but no new epoch helps against the second.
+      s.members[2]!.freeDiskBytes = 1_000_000
+      await s.until(() => s.running(2))
+      await s.sleep(4 * failMs)
+      s.members[1]!.freeDiskBytes = 1_000_000
+      await expectAll('full disks', (id) => shortages.get(id) !== undefined)
+      s.members[1]!.freeDiskBytes = FREE_BYTES
+      await expectAll('free space', (id) => shortages.get(id) === undefined)
+    },
+    { idles: true, healMs: 25_000 },
+  ),
   // Open watches do not keep the members awake. A quiescent member still delivers the next change, and redirects its
   // watchers when it is cut off.
   scripted(
@@ -86,6 +157,23 @@ export const REST_SCENARIOS: readonly Scenario[] = [
       s.cut(s.members[2]!.id, s.c.names)
       await s.until(() => s.running(2))
       await putAndSee(8_000)
+    },
+    { idles: true, healMs: 20_000 },
+  ),
+  // A member that has had only heartbeats for a long time is not cut off, and accepts another watch.
+  scripted(
+    'idle-backup-accepts-a-second-watch',
+    async (s) => {
+      const link = s.c.newClient('watcher').dial(s.members[1]!.address)
+      const kinds: string[] = []
+      link.onMessage = ({ kind }) => kinds.push(kind)
+      for (const watchId of [1, 2]) {
+        await s.sleep(6_000)
+        link.send({ kind: 'watch', watchId, stream: 0, exact: false, topic: new Uint8Array(), from: 0, credit: 65_536 })
+      }
+      await s.sleep(100)
+      check(kinds.length >= 2 && !kinds.includes('watchEnd'), 'I10', () => `the watcher got ${kinds.join(', ')}`)
+      link.close()
     },
     { idles: true, healMs: 20_000 },
   ),

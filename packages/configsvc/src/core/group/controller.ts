@@ -34,6 +34,7 @@ import { MAX_SERVERS, RETRY_MAX_MS, RETRY_MIN_MS, UNKNOWN_STORE_LOG_MS } from '.
 import { groupIsFull } from './cures.js'
 import { Detector } from '../liveness/detector.js'
 import { hasEnded } from './ended.js'
+import type { IdlePace } from '../liveness/idle-pace.js'
 import type { Judge } from '../liveness/lateness.js'
 import { Leases } from '../liveness/leases.js'
 import { MeasuredLines } from './measured-lines.js'
@@ -72,6 +73,7 @@ export interface ControllerHost extends Judge {
   readonly holdVersion?: Release | undefined
   /** The liveness of the server processes, shared by all groups. */
   readonly processes: Processes
+  readonly pace: Pick<IdlePace, 'defer'>
   /** P4: calls `run` once a quorum has confirmed this server's leadership, in a round that began after this call. */
   afterRound(run: () => void): void
   readonly out: Outbox
@@ -307,9 +309,16 @@ export class GroupController {
     this.#affinity.onReport(now, report, chosen)
     this.#slow.compare()
     this.#maybeMeasured(report)
-    this.#leaseRequest(from, report)
+    if (!this.#deferAnswer(report)) this.#leaseRequest(from, report)
     this.#maybeBegin()
     if (report.leaving === true) this.#maybeLetGo(from.id)
+  }
+
+  /** Leaves the answer to the leader's heartbeat if it would tell the replica nothing new. Returns whether it did. */
+  #deferAnswer({ server, group, knownVersion }: Report): boolean {
+    const { now, chosen, pace } = this.#host
+    const hasNews = knownVersion !== chosen.version || this.#noSpace.noSpace !== undefined
+    return !hasNews && pace.defer(now, server.id, group, chosen.params.failMs)
   }
 
   /** Logs the rejection periodically for as long as the server retries, because an operator must intervene. */

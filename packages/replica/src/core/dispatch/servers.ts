@@ -103,6 +103,8 @@ function onConfigMessage(s: Needs, parts: Parts, from: Sender, m: ConfigToReplic
       parts.probes.onMeasure(m.servers)
       // A resting replica sends no regular reports that could carry the result.
       return s.activity.resting ? parts.reporter.soon() : undefined
+    case 'heartbeat':
+      return parts.reporter.onHeartbeat(from.id)
     case 'mayLeave':
       return parts.leaving.onMayLeave()
   }
