@@ -26,7 +26,7 @@ function setUp() {
   return { ping, answer }
 }
 
-test('ping_severalAskAgainWhenTheyAreTold_allAreToldAgain', () => {
+test('callbacks that join the next round from within a round are all called again', () => {
   const { ping, answer } = setUp()
   const reported: string[] = []
   ping.join(() => reported.push('first'))
@@ -35,7 +35,7 @@ test('ping_severalAskAgainWhenTheyAreTold_allAreToldAgain', () => {
   expect(reported).toEqual(['first', 'x', 'y', 'z'])
 })
 
-test('ping_endOfTheEpoch_endsTheNextRoundToo', () => {
+test('the end of the epoch also ends the next round', () => {
   const { ping } = setUp()
   const reported: string[] = []
   for (const name of ['running', 'next']) ping.join((outcome) => reported.push(`${name} ${outcome}`))

@@ -5,30 +5,30 @@ import { InlineSyncPolicy } from './inline-sync-policy.js'
 import { O_DSYNC } from './segment.js'
 
 /** Larger writes are slow on any disk, so they never run inline. */
-const MAX_BYTES_ON_THE_SPOT = 256 * 1024
+const MAX_INLINE_BYTES = 256 * 1024
 
 export type Written = (error: Error | null) => void
 
 export class DurableWriter {
-  readonly #trust = new InlineSyncPolicy()
+  readonly #policy = new InlineSyncPolicy()
 
   /**
    * Writes `buffers` consecutively at `at`. `written` is called once they are durable, possibly before this returns.
    */
   write(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number, written: Written): void {
-    if (bytes > MAX_BYTES_ON_THE_SPOT) return writeAside(fd, buffers, bytes, at, written)
-    if (this.#trust.onTheSpot) {
+    if (bytes > MAX_INLINE_BYTES) return writeInPool(fd, buffers, bytes, at, written)
+    if (this.#policy.isInline) {
       const begun = monotonicMs()
-      const error = writeNow(fd, buffers, bytes, at)
-      this.#trust.wroteOnTheSpot(monotonicMs() - begun)
+      const error = writeInline(fd, buffers, bytes, at)
+      this.#policy.wroteInline(monotonicMs() - begun)
       return written(error)
     }
-    this.#trust.wroteAside()
-    writeAside(fd, buffers, bytes, at, written)
+    this.#policy.wroteInPool()
+    writeInPool(fd, buffers, bytes, at, written)
   }
 }
 
-function writeNow(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number): Error | null {
+function writeInline(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number): Error | null {
   try {
     const n = writevSync(fd, buffers as Uint8Array[], at)
     if (n !== bytes) return cutShort(n, bytes)
@@ -39,7 +39,7 @@ function writeNow(fd: number, buffers: readonly Uint8Array[], bytes: number, at:
   }
 }
 
-function writeAside(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number, written: Written): void {
+function writeInPool(fd: number, buffers: readonly Uint8Array[], bytes: number, at: number, written: Written): void {
   writev(fd, buffers as Uint8Array[], at, (error, n) => {
     if (error !== null) written(error)
     else if (n !== bytes) written(cutShort(n, bytes))

@@ -12,35 +12,35 @@ const WEIGHT = 1 / 16
  * The initial and the maximum number of writes that run in the thread pool before an inline write is tried again. The
  * number doubles each time inline writes prove too slow.
  */
-const FIRST_ASIDE = 64
-const MAX_ASIDE = 4_096
+const FIRST_POOL_WRITES = 64
+const MAX_POOL_WRITES = 4_096
 /** After this many fast inline writes, earlier failures are forgotten. */
 const GOOD_AFTER = 256
 
 export class InlineSyncPolicy {
-  #aside = FIRST_ASIDE
-  #nextAside = FIRST_ASIDE
+  #poolWrites = FIRST_POOL_WRITES
+  #nextPoolWrites = FIRST_POOL_WRITES
   #meanMs = -1
   #good = 0
 
-  get onTheSpot(): boolean {
-    return this.#aside === 0
+  get isInline(): boolean {
+    return this.#poolWrites === 0
   }
 
-  /** Records an offloaded write. */
-  wroteAside(): void {
-    if (this.#aside > 0) this.#aside--
+  /** Records a write in the thread pool. */
+  wroteInPool(): void {
+    if (this.#poolWrites > 0) this.#poolWrites--
   }
 
   /** Records the duration of an inline write. */
-  wroteOnTheSpot(ms: number): void {
+  wroteInline(ms: number): void {
     this.#meanMs = this.#meanMs < 0 ? ms : this.#meanMs + (ms - this.#meanMs) * WEIGHT
     if (this.#meanMs <= SLOW_MEAN_MS && ms <= SLOW_ONCE_MS) {
-      if (++this.#good >= GOOD_AFTER) this.#nextAside = FIRST_ASIDE
+      if (++this.#good >= GOOD_AFTER) this.#nextPoolWrites = FIRST_POOL_WRITES
       return
     }
-    this.#aside = this.#nextAside
-    this.#nextAside = Math.min(this.#nextAside * 2, MAX_ASIDE)
+    this.#poolWrites = this.#nextPoolWrites
+    this.#nextPoolWrites = Math.min(this.#nextPoolWrites * 2, MAX_POOL_WRITES)
     this.#meanMs = -1
     this.#good = 0
   }
