@@ -1,5 +1,4 @@
-// The lock of a data directory between real processes: exclusive, by inode, and gone with its
-// holder however that died.
+// The lock of a data directory is exclusive between real processes, follows the inode, and ends with its holder.
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -38,7 +37,7 @@ const CONTAINER = ['unshare', '--net', '--pid', '--fork', '--kill-child']
 const hasContainers =
   process.platform === 'linux' && spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'true']).status === 0
 
-/** Another process that runs `program` and has said something. */
+/** Another process that runs `program` and has printed something. */
 async function holder(program = HOLDER, before: readonly string[] = []): Promise<ChildProcess> {
   const [command, ...args] = [...before, process.execPath, '--input-type=module', '-e', program, dir]
   const child = spawn(command!, args, { stdio: ['ignore', 'pipe', 'inherit'] })

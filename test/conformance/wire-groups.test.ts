@@ -1,5 +1,4 @@
-// Several groups on the wires of their processes: one port and one link per pair, on which each hears
-// what is said for it.
+// Several groups share one port and one link for each pair of processes, and each receives only its own messages.
 import { FRAGMENT_BYTES, GROUPS_PROTOCOL, NEWEST_PROTOCOL, type ReplicaToReplica, type Sender } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { createLogger, type HostWire, type WireMessages } from '@coppice/runtime/server'

@@ -1,6 +1,5 @@
-// Aborts and timeouts against real servers that hang, die and come back: every call ends when it is
-// told to, says what is known, and `resolve` says the rest. And a hundred thousand aborted calls
-// leave nothing behind.
+// Aborts and timeouts against real servers that hang, die and return. Every call ends when it is aborted and reports
+// its outcome, and `resolve` settles an unknown one. Aborted calls leak nothing.
 import { getEventListeners } from 'node:events'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'

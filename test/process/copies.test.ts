@@ -15,7 +15,7 @@ const dev = new Dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 
-/** Lets a process work until it has said so many lines, and kills it; answers these. */
+/** Kills a process once it has printed that many lines, and resolves with its lines. */
 function killedBehind(lines: number, url: string, dir: string): Promise<string[]> {
   return new Promise((resolve, reject) => {
     const output: string[] = []

@@ -16,7 +16,7 @@ const ROUNDS = rounds(40, 200)
 const CLERKS = 4
 const CHECK_MS = 30_000
 
-/** Park and Miller's generator: the run can be told by its seed. */
+/** Park and Miller's generator, so that the seed determines the run. */
 function randomOf(seed: number): () => number {
   let state = seed
   return () => (state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff

@@ -26,7 +26,7 @@ afterAll(async () => {
   await cluster?.stop()
 })
 
-/** A client in a process of its own; what it said, line by line. */
+/** A client in a process of its own, and the lines that it has printed. */
 class Client {
   readonly lines: string[] = []
   readonly ended: Promise<void>

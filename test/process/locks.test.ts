@@ -1,7 +1,6 @@
-// Processes that share a lock and are killed and stopped while they hold it or wait for it, on a
-// cluster that loses its primary and is reconfigured meanwhile. All that the lock and the guarded
-// key told in the order of the log is judged: fences only grow, who waits longest is next, and no
-// write of a holder whose time is over was done.
+// Processes share a lock and are killed and stopped, while the cluster loses its primary and is reconfigured. The
+// changes of the lock and of the guarded key are checked in log order: fencing tokens only grow, the longest waiter is
+// next, and no write of an expired holder is applied.
 import type { ChildProcess } from 'node:child_process'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, test } from 'vitest'

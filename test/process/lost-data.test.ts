@@ -1,5 +1,4 @@
-// A server that comes back without its data counts for nothing, the operator is told so, and all is
-// well again when the data is back.
+// A server that returns without its data counts as failed and is reported. It serves again when its data is back.
 import { renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'

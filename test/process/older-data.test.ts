@@ -1,5 +1,6 @@
-// A return to a backup of the data directories. With the replicas' directories alone the group stays stopped and says what to do; with all
-// of them, and told so, it serves the older data. Whoever knew the newer data is refused by name and never answered from the older.
+// A cluster returns to copies of its data directories. With only the replicas' directories, the group stays stopped and
+// gives the remedy. With all directories and `reset-cluster-id`, it serves the older data, and refuses the clients that
+// saw newer data.
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -17,7 +17,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-/** What was there right after entry `at`, by what the writer was told. */
+/** The keys right after entry `at`, according to the replies that the writer received. */
 function modelAt({ written }: Writer, at: number): string[] {
   const found = new Map<string, string>()
   for (const [version, change] of [...written].toSorted(([a], [b]) => a - b)) {

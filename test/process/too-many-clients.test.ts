@@ -1,5 +1,5 @@
-// Clients take neither the open files nor the memory that a server lives on: who comes too late is
-// told so by name, and may come later.
+// Clients cannot exhaust a server's files or memory. A client beyond the limit is refused with the reason, and can
+// connect later.
 import type { ClientToConfig, ConfigToClient } from '@coppice/protocol'
 import { wsDialer } from '@coppice/runtime'
 import { afterAll, beforeAll, expect, test } from 'vitest'

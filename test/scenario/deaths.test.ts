@@ -1,7 +1,6 @@
-// The table of deaths: whoever falls, at whichever arrow of whichever change, the group goes on by
-// itself and no invariant breaks. The whole table is told by `node scripts/deaths.mjs`; here every
-// victim falls at every arrow once, at a moment and in a way that differ from cell to cell, and
-// every arrow is lost and comes late once.
+// Whichever host fails at whichever message of a reconfiguration, the group recovers and no invariant breaks. `node
+// scripts/deaths.mjs` runs the whole table. Here each host fails once at each message, at a moment and in a way that
+// vary, and each message is lost once and delayed once.
 import { describe, expect, test } from 'vitest'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { DEATHS, DISTURBANCES, runSeed } from '@coppice/sim'

@@ -21,7 +21,7 @@ export class CacheLoad {
     this.#addresses = addresses
   }
 
-  /** `lease` in ms, or `naive`: one that keeps values for a while and is told nothing. */
+  /** `lease` in ms, or `naive`: one that keeps values for a while and receives no invalidations. */
   add(name: string, lease: number | 'naive'): ClientProcess {
     const client = new ClientProcess('./cache-client.mjs', [this.#addresses.join(','), name, String(lease)], (line) =>
       this.#hear(line),

@@ -1,4 +1,4 @@
-// A client in a process of its own, told by the lines that it says.
+// Runs a client in its own process, and follows the lines that it prints.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -16,7 +16,7 @@ export function monotonicUs(): number {
   return Number(process.hrtime.bigint() / 1_000n)
 }
 
-/** A client in a process of its own, told by its lines. It ends when its stdin does. */
+/** A client in a process of its own, and the lines that it prints. It ends when its stdin does. */
 export class ClientProcess {
   readonly #child: ChildProcess
   readonly #ended: Promise<number | null>

@@ -1,6 +1,5 @@
-// Processes that share a lock, and the judge of all that the lock and the guarded key told in the
-// order of the log: fences only grow, who waits longest is next, and no write of a holder whose
-// time is over was done.
+// Processes that share a lock, and a check of the changes of the lock and of the guarded key in log order: fencing
+// tokens only grow, the longest waiter is next, and no write of an expired holder is applied.
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -20,7 +19,7 @@ export function killLockClients(): void {
   for (const client of clients) client.kill('SIGKILL')
 }
 
-/** A process that uses the lock; `said` are the words of all its lines. */
+/** A process that uses the lock; `lines` has the first word of each line that it prints. */
 export class LockClient {
   /** The first word of each line, and all of the last one. */
   readonly lines: string[] = []

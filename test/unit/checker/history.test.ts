@@ -1,5 +1,4 @@
-// The text form of histories: what every line means, and what is said about a line that means
-// nothing.
+// The text form of histories: the meaning of each line, and the errors for invalid lines.
 import { describe, expect, test } from 'vitest'
 import { checkHistory, HistoryError, operationsOf, parseHistory } from '../../../packages/sim/src/checker/index.js'
 import { canonical, parseJson } from '../../../packages/sim/src/checker/json.js'

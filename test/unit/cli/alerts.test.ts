@@ -82,14 +82,14 @@ const REPLICA: Figures = {
   },
 }
 
-test('rules_waitAsLongAsThisClusterNeeds', () => {
+test('alert rules wait as long as the timeouts of the cluster require', () => {
   const patience = (state: ConfigState): string => alertRules(state)[0]!.for
   expect(patience(stateWith())).toBe('30s')
   expect(patience(stateWith({ failMs: 20_000 }))).toBe('60s')
   expect(patience(stateWith({}, 40_000))).toBe('120s')
 })
 
-test('rulesAndDashboard_askForMetricsThatServersHave', () => {
+test('the rules and the Grafana dashboard use only metrics that servers expose', () => {
   const metrics = [...metricsOf(CONFIG), ...metricsOf(REPLICA)]
   const names = new Set(metrics.flatMap(({ name, type }) => (type === 'histogram' ? [`${name}_bucket`] : [name])))
   const asked = JSON.stringify([rulesFile(alertRules(stateWith())), dashboard()]).match(/\b(coppice|process)_\w+/g)!
@@ -98,7 +98,7 @@ test('rulesAndDashboard_askForMetricsThatServersHave', () => {
   for (const name of new Set(asked)) expect([...names, 'coppice_fsync_seconds']).toContain(name)
 })
 
-test('yaml_quotesWhatIsText', () => {
+test('text is quoted in YAML', () => {
   const text = rulesYaml(alertRules(stateWith()))
   expect(text).toContain(
     '      - alert: CoppiceNoPrimary\n        expr: "max by (cluster, group) (coppice_has_primary)',
@@ -106,11 +106,11 @@ test('yaml_quotesWhatIsText', () => {
   expect(text).toContain('{state=\\"silent\\"}')
 })
 
-test('rules_nameNoClusterOrGroup_soTheySurviveARestore', () => {
+test('the rules name no cluster or group, so they survive a restore', () => {
   expect(rulesYaml(alertRules(stateWith()))).not.toMatch(/abc|main/)
 })
 
-test('releasedAlertNames_stillExist', () => {
+test('the alert names of earlier releases still exist', () => {
   const rules = alertRules(stateWith())
   const released =
     'NoPrimary NoConfigLeader MemberMissing ManyFailovers MemberLags FillsUp NoSpace CertificateEnds BackupOld'
@@ -119,7 +119,7 @@ test('releasedAlertNames_stillExist', () => {
   )
 })
 
-test('fillsUp_isNotToldOfTheFirstHoursOfAProcess', () => {
+test('the alert for a filling disk ignores the first hours of a process', () => {
   // It takes its memory at once, which a line through these hours would carry on for days.
   const { expr } = alertRules(stateWith()).find(({ alert }) => alert === 'CoppiceFillingUp')!
   expect(expr).toContain('[6h], 259200)) < 1 and on (cluster, server) time() - process_start_time_seconds')

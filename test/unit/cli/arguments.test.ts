@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { checkArguments } from '../../../packages/cli/src/base/arguments.js'
 
-test('checkArguments_bytesThatAreNoText_refusedByName', () => {
+test('an argument that is not valid text is refused by name', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-arguments-'))
   try {
     const file = join(dir, 'cmdline')

@@ -7,10 +7,10 @@ const adminWith = (...leaders: string[]) => ({
   getGroup: async () => ({ leader: leaders.shift() ?? '', state: { configServers: [C2] } }) as unknown as GroupView,
 })
 
-test('nextLeader_duringAnElection_waits', async () => {
+test('nextLeader waits for the end of an election', async () => {
   expect(await nextLeader(adminWith('', '', 'c2'), 60_000)).toEqual(C2)
 })
 
-test('nextLeader_withoutAQuorum_fails', async () => {
+test('nextLeader fails without a quorum', async () => {
   await expect(nextLeader(adminWith(), 50)).rejects.toThrow('the config service has no leader')
 })

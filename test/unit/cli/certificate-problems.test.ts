@@ -5,7 +5,7 @@ import { endingSoon, replacementOf } from '../../../packages/cli/src/security/ce
 const DAY_MS = 86_400_000
 const of = (cas: Record<string, string[]>) => Object.entries(cas).map(([id, each]) => ({ id, cas: each, endsMs: 0 }))
 
-test('certificateThatEndsSoon_isNamed', () => {
+test('a certificate that expires soon is named', () => {
   const seen = [
     { id: 'r1', cas: [], endsMs: 6 * DAY_MS },
     { id: 'r2', cas: [], endsMs: 8 * DAY_MS },
@@ -15,7 +15,7 @@ test('certificateThatEndsSoon_isNamed', () => {
   ])
 })
 
-test('replacementOfTheCa_tellsHowFarItIs', () => {
+test('the progress of a CA rotation is reported', () => {
   expect(replacementOf(of({ c1: ['a'], r1: ['a'] }))).toEqual([])
   expect(replacementOf(of({ c1: ['a', 'b'], r1: ['a'] }))).toEqual([
     expect.objectContaining({

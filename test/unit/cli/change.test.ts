@@ -1,4 +1,4 @@
-// Which members a change leaves, and what is said about it beforehand.
+// The members that result from a change, and its preview.
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import { describe, expect, test } from 'vitest'
@@ -73,13 +73,13 @@ describe('membersAfter', () => {
     expect(message).toContain(words)
   })
 
-  test('remove_belowMinReplicas_isRefused_andSaysHowToDoItAllTheSame', () => {
+  test('a removal below minReplicas is refused, and the error says how to force it', () => {
     const { message } = refusal(() => membersAfter(state(undefined, 3), { kind: 'remove', ids: ['r2'] }))
     expect(message).toContain('minReplicas is 3')
     expect(message).toContain('coppice reconfigure --to r1,r3')
   })
 
-  test('toleratedFailures_byMajorityOfWanted', () => {
+  test('the tolerated failures follow from a majority of the wanted members', () => {
     expect([1, 2, 3, 4, 5].map((n) => toleratedFailures(state(), n))).toEqual([0, 0, 1, 1, 2])
     expect(toleratedFailures(state(undefined, 1), 3)).toBe(2)
   })
@@ -88,14 +88,14 @@ describe('membersAfter', () => {
 describe('previewOf', () => {
   const members = [says('r1', 1_001), says('r2', 1_001), says('r3', 1_001)]
 
-  test('joining_learnsInProportionToWhatItLacks', () => {
+  test('a joining replica catches up in proportion to what it lacks', () => {
     const p = previewOf(state(), ['r1', 'r2', 'r3', 'r4'], new Map([...members, says('r4', 901)]))
     expect(p.joining).toEqual([{ id: 'r4', answers: true, how: 'delta', bytes: MiB }])
     expect(p).toMatchObject({ minReplicas: 3, toleratedFailures: 1, problem: null, leaving: [] })
     expect(p.undo).toBe('coppice reconfigure --to r1,r2,r3')
   })
 
-  test('joining_whoseEntriesAreGone_getsTheState', () => {
+  test('a joining replica whose entries are gone gets a state transfer', () => {
     const cut = members.map(([id]) => says(id, 1_001, { base: 500 }))
     const p = previewOf(state(), ['r1', 'r2', 'r4'], new Map([...cut, says('r4', 1)]))
     expect(p.joining).toEqual([{ id: 'r4', answers: true, how: 'full', bytes: 100 * MiB }])
@@ -103,12 +103,12 @@ describe('previewOf', () => {
     expect(previewText(p)).toContain('leaves   r3: stays registered, as a spare')
   })
 
-  test('joining_thatHasEverything', () => {
+  test('a joining replica that is up to date needs no transfer', () => {
     const p = previewOf(state(), ['r1', 'r2', 'r4'], new Map([...members, says('r4', 1_001)]))
     expect(previewText(p)).toContain('joins    r4: is already up to date')
   })
 
-  test('spareThatDoesNotAnswer_isAProblem', () => {
+  test('a spare that does not answer is a problem', () => {
     const p = previewOf(
       state(),
       ['r1', 'r2', 'r4'],
@@ -118,7 +118,7 @@ describe('previewOf', () => {
     expect(p.joining[0]).toMatchObject({ answers: false })
   })
 
-  test('deadMemberThatLeaves_isNone', () => {
+  test('a dead member that is removed is no problem', () => {
     const p = previewOf(state(), ['r1', 'r3'], new Map([members[0]!, members[2]!, ['r2', { silence: 'gone' }]]))
     expect(p.problem).toBeNull()
     expect(previewText(p)).toContain('2 members, which tolerate no failure (minReplicas is 2)')

@@ -55,7 +55,7 @@ const isInstalled = (shell: Shell): boolean => spawnSync(shell, ['--version']).e
 for (const shell of SHELLS) {
   const offered = offeredBy[shell]
   describe.skipIf(!isInstalled(shell))(`${shell} (skipped where it is not installed)`, () => {
-    test('verbs_andVerbsBelowThem', () => {
+    test('commands and subcommands are completed', () => {
       const verbs = ['dev', 'kv', 'txn', 'lock', 'status', 'completion']
       expect(offered('coppice', '')).toEqual(expect.arrayContaining(verbs))
       expect(offered('coppice', 'k')).toEqual(['kv'])
@@ -78,7 +78,7 @@ for (const shell of SHELLS) {
       expect(offered('coppice', 'kv', 'get', '--re')).toEqual([])
     })
 
-    test('valuesOfOptions_choicesFilesOrNothing', () => {
+    test('the value of an option is completed with choices, files or nothing', () => {
       expect([...offered('coppice', '-o', '')].sort()).toEqual(['json', 'table'])
       expect(offered('coppice', 'kv', 'ls', '--limit', '')).toEqual([])
       const files = offered('coppice', 'kv', 'put', 'key', '--file', 'packag')
@@ -96,7 +96,7 @@ for (const shell of SHELLS) {
   })
 }
 
-test.runIf(isInstalled('bash'))('bash_nameOfAFileWithASpace_isOneOffer', () => {
+test.runIf(isInstalled('bash'))('bash offers a file name with a space as one word', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-completion-'))
   try {
     writeFileSync(join(dir, 'two words'), '')
@@ -106,7 +106,7 @@ test.runIf(isInstalled('bash'))('bash_nameOfAFileWithASpace_isOneOffer', () => {
   }
 })
 
-test.runIf(isInstalled('bash'))('bash_idsOfTheClusterThatIsMeant', () => {
+test.runIf(isInstalled('bash'))('bash offers the server ids of the selected cluster', () => {
   const cluster = `coppice() { [[ "$*" == "ids servers --data here" ]] && printf '%s\\n' r1 r2 c1; }`
   const ask = (...words: string[]): string[] =>
     ran('bash', [
@@ -118,14 +118,14 @@ test.runIf(isInstalled('bash'))('bash_idsOfTheClusterThatIsMeant', () => {
   expect(ask('coppice', 'handover', 'r')).toEqual([])
 })
 
-test('everyVerb_isInEveryShellsScript', () => {
+test('every command is in the script of every shell', () => {
   for (const shell of SHELLS) {
     const script = completionScript(shell, completions)
     for (const { commands } of completions.places) for (const { word } of commands) expect(script).toContain(word)
   }
 })
 
-test('zsh_noNameThatIsSpecialThere', () => {
+test('the zsh script uses no name that is special in zsh', () => {
   // `path` is tied to PATH, `words` belongs to completion itself.
   expect(bash).not.toMatch(/\b(path|words|status|argv)=/)
 })

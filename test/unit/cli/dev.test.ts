@@ -1,4 +1,4 @@
-// What a dev cluster is made of, and how its processes are told apart from others.
+// The layout of a dev cluster, and how its processes are identified.
 import { spawn } from 'node:child_process'
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
@@ -17,7 +17,7 @@ import { restartByDev } from '../../../packages/cli/src/restart/restart-methods.
 
 const OPTIONS = { configServers: 3, replicas: 3, spares: 1, port: 7100, group: 'main' }
 
-test('newLayout_portsFollowTheGivenOne', async () => {
+test('the ports of a new layout follow the given one', async () => {
   const { configServers, replicas, wanted } = await newLayout(OPTIONS)
   expect(configServers.map(({ id, address }) => `${id} ${address}`)).toEqual([
     'c1 127.0.0.1:7101',
@@ -28,13 +28,13 @@ test('newLayout_portsFollowTheGivenOne', async () => {
   expect(wanted).toBe(3)
 })
 
-test('newLayout_freePorts_allDifferent', async () => {
+test('the free ports of a new layout are distinct', async () => {
   const { configServers, replicas } = await newLayout({ ...OPTIONS, port: 0 })
   const addresses = [...configServers, ...replicas].map(({ address }) => address)
   expect(new Set(addresses).size).toBe(7)
 })
 
-test('newLayout_zones_areGivenInTurn_andKeptByASecondStart', async () => {
+test('zones are assigned in turn, and a second start keeps them', async () => {
   const zones = ['east', 'west']
   const layout = await newLayout({ ...OPTIONS, port: 0, zones })
   const turn = layout.replicas.map((_, i) => zones[i % 2])
@@ -45,15 +45,15 @@ test('newLayout_zones_areGivenInTurn_andKeptByASecondStart', async () => {
   expect(layoutConflict(layout, { zones: ['east'] })).toBe('its replica r2 has zone west')
 })
 
-test('newLayout_twoConfigServers_refused', async () => {
+test('two config servers are refused', async () => {
   await expect(newLayout({ ...OPTIONS, configServers: 2 })).rejects.toThrow('1, 3 or 5')
 })
 
-test('newLayout_portTooHigh_refused', async () => {
+test('a port that is too high is refused', async () => {
   await expect(newLayout({ ...OPTIONS, port: 65_530 })).rejects.toThrow('--port')
 })
 
-test('refuseTakenPorts_onePortIsAnothers_named', async () => {
+test('a port that another process uses is named', async () => {
   const layout = await newLayout({ ...OPTIONS, port: 0 })
   await refuseTakenPorts(layout)
   const server = createServer()
@@ -65,7 +65,7 @@ test('refuseTakenPorts_onePortIsAnothers_named', async () => {
   server.close()
 })
 
-test('layoutConflict_namesWhatTheClusterHas', async () => {
+test('a conflicting layout is refused with the layout of the cluster', async () => {
   const layout = await newLayout(OPTIONS)
   expect(layoutConflict(layout, {})).toBeUndefined()
   expect(layoutConflict(layout, { replicas: 3, spares: 1, configServers: 3 })).toBeUndefined()
@@ -75,7 +75,7 @@ test('layoutConflict_namesWhatTheClusterHas', async () => {
   expect(layoutConflict(layout, { port: 7200 })).toContain('port 7101')
 })
 
-test('clusterFile_roundTrip_andDamageIsNamed', async () => {
+test('the cluster file round-trips, and a corrupt one is named', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-cluster-'))
   expect(readClusterFile(dir)).toBeUndefined()
   const layout = await newLayout(OPTIONS)
@@ -85,7 +85,7 @@ test('clusterFile_roundTrip_andDamageIsNamed', async () => {
   expect(() => readClusterFile(dir)).toThrow(/cluster\.json is damaged/)
 })
 
-test('processes_ownPidWithAnotherStartTime_isNotIt', async () => {
+test('a process with the same pid and another start time is a different process', async () => {
   const child = spawn(process.execPath, ['-e', 'process.stdin.resume()'], { stdio: ['pipe', 'ignore', 'ignore'] })
   const pid = child.pid!
   const startTime = startTimeOf(pid)!
@@ -99,7 +99,7 @@ test('processes_ownPidWithAnotherStartTime_isNotIt', async () => {
   expect(isRunning({ pid, startTime })).toBe(false)
 })
 
-test('restartByDev_addressInTheEnvironment_isThatOfTheDirectoryOrAnother', async () => {
+test('a restart through dev checks that the address in the environment belongs to its directory', async () => {
   const data = mkdtempSync(join(tmpdir(), 'coppice-restart-'))
   const restart = (url: string) => restartByDev(settingsOf({ data }, { COPPICE_URL: url }, data))
   expect(() => restart('coppice://127.0.0.1:7101')).toThrow(`there is no "coppice dev" cluster in ${data}`)
@@ -113,11 +113,11 @@ test('restartByDev_addressInTheEnvironment_isThatOfTheDirectoryOrAnother', async
   )
 })
 
-test('helpOfEveryVerb_hasTheOptionsThatAllShare', () => {
+test('the help of every command lists the global options', () => {
   for (const verb of buildProgram().commands) expect(verb.helpInformation(), verb.name()).toMatch(/--data <dir>/)
 })
 
-test('child_thatCannotStart_isToldWithItsReason', async () => {
+test('a child that cannot start is reported with its reason', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-child-'))
   const reported: string[] = []
   const child = new Child({

@@ -10,7 +10,7 @@ function epoch(more: Partial<EpochSummary>): EpochSummary {
   return { epoch: 1, members: ['r1'], start: 1, cause: 'operator', detail: '', catchUp: [], ...pauses, ...more }
 }
 
-test('epochsTable_saysHowEachCaughtUp_andWhatItCost', () => {
+test('the table of epochs shows how each member caught up, and what that cost', () => {
   const catchUp = [
     { id: 'r1', how: 'none', bytes: 0, ms: 0, learnedBytes: 0 },
     { id: 'r2', how: 'delta', bytes: 2_048, ms: 12.4, learnedBytes: 0 },
@@ -24,6 +24,6 @@ test('epochsTable_saysHowEachCaughtUp_andWhatItCost', () => {
   expect(text).toMatch(/ 42 ms +3 ms +operator$/m)
 })
 
-test('epochsTable_whatIsNotKnown_isNotGuessed', () => {
+test('the table of epochs does not guess unknown values', () => {
   expect(epochsTable([epoch({ writePauseMs: null, readPauseMs: null })])).toMatch(/ \? +\? +operator$/m)
 })

@@ -3,7 +3,7 @@ import { CoppiceError } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { ExitError, EXIT, exitCodeOf, failureJson } from '../../../packages/server/src/base/exit.js'
 
-test('failureJson_ofTheSdk_saysCodeOutcomeAndRequest', () => {
+test('the JSON of a client error has its code, outcome and request', () => {
   const error = new CoppiceError('no answer within 1 s', {
     code: 'TIMEOUT',
     outcome: 'unknown',
@@ -24,13 +24,13 @@ test('failureJson_ofTheSdk_saysCodeOutcomeAndRequest', () => {
   })
 })
 
-test('failureJson_ofTheCommand_saysMessageAndExitCode', () => {
+test('the JSON of a command error has its message and exit code', () => {
   const error = new ExitError(EXIT.notFound, 'no such key')
   expect(exitCodeOf(error)).toBe(EXIT.notFound)
   expect(JSON.parse(failureJson(error))).toEqual({ error: { message: 'no such key', exitCode: EXIT.notFound } })
 })
 
-test('failureJson_repeatsNoSecret', () => {
+test('the JSON of an error repeats no secret', () => {
   const secret = `cop_${'x'.repeat(43)}`
   for (const message of [`unknown command '${secret}'`, `coppice://me:pass/word@host:1 is wrong`])
     expect(failureJson(new ExitError(EXIT.usage, message))).not.toMatch(/x{9}|word/)

@@ -12,7 +12,7 @@ for (const file of ['machines/seats.ts', 'other.ts']) writeFileSync(join(dir, fi
 symlinkSync(join(dir, 'other.ts'), join(machines, 'link.ts'))
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
-test('fileBelowTheDirectory_isTaken_byEitherName', () => {
+test('a file below the machines directory is accepted by either name', () => {
   const file = join(machines, 'seats.ts')
   expect([fileIn(machines, 'seats.ts', 'r1'), fileIn(machines, file, 'r1')]).toEqual([file, file])
 })
@@ -28,6 +28,6 @@ test.each([
   expect(() => fileIn(machines, file, 'r1')).toThrow(why)
 })
 
-test('serverWithoutADirectory_takesNone', () => {
+test('a server without a machines directory accepts no file', () => {
   expect(() => fileIn(undefined, 'seats.ts', 'r1')).toThrow('start it with --machines DIR')
 })

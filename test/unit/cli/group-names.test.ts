@@ -10,7 +10,7 @@ const here = new Map([
 ])
 const endedOf = (count: number) => Array.from({ length: count }, (_, n) => `old${n}`)
 
-test('nameOfAnotherGroup_alsoOfOneThatHasEnded_isRefused', () => {
+test('the name of an existing or a removed group is refused', () => {
   expect(nameProblem('bills', { here, ended: ['seats'] })).toBeUndefined()
   expect(nameProblem('orders', { here, ended: ['seats'] })).toContain('group orders already exists')
   expect(nameProblem('seats', { here, ended: ['seats'] })).toContain(
@@ -18,7 +18,7 @@ test('nameOfAnotherGroup_alsoOfOneThatHasEnded_isRefused', () => {
   )
 })
 
-test('groupsThatHaveEnded_countAmongThoseThatAClusterCanHave', () => {
+test('removed groups count towards the limit of a cluster', () => {
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 3) })).toBeUndefined()
   expect(nameProblem('bills', { here, ended: endedOf(MAX_GROUPS - 2) })).toBe(
     'a cluster has at most 1024 groups over its lifetime, and 1022 of them were removed; use an existing group, or create another cluster',

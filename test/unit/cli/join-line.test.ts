@@ -16,7 +16,7 @@ function pasted(text: string) {
   return joinLineFrom(file)
 }
 
-test('joinLine_asPrinted_isTakenApart', async () => {
+test('a printed join line is parsed', async () => {
   expect(await pasted(`${URL}#join-secret\n`)).toEqual({
     configServers: ['10.0.0.1:7101'],
     ca: [`sha256:${'ab'.repeat(32)}`],
@@ -24,7 +24,7 @@ test('joinLine_asPrinted_isTakenApart', async () => {
   })
 })
 
-test('joinLine_anotherLineThatInitPrinted_isRefusedAndTheRightOneDescribed', async () => {
+test('another line of init is refused, and the error describes the right one', async () => {
   const described = 'begins with coppice:// and ends with #join-…'
   const refused = { exitCode: 2, message: expect.stringContaining(described) }
   for (const text of [`COPPICE_URL='${URL}' COPPICE_TOKEN='cop_secret'`, URL, 'coppice://10.0.0.1:7101#join-secret'])

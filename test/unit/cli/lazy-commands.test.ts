@@ -4,7 +4,7 @@ import { COMMAND_LOADERS, commandNameIn } from '../../../packages/cli/src/lazy-c
 import { buildProgram } from '../../../packages/cli/src/program.js'
 import { rootCommand } from '../../../packages/cli/src/root-command.js'
 
-test('everyCommand_hasALoader_thatAddsTheSameCommand', async () => {
+test('every command has a loader that adds the same command', async () => {
   for (const command of buildProgram().commands.filter((each) => each.name() !== 'completion')) {
     const load = COMMAND_LOADERS.get(command.name())
     expect(load, `${command.name()} is missing in lazy-commands.ts`).toBeDefined()
@@ -22,6 +22,6 @@ test.each([
   [['--help', 'kv'], undefined],
   [['-ojson', 'kv'], undefined],
   [['--data'], undefined],
-])('commandNameIn_%j', (args, name) => {
+])('the command is found in %j', (args, name) => {
   expect(commandNameIn(args, rootCommand())).toBe(name)
 })

@@ -38,13 +38,13 @@ const state = (configServers: string[], members: string[], replicas: string[], c
   ...changes,
 })
 
-test('growth_twoMachines_waitForTheThird', () => {
+test('two hosts wait for a third', () => {
   const two = state(['c1'], ['r1'], ['r1', 'r2'])
   expect(needsConfigServer(machine(2), two)).toBe(false)
   expect(nextStep(machine(2), two, ['r1', 'r2'])).toBeUndefined()
 })
 
-test('growth_thirdMachineIsThere_configServersThenMembers', () => {
+test('a third host adds the config servers and then the members', () => {
   const three = state(['c1'], ['r1'], ['r1', 'r2', 'r3'])
   expect(nextStep(machine(2), three, ['r1', 'r2', 'r3'])).toMatchObject({ do: 'addConfigServer' })
   const voting = state(['c1', 'c2'], ['r1'], ['r1', 'r2', 'r3'])
@@ -52,7 +52,7 @@ test('growth_thirdMachineIsThere_configServersThenMembers', () => {
   expect(nextStep(machine(2), voting, ['r1', 'r2'])).toBeUndefined()
 })
 
-test('growth_machinesThatSeeTheSame_askByOneName_andAgainAfterAFailure', () => {
+test('hosts with the same view use one request id, and a new one after a failure', () => {
   const three = state(['c1'], ['r1'], ['r1', 'r2', 'r3'])
   const first = nextStep(machine(2), three, [])!
   expect(nextStep(machine(3), three, [])).toEqual(first)
@@ -60,32 +60,32 @@ test('growth_machinesThatSeeTheSame_askByOneName_andAgainAfterAFailure', () => {
   expect(nextStep(machine(3), { ...three, adminResults }, [])!.adminId).not.toBe(first.adminId)
 })
 
-test('growth_threeOfBoth_laterMachinesStandBy', () => {
+test('later hosts stand by once there are three config servers and three members', () => {
   const whole = state(['c1', 'c2', 'c3'], ['r1', 'r2', 'r3'], ['r1', 'r2', 'r3', 'r4'])
   expect(needsConfigServer(machine(3), whole)).toBe(true)
   expect(needsConfigServer(machine(4), whole)).toBe(false)
   expect(nextStep(machine(4), whole, ['r1', 'r2', 'r3', 'r4'])).toBeUndefined()
 })
 
-test('growth_aConfigServerWasRemoved_oneInReserveTakesThePlace_notTheOldOne', () => {
+test('a standby replaces a removed config server, and the removed one does not return', () => {
   const left = state(['c1', 'c3'], ['r1', 'r2', 'r3'], ['r1', 'r2', 'r3', 'r4'], { formerConfigServers: ['c2'] })
   expect(needsConfigServer(machine(2), left)).toBe(false)
   expect(nextStep(machine(4, { settled: true }), left, [])).toMatchObject({ do: 'addConfigServer' })
 })
 
-test('growth_operatorMadeTheGroupSmaller_itStaysSo', () => {
+test('a group that an operator has shrunk stays small', () => {
   const smaller = state(['c1', 'c2', 'c3'], ['r1'], ['r1', 'r2', 'r3'])
   expect(nextStep(machine(2, { settled: true }), smaller, ['r1', 'r2', 'r3'])).toBeUndefined()
 })
 
-test('growth_theOldestFailureIsForgotten_theNextNameIsNew', () => {
+test('the next request id is new when the oldest failure has been forgotten', () => {
   const alone = state(['c1'], ['r1'], ['r1', 'r2', 'r3'])
   const failed = (n: number) => ({ requestId: `grow-members-${alone.epoch}-${n}`, ok: false, message: '', epoch: 1 })
   const step = nextStep(machine(1), { ...alone, adminResults: [failed(1), failed(2)] }, ['r1', 'r2', 'r3'])
   expect(step).toMatchObject({ do: 'addMembers', adminId: failed(3).requestId })
 })
 
-test('arguments_firstMachineFormsACluster_othersJoin', () => {
+test('the first host forms a cluster, and the others join it', () => {
   const settings = { dataDir: '/data', logLevel: 'info' }
   expect(configServerArguments(machine(1), settings).join(' ')).toBe(
     'server configsvc --id c1 --listen 10.0.0.1:7101 --advertise 10.0.0.1:7101 --data /data/c1 --log-level info --peers c1=10.0.0.1:7101 --wanted 1',
@@ -96,7 +96,7 @@ test('arguments_firstMachineFormsACluster_othersJoin', () => {
   )
 })
 
-test('place_oneHost_twoPorts', () => {
+test('one host uses two ports', () => {
   expect(placeOption('10.0.0.1')).toEqual({ configServer: '10.0.0.1:7101', replica: '10.0.0.1:7111' })
   expect(placeOption('db.example:7200')).toEqual({ configServer: 'db.example:7200', replica: 'db.example:7210' })
   expect(placeOption('fd00::1')).toEqual({ configServer: '[fd00::1]:7101', replica: '[fd00::1]:7111' })
@@ -104,7 +104,7 @@ test('place_oneHost_twoPorts', () => {
   expect(() => placeOption('10.0.0.1/8')).toThrow('neither HOST nor HOST:PORT')
 })
 
-test('movedTo_anotherAddress_namesAndPlaceStay', () => {
+test('a host that moves to another address keeps its names', () => {
   const moved = movedTo(placeOption('10.9.9.9'), machine(1, { settled: true }))
   expect(moved).toEqual({
     ...machine(1, { settled: true }),
@@ -114,7 +114,7 @@ test('movedTo_anotherAddress_namesAndPlaceStay', () => {
   })
 })
 
-test('machineFile_keepsWhatItWasTold_damagedIsNamed', () => {
+test('machine.json keeps its settings, and a corrupt one is named', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-'))
   expect(readMachine(dir)).toBeUndefined()
   writeMachine(dir, machine(2))

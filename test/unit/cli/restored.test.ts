@@ -43,7 +43,7 @@ function restored(...dirs: string[]): Promise<number> {
   return run(['node', 'coppice', 'restored', '--as', 'next', ...dirs])
 }
 
-test('restored_register_hasTheNewNameInAllGroups_andIsTheSameOtherwise', async () => {
+test('a reset register has the new cluster id in all groups, and is otherwise unchanged', async () => {
   const dir = await configServerOf('first')
   const before = await registerIn(dir)
   expect(await restored(dir)).toBe(0)
@@ -52,7 +52,7 @@ test('restored_register_hasTheNewNameInAllGroups_andIsTheSameOtherwise', async (
   expect(await registerIn(dir)).toEqual({ ...before, accepted })
 })
 
-test('restored_replicaThatKnowsNoCluster_isStillToBeTold', async () => {
+test('a replica that knows no cluster yet keeps waiting for one', async () => {
   const dir = directory()
   await (await openReplicaStore(dir, { id: 'r1', group: 'main' })).close()
   expect(await restored(dir)).toBe(0)
@@ -61,14 +61,14 @@ test('restored_replicaThatKnowsNoCluster_isStillToBeTold', async () => {
   await store.close()
 })
 
-test('restored_directoriesOfTwoClusters_areRefused_andStayAsTheyAre', async () => {
+test('directories of two clusters are refused and left unchanged', async () => {
   const [one, two] = [await configServerOf('first'), await configServerOf('second')]
   expect(await restored(one, two)).toBe(4)
   expect((await registerIn(one)).accepted[0]!.value.clusterId).toBe('first')
   expect((await registerIn(two)).accepted[0]!.value.clusterId).toBe('second')
 })
 
-test('restored_directoryOfARunningServer_isRefused', async () => {
+test('the directory of a running server is refused', async () => {
   const dir = await configServerOf('first')
   const running = await openRegisterStore(dir, 'c1')
   expect(await restored(dir)).toBe(1)
@@ -76,6 +76,6 @@ test('restored_directoryOfARunningServer_isRefused', async () => {
   expect((await registerIn(dir)).accepted[0]!.value.clusterId).toBe('first')
 })
 
-test('restored_directoryWithoutAStore_isRefused', async () => {
+test('a directory without a store is refused', async () => {
   expect(await restored(join(directory(), 'missing'))).toBe(3)
 })

@@ -1,4 +1,4 @@
-// Where settings come from, and what is said when one is wrong.
+// The sources of settings, and the errors for wrong ones.
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -24,7 +24,7 @@ function problemOf(run: () => unknown): ExitError {
 }
 
 describe('settingsOf', () => {
-  test('settingsOf_defaults', () => {
+  test('the settings have defaults', () => {
     const settings = settingsOf({}, {}, empty)
     expect(settings).toEqual({
       output: 'table',
@@ -39,11 +39,11 @@ describe('settingsOf', () => {
     })
   })
 
-  test('settingsOf_ipv6WithoutBrackets_isWrittenAsServersWriteIt', () => {
+  test('an IPv6 address without brackets is written as servers write it', () => {
     expect(settingsOf({ config: '::1:7101,[::1]:7102' }, {}, empty).config).toEqual(['[::1]:7101', '[::1]:7102'])
   })
 
-  test('settingsOf_flagsBeforeEnvironmentBeforeFile', () => {
+  test('flags take precedence over the environment, and the environment over the file', () => {
     const dir = dirWith('{"output":"json","timeout":"1s","group":"from-file","config":["a:1"]}')
     const env = { COPPICE_TIMEOUT: '2s', COPPICE_GROUP: 'from-env', COPPICE_ZONE: 'east' }
     const settings = settingsOf({ timeout: '3s' }, env, dir)
@@ -59,7 +59,7 @@ describe('settingsOf', () => {
   const ca = `sha256:${'ab'.repeat(32)}`
   const url = `coppice://a:1,b:2/orders?ca=${ca}`
 
-  test('settingsOf_aUrlInsteadOfAddresses_namesGroupAndCaToo', () => {
+  test('a URL in place of addresses also gives the group and the CA', () => {
     const named = { config: ['a:1', 'b:2'], group: 'orders', ca: [ca] }
     expect(settingsOf({ config: url }, {}, empty)).toMatchObject(named)
     expect(settingsOf({}, { COPPICE_URL: url }, empty)).toMatchObject(named)
@@ -68,7 +68,7 @@ describe('settingsOf', () => {
     expect(settingsOf({}, { COPPICE_URL: url, COPPICE_CONFIG: 'c:3' }, empty)).toMatchObject({ config: ['c:3'] })
   })
 
-  test('settingsOf_tokenOfTheEnvironmentsUrl_isForNoOtherCluster', () => {
+  test('the token of the URL in the environment is used for no other cluster', () => {
     const env = { COPPICE_URL: url, COPPICE_TOKEN: 'mine' }
     expect(settingsOf({}, env, empty).token).toBe('mine')
     expect(settingsOf({ config: url }, env, empty).token).toBe('mine')
@@ -89,7 +89,7 @@ describe('settingsOf', () => {
       expect(settingsOf(flags, withEnds, empty)).toEqual(settingsOf({}, env, empty))
   })
 
-  test('settingsOf_tokenFile_givesItsFirstLine_unlessTheTokenIsNamedCloser', () => {
+  test('a token file gives its first line, unless a token is set with higher precedence', () => {
     const dir = mkdtempSync(join(tmpdir(), 'coppice-settings-'))
     const tokenFile = join(dir, 'token')
     writeFileSync(tokenFile, 'of-file\nmore\n')
@@ -100,7 +100,7 @@ describe('settingsOf', () => {
     expect(problemOf(() => settingsOf({ tokenFile }, {}, empty)).message).toContain('is empty')
   })
 
-  test('settingsOf_secretsInWrongPlaces_areNotRepeated', () => {
+  test('a secret in a wrong place is not repeated in the error', () => {
     const secret = 'hunter2hunter2hunter2hunter2'
     const wrong = [
       { config: `coppice://user:${secret}@a:1` },
@@ -110,7 +110,7 @@ describe('settingsOf', () => {
     for (const flags of wrong) expect(problemOf(() => settingsOf(flags, {}, empty)).message).not.toContain(secret)
   })
 
-  test('settingsOf_misspeltField_namesItAndTheFile', () => {
+  test('a misspelled field is named with its file', () => {
     const problem = problemOf(() => settingsOf({}, {}, dirWith('{"timeuot":"1s"}')))
     expect(problem.exitCode).toBe(EXIT.usage)
     expect(problem.message).toContain('coppice.json')
@@ -118,7 +118,7 @@ describe('settingsOf', () => {
     expect(problem.message).toContain('did you mean "timeout"?')
   })
 
-  test('settingsOf_wrongValue_namesFieldAndSource', () => {
+  test('a wrong value is named with its field and its source', () => {
     expect(problemOf(() => settingsOf({}, { COPPICE_TIMEOUT: 'soon' }, empty)).message).toContain('COPPICE_TIMEOUT')
     expect(problemOf(() => settingsOf({ output: 'xml' }, {}, empty)).message).toContain('--output')
     expect(problemOf(() => settingsOf({}, {}, dirWith('{"group":"NO"}'))).message).toContain('group')
@@ -126,7 +126,7 @@ describe('settingsOf', () => {
   })
 })
 
-test('exitCodeOf_everyFailure', () => {
+test('every failure has its exit code', () => {
   const codes: [ErrorCode, Outcome, number][] = [
     ['TIMEOUT', 'unknown', EXIT.outcomeUnknown],
     ['TIMEOUT', 'not-applied', EXIT.noQuorum],

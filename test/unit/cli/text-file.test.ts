@@ -17,15 +17,15 @@ test.each([
   ['UTF-16, the other way round', utf16be(`\ufeff${TEXT}`)],
   ['UTF-16 without a mark', Buffer.from(TEXT, 'utf16le')],
   ['lines of Windows', Buffer.from(TEXT.replace('\n', '\r\n'))],
-])('textOfFile_%s_isTheSameText', (_how, bytes) => {
+])('a file in %s gives the same text', (_how, bytes) => {
   expect(textOfFile(bytes, 'f')).toBe(TEXT)
 })
 
-test.each(['fffe00007b000000', '0000feff0000007b', '7b000000'])('textOfFile_utf32_%s_isNamed', (hex) => {
+test.each(['fffe00007b000000', '0000feff0000007b', '7b000000'])('a file in UTF-32 (%s) is refused by name', (hex) => {
   expect(() => textOfFile(Buffer.from(hex, 'hex'), 'f')).toThrow('f is UTF-32')
 })
 
-test('textOfFile_legacyCodePage_namesThePlace', () => {
+test('a file in a legacy code page is refused with the position', () => {
   const bytes = Buffer.from('{\n  "zone": "Köln"\n}', 'latin1')
   expect(() => textOfFile(bytes, 'f.json')).toThrow(
     'f.json is not UTF-8: byte 0xF6 at line 2, column 13; save it as UTF-8',
@@ -46,17 +46,17 @@ test.each([
   ['{ "a": "don\'t }', 'line 1, column 8: a string has no closing quotation mark'],
   ['{\n  "timeout":}', 'line 2, column 13: "}" is not expected there'],
   ['```json\n{}\n```', 'line 1, column 1: "`" is not expected there'],
-])('parseJsonText_%j_saysWhatIsWrongAndWhere', (text, problem) => {
+])('the error for the JSON text %j says what is wrong and where', (text, problem) => {
   expect(() => parseJsonText(text, 'f')).toThrow(`f is not JSON: ${problem}`)
 })
 
-test('parseJsonText_tokenWithoutQuotes_isNotRepeated', () => {
+test('a token without quotes is not repeated in the error', () => {
   expect(() => parseJsonText('{"token": cop_SECRET}', 'f')).toThrow(
     /^f is not JSON: line 1, column 11: "c" is not expected there$/,
   )
 })
 
-test('settingsOf_fileSavedByOtherEditors_isRead_orRefusedByName', () => {
+test('a settings file from other editors is read, or refused by name', () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-settings-'))
   const file = join(dir, 'coppice.json')
   writeFileSync(file, Buffer.from('\ufeff{ "zone": "Köln" }', 'utf16le'))

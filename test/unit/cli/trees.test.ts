@@ -10,7 +10,7 @@ import { jsonField, shownName } from '../../../packages/cli/src/kv/show.js'
 import { TreeDigest } from '../../../packages/cli/src/kv/tree-digest.js'
 import { under, walk } from '../../../packages/cli/src/kv/walk.js'
 
-test('pathProblem_nothingOutsideTheDirectory', () => {
+test('no path may lead outside the directory', () => {
   const bad = ['', '/etc/passwd', '..', '../x', 'a/../../x', 'a/..', 'a//b', './a', 'a/.', 'a/', 'a\0b']
   for (const path of bad) expect(pathProblem(Buffer.from(path)), JSON.stringify(path)).toBeDefined()
   const good = ['a', 'a/b', '..a', 'a..', 'a/...b', '.hidden/x', 'ü/ñ']
@@ -18,7 +18,7 @@ test('pathProblem_nothingOutsideTheDirectory', () => {
   expect(pathProblem(Buffer.from([0x66, 0xff, 0x2f, 0x80]))).toBeUndefined()
 })
 
-test('walk_namesThatAreNoText_andLinksAreNotFollowed', async () => {
+test('a walk reports names that are not text, and follows no links', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-walk-'))
   const odd = Buffer.from([0x66, 0xff, 0x80])
   mkdirSync(join(dir, 'sub'))
@@ -34,7 +34,7 @@ test('walk_namesThatAreNoText_andLinksAreNotFollowed', async () => {
   })
 })
 
-test('treeDigest_orderDoesNotMatter_pathsAndContentsDo', () => {
+test('the digest of a tree depends on paths and contents, and not on their order', () => {
   const digestOf = (...files: [string, string][]): string => {
     const digest = new TreeDigest()
     for (const [path, content] of files) digest.add(Buffer.from(path), Buffer.from(content))
@@ -51,7 +51,7 @@ test('treeDigest_orderDoesNotMatter_pathsAndContentsDo', () => {
   expect(new Set([one, ...others]).size).toBe(5)
 })
 
-test('export_manyPages_oneIsAskedForAhead_andDigestIsThatOfTheFiles', async () => {
+test('an export of many pages prefetches one, and its digest is that of the files', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-export-'))
   const digest = new TreeDigest()
   let asked = 0
@@ -79,7 +79,7 @@ test('export_manyPages_oneIsAskedForAhead_andDigestIsThatOfTheFiles', async () =
   expect(most).toBeLessThanOrEqual(2)
 })
 
-test('pool_neverMoreJobsOrBytesThanAllowed_andTheFirstFailureIsThrown', async () => {
+test('a pool keeps its limits of jobs and bytes, and throws the first failure', async () => {
   const pool = new Pool(3, 100)
   let jobs = 0
   let bytes = 0
@@ -100,7 +100,7 @@ test('pool_neverMoreJobsOrBytesThanAllowed_andTheFirstFailureIsThrown', async ()
   await expect(pool.end()).rejects.toThrow('first')
 })
 
-test('show_bytesThatAreNoText', () => {
+test('bytes that are not text can be shown', () => {
   expect(jsonField('value', Buffer.from('é'))).toEqual({ value: 'é' })
   expect(jsonField('value', Buffer.from([0xff]))).toEqual({ valueBase64: '/w==' })
   expect(shownName(Buffer.from('a\nb\u001b[31m'))).toBe('a\\x0ab\\x1b[31m')

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { ExitError, EXIT } from '../../../packages/server/src/base/exit.js'
 import { bytesOfValue, parseTxnScript } from '../../../packages/cli/src/txn/script.js'
 
-test('parseTxnScript_whole_isTaken', () => {
+test('a complete script is accepted', () => {
   const source = `{
     "if": [{ "key": "a", "version": 3, "exists": true }],
     "then": [{ "put": "a", "value": "" }, { "put": "b", "valueBase64": "/w==" }, { "delete": "c" }, { "get": "d" }]
@@ -18,7 +18,7 @@ test('parseTxnScript_whole_isTaken', () => {
   ])
 })
 
-test('parseTxnScript_lifetimesAndName_areTaken', () => {
+test('lifetimes and an idempotency key are accepted', () => {
   const script = parseTxnScript(
     `{
       "idempotencyKey": "payment-7", "idempotencyTtl": "1h",
@@ -55,7 +55,7 @@ test.each([
   ['an idempotencyTtl that is none', '{"idempotencyTtl":"soon"}', /a duration such as[\s\S]*idempotencyTtl/],
   ['an empty idempotency key', '{"idempotencyKey":""}', /idempotencyKey/],
   ['a put with two values', '{"then":[{"put":"a","value":"x","valueBase64":""}]}', /then\[0\]/],
-])('parseTxnScript_%s_isNamed', (_, source, message) => {
+])('a script is refused by name: %s', (_, source, message) => {
   let thrown: unknown
   try {
     parseTxnScript(source, 'x.json')

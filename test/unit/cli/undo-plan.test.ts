@@ -22,7 +22,7 @@ test.each([
   ['that a session has now', old, { ...now, session: mine }, { why: /an active session/ }],
   ['with a mergeable value', { ...old, mergeable: counter }, undefined, { kind: 'restore', mergeable: counter }],
   ['mergeable now, not then', old, { ...now, mergeable: counter }, { why: /mergeable value \(counter\) now/ }],
-])('stepFor_aKey %s', (_, before, present, expected) => {
+])('the undo step for a key: %s', (_, before, present, expected) => {
   const step = stepFor({ key, before, now: present })
   const { why, ...others } = expected as { why?: string | RegExp }
   expect(step).toMatchObject({ key, ...others })
@@ -30,19 +30,19 @@ test.each([
   if ('why' in step) expect(step.why).toMatch(why!)
 })
 
-test('moment_isAnIndexOrATimeAgo', () => {
+test('a moment is an index or a time ago', () => {
   expect(momentOption('1041')).toEqual({ index: 1_041 })
   expect(momentOption('10m')).toEqual({ agoMs: 600_000 })
   for (const wrong of ['', '-3', '1.5', 'yesterday', '99999999999999999999'])
     expect(() => momentOption(wrong)).toThrow('an index')
 })
 
-test('size_withItsUnit', () => {
+test('a size is shown with its unit', () => {
   expect(['0', '12', '64MiB', '1.5 GiB', 7].map(parseSize)).toEqual([0, 12, 2 ** 26, 1.5 * 2 ** 30, 7])
   expect(['64 MB', '', '-1', 'MiB'].map(parseSize)).toEqual([undefined, undefined, undefined, undefined])
 })
 
-test('shownValue_onOneLine_longOnesCut', () => {
+test('a value is shown on one line, and a long one is cut', () => {
   expect(shownValue(Buffer.from('a\u001b[2J\n'))).toBe('"a\\x1b[2J\\x0a"')
   expect(shownValue(Buffer.from('ä'.repeat(500)))).toBe(`"${'ä'.repeat(60)}…" (1000 bytes)`)
   expect([5_000, 600_000, 9_000_000, 300_000_000].map(agoText)).toEqual(['5s', '10m', '2h', '3d'])

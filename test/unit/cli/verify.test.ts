@@ -9,10 +9,10 @@ function adminWith(refusals: number): AdminClient {
   return { getGroup: async () => ({ state }), hash } as unknown as AdminClient
 }
 
-test('verify_duringAFailover_waitsForThePrimary', async () => {
+test('verify waits for the primary during a failover', async () => {
   expect(await membersAtOneIndex(adminWith(8), 120_000)).toEqual([{ id: 'r1', index: 7, hash: 'abc' }])
 })
 
-test('verify_withoutAPrimary_failsAtItsTimeout', async () => {
+test('verify fails at its timeout without a primary', async () => {
   await expect(membersAtOneIndex(adminWith(Infinity), 200)).rejects.toThrow('could not compare the members')
 })

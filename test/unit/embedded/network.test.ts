@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import { Gate } from '../../../packages/embedded/src/shell/gate.js'
 import { Network } from '../../../packages/embedded/src/shell/network.js'
 
-/** One end, with all that it heard. */
+/** One end, with all that it has received. */
 class End {
   readonly received: string[] = []
   readonly channel: Channel
@@ -26,7 +26,7 @@ class End {
     this.channel.send(Uint8Array.from(bytes))
   }
 
-  /** What was heard since the last time. */
+  /** The messages received since the last call. */
   take(): string[] {
     return this.received.splice(0)
   }

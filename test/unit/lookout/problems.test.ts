@@ -37,7 +37,7 @@ function without(...gone: string[]): ServerSummary[] {
   })
 }
 
-test('allAnswer_nothingIsSaid', () => {
+test('no problem is reported when all servers answer', () => {
   expect(problemsOf(state(), without(), 'server')).toEqual([])
 })
 
@@ -51,13 +51,13 @@ test('twoOfThreeReplicasDead', () => {
   expect(problemsOf(state(), without('r2', 'r3'), 'server')[0]).toContain('resumes automatically when r4 has copied')
 })
 
-test('allReplicasDead_noCommandThatCannotWork', () => {
+test('no impossible command is suggested when all replicas are dead', () => {
   const [output] = problemsOf(state(), without('r1', 'r2', 'r3', 'r4'), 'server')
   expect(output).toContain('none of 3 members are up, and 2 are needed')
   expect(output).not.toMatch(/reconfigure|host remove/)
 })
 
-test('oneOfThreeReplicasDead_isReplacedByItself', () => {
+test('one dead replica of three is replaced automatically', () => {
   expect(problemsOf(state(), without('r2'), 'dev')).toEqual([
     'r2 does not answer. Group main fails over automatically to r1 and r3, and r4 can become a member. Start it again: "coppice chaos resume r2".',
   ])
@@ -80,44 +80,47 @@ test('twoOfThreeConfigServersDead', () => {
   expect(output[0]).toContain('Group main can serve only as long as no member fails')
 })
 
-test.each([[['r2']], [['r2', 'r3']]])('noQuorum_and%jDead_saysStopped_andAdvisesOnlyWhatWorks', (dead) => {
-  const output = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
-  expect(output).toContain('group main is stopped')
-  expect(output).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
-  expect(output).not.toMatch(/can serve|automatically|reconfigure|host remove/)
-})
+test.each([[['r2']], [['r2', 'r3']]])(
+  'without a quorum and with %j dead, the cluster is reported as stopped with advice that works',
+  (dead) => {
+    const output = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
+    expect(output).toContain('group main is stopped')
+    expect(output).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
+    expect(output).not.toMatch(/can serve|automatically|reconfigure|host remove/)
+  },
+)
 
-test('fewerMembersThanWanted_andNoSpareThatAnswers', () => {
+test('a group is reported if it lacks members and no spare answers', () => {
   const two = state({ members: ['r1', 'r2'], servers: ['r1', 'r2', 'r3'].map(server) })
   expect(problemsOf(two, without('r3', 'r4'), 'dev')).toEqual([
     'r3 does not answer. Group main has 2 of 3 members and stops accepting writes if one more fails. Start it again: "coppice chaos resume r3".',
   ])
 })
 
-test('fewerMembersThanWanted_isReported_evenWithASpare', () => {
+test('a group that lacks members is reported even if it has a spare', () => {
   expect(problemsOf(state({ members: ['r1', 'r2'] }), without('r3'), 'dev')).toEqual([
     expect.stringMatching(/^group main has 2 of 3 members\. .* until r4 has copied the state/),
   ])
 })
 
-test('noLeader_saysThatAnElectionIsUnderWay', () => {
+test('an election is reported when there is no leader', () => {
   const leaderless = without().map((each) => ({ ...each, role: 'configsvc' }))
   expect(problemsOf(state(), leaderless, 'server')).toEqual([
     'the config service has no leader: an election is in progress. Check again in a few seconds.',
   ])
 })
 
-test('serverOfAMachine_isStartedThere', () => {
+test('the advice for a server of coppice run is to start it on its host', () => {
   expect(problemsOf(state(), without('c1'), 'run')[0]).toContain('coppice run, on the host of c1')
 })
 
-test('spareDead_theGroupIsWhole_butNobodyCanStepIn', () => {
+test('a dead spare is reported although the group has all its members', () => {
   expect(problemsOf(state(), without('r4'), 'dev')).toEqual([
     'r4 does not answer. Group main has all of its 3 members, but no spare can replace one that fails. Start it again: "coppice chaos resume r4".',
   ])
 })
 
-test('noConfigServerAnswers_claimsNothingAboutTheCluster', () => {
+test('nothing is claimed about the cluster when no config server answers', () => {
   expect(problemsOf(undefined, without('c1', 'c2', 'c3'), 'server')[0]).toContain(
     'Either this host is cut off from them, or they are down',
   )
@@ -133,7 +136,7 @@ function leaderView(...down: string[]): { liveness: Liveness } {
   return { liveness: { leader: 'c1', configServers: { up: ['c1', 'c2', 'c3'], down: [] }, groups } }
 }
 
-test('deadReplica_isReportedOnce_withItsEffectOnEachGroup', () => {
+test('a dead replica is reported once, with its effect on each group', () => {
   expect(problemsOf(state(), without('r2'), 'dev', leaderView('r2'))).toEqual([
     expect.stringMatching(
       /^r2 does not answer\. Group main .* r4 can become a member\. Group orders .* no spare is available\./,
@@ -141,7 +144,7 @@ test('deadReplica_isReportedOnce_withItsEffectOnEachGroup', () => {
   ])
 })
 
-test('spareThatIsCutOffOrFull_isNotOfferedAsTheReplacement', () => {
+test('a spare that is cut off or full is not offered as a replacement', () => {
   const full = without('r2').map((each) => (each.id === 'r4' ? { ...each, freeDiskBytes: 1 } : each))
   for (const output of [
     problemsOf(state(), full, 'dev'),
@@ -150,7 +153,7 @@ test('spareThatIsCutOffOrFull_isNotOfferedAsTheReplacement', () => {
     expect(output[0]).toContain('Group main fails over automatically to r1 and r3, and no spare is available')
 })
 
-test('onlyThisClientIsCutOff_noFailoverIsPromised', () => {
+test('no failover is promised when only this client is cut off', () => {
   expect(problemsOf(state(), without('c1', 'c2', 'r3'), 'server', leaderView())).toEqual([
     'this host cannot reach c1, c2 and r3, although the config leader hears from them. ' +
       'No failover will happen, and clients on this host cannot write to group orders. ' +
@@ -167,7 +170,7 @@ function emptied(seen: ServerSummary[], ...ids: string[]): ServerSummary[] {
   })
 }
 
-test('configServerWithoutItsData_isNamed_andCountsAsFailed', () => {
+test('a config server without its data is named and counts as failed', () => {
   const lost = expect.stringMatching(/^c3 is a config server, but .* coppice configsvc replace c3 --with/)
   expect(problemsOf(state(), emptied(without(), 'c3'), 'server')).toEqual([lost])
   expect(problemsOf(state(), emptied(without('c2'), 'c3'), 'server')).toEqual([
@@ -178,7 +181,7 @@ test('configServerWithoutItsData_isNamed_andCountsAsFailed', () => {
   ])
 })
 
-test('memberWithoutItsData_isNamed_andCountsAsFailed', () => {
+test('a member without its data is named and counts as failed', () => {
   const lost = expect.stringMatching(
     /^r3 is a member of group main, but its data directory is empty.* reconfigure --to r1,r2"/,
   )
@@ -189,7 +192,7 @@ test('memberWithoutItsData_isNamed_andCountsAsFailed', () => {
   ])
 })
 
-test('allMembersWithoutTheirData_nobodySaysThatNothingIsLost', () => {
+test('no message claims that the data is safe when all members have lost it', () => {
   const output = problemsOf(state(), emptied(without(), 'r1', 'r2', 'r3'), 'server').join('\n')
   expect(output).toContain('none of 3 members are up with their data')
   expect(output).toContain('coppice restore')

@@ -1,4 +1,4 @@
-// Machines of one's own under simulated faults: right ones pass, planted mistakes are found and told.
+// User-defined state machines under simulated faults: correct ones pass, and planted mistakes are reported.
 import { command, defineMachine, query } from '@coppice/machine'
 import { simulate, SimulationError } from '@coppice/simulate'
 import { expect, test } from 'vitest'

@@ -1,4 +1,4 @@
-// Messages of watches as bytes: what was said is heard, and garbage is refused as garbage.
+// The messages of watches round-trip through their codec, and garbage is refused.
 import fc from '../seeded-fast-check.js'
 import { expect, test } from 'vitest'
 import {

@@ -88,22 +88,22 @@ function refusals(sources: { dir: string; source: string }[]): boolean[] {
 
 const importing = ([dir, imported]: [string, string]) => ({ dir, source: `import '${imported}'` })
 
-test('forbiddenImports_areRefused', () => {
+test('forbidden imports are refused', () => {
   const refused = refusals(FORBIDDEN.map(importing))
   expect(FORBIDDEN.filter((_, i) => !refused[i])).toEqual([])
 })
 
-test('allowedImports_pass', () => {
+test('allowed imports pass', () => {
   const refused = refusals(ALLOWED.map(importing))
   expect(ALLOWED.filter((_, i) => refused[i])).toEqual([])
 })
 
-test('impureNames_inCores_areRefused', () => {
+test('impure names are refused in cores', () => {
   const refused = refusals(BANNED_IN_CORES.map((source) => ({ dir: 'replica/src/core', source })))
   expect(BANNED_IN_CORES.filter((_, i) => !refused[i])).toEqual([])
 })
 
-test('timersThatATestMayFake_inRuntimeAndShells_areRefused', () => {
+test('timers that a test may fake are refused in the runtime and in shells', () => {
   const sources = [
     'setTimeout(() => undefined, 1)',
     'setImmediate(() => undefined)',
@@ -115,7 +115,7 @@ test('timersThatATestMayFake_inRuntimeAndShells_areRefused', () => {
   expect(refusals([{ dir: 'runtime/src', source: taken }])).toEqual([false])
 })
 
-test('membersOfClasses_arePrivateByTheirNames', () => {
+test('private members of classes have private names', () => {
   const sources = readdirSync(join(root, 'packages'), { recursive: true, encoding: 'utf8' }).filter((file) =>
     /^[^/\\]+[/\\]src[/\\].*\.ts$/.test(file),
   )
@@ -144,13 +144,13 @@ function loadedBy(entry: string): { files: Set<string>; packages: Set<string> } 
   return { files, packages }
 }
 
-test('clientEntryOfRuntime_loadsNoServerCode', () => {
+test('the client entry point of the runtime loads no server code', () => {
   const { files, packages } = loadedBy(join(root, 'packages/runtime/src/index.ts'))
   expect([...packages].sort()).toEqual(['#ws', '@coppice/protocol'])
   expect([...files].some((file) => /listener|lmdb|logger|server-wire/.test(file))).toBe(false)
 })
 
-test('programsThatInstall_loadNoPackageBefore', () => {
+test('the scripts that install load no package beforehand', () => {
   const scripts = join(root, 'scripts')
   const installing = readdirSync(scripts).filter(
     (name) => name.endsWith('.mjs') && readFileSync(join(scripts, name), 'utf8').includes('await setup()'),
@@ -160,7 +160,7 @@ test('programsThatInstall_loadNoPackageBefore', () => {
   expect(early).toEqual([])
 })
 
-test('propertyTests_haveOneSeed', () => {
+test('all property tests use one seed', () => {
   const tests = join(root, 'test')
   const direct = readdirSync(tests, { recursive: true, encoding: 'utf8' }).filter(
     (file) => file.endsWith('.ts') && /^import .*'fast-check'$/m.test(readFileSync(join(tests, file), 'utf8')),

@@ -9,7 +9,7 @@ const root = new URL('../../../', import.meta.url)
 const dependenciesOf = (directory: string): [string, string][] =>
   Object.entries((JSON.parse(readFileSync(new URL(`${directory}package.json`, root), 'utf8')) as Manifest).dependencies)
 
-test('onePackage_dependsOnWhatItsPackagesDependOn', () => {
+test('the package depends on what its parts depend on', () => {
   const all = readdirSync(new URL('packages', root)).flatMap((name) => dependenciesOf(`packages/${name}/`))
   const foreign = all.filter(([name]) => !name.startsWith('@coppice/'))
   expect(Object.fromEntries(dependenciesOf(''))).toEqual(Object.fromEntries(foreign))

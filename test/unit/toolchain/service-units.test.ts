@@ -8,7 +8,7 @@ const docs = fileURLToPath(new URL('../../../docs', import.meta.url))
 /** A server that was told to end does so within this (runtime/src/process/shutdown.ts). */
 const ORDERLY_END_S = 10
 
-test('serviceUnits_neverGivenUp_andGivenTimeToEnd', () => {
+test('the service units restart without limit, and allow time to stop', () => {
   const pages = readdirSync(docs, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.md'))
   const units = pages.flatMap((name) =>
     [...readFileSync(join(docs, name), 'utf8').matchAll(/```ini\n(.*?)```/gs)].flatMap(({ 1: text }) =>

@@ -13,7 +13,7 @@ function histogramOf(values: readonly number[]): Histogram {
   return histogram
 }
 
-test('percentiles_areExactToATenthOfAPercent', () => {
+test('percentiles are exact to a tenth of a percent', () => {
   const random = new Random(5)
   const values = Array.from({ length: 50_000 }, () => Math.exp(random.fraction() * 14 - 4))
   const histogram = histogramOf(values)
@@ -26,18 +26,18 @@ test('percentiles_areExactToATenthOfAPercent', () => {
   expect(histogram.meanMs).toBeCloseTo(values.reduce((sum, value) => sum + value, 0) / values.length)
 })
 
-test('percentiles_ofNothing_areZero', () => {
+test('the percentiles of an empty histogram are zero', () => {
   expect(new Histogram().percentileMs(0.5)).toBe(0)
 })
 
-test('record_beyondTheRange_keepsTheMaximum', () => {
+test('a value beyond the range is kept as the maximum', () => {
   const histogram = histogramOf([1, 1_000_000, -0.5])
   expect(histogram.maxMs).toBe(1_000_000)
   expect(histogram.count).toBe(3)
   expect(histogram.percentileMs(0.01)).toBeLessThan(0.001)
 })
 
-test('data_survivesJson_andAdds', () => {
+test('histograms survive JSON and can be added', () => {
   const one = Histogram.from(JSON.parse(JSON.stringify(histogramOf([1, 2, 3]).data())))
   one.add(histogramOf([10, 20]))
   expect(one.count).toBe(5)
@@ -46,7 +46,7 @@ test('data_survivesJson_andAdds', () => {
   expect(one.countUpTo(5)).toBe(3)
 })
 
-test('recorder_countsWhatEndsInTheWindow_andKeepsTheLatencyOfWhatEndsLater', () => {
+test('the recorder counts the operations that end in the window, and keeps the latency of later ones', () => {
   const recorder = new Recorder({ from: 1_000, until: 3_000 })
   recorder.ended(0, 900, 999)
   recorder.ended(0, 990, 1_000)
@@ -64,7 +64,7 @@ test('recorder_countsWhatEndsInTheWindow_andKeepsTheLatencyOfWhatEndsLater', () 
   expect(both.failures).toEqual({ TIMEOUT: 2, RangeError: 2 })
 })
 
-test('latencyBars_showEveryStepBetweenTheFirstAndTheLast', () => {
+test('the latency bars show every step between the first and the last', () => {
   const text = latencyBars(histogramOf([...Array<number>(99).fill(1.5), 8]))
   const shares = text.split('\n').map((line) => line.slice(0, line.indexOf('%') + 1))
   expect(shares).toEqual(['≤  2 ms   99.0 %', '≤  5 ms    0.0 %', '≤ 10 ms    1.0 %'])

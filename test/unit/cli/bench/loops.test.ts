@@ -46,7 +46,7 @@ function benchOf(time: Time, store: Store, untilMs: number): Bench {
   return { workload, recorder: new Recorder({ from: 0, until: untilMs }), stores: [store], now: () => time.now }
 }
 
-test.each(MIX_NAMES)('workload_%s_hasTheSharesOfItsMix', (name) => {
+test.each(MIX_NAMES)('workload %s has the shares of its mix', (name) => {
   const mix = MIXES[name]
   const workload = new Workload({ ...COMMON, mix, distribution: mix.distribution })
   const counts = KINDS.map(() => 0)
@@ -62,7 +62,7 @@ test.each(MIX_NAMES)('workload_%s_hasTheSharesOfItsMix', (name) => {
   for (const [i, kind] of KINDS.entries()) if (mix.shares[kind] === undefined) expect(counts[i]).toBe(0)
 })
 
-test('closedLoop_nextBeginsWhenTheLastEnded', async () => {
+test('a closed loop starts an operation when the previous one has ended', async () => {
   const time = new Time()
   const store = storeOf(() => new Promise((resolve) => time.after(4, () => resolve(true))))
   const bench = benchOf(time, store, 40)
@@ -75,7 +75,7 @@ test('closedLoop_nextBeginsWhenTheLastEnded', async () => {
   expect(all.percentileMs(0.5)).toBeCloseTo(4, 2)
 })
 
-test('openLoop_storeStandsStill_everyOperationPaysForIt', async () => {
+test('in an open loop, a stall of the store adds to the latency of every operation', async () => {
   const time = new Time()
   let busyUntil = 0
   const store = storeOf(() => {
@@ -95,7 +95,7 @@ test('openLoop_storeStandsStill_everyOperationPaysForIt', async () => {
   expect(all.meanMs).toBeCloseTo((100 * 50.5) / 299, 0)
 })
 
-test('openLoop_processStandsStill_latencyCountsFromThePlannedTime', async () => {
+test('in an open loop, latency counts from the planned time when the process stalls', async () => {
   const time = new Time()
   const bench = benchOf(
     time,
@@ -113,7 +113,7 @@ test('openLoop_processStandsStill_latencyCountsFromThePlannedTime', async () => 
   expect([all.count, all.maxMs, lateness.maxMs]).toEqual([99, 19, 19])
 })
 
-test('openLoop_tooMuchUnderWay_isNotSentButCounted', async () => {
+test('an open loop counts operations beyond its limit without sending them', async () => {
   const time = new Time()
   const store = storeOf(() => new Promise((resolve) => time.after(1_000, () => resolve(true))))
   const bench = benchOf(time, store, 101)
@@ -124,7 +124,7 @@ test('openLoop_tooMuchUnderWay_isNotSentButCounted', async () => {
   expect([all.count, notSent]).toEqual([10, 90])
 })
 
-test('openLoop_poisson_keepsTheRate', async () => {
+test('Poisson arrivals keep the rate', async () => {
   const time = new Time()
   const bench = benchOf(
     time,
@@ -137,7 +137,7 @@ test('openLoop_poisson_keepsTheRate', async () => {
   expect(Math.abs(bench.recorder.operations - 5_000)).toBeLessThan(250)
 })
 
-test('load_writesWhatIsMissing_andOnlyItsPart', async () => {
+test('a loader writes only the missing keys of its part', async () => {
   const written: number[] = []
   const store: Store = {
     ...storeOf(() => Promise.resolve(true)),
@@ -148,7 +148,7 @@ test('load_writesWhatIsMissing_andOnlyItsPart', async () => {
   expect(written).toEqual([5, 7, 9])
 })
 
-test('dataset_namesAreFound_insertedOnesAreOthers', () => {
+test('the names of a dataset are found, and inserted keys get other names', () => {
   const dataset = new Dataset({ keys: 20, valueBytes: 5, run: 'x' })
   expect(dataset.keyOf(dataset.name(19))).toBe(19)
   expect(dataset.keyOf(dataset.name(20))).toBeUndefined()

@@ -19,7 +19,7 @@ function sharesOf(draw: () => number, keys: number): number[] {
   return counts.map((count) => count / DRAWS)
 }
 
-test('rank_hasTheFrequenciesOfZipfsLaw', () => {
+test('ranks have the frequencies of a Zipf distribution', () => {
   const items = 1_000
   const random = new Random(7)
   const zipfian = new Zipfian(items)
@@ -34,18 +34,18 @@ test('rank_hasTheFrequenciesOfZipfsLaw', () => {
   }
 })
 
-test('rank_isBelowTheNumberOfItems_alsoForTheLargestRandomNumber', () => {
+test('a rank is below the number of items, also for the largest random number', () => {
   for (const items of [1, 2, 3, 1_000]) expect(new Zipfian(items).rank(1 - 2 ** -53)).toBeLessThan(items)
 })
 
-test('grow_equalsAGeneratorOfThatSize', () => {
+test('a generator that has grown equals a new one of that size', () => {
   const grown = new Zipfian(10)
   grown.grow(1_000)
   const fresh = new Zipfian(1_000)
   for (const u of [0, 0.1, 0.3, 0.5, 0.9, 0.999]) expect(grown.rank(u)).toBe(fresh.rank(u))
 })
 
-test('zipfianKeys_areSkewedAndScattered', () => {
+test('Zipfian keys are skewed and scattered', () => {
   const keys = 10_000
   const shares = sharesOf(keyChooser('zipfian', keys, new Random(1)), keys)
   const hottest = shares.indexOf(Math.max(...shares))
@@ -56,12 +56,12 @@ test('zipfianKeys_areSkewedAndScattered', () => {
   expect(shares.filter((share) => share > 0).length).toBeGreaterThan(keys * 0.9)
 })
 
-test('uniformKeys_allAlike', () => {
+test('uniform keys are equally frequent', () => {
   const shares = sharesOf(keyChooser('uniform', 10, new Random(1)), 10)
   for (const share of shares) expect(share).toBeCloseTo(0.1, 2)
 })
 
-test('latestKeys_followTheInserts', () => {
+test('the latest keys follow the inserts', () => {
   let present = 1_000
   const choose = keyChooser('latest', 1_000, new Random(3), () => present)
   const nearEnd = (): number => {
@@ -79,7 +79,7 @@ test('latestKeys_followTheInserts', () => {
   expect(before).toBeGreaterThan(0.3)
 })
 
-test('inserts_countOnceAllBeforeAreAcknowledged', () => {
+test('an insert counts once all earlier ones are acknowledged', () => {
   const inserts = new Inserts(100, 1, 3)
   const [first, second] = [inserts.next(), inserts.next()]
   expect([inserts.keyAt(99), inserts.keyAt(first), inserts.keyAt(second)]).toEqual([99, 101, 104])
