@@ -43,10 +43,10 @@ export async function collect<Server extends InspectedServer>(
   return { state, servers, liveness: await livenessOf(registered(servers, state), probe.way, state.group) }
 }
 
-/** Selects the servers that the config service has registered. */
+/** Selects the servers that the config service has registered, also those that answer through a forwarded port. */
 export function registered<Server extends InspectedServer>(servers: readonly Server[], state: ConfigState): Server[] {
   const entries = [...state.configServers, ...state.servers]
-  return servers.filter(({ id, address }) => entries.some((each) => each.id === id && each.address === address))
+  return servers.filter(({ id }) => entries.some((each) => each.id === id))
 }
 
 function responds({ status, diagnosis }: InspectedServer): boolean {
