@@ -76,9 +76,9 @@ async function quiet() {
 }
 
 /** What was counted more often than this, with some room, or not at all. */
-function strange(expected: Record<string, number>) {
+function strange(expected: Record<string, number>, margin = ROOM) {
   const found = Object.keys(expected).map((what) => [what, counts.get(what) ?? 0] as const)
-  return Object.fromEntries(found.filter(([what, n]) => n === 0 || n > expected[what]! * ROOM))
+  return Object.fromEntries(found.filter(([what, n]) => n === 0 || n > expected[what]! * margin))
 }
 
 test('the puts of one turn share their frames and disk writes', async () => {
@@ -135,5 +135,5 @@ test('a single put takes a bounded number of calls in the cores, drivers, codecs
   counts.set('cores', callsIn('/replica/src/core/')).set('drivers', callsIn('/node-driver.ts'))
   counts.set('codecs', callsIn('/protocol/src/')).set('links', callsIn('/runtime/src/') + callsIn('/node_modules/ws/'))
   // The totals of three replicas and the client. `npm run bench:calls -- --functions 50` shows where they come from.
-  expect(strange({ cores: 800, drivers: 111, codecs: 1_020, links: 785 })).toEqual({})
+  expect(strange({ cores: 885, drivers: 111, codecs: 1_020, links: 785 }, 1.1)).toEqual({})
 })
