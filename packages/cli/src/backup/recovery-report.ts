@@ -29,7 +29,7 @@ function describeSuccessor({ successor }: RecoveryPlan): string {
   )
 }
 
-/** What a recovery or a restore cannot know about the config servers at these addresses. */
+/** The warning about config servers at these addresses, whose state a recovery or a restore cannot know. */
 export function describeSilence(addresses: readonly string[]): string {
   return (
     `No config server answers at ${addresses.join(', ')}. This host cannot know whether those hosts are down or only cut off from here. ` +

@@ -153,7 +153,7 @@ export function isHalfReplaced(replicaDir: string): boolean {
   return journal !== undefined && existsSync(join(replicaDir, journal.oldDataDir))
 }
 
-/** What has become of the other hosts since a pending recovery was confirmed. Each list holds addresses. */
+/** The changes of the other hosts since a pending recovery was confirmed. Each list holds addresses. */
 export interface SincePending {
   /** The old cluster's config servers, if they form a quorum without this host. */
   readonly quorum: readonly string[]

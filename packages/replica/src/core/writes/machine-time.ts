@@ -40,7 +40,7 @@ export class MachineTime implements Task {
     // No more entries enter the log in this epoch. The next primary will log any tick that is due.
     if (!s.role.leading || !s.role.running || s.role.draining) return Infinity
     if (s.role.meta.diverged !== undefined) return Infinity
-    // What is due is known only once the pending entries have been applied.
+    // The due timers are known only once the pending entries have been applied.
     if (s.due.isBehind) return Infinity
     const { machineDueAt } = s.state
     if (machineDueAt === Infinity) return Infinity

@@ -1,6 +1,6 @@
 // Speaks for a core that is waiting for user code, so that the replica looks neither dead nor slow (PROTOCOL 2.8, S7).
-// It runs in the host's thread, and sees the core's inputs and effects. A core that is stuck for any other reason falls
-// silent.
+// This code runs in the host's thread, and sees the core's inputs and effects. A core that is stuck for any other
+// reason falls silent.
 import type { Index, Millis, NodeId, Report } from '@coppice/protocol'
 import type { ReplicaEffect, ReplicaInput } from '../../core/io.js'
 

@@ -16,7 +16,7 @@ const BANK = Uint8Array.from(BANK_LOCK_PREFIX, (char) => char.charCodeAt(0))
 export class AbandonedLocks {
   /** The number of records in the lock table that have neither a holder nor a waiter. */
   count = 0
-  /** Those of them that may be forgotten. */
+  /** The number of abandoned locks that may be forgotten. */
   #forgettable = 0
   /** Whether the limit has been exceeded again since the last `takeOverflow`. */
   #hasOverflowed = false
