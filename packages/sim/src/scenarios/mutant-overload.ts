@@ -128,7 +128,7 @@ export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
     await load.start(8_000)
     load.checkLongest(from, TIMEOUT_MS)
   }),
-  // The primary admits the first writes of a burst together, and they wait for slices for longer than the lock's ttl.
+  // Cheap writes open the primary's window, so it admits a burst of expensive ones that outlasts the lock's ttl.
   // The holder takes part in the burst, so it must also register a session for its renewals.
   untilDone(
     'renewal-arrives-behind-admitted-writes',
@@ -136,14 +136,14 @@ export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
       const writer = new SteadyWriter(s, 250)
       const load = new Load(s, 32)
       steady(s)
-      await load.start(1)
+      await load.start(32)
       const release = await hold(s, load.clients[0]!, 2_000)
-      for (const { cpu } of s.c.replicas) cpu.workPerMs = WORK_PER_MS / 20
-      await load.start(4)
+      for (const { cpu } of s.c.replicas) cpu.workPerMs = WORK_PER_MS / 4
+      await load.start(24)
       await release()
       checkNoFailover(writer.history)
     },
-    { sliceWork: WORK_PER_MS / 2 },
+    { sliceWork: WORK_PER_MS },
   ),
   // The primary has so many waiting clients that a turn comes only after the lock's ttl.
   untilDone('renewal-arrives-behind-a-hundred-clients', async (s) => {

@@ -49,9 +49,10 @@ type Needs = Pick<
 
 /**
  * Once this many requests have an index, they are applied before further ones get theirs. The cost of a request is known
- * only then, and a renewal can overtake only requests that have no index (R9).
+ * only then, and a renewal can overtake only requests that have no index (R9). A smaller number would cost throughput,
+ * because the backups cannot work on a record before it is sent.
  */
-const MAX_UNAPPLIED = 32
+const MAX_UNAPPLIED = 128
 
 export class Primary implements Task {
   readonly machineTime: MachineTime
