@@ -1,6 +1,7 @@
 // npm run bench:idle: the cost of an idle cluster beside an idle etcd, and the start-up time of the command.
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -13,10 +14,11 @@ import { note, numberOf, optionsOf, runTool, tempDir, type AtEnd } from '../base
 import { startEtcd } from '../peers/etcd.js'
 import { usageOf } from './usage.js'
 
-const HELP = `npm run bench:idle -- [--settle 30] [--seconds 10] [--rounds 3] [--against BUILT_CHECKOUT]
+const HELP = `npm run bench:idle -- [--settle 30] [--seconds 10] [--rounds 3] [--watch etcd|native] [--against BUILT_CHECKOUT]
 
 Starts three hosts with "init" and "join", "coppice dev", and three members of etcd if it is on the PATH. After
---settle seconds it measures all of them at once, and prints the median of the rounds. Linux only.`
+--settle seconds it measures all of them at once, and prints the median of the rounds. Linux only.
+--watch adds three more hosts, on which etcdctl or "coppice kv watch" keeps one watch open.`
 const START_UP_RUNS = 11
 
 interface Cluster {
@@ -24,16 +26,35 @@ interface Cluster {
   readonly pids: readonly number[]
 }
 
+interface Hosts {
+  readonly pids: readonly number[]
+  /** The data directory of the first host. */
+  readonly dataDir: string
+  /** The address of the first host's replica. */
+  readonly replica: string
+  readonly token: string
+}
+
 await runTool(async (atEnd) => {
-  const options = optionsOf(HELP, { settle: '30', seconds: '10', rounds: '3', against: '' })
+  const options = optionsOf(HELP, { settle: '30', seconds: '10', rounds: '3', watch: '', against: '' })
+  if (!['', 'etcd', 'native'].includes(options.watch)) throw new RangeError('--watch must be etcd or native')
   const seconds = numberOf('seconds', options.seconds)
   const dir = tempDir(atEnd)
   const clusters: Cluster[] = []
+  const watchers: ChildProcess[] = []
   const commands: [string, string[]][] = [['node -e 0', ['-e', '0']]]
   for (const [i, root] of [ROOT, ...(options.against === '' ? [] : [resolve(options.against)])].entries()) {
     const label = i === 0 ? '' : ' (--against)'
     const command = await commandOf(root)
-    clusters.push({ name: `three hosts${label}`, pids: await startHosts(atEnd, command, join(dir, `hosts-${i}`)) })
+    clusters.push({
+      name: `three hosts${label}`,
+      pids: (await startHosts(atEnd, command, join(dir, `hosts-${i}`))).pids,
+    })
+    if (options.watch !== '') {
+      const hosts = await startHosts(atEnd, command, join(dir, `watched-${i}`))
+      watchers.push(openWatch(atEnd, options.watch, command, hosts))
+      clusters.push({ name: `three hosts with one watch${label}`, pids: hosts.pids })
+    }
     const data = ['--data', join(dir, `dev-${i}`)]
     const dev = await start(atEnd, command, ['dev', '--port', '0', '-o', 'json', ...data])
     clusters.push({ name: `coppice dev${label}`, pids: [dev.pid] })
@@ -49,6 +70,7 @@ await runTool(async (atEnd) => {
     await sleep(seconds * 1_000)
     samples.push(clusters.map(({ pids }) => usageOf(pids)))
   }
+  if (watchers.some(({ exitCode }) => exitCode !== null)) throw new Error('a watch ended before the measurement did')
   const rows = clusters.map(({ name }, i) => {
     const perSecond = (field: 'cpuMs' | 'wakeUps'): number =>
       median(samples.slice(1).map((sample, round) => (sample[i]![field] - samples[round]![i]![field]) / seconds))
@@ -76,15 +98,29 @@ async function commandOf(root: string): Promise<string> {
   return script.makeCommand()
 }
 
-async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<number[]> {
+async function startHosts(atEnd: AtEnd, command: string, dir: string): Promise<Hosts> {
   const host = async (name: string): Promise<string[]> => {
     return ['--listen', `127.0.0.1:${(await freePorts(1))[0]}`, '--data', join(dir, name), '--log-level', 'error']
   }
   const first = await start(atEnd, command, ['init', '-o', 'json', ...(await host('a'))])
-  const { join: joinLine } = JSON.parse(first.line) as { join: string }
+  const { join: joinLine, token } = JSON.parse(first.line) as { join: string; token: string }
   const pids = [first.pid]
   for (const name of ['b', 'c']) pids.push((await start(atEnd, command, ['join', ...(await host(name))], joinLine)).pid)
-  return pids
+  const dataDir = join(dir, 'a')
+  const machine = JSON.parse(readFileSync(join(dataDir, 'machine.json'), 'utf8')) as { replica: { address: string } }
+  return { pids, dataDir, replica: machine.replica.address, token }
+}
+
+/** Keeps a watch open until the benchmark ends. */
+function openWatch(atEnd: AtEnd, api: string, command: string, { dataDir, replica, token }: Hosts): ChildProcess {
+  const ca = join(dataDir, 'r1', 'tls', 'roots.crt')
+  const [program, ...args] =
+    api === 'etcd'
+      ? ['etcdctl', `--endpoints=https://${replica}`, `--cacert=${ca}`, `--user=any:${token}`, 'watch', 'key']
+      : [process.execPath, command, 'kv', 'watch', 'key', '--data', dataDir]
+  const child = spawn(program!, args, { stdio: ['ignore', 'ignore', 'inherit'] })
+  atEnd(() => void child.kill('SIGKILL'))
+  return child
 }
 
 /** Runs the command until the benchmark ends. Resolves with its first line of output. */
