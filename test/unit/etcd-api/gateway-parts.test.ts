@@ -86,6 +86,7 @@ test('a replica that has lost most links ends the streams that require a leader 
   const lost = (isCutOff: boolean) => {
     const access: Partial<GroupAccess> = {
       isCutOff: () => isCutOff,
+      isMemberInContact: () => false,
       whyNotReady: () => new Promise(() => undefined),
       atEnd: onTestFinished,
     }
@@ -96,6 +97,19 @@ test('a replica that has lost most links ends the streams that require a leader 
   // Of two equal waits, the one that began first ends first.
   await pause(10)
   expect(await Promise.race([connected, lost(true)])).toEqual({ isCutOff: true, message: 'etcdserver: no leader' })
+})
+
+test('a stream that requires a leader causes no reads while the replica hears from the config leader', async () => {
+  const answers = [true, false]
+  const readsAfter: number[] = []
+  const access: Partial<GroupAccess> = {
+    isCutOff: () => false,
+    isMemberInContact: () => answers.shift() ?? true,
+    whyNotReady: async () => void readsAfter.push(2 - answers.length),
+    atEnd: onTestFinished,
+  }
+  void new LeaderMonitor(access as GroupAccess).untilLost(new AbortController().signal)
+  await expect.poll(() => readsAfter, { timeout: 30_000 }).toEqual([2])
 })
 
 test('a write that was applied, and whose large reply was lost, is not reported as a refused request', () => {

@@ -62,8 +62,11 @@ export class LeaderMonitor {
   async #watch(): Promise<void> {
     this.#isWatching = true
     while (this.#streams.size > 0 && !this.#closing.signal.aborted) {
-      const patienceMs = this.#access.isCutOff() ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS
-      if (!(await this.#answersWithin(patienceMs))) for (const end of this.#streams) end()
+      const isCutOff = this.#access.isCutOff()
+      const patienceMs = isCutOff ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS
+      // A read would keep an idle cluster awake. The config leader's heartbeat is enough to keep a stream open.
+      const isWell = !isCutOff && this.#access.isMemberInContact()
+      if (!isWell && !(await this.#answersWithin(patienceMs))) for (const end of this.#streams) end()
       await pause(CONFIRMED_MS)
     }
     this.#isWatching = false

@@ -100,6 +100,12 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return this.#s.activity.quiescent
   }
 
+  /** Whether the replica is a member of a running epoch, and the config leader answers its reports. */
+  get isMemberInContact(): boolean {
+    const { activity, role } = this.#s
+    return !activity.resting && role.running && this.#parts.reporter.unanswered <= 1
+  }
+
   get wantsFlush(): boolean {
     return this.#s.role.leading ? this.#parts.replication.wantsFlush : this.#parts.backup.wantsFlush
   }

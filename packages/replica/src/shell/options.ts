@@ -95,6 +95,8 @@ export interface GroupAccess {
   readonly audit: (who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
   /** Whether this replica has lost its links to at least half of the other servers. */
   readonly isCutOff: () => boolean
+  /** Whether this replica is a member that hears from the config leader. Asking does not wake the replica. */
+  readonly isMemberInContact: () => boolean
   /**
    * Registers `run` to be called before the replica stops gracefully, while it still serves. The replica waits for `run`
    * for up to three seconds.

@@ -12,7 +12,10 @@ export class CallersAccess {
 
   within(
     { id, group, store, transport = wsTransport }: HostReplicaOptions,
-    host: Pick<GroupAccess, 'door' | 'configServers' | 'whyNotReady' | 'backup' | 'audit' | 'isCutOff'>,
+    host: Pick<
+      GroupAccess,
+      'door' | 'configServers' | 'whyNotReady' | 'backup' | 'audit' | 'isCutOff' | 'isMemberInContact'
+    >,
     /** Returns a connection in memory if `address` is the replica's own. */
     dialSelf: (address: string, asServer: boolean) => Channel | undefined,
   ): GroupAccess {
