@@ -8,7 +8,11 @@ import { needsConfigServer, nextStep } from '../../../packages/server/src/host/g
 import { readMachine, writeMachine, type Machine } from '../../../packages/server/src/host/machine-file.js'
 import { movedTo } from '../../../packages/cli/src/host/new-machine.js'
 import { placeOption } from '../../../packages/cli/src/host/place.js'
-import { configServerArguments, replicaArguments } from '../../../packages/server/src/host/server-arguments.js'
+import {
+  configServerArguments,
+  configServerOptions,
+  replicaArguments,
+} from '../../../packages/server/src/host/server-arguments.js'
 
 const machine = (n: number, changes: Partial<Machine> = {}): Machine => ({
   format: 1,
@@ -86,7 +90,17 @@ test('the next request id is new when the oldest failure has been forgotten', ()
 })
 
 test('the first host forms a cluster, and the others join it', () => {
-  const settings = { dataDir: '/data', logLevel: 'info' }
+  const settings = { dataDir: '/data', logLevel: 'info', holdVersion: '0.3.0' } as const
+  const peers = [{ id: 'c1', address: '10.0.0.1:7101' }]
+  const own = (n: number) => ({
+    id: `c${n}`,
+    listen: `10.0.0.${n}:7101`,
+    advertise: `10.0.0.${n}:7101`,
+    dataDir: `/data/c${n}`,
+    holdVersion: '0.3.0',
+  })
+  expect(configServerOptions(machine(1), settings)).toEqual({ ...own(1), peers, wanted: 1 })
+  expect(configServerOptions(machine(2), settings)).toEqual({ ...own(2), join: peers })
   expect(configServerArguments(machine(1), settings).join(' ')).toBe(
     'server configsvc --id c1 --listen 10.0.0.1:7101 --advertise 10.0.0.1:7101 --data /data/c1 --log-level info --peers c1=10.0.0.1:7101 --wanted 1',
   )

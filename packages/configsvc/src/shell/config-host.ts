@@ -58,7 +58,8 @@ export async function startConfigServer(options: StartConfigServerOptions): Prom
  */
 export async function hostConfigServer(options: HostConfigServerOptions): Promise<HostedConfigServer> {
   refuseWrong(options)
-  return new ConfigHost(options).life.begin()
+  const host = new ConfigHost(options)
+  return { ...(await host.life.begin()), chosenVersion: () => host.chosenVersion }
 }
 
 function refuseWrong(options: Omit<StartConfigServerOptions, 'dataDir'>): void {
@@ -208,6 +209,10 @@ class ConfigHost implements LivingServer {
   #peerAddresses(): string[] {
     const { configServers = [], servers = [] } = this.#main ?? {}
     return [...configServers.filter(({ id }) => id !== this.#options.id), ...servers].map(({ address }) => address)
+  }
+
+  get chosenVersion(): number | undefined {
+    return this.#core?.view.chosen(DEFAULT_GROUP)?.version
   }
 
   get advertised(): string | undefined {

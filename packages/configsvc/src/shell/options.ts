@@ -67,10 +67,13 @@ export interface HostConfigServerOptions extends Omit<StartConfigServerOptions, 
 export type ConfigServerStopped = ServerStopped
 
 /** A config server that runs in this process. */
-export type RunningConfigServer = RunningServer
+export type RunningConfigServer = RunningServer & {
+  /** The version of the newest configuration of `main` that this server knows to be chosen, if it knows any. */
+  chosenVersion(): number | undefined
+}
 
 /** @internal A config server that its caller can pause, resume and crash. */
-export type HostedConfigServer = HostedServer
+export type HostedConfigServer = HostedServer & RunningConfigServer
 
 /** Validates the options. Returns a message that names the invalid field, or undefined. */
 export function optionsProblem(o: Omit<StartConfigServerOptions, 'dataDir'>): string | undefined {

@@ -30,6 +30,8 @@ export interface DataDirLock {
    * called before every check, to get the current list.
    */
   watchFiles(files: () => readonly OpenFile[]): void
+  /** Ends the checks, for a holder that stores nothing in the directory itself. */
+  stopWatching(): void
   release(): void
 }
 
@@ -87,6 +89,7 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
     watchFiles: (files) => {
       watch.files = files
     },
+    stopWatching: () => watch.stop(),
     release: () => {
       watch.stop()
       held.release()

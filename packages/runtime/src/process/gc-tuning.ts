@@ -14,3 +14,12 @@ const GROWING_PERCENT = 300
 export function tuneCollector(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`)
 }
+
+/**
+ * Keeps the young generation at its present size, in a process that allocates little once it has started. V8 would
+ * otherwise grow it to 32 MiB during the start.
+ * @internal
+ */
+export function keepYoungGenerationSmall(): void {
+  setFlagsFromString('--semi-space-growth-factor=1')
+}

@@ -23,6 +23,8 @@ const MAX_REPORT_MS = 20_000
 export async function lockHostDirectory(dataDir: string, what: string, own: readonly string[]): Promise<DataDirLock> {
   const { lockDataDir } = await import('@coppice/runtime/lock')
   const lock = await lockDataDir(dataDir, what, (name) => own.includes(name) || isServerDirectory(join(dataDir, name)))
+  // Each server watches its own directory.
+  lock.stopWatching()
   process.umask(0o077)
   return lock
 }

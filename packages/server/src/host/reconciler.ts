@@ -13,6 +13,8 @@ import type { MachineServers } from './servers.js'
 
 const GROWING_MS = 1_000
 const SETTLED_MS = 10_000
+/** While its own config server knows of no change, a host asks the config leader only at this interval. */
+const UNCHANGED_MS = 300_000
 /** The timeout of a change, which includes the state transfer to new members. */
 const CHANGE_MS = 60_000
 
@@ -24,6 +26,8 @@ export class HostReconciler {
   #timer: NodeJS.Timeout | undefined
   #stopped = false
   #lastLogged = ''
+  /** The version of the last configuration in which this host had nothing to do, and when to look again regardless. */
+  #done: { readonly version: number; readonly until: number } | undefined
 
   constructor(dataDir: string, machine: Machine, servers: MachineServers, admin: AdminClient) {
     this.#dataDir = dataDir
@@ -51,6 +55,9 @@ export class HostReconciler {
   }
 
   async #look(): Promise<void> {
+    // Each request needs a TLS handshake, which costs as much as several seconds of an idle server.
+    const done = this.#done
+    if (done !== undefined && done.version === this.#servers.configVersion && performance.now() < done.until) return
     const { state } = await this.#admin.getGroup()
     if (this.#stopped) return
     const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
@@ -61,6 +68,8 @@ export class HostReconciler {
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
     if (step === undefined) {
+      if (settled && known.every(({ address }, i) => address === state.configServers[i]!.address))
+        this.#done = { version: state.version, until: performance.now() + UNCHANGED_MS }
       if (!settled)
         this.#logOnce(
           `${state.servers.length} of ${SURVIVING} hosts have joined; the group gets more members when all have joined`,

@@ -1,6 +1,8 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
+import type { Release } from '@coppice/protocol'
+import { keepYoungGenerationSmall, tuneCollector, type LogLevel } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
@@ -11,10 +13,12 @@ import { MachineServers } from './servers.js'
 import { HostReconciler } from './reconciler.js'
 
 export interface RunOptions {
-  /** The file that runs the coppice command, which starts each server. */
+  /** The file that runs the coppice command, which starts the replica. */
   readonly commandFile: string
   /** The servers' log level. Default: `info`, or `warn` on a terminal. */
-  readonly logLevel: string | undefined
+  readonly logLevel: LogLevel | undefined
+  /** The release to which a downgrade must stay possible. */
+  readonly holdVersion: Release | undefined
   /**
    * Whether the host has just been set up. If true, the command fails when a server cannot start. If false, a failing
    * server is restarted repeatedly while the host's other server keeps running.
@@ -32,8 +36,11 @@ export async function runHost(dataDir: string, machine: Machine, options: RunOpt
   const refuseFenced = (): Promise<void> =>
     refuseFencedHost(fencedHostOf(resolve(dataDir), machine), EXIT.conditionNotMet)
   await refuseFenced()
+  tuneCollector()
+  keepYoungGenerationSmall()
   const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
-  const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel }, options.commandFile)
+  const { holdVersion, commandFile } = options
+  const servers = new MachineServers({ dataDir: resolve(dataDir), logLevel, holdVersion }, commandFile)
   const admin = await adminOf(dataDir, machine)
   const reconciler = new HostReconciler(dataDir, machine, servers, admin)
   const ending = new Ending()

@@ -1,21 +1,33 @@
-// Translates machine.json into the arguments of `coppice server`. The arguments contain no secrets, because a server
-// reads its certificate from its directory.
+// Translates machine.json into the options of `serveConfig` and the arguments of `coppice server`. They
+// contain no secrets, because a server reads its certificate from its directory.
 import { join } from 'node:path'
+import type { Release } from '@coppice/protocol'
+import type { LogLevel } from '@coppice/runtime/server'
+import type { ServeConfigOptions } from '../start/config-server.js'
 import type { Machine, MachineServer } from './machine-file.js'
 
 /** The settings that both servers of a host get. */
 export interface ServerSettings {
   readonly dataDir: string
-  readonly logLevel: string
+  readonly logLevel: LogLevel
+  /** For a server in this process. A child process reads it from the environment or from coppice.json itself. */
+  readonly holdVersion?: Release | undefined
+}
+
+export function configServerOptions(machine: Machine, { dataDir, holdVersion }: ServerSettings): ServeConfigOptions {
+  const { configServer, configServers } = machine
+  const { id, address } = configServer
+  // The first config server forms a new cluster, whose group starts with only this host's replica.
+  const isFirst = configServers.every((server) => server.id === id)
+  const part = isFirst ? { peers: configServers, wanted: 1 } : { join: configServers }
+  return { id, listen: address, advertise: address, dataDir: join(dataDir, id), holdVersion, ...part }
 }
 
 export function configServerArguments(machine: Machine, settings: ServerSettings): string[] {
-  const { configServer: server, configServers } = machine
-  const known = namesOf(configServers)
-  // The first config server forms a new cluster, whose group starts with only this host's replica.
-  const isFirst = configServers.every(({ id }) => id === server.id)
-  const part = isFirst ? ['--peers', known, '--wanted', '1'] : ['--join', known]
-  return ['server', 'configsvc', ...common(server, settings), ...part]
+  const { peers, wanted } = configServerOptions(machine, settings)
+  const known = namesOf(machine.configServers)
+  const part = peers === undefined ? ['--join', known] : ['--peers', known, '--wanted', String(wanted)]
+  return ['server', 'configsvc', ...common(machine.configServer, settings), ...part]
 }
 
 export function replicaArguments(machine: Machine, settings: ServerSettings): string[] {

@@ -1,7 +1,11 @@
-// The two server processes of a host: starts them, restarts them when they die, and stops them in order.
+// The two servers of a host: starts them, restarts them when they die, and stops them in order. The config server runs
+// in this process, and moves to a child process if it fails. The replica always runs in a child process, so that neither
+// its load nor its death affects the config server.
+import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { Child } from '../process/child.js'
+import { LocalConfigServer } from './local-config-server.js'
 import type { Machine } from './machine-file.js'
-import { configServerArguments, replicaArguments } from './server-arguments.js'
+import { configServerArguments, configServerOptions, replicaArguments } from './server-arguments.js'
 import type { ServerSettings } from './server-arguments.js'
 
 const RESTART_MS = 1_000
@@ -9,7 +13,7 @@ const RESTART_MS = 1_000
 export class MachineServers {
   readonly #settings: ServerSettings
   readonly #commandFile: string
-  #configServer: Child | undefined
+  #configServer: LocalConfigServer | Child | undefined
   #replica: Child | undefined
   /** Called when a server has died. It is started again unless `stop` is called. */
   onDeath: (id: string, how: string) => void = () => undefined
@@ -23,21 +27,34 @@ export class MachineServers {
     return this.#configServer !== undefined
   }
 
+  /** The version of the newest configuration that the config server in this process knows, if there is one. */
+  get configVersion(): number | undefined {
+    return this.#configServer instanceof LocalConfigServer ? this.#configServer.version : undefined
+  }
+
   /** Resolves when the config server is ready, and rejects if it cannot start. */
   startConfigServer(machine: Machine): Promise<void> {
-    this.#configServer = childOf(
-      this.#commandFile,
-      machine.configServer.id,
-      configServerArguments(machine, this.#settings),
-      (how) => this.onDeath(machine.configServer.id, how),
-    )
+    const options = configServerOptions(machine, this.#settings)
+    const { id, dataDir } = options
+    const serve = async (): Promise<RunningConfigServer> => {
+      // Import lazily, because other commands and hosts without a config server do not need this code.
+      const { createLogger } = await import('@coppice/runtime/server')
+      const { serveSupervisedConfig } = await import('../start/config-server.js')
+      const logger = createLogger({ id, role: 'config', level: this.#settings.logLevel })
+      return serveSupervisedConfig({ ...options, logger }, { by: 'run' })
+    }
+    const onDeath = (how: string): void => {
+      const child = this.#childOf(id, configServerArguments(machine, this.#settings))
+      this.#configServer = child
+      child.startAfter(RESTART_MS)
+      this.onDeath(id, how)
+    }
+    this.#configServer = new LocalConfigServer({ id, dataDir, serve, onDeath })
     return this.#configServer.start()
   }
 
   startReplica(machine: Machine): Promise<void> {
-    this.#replica = childOf(this.#commandFile, machine.replica.id, replicaArguments(machine, this.#settings), (how) =>
-      this.onDeath(machine.replica.id, how),
-    )
+    this.#replica = this.#childOf(machine.replica.id, replicaArguments(machine, this.#settings))
     return this.#replica.start()
   }
 
@@ -55,17 +72,17 @@ export class MachineServers {
     await this.#replica?.stop(signal)
     await this.#configServer?.stop(signal)
   }
-}
 
-function childOf(commandFile: string, id: string, args: readonly string[], onDeath: (how: string) => void): Child {
-  return new Child({
-    id,
-    supervisor: { by: 'run' },
-    commandFile,
-    args,
-    restartMs: RESTART_MS,
-    onChange: (what, detail) => {
-      if (what === 'died') onDeath(detail)
-    },
-  })
+  #childOf(id: string, args: readonly string[]): Child {
+    return new Child({
+      id,
+      supervisor: { by: 'run' },
+      commandFile: this.#commandFile,
+      args,
+      restartMs: RESTART_MS,
+      onChange: (what, detail) => {
+        if (what === 'died') this.onDeath(id, detail)
+      },
+    })
+  }
 }

@@ -34,7 +34,10 @@ export interface ChildOptions {
 
 const MAX_RESTART_MS = 30_000
 const HELD_POLL_MS = 300
-const TERM_GRACE_MS = 8_000
+/** The time that a server gets to stop. */
+export const TERM_GRACE_MS = 8_000
+/** The part of that time for which a server waits, after SIGTERM, until the cluster continues without it. */
+export const LEAVE_MS = 5_000
 const LOG_TAIL_BYTES = 4_096
 /** The start of a failure message, from the command or from an uncaught error. */
 const FAILURE = /^(error: |[A-Z]\w*Error\b)/
@@ -121,12 +124,13 @@ export class Child {
     if (this.#stopping) return
     if (!this.#isReady) this.#failures++
     this.#options.onChange(inOrder ? 'ended' : 'died', how)
-    if (inOrder) return this.#later(0)
+    if (inOrder) return this.startAfter(0)
     const { restartMs } = this.#options
-    this.#later(backoffMs(this.#failures, restartMs, Math.max(restartMs, MAX_RESTART_MS)))
+    this.startAfter(backoffMs(this.#failures, restartMs, Math.max(restartMs, MAX_RESTART_MS)))
   }
 
-  #later(ms: number): void {
+  /** Starts the server after `ms`, unless it is stopped or held by then. */
+  startAfter(ms: number): void {
     this.#timer = setTimeout(() => {
       if (this.#stopping) return
       if (this.#options.isHeld?.() === true) {

@@ -10,6 +10,7 @@ export class ChangingTransport implements Transport {
   #now: Transport
   #listener: Listener | undefined
   #accept: Accept | undefined
+  #unfollow: (() => void) | undefined
   readonly #onAuthMode = new Set<() => void>()
 
   constructor(first: Transport) {
@@ -72,8 +73,14 @@ export class ChangingTransport implements Transport {
     this.#notify()
   }
 
+  /** Stops watching the certificate files. */
+  close(): void {
+    this.#unfollow?.()
+  }
+
   #follow({ doorkeeper }: Transport): void {
-    doorkeeper?.onChange(() => this.#notify())
+    this.close()
+    this.#unfollow = doorkeeper?.onChange(() => this.#notify())
   }
 
   #notify(): void {

@@ -76,18 +76,24 @@ export class ServerSecurity {
    * Starts a server with this object's transport, and manages the server's certificates until the server has stopped.
    */
   async through<T extends Running>(start: (transport: Transport) => Promise<T>): Promise<T> {
-    const running = await start(this.#transport)
+    const running = await start(this.#transport).catch((error: unknown) => {
+      this.#close()
+      throw error
+    })
     // The server has locked its data directory by now.
     recordExternalCertificates(this.#options.dataDir, this.#options.certificates)
     this.#host = parseHostPort(running.advertised ?? '')?.host
     this.#kept?.check()
-    void running.stopped.then(() => {
-      this.#kept?.close()
-      this.#cluster?.close()
-    })
+    void running.stopped.then(() => this.#close())
     if (this.#credentials === undefined && isReachable(running.address))
       this.#options.logger.warn(wordsOfFinding(openTo([running.address])))
     return running
+  }
+
+  #close(): void {
+    this.#transport.close()
+    this.#kept?.close()
+    this.#cluster?.close()
   }
 
   async #use(credentials: Credentials): Promise<void> {

@@ -1,5 +1,6 @@
 // Assembles a production config server: the config service behind a transport that manages its certificates.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
+import type { ServerSupervisor } from '@coppice/lookout'
 import { DEFAULT_AFFINITY, DEFAULT_GROUP, type Release } from '@coppice/protocol'
 import { createLogger } from '@coppice/runtime/server'
 import { supervisorOfProcess } from '../process/parent.js'
@@ -30,7 +31,15 @@ export interface ServeConfigOptions extends ServerOptions {
 }
 
 /** Starts a config server in this process. Resolves when the server is listening. */
-export async function serveConfig(options: ServeConfigOptions): Promise<RunningConfigServer> {
+export function serveConfig(options: ServeConfigOptions): Promise<RunningConfigServer> {
+  return serveSupervisedConfig(options, supervisorOfProcess())
+}
+
+/** Like `serveConfig`, for a supervisor that need not be the parent of this process. */
+export async function serveSupervisedConfig(
+  options: ServeConfigOptions,
+  supervisor: ServerSupervisor,
+): Promise<RunningConfigServer> {
   const { id, listen, advertise, dataDir, join, wanted, affinity, group = DEFAULT_GROUP } = options
   if ((options.peers === undefined) === (join === undefined))
     throw new RangeError(
@@ -57,7 +66,7 @@ export async function serveConfig(options: ServeConfigOptions): Promise<RunningC
       peers,
       logger,
       transport,
-      supervisor: supervisorOfProcess(),
+      supervisor,
       ...optional,
     }),
   )

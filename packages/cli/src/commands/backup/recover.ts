@@ -12,7 +12,7 @@ import { dismissStrandedWrites, exportStrandedWrites } from '../../backup/strand
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor } from '../../base/context.js'
-import { logLevelOption } from '../../base/options.js'
+import { logLevelOption, type LogLevel } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { credentialsIn } from '../../host/own-credentials.js'
@@ -26,7 +26,7 @@ interface RecoverFlags {
   readonly start: boolean
   readonly export?: string
   readonly dismiss?: boolean
-  readonly logLevel?: string
+  readonly logLevel?: LogLevel
 }
 
 const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force']
@@ -131,6 +131,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
     await runHost(dataDir, host, {
       commandFile: COMMAND_FILE,
       logLevel: flags.logLevel,
+      holdVersion: settings.holdVersion,
       isNew: true,
       whenReady: async (admin) => {
         const line = await newJoinLine(admin, url)

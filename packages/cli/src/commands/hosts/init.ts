@@ -11,7 +11,7 @@ import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
 import { refuseTaken } from '../../base/free-ports.js'
-import { countOption, logLevelOption } from '../../base/options.js'
+import { countOption, logLevelOption, type LogLevel } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
 import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
@@ -21,7 +21,7 @@ import type { Place } from '../../host/place.js'
 
 interface InitFlags extends MachineFlags {
   readonly listen: Place
-  readonly logLevel?: string
+  readonly logLevel?: LogLevel
   readonly restore?: string[]
   readonly above?: number
   readonly force?: boolean
@@ -90,6 +90,7 @@ Examples:
         await runHost(dataDir, machine, {
           commandFile: COMMAND_FILE,
           logLevel: flags.logLevel,
+          holdVersion: settings.holdVersion,
           isNew: true,
           whenReady: async (admin) => {
             const url = urlOf([listen.configServer], credentials!)

@@ -7,7 +7,7 @@ import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
 import { refuseTaken } from '../../base/free-ports.js'
-import { logLevelOption } from '../../base/options.js'
+import { logLevelOption, type LogLevel } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { joinLineFrom } from '../../security/join-line.js'
 import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
@@ -18,7 +18,7 @@ import type { Place } from '../../host/place.js'
 interface JoinFlags extends MachineFlags {
   readonly from?: string
   readonly listen?: Place
-  readonly logLevel?: string
+  readonly logLevel?: LogLevel
 }
 
 export function addJoin(program: Command): void {
@@ -70,6 +70,7 @@ Examples:
         await runHost(dataDir, machine, {
           commandFile: COMMAND_FILE,
           logLevel: flags.logLevel,
+          holdVersion: settings.holdVersion,
           isNew: true,
           whenReady,
         })

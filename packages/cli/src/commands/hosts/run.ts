@@ -6,7 +6,7 @@ import type { MachineServer } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
-import { logLevelOption, namedAddresses } from '../../base/options.js'
+import { logLevelOption, namedAddresses, type LogLevel } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { addMachineOptions, withMachines } from '../../host/machine-options.js'
 import { movedTo, withPeers } from '../../host/new-machine.js'
@@ -32,7 +32,7 @@ Examples:
   coppice run --data /var/lib/coppice
   coppice run --data /var/lib/coppice --listen 10.1.0.1 --peers c1=10.1.0.1:7101,c2=10.1.0.2:7101,c3=10.1.0.3:7101`,
     )
-    .action(async (flags: { listen?: Place; peers?: MachineServer[]; logLevel?: string }, command: Command) => {
+    .action(async (flags: { listen?: Place; peers?: MachineServer[]; logLevel?: LogLevel }, command: Command) => {
       const settings = settingsFor(command)
       const dataDir = resolve(settings.data)
       const known = readMachine(dataDir)
@@ -49,7 +49,7 @@ Examples:
         if (settings.output === 'json') printJson({ running: ids })
         else print(`running: ${ids.join(', ')}`)
       }
-      const options = { logLevel: flags.logLevel, isNew: false, whenReady }
+      const options = { logLevel: flags.logLevel, holdVersion: settings.holdVersion, isNew: false, whenReady }
       await withDirectory(dataDir, 'coppice run', () => {
         if (machine !== known) writeMachine(dataDir, machine)
         return runHost(dataDir, machine, { ...options, commandFile: COMMAND_FILE })

@@ -4,7 +4,7 @@ import { advertiseProblem } from '@coppice/protocol'
 import type { Logger } from '@coppice/runtime/server'
 import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
 import { ExitError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
-import { supervisorOfProcess, attachToParent } from '@coppice/server/internal/process'
+import { attachToParent, LEAVE_MS, supervisorOfProcess } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
@@ -45,12 +45,6 @@ interface ServerFlags {
   readonly key?: string
   readonly allowOrigin?: string
 }
-
-/**
- * How long a replica waits after SIGTERM for its group to start an epoch without it. This time counts towards the
- * deadline for a graceful shutdown.
- */
-const LEAVE_MS = 5_000
 
 export function addServer(program: Command): void {
   const server = program.command('server').description('run one server in this process')
