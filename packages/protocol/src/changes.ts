@@ -1,4 +1,4 @@
-// The encoding of changes, in a replica's change log and in messages to watchers. Changes are concatenated, each as
+// The encoding of changes, in a replica's journal and in messages to watchers. Changes are concatenated, each as
 //
 //   u32 length of what follows · u53 index · u8 stream · u8 kind · u32 length of the topic · topic · payload
 import { DecodeError, readU32, readU53, writeU32, writeU53 } from './bytes.js'
@@ -56,6 +56,10 @@ export function changeIndex(b: Uint8Array, at: number): Index {
 export function changeStream(b: Uint8Array, at: number): number {
   return b[at + 12]!
 }
+/** @internal The kind of the change at `at`. */
+export function changeKind(b: Uint8Array, at: number): number {
+  return b[at + 13]!
+}
 /**
  * The offset at which the topic ends and the payload begins. The topic begins CHANGE_HEADER_BYTES after `at`.
  * @internal
@@ -93,7 +97,7 @@ export function readChanges(b: Uint8Array, start: number, end: number): Change[]
     changes.push({
       index: changeIndex(b, at),
       stream: changeStream(b, at),
-      kind: b[at + 13]!,
+      kind: changeKind(b, at),
       topic: b.subarray(at + CHANGE_HEADER_BYTES, topicEnd),
       payload: b.subarray(topicEnd, to),
       size: to - at,

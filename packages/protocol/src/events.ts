@@ -43,6 +43,7 @@ export const EVENT_NAMES = [
   'snapshotCommitted',
   'snapshotDiscarded',
   'logCut',
+  'historyLost',
   'clerkExpired',
   'versionWaits',
   'versionSwitched',

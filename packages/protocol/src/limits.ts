@@ -249,19 +249,18 @@ export const MAX_WAITING_READS = 65_536
 /** @internal The maximum size of one page of the reply to a range query, in bytes. */
 export const MAX_PAGE_BYTES = MiB
 
-/**
- * The size in bytes of the change log, which keeps recent changes in memory for watchers. The size is the same at all
- * replicas, because the change log is part of the replicated state.
- * @internal
- */
+/** @internal The size of the recent changes that every replica keeps for watchers, whatever its history, in bytes. */
 export const CHANGE_LOG_BYTES = 40 * MiB
-/** @internal The memory in which a replica of the key-value store keeps earlier values of keys, in bytes. */
-export const HISTORY_BYTES = 128 * MiB
+/** @internal The default size of the earlier values of keys that a replica keeps in its journal on disk, in bytes. */
+export const JOURNAL_HISTORY_BYTES = 512 * MiB
 /**
- * The default size of the history of a group that uses the etcd API, in bytes. A compaction shrinks the history back
- * towards HISTORY_BYTES.
+ * The same for a group that uses the etcd API. A compaction shrinks the history back towards JOURNAL_HISTORY_BYTES.
  * @internal
  */
+export const ETCD_JOURNAL_HISTORY_BYTES = 4_096 * MiB
+/** @internal The size of the earlier values of keys in a backup file, and in a replica without a disk, in bytes. */
+export const HISTORY_BYTES = 128 * MiB
+/** @internal The same for a group that uses the etcd API. */
 export const ETCD_HISTORY_BYTES = 512 * MiB
 /**
  * The size in bytes of the history (the earlier values of keys) for a group that uses the etcd API but is configured to
@@ -296,7 +295,7 @@ export const MAX_ETCD_WRITE_REPLY_BYTES = 24 * MiB
  */
 export const MAX_ETCD_EVENT_PAGE_BYTES = 256 * KiB
 /**
- * The size of one chunk of the change log, in bytes. A change above FRAGMENT_BYTES has a chunk of its own.
+ * The size of one block of the journal, in bytes. A change above FRAGMENT_BYTES has a block of its own.
  * @internal
  */
 export const CHANGE_CHUNK_BYTES = 256 * KiB
@@ -360,10 +359,7 @@ function assertRelations(): void {
     ['what is asked for may wait for the disk', TRANSFER_WRITING_BYTES <= TRANSFER_WINDOW_BYTES],
     ['a record fits into the uncommitted window', MAX_RECORD_BYTES <= MAX_UNCOMMITTED_BYTES],
     ['a key is a topic', MAX_KEY_BYTES <= MAX_TOPIC_BYTES],
-    [
-      'the change log keeps what the largest entry changes',
-      CHANGE_LOG_BYTES > MAX_OPERATION_BYTES + CHANGE_CHUNK_BYTES,
-    ],
+    ['the journal keeps what the largest entry changes', CHANGE_LOG_BYTES > MAX_OPERATION_BYTES + CHANGE_CHUNK_BYTES],
     ['a portion of credit is a part of the window', WATCH_CREDIT_BYTES * 4 <= WATCH_WINDOW_BYTES],
     ['a chunk of changes holds any small one', FRAGMENT_BYTES < CHANGE_CHUNK_BYTES],
     ['the out-of-order buffer holds a full window', MAX_OUT_OF_ORDER_BYTES >= MAX_UNCOMMITTED_BYTES],

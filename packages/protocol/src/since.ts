@@ -107,6 +107,10 @@ const NEWS: Readonly<Record<number, News>> = {
     chosen: without('values.timeouts'),
     // An older replica sends the payloads too.
     watch: without('topicsOnly'),
+    // An older client tries another replica if it waits long for its first change.
+    changes: (message) => (message.next === 0 ? undefined : message),
+    // An older replica has its history within its snapshots.
+    fetchSnapshot: without('journal'),
   },
 }
 

@@ -94,6 +94,16 @@ async function watched(from = 0, windowBytes?: number) {
 }
 
 describe('goes on elsewhere', () => {
+  test('a watch stays at a replica that has accepted it and reads old history for a long time', async () => {
+    const { cluster, clerk, w } = await watched(3)
+    await w.deliver(0)
+    await cluster.time.run(20_000)
+    expect([w.asked.length, w.synced]).toEqual([1, []])
+    await w.breakLink()
+    expect(w.request.from).toBe(3)
+    await clerk.close()
+  })
+
   test('link_lost_fromWhatComesNext', async () => {
     const { clerk, w } = await watched()
     expect(w.request).toMatchObject({ stream: 0, exact: false, from: 0, credit: KiB * KiB })

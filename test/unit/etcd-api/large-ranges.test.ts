@@ -1,10 +1,10 @@
 // Ranges that are too large for one query: the gateway and the state machine together, against a plain JavaScript model.
 import * as etcd from '@coppice/vkv/etcd'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { workDone } from '@coppice/vkv/internal'
+import { expect, onTestFinished, test } from 'vitest'
 import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
 import { runTxn } from '../../../packages/etcd-api/src/store/run-txn.js'
 import { checked, type Store } from '../../../packages/etcd-api/src/store/store.js'
-import { HistoryIndex } from '../../../packages/vkv/src/core/past/history-index.js'
 import { bytes, DrivenMachine } from '../vkv/machine-help.js'
 
 const { SortTarget, SORT_DESCEND } = etcd
@@ -124,10 +124,22 @@ test.each(Object.entries(FORMS))('%s is exact at every revision', async (_, form
 })
 
 test('a page of a recent revision is found among the later changes, without a scan of the history', async () => {
-  const scans = vi.spyOn(HistoryIndex.prototype, 'firstAfter')
-  onTestFinished(() => scans.mockRestore())
+  const before = workDone()
   await actual(subject.store(), { ...ALL, limit: 500, revision: lately.revision })
-  expect(scans.mock.calls.length).toBeLessThan(1_000)
+  // The history has twice as many records as there are keys, and visiting one is a unit of work.
+  expect(workDone() - before).toBeLessThan(2 * KEYS)
+})
+
+test('a range with more changed values than a search holds is exact, also if a filter leaves pages empty', async () => {
+  const large = new Subject()
+  const fill = (digit: string) => numbered(9).forEach((i) => large.write([[`k${i}`, digit.repeat(4 * 1024 * 1024)]]))
+  fill('1')
+  const { revision, rows } = large.snapshot()
+  fill('2')
+  for (const minModRevision of [0, revision]) {
+    const range = { ...ALL, revision, keysOnly: true, minModRevision }
+    expect(await actual(large.store(), range)).toEqual(expected(rows, range))
+  }
 })
 
 test('the sorted results of all calls share 256 MiB until their calls end', async () => {

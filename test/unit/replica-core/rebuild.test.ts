@@ -3,6 +3,7 @@
 import { DecodeError, type RefusedMessage } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
 import { Rebuild } from '../../../packages/replica/src/core/transfer/rebuild.js'
 import { testBytes } from './harness/bytes.js'
 import { packed } from './harness/clerk.js'
@@ -31,7 +32,7 @@ describe('Rebuild', () => {
   it('add_inAnyOrder_isTheSameState', () => {
     const [first, second] = piecesOf(machineOf([1, 10], [2, 20], [3, 30], [4, 40]))
     const machine = machineOf([9, 90])
-    const rebuild = new Rebuild(machine, 'counter-1', testBytes, undefined)
+    const rebuild = new Rebuild(machine, 'counter-1', testBytes, new Journal())
     // The old state is gone at once, before anything of the new one is here.
     expect(machine.counters.size).toBe(0)
     rebuild.add(2, second!)
@@ -46,14 +47,14 @@ describe('Rebuild', () => {
   })
 
   it('finish_aChunkIsMissing_throws', () => {
-    const rebuild = new Rebuild(machineOf(), 'counter-1', testBytes, undefined)
+    const rebuild = new Rebuild(machineOf(), 'counter-1', testBytes, new Journal())
     rebuild.add(0, PRELUDE)
     rebuild.add(2, piecesOf(machineOf([1, 1]))[0]!)
     expect(() => rebuild.finish(HEADER)).toThrow(/1 of 3 chunks/)
   })
 
   it('add_whatNoCaptureWrote_throws', () => {
-    expect(() => new Rebuild(machineOf(), 'counter-1', testBytes, undefined).add(0, Uint8Array.of(77))).toThrow(
+    expect(() => new Rebuild(machineOf(), 'counter-1', testBytes, new Journal()).add(0, Uint8Array.of(77))).toThrow(
       DecodeError,
     )
   })
@@ -158,8 +159,8 @@ describe('a learner', () => {
     learnAll(s, 'b')
     const asked = s.c.sent.slice(before).filter(({ from, message }) => from === 'd' && message.kind === 'fetchSnapshot')
     const { chunks } = s.c.server('b').disk.snapshot!.header
-    // The first question is which snapshot there is.
-    expect(asked.length).toBeLessThanOrEqual(chunks - kept + 1)
+    // The first question is which snapshot there is, and the last asks for the journal's mark.
+    expect(asked.length).toBeLessThanOrEqual(chunks - kept + 2)
     expect(s.c.events.filter(({ name, id }) => name === 'transferResumed' && id === 'd')).toHaveLength(1)
     expect(s.c.view('d').stateHash()).toBe(s.c.view('a').stateHash())
   })

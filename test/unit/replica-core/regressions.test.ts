@@ -7,7 +7,7 @@ import { addAll, change, startCluster } from './harness/setup.js'
 import { testBytes } from './harness/bytes.js'
 import { GENESIS_LINEAGE } from '@coppice/protocol'
 import type { DiskWrite } from '@coppice/replica'
-import { ChangeLog } from '../../../packages/replica/src/core/state/change-log.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
 import { TokenTable } from '../../../packages/replica/src/core/access/token-table.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
 import type { Replication } from '../../../packages/replica/src/core/writes/replication.js'
@@ -128,7 +128,8 @@ describe('epochs', () => {
       },
       table: new ClerkTable(testBytes),
       tokens: new TokenTable(),
-      changes: new ChangeLog(),
+      changes: new Journal(undefined, 1),
+      recovered: { journalIo: { mark: () => undefined } },
       versions: { current: 'd' },
       due: { advance: () => true },
       machine: { getState: () => ({ next: () => undefined, release: () => undefined }) },

@@ -5,7 +5,7 @@ import { GENESIS_LINEAGE } from '@coppice/protocol'
 import type { DiskWrite } from '@coppice/replica'
 import { Space } from '../../../packages/replica/src/core/space.js'
 import { CapturePace } from '../../../packages/replica/src/core/transfer/capture-pace.js'
-import { ChangeLog } from '../../../packages/replica/src/core/state/change-log.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
 import { TokenTable } from '../../../packages/replica/src/core/access/token-table.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
 import type { Replication } from '../../../packages/replica/src/core/writes/replication.js'
@@ -45,7 +45,8 @@ function ofPieces(pieces: number) {
     },
     table: new ClerkTable(testBytes),
     tokens: new TokenTable(),
-    changes: new ChangeLog(),
+    changes: new Journal(undefined, 1),
+    recovered: { journalIo: { mark: () => undefined } },
     versions: { current: 'd' },
     due: { advance: () => true },
     machine: {

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { MAX_WATCH_BYTES_UNDER_WAY, WATCH_CREDIT_BYTES } from '@coppice/protocol'
 import type { ReplicaToClient } from '@coppice/protocol'
-import { ChangeLog } from '../../../packages/replica/dist/core/state/change-log.js'
+import { Journal } from '../../../packages/replica/dist/core/journal/journal.js'
 import type { Lease } from '../../../packages/replica/dist/core/lease.js'
 import type { Ping } from '../../../packages/replica/dist/core/reads/ping.js'
 import type { Reporter } from '../../../packages/replica/dist/core/report.js'
@@ -16,7 +16,7 @@ const WATCHERS = 3_000
 const TOPIC = Uint8Array.of(1)
 
 function replica() {
-  const changes = new ChangeLog()
+  const changes = new Journal()
   const reported: number[] = Array.from({ length: WATCHERS }, () => 0)
   const shared = {
     now: 0,

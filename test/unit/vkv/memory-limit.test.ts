@@ -6,6 +6,7 @@ import type { StateCapture } from '@coppice/replica'
 import { expect, test } from 'vitest'
 import type { Log } from '../../../packages/replica/src/core/log/log.js'
 import { Space } from '../../../packages/replica/src/core/space.js'
+import { JournaledMachine } from './journaled-machine.js'
 import { bytes, DrivenMachine } from './machine-help.js'
 
 const MiB = 1024 * 1024
@@ -16,9 +17,18 @@ function filled(count: number, valueBytes: number): DrivenMachine {
   return driven
 }
 
-const allocated = ({ machine: { size } }: DrivenMachine): number => size.bytes + size.spareBytes
-const statusAt = (driven: DrivenMachine, at: number): string =>
-  decodePastStatus(driven.read(encodePastOfKey(QUERY_GET_AT, bytes('k/0'), at)).reply).kind
+/** A store whose journal is on a disk, and whose replica has no memory to spare. */
+function atTheLimit(count: number, valueBytes: number): JournaledMachine {
+  const m = new JournaledMachine(40 * MiB, 128 * MiB)
+  for (let i = 0; i < count; i++) m.apply(encodePut(bytes(`k/${i}`), new Uint8Array(valueBytes).fill(i)))
+  m.machine.limitHistoryGrowth(0)
+  return m
+}
+
+function statusAt(m: JournaledMachine, at: number): string {
+  const query = encodePastOfKey(QUERY_GET_AT, bytes('k/0'), at)
+  return decodePastStatus(m.read(query, (reply) => decodePastStatus(reply).kind === 'looking')).kind
+}
 
 function piecesOf(capture: StateCapture): Uint8Array[] {
   const pieces: Uint8Array[] = []
@@ -27,24 +37,23 @@ function piecesOf(capture: StateCapture): Uint8Array[] {
 }
 
 test.each([8_000, 2 * MiB])(
-  'deleting values of %i bytes at the limit shortens the history instead of growing it',
+  'deleting values of %i bytes at the limit, faster than the disk takes them, ends the history instead of using memory',
   (size) => {
-    const driven = filled(Math.floor((16 * MiB) / size), size)
-    const [before, full] = [allocated(driven), driven.index]
-    driven.machine.limitHistoryGrowth(0)
-    while (driven.machine.counts.keys > 0) driven.apply(encodeDeleteRange({ prefix: bytes('k/') }, 0))
-    expect(allocated(driven) - before).toBeLessThanOrEqual(4 * MiB)
-    expect(driven.machine.size.spareBytes).toBeGreaterThan(15 * MiB)
-    expect(statusAt(driven, full)).toBe('gone')
-    expect(statusAt(driven, driven.index)).toBe('ok')
+    const m = atTheLimit(Math.floor((16 * MiB) / size), size)
+    const full = m.log.length
+    m.isDiskStalled = true
+    while (m.machine.counts.keys > 0) m.apply(encodeDeleteRange({ prefix: bytes('k/') }, 0))
+    expect(m.journal.pendingBytes).toBeLessThanOrEqual(4.1 * MiB)
+    expect(m.machine.size.spareBytes).toBeGreaterThan(15 * MiB)
+    expect(statusAt(m, full)).toBe('gone')
+    expect(statusAt(m, m.log.length)).toBe('ok')
   },
 )
 
-test('a small delete at the limit can still be undone', () => {
-  const driven = filled(100, 8_000)
-  driven.machine.limitHistoryGrowth(0)
-  driven.apply(encodeDelete(bytes('k/0')))
-  expect(statusAt(driven, driven.index - 1)).toBe('ok')
+test('deletes at the limit can still be undone if the disk keeps up', () => {
+  const m = atTheLimit(1_000, 8_000)
+  for (let i = 0; i < 1_000; i++) m.apply(encodeDelete(bytes(`k/${i}`)))
+  expect(statusAt(m, 1_000)).toBe('ok')
 })
 
 test('a snapshot in progress keeps deleted records instead of copying them, and frees them as it writes them', () => {
@@ -69,28 +78,6 @@ test('a snapshot that is abandoned frees the deleted records that it kept', () =
   driven.apply(encodeDeleteRange({ prefix: bytes('k/') }, 0))
   capture.release()
   expect(driven.machine.keys.usedBytes).toBe(0)
-})
-
-test('a snapshot at the limit leaves out the history that is dropped meanwhile, and says so', () => {
-  const driven = filled(1_000, 8_000)
-  const overwrite = (count: number): void => {
-    for (let i = 0; i < count; i++) driven.apply(encodePut(bytes(`k/${i}`), new Uint8Array(8_000)))
-  }
-  const early = driven.index
-  overwrite(1_000)
-  driven.machine.limitHistoryGrowth(0)
-  const [history, state, last] = [driven.machine.getHistory(), driven.machine.getState(), driven.index]
-  const first = [history.next(1_000)!.slice(), history.next(1_000)!.slice()]
-  overwrite(500)
-  const pieces = [...first, ...piecesOf(history)]
-  expect(pieces.reduce((sum, { length }) => sum + length, 0)).toBeLessThan(5 * MiB)
-  const loaded = new DrivenMachine([])
-  const loader = loaded.machine.setState()
-  for (const piece of pieces) loaded.machine.addHistory(piece)
-  for (const piece of piecesOf(state)) loader.add(piece)
-  loader.finish()
-  loaded.index = last
-  expect([early + 100, last - 100].map((at) => statusAt(loaded, at))).toEqual(['gone', 'ok'])
 })
 
 test('the growth of the state since the last measurement counts as used memory', () => {

@@ -180,6 +180,8 @@ export interface WatchHandler {
    * rarely after that.
    */
   synced?(next: Index): void
+  /** Reports that a replica has accepted the watch, and is reading old changes from its disk. That may take a while. */
+  accepted?(): void
   /**
    * Reports that the watch has ended. The error is COMPACTED (a CompactedError: the changes that the watch needs are no
    * longer kept), CLOSED, OVERLOADED (too many watches), or another permanent error (see `isPermanent`). Nothing else

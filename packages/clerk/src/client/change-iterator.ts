@@ -132,6 +132,7 @@ export class ToldChanges<Event> {
         this.#synced = next
         this.#give()
       },
+      accepted: onBegun,
       end: (error: CoppiceError): void => this.#finish(error),
     }
     try {

@@ -182,6 +182,7 @@ export class Watches {
     this.#asked.delete(watch)
     watch.refusals = 0
     watch.silences = 0
+    if (message.next === 0) return watch.start === undefined ? watch.handler.accepted?.() : undefined
     const { buffer, start, end } = message.changes
     const changes = start === end ? [] : readChanges(buffer, start, end)
     const batch = { changes, next: message.next, bytes: end - start }

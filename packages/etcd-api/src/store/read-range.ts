@@ -59,10 +59,11 @@ export async function readRange(read: Read, range: RangeRequest, budget: Respons
 export async function* readPages(read: Read, range: RangeRequest, maxKeys = Infinity): AsyncGenerator<KeyValue[]> {
   for (let { key } = range, left = maxKeys; ;) {
     const page = { ...range, key, limit: left > Number.MAX_SAFE_INTEGER ? 0 : left }
-    const { kvs, more } = readStepResult((await read({ kind: QUERY_ETCD_PAGE, range: page })).body, RESULT_RANGE)
+    const { body } = await read({ kind: QUERY_ETCD_PAGE, range: page })
+    const { kvs, more } = readStepResult(body, RESULT_RANGE)
     left -= kvs.length
     const isLast = !more || left === 0 || range.rangeEnd.length === 0
-    if (!isLast) key = Buffer.concat([kvs.at(-1)!.key, Uint8Array.of(0)])
+    if (!isLast) key = body.at < body.end ? body.bytes() : Buffer.concat([kvs.at(-1)!.key, Uint8Array.of(0)])
     yield kvs
     if (isLast) return
   }

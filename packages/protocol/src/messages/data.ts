@@ -207,7 +207,8 @@ export interface ReadRepliesMessage {
 /**
  * Replica → clerk: changes of a watch, in the layout of changes.ts. This message and its predecessors contain all
  * changes of the entries below index `next`. The message may also contain the first changes of entry `next`. A message
- * without changes means that the watch has caught up with the commit index.
+ * without changes means that the watch has caught up with the commit index. Since protocol 9, a `next` of 0 says only
+ * that the replica has accepted the watch, and is reading its history from the disk.
  * @internal
  */
 export interface ChangesMessage {

@@ -26,6 +26,8 @@ const fetchSnapshot = z.strictObject({
   chunk: index,
   /** Only a snapshot at or above this index is acceptable. The source takes a new snapshot if necessary. */
   minIndex: index.optional(),
+  /** The requester has a journal on disk, and asks for the source's whole journal instead of a portable history. */
+  journal: z.boolean().optional(),
 })
 const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),

@@ -34,7 +34,8 @@ export const processStatusSchema = z.strictObject({
   sealedFor: index,
   /**
    * The first index that the replica can send from its log. The next field, `logBytes`, is the size of the log starting
-   * at that index. `fullBytes` is the size of a full state transfer: the snapshot and the log after the snapshot.
+   * at that index. `fullBytes` is the size of a full state transfer: the snapshot, the journal and the log after the
+   * snapshot.
    */
   base: index,
   logBytes: index,

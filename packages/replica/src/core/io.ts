@@ -18,7 +18,9 @@ import type {
   StoreId,
   ToReplicaServer,
 } from '@coppice/protocol'
-import type { ChangeLog } from './state/change-log.js'
+import type { Journal } from './journal/journal.js'
+import type { Position } from './journal/record.js'
+import type { JournalDone, JournalEffect } from './journal/requests.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import type { TokenTable } from './access/token-table.js'
 import type { Counts } from './counts.js'
@@ -87,6 +89,11 @@ export interface SnapshotHeader {
   readonly chunks: number
   readonly totalBytes: number
   readonly digest: string
+  /**
+   * The journal's mark at `index` (journal/mark.ts). It is absent if the chunks hold the history themselves, as they do
+   * in a backup file and in the snapshots of releases up to 0.3.0.
+   */
+  readonly journal?: Uint8Array
 }
 
 /**
@@ -108,7 +115,7 @@ export interface KeptTime {
 }
 
 /** @internal Identifies another replica's snapshot that is being copied here. */
-export type SnapshotOrigin = Omit<SnapshotHeader, 'digest'>
+export type SnapshotOrigin = Omit<SnapshotHeader, 'digest' | 'journal'>
 
 /** @internal The part of a snapshot that was on this disk when the process exited during its transfer. */
 export interface UnfinishedSnapshot {
@@ -125,7 +132,9 @@ export interface Rebuilt {
   readonly machine: StateMachine
   readonly table: ClerkTable
   readonly tokens: TokenTable
-  readonly changes: ChangeLog
+  readonly changes: Journal
+  /** The steps that remain to fill the journal from a history within the snapshot. */
+  readonly historyImport?: Iterator<void, void> | undefined
   /** The log's time at the snapshot's index. */
   readonly elapsedMs: Millis
 }
@@ -164,6 +173,7 @@ export type DiskWrite =
 /** @internal An input to a replica's core. */
 export type ReplicaInput =
   | CommonInput<ToReplicaServer, ClientToReplica>
+  | JournalDone
   /**
    * All inputs of this event loop turn have been processed, so the batch can be closed. Sent when `wantsFlush` is true.
    */
@@ -224,8 +234,8 @@ export type ReplicaInput =
       /** The processor time that the process has used since it started. */
       readonly cpuMs?: Millis
       /**
-       * The free disk space in bytes. Space that the store occupies beyond the log and its newest snapshot counts as
-       * free.
+       * The free disk space in bytes. Space that the store occupies beyond the log, its newest snapshot and the changes
+       * for watchers counts as free.
        */
       readonly freeDiskBytes: number
       /** The free memory and the memory limit, or undefined if they are unknown. */
@@ -237,6 +247,7 @@ export type ReplicaInput =
 /** @internal A request from a replica's core to its driver. */
 export type ReplicaEffect =
   | CommonEffect<FromReplicaServer, ReplicaToClient, DiskWrite>
+  | JournalEffect
   /**
    * Reads whole log records in the range [from, to). The read returns about `maxBytes`, but at least one record. The
    * driver answers with `logRead`.
@@ -307,12 +318,17 @@ export interface ReplicaOptions {
   /** The number of entries that triggers a snapshot. Default: about a million. The simulator uses a small value. */
   readonly snapshotEveryEntries?: number
   /**
-   * The size limit of the recent changes that are kept for watchers, in bytes. It must be the same on all members.
-   * Default: CHANGE_LOG_BYTES. The simulator uses a small value.
+   * The size limit of the recent changes that are kept for watchers, in bytes. Default: CHANGE_LOG_BYTES. The
+   * simulator uses a small value.
    */
   readonly changeLogBytes?: number
   /** The work that the state machine does in one slice. Default: SLICE_WORK. The simulator uses small values. */
   readonly sliceWork?: number
+  /**
+   * Present if the host executes `journal` effects. It is the position from which the disk has the journal that the
+   * snapshot names. Without it, the journal stays in memory, and snapshots hold the history.
+   */
+  readonly journalStart?: Position
   /** The statistics of the previous core, which this one continues. Default: new statistics. */
   readonly counts?: Counts
   /** The maximum error of this host's wall clock in milliseconds, or undefined if no bound is guaranteed. */

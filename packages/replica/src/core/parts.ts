@@ -12,6 +12,7 @@ import { Learning } from './epochs/learn.js'
 import { Leaving } from './epochs/leaving.js'
 import { Membership } from './epochs/membership.js'
 import { Sealing } from './epochs/seal.js'
+import { JournalUpkeep } from './journal/upkeep.js'
 import { Lease } from './lease.js'
 import { OpenRecord } from './log/open-record.js'
 import { Quiescence } from './quiescence.js'
@@ -98,6 +99,8 @@ export function createParts(s: Services, redeliver: (connection: ConnectionId, m
     source: new TransferSource(s),
     timing,
     alarms: new SpaceAlarms(s),
+    // The journal is last, because any other part may make a request of it.
+    journal: new JournalUpkeep(s),
   }
   s.scheduler.register(Object.values(parts))
   return parts

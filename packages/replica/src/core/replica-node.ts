@@ -175,6 +175,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return parts.source.onLogRead(input)
       case 'snapshotRead':
         return parts.source.onSnapshotRead(input)
+      case 'journalDone':
+        return s.recovered.journalIo.onDone(input)
       case 'apply':
         return this.#nextSlice()
       case 'leave':

@@ -4,7 +4,6 @@
 import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta } from './io.js'
-import { ChangeLog } from './state/change-log.js'
 import type { StoredState } from './stored-state.js'
 import { StateImage } from './transfer/state-image.js'
 
@@ -59,19 +58,18 @@ export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): stri
 }
 
 /**
- * Returns the disk writes that put a state into an empty store as a snapshot at `index`. The snapshot has no change
- * history, so watches from older indexes fail. Once a chunk is durable, pass it to `giveBack` so that its memory is
- * reused.
+ * Returns the disk writes that put a state into an empty store as a snapshot at `index`. The snapshot has no changes
+ * for watchers, so watches from older indexes fail. Once a chunk is durable, pass it to `giveBack` so that its memory
+ * is reused.
  * @internal
  */
 export function restoredSnapshot(
-  { machine, table, tokens, log, versions }: StoredState,
+  state: StoredState,
   index: Index,
   bytes: BytesPort,
 ): { readonly writes: Iterable<DiskWrite>; giveBack(chunk: Uint8Array): void } {
-  const changes = new ChangeLog()
-  changes.floor = index
-  const image = new StateImage({ machine, table, tokens, changes }, index, log.elapsedMs, bytes)
+  const { log, versions } = state
+  const image = new StateImage(state, index, log.elapsedMs, bytes, index)
   const snapshotId = `restored.${index}`
   function* writes(): Generator<DiskWrite, void, void> {
     let chunks = 0

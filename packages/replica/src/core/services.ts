@@ -9,12 +9,13 @@ import { DiskQueue } from './disk/disk-queue.js'
 import { EpochState } from './epochs/epoch-state.js'
 import { Lifecycle } from './epochs/lifecycle.js'
 import type { KeptTime, ReplicaMeta, ReplicaOptions, UnfinishedSnapshot } from './io.js'
+import type { JournalIo } from './journal/journal-io.js'
+import type { Journal } from './journal/journal.js'
 import type { Log } from './log/log.js'
 import { ReplicaTime } from './log/replica-time.js'
 import { Scheduler } from './scheduler.js'
 import { Space } from './space.js'
 import type { Applier } from './state/apply.js'
-import type { ChangeLog } from './state/change-log.js'
 import { DueEntries } from './state/due-entries.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import { ReplicatedState } from './state/replicated-state.js'
@@ -30,7 +31,8 @@ export interface Recovered {
   readonly log: Log
   readonly table: ClerkTable
   readonly tokens: TokenTable
-  readonly changes: ChangeLog
+  readonly changes: Journal
+  readonly journalIo: JournalIo
   readonly applier: Applier
   readonly snapshotId: string
   readonly unfinished: UnfinishedSnapshot | undefined

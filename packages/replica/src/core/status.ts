@@ -12,6 +12,7 @@ export function statusOf(s: Needs, { lease, divergence }: Pick<Parts, 'lease' | 
   const left = lease.left(s.step.now)
   const { lacking } = s.access.callers
   const { freeDiskBytes, memory, forecast } = s.space
+  const journal = s.recovered.changes
   const role = s.role.leading ? 'primary' : s.role.activated ? 'backup' : 'spare'
   return {
     id: s.options.id,
@@ -28,7 +29,8 @@ export function statusOf(s: Needs, { lease, divergence }: Pick<Parts, 'lease' | 
     sealedFor: s.role.meta.sealedFor,
     base: s.log.base,
     logBytes: s.log.bytesKept,
-    fullBytes: s.log.snapshotBytes + s.log.bytesSinceSnapshot,
+    fullBytes:
+      s.log.snapshotBytes + s.log.bytesSinceSnapshot + (journal.id === undefined ? 0 : journal.end - journal.start),
     ...remarksOf(conditionsNow(s, divergence)),
     version: s.options.version,
     machine: s.versions.machine,

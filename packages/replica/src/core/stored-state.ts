@@ -4,9 +4,9 @@ import { assert, epochAt, openRecord } from '@coppice/protocol'
 import type { BytesPort, Lineage, Millis } from '@coppice/protocol'
 import { TokenTable } from './access/token-table.js'
 import type { Rebuilt, ReplicaOptions, SnapshotHeader } from './io.js'
+import { Journal } from './journal/journal.js'
 import { Log } from './log/log.js'
 import { Applier } from './state/apply.js'
-import { ChangeLog } from './state/change-log.js'
 import { ClerkTable } from './state/exactly-once.js'
 import { finish } from './state/slicing.js'
 import type { StateMachine } from './state/state-machine.js'
@@ -17,8 +17,8 @@ import { SnapshotLoader } from './transfer/snapshot-loader.js'
 /** The replica options that affect the state. */
 export type StateOptions = Pick<
   ReplicaOptions,
-  'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat' | 'holdVersion'
->
+  'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat' | 'holdVersion' | 'journalStart'
+> & { readonly seed?: number }
 
 /**
  * Rebuilds a state from a store. Pass the snapshot's chunks and then the log's records. If the log has no records, call
@@ -29,7 +29,7 @@ export class StoredState {
   readonly machine: StateMachine
   readonly table: ClerkTable
   readonly tokens: TokenTable
-  readonly changes: ChangeLog
+  readonly changes: Journal
   readonly versions: Versions
   readonly applier: Applier
   readonly log: Log
@@ -38,7 +38,9 @@ export class StoredState {
   #snapshot: { header: SnapshotHeader; loader: SnapshotLoader; next: number } | undefined
   /** Set if the snapshot's state is already loaded, so that its chunks are not needed. */
   readonly #rebuilt: Rebuilt | undefined
+  readonly #journalStart: number
   #first = true
+  #historyImport: Iterator<void, void> | undefined
 
   /**
    * `lineage` lists the log's epochs with their start indexes. `state` is an empty state machine, or the already loaded
@@ -51,7 +53,11 @@ export class StoredState {
     this.machine = 'header' in state ? state.machine : state
     this.table = this.#rebuilt?.table ?? new ClerkTable(bytes)
     this.tokens = this.#rebuilt?.tokens ?? new TokenTable()
-    this.changes = this.#rebuilt?.changes ?? new ChangeLog(options.changeLogBytes)
+    const { changeLogBytes, journalStart, seed = 0 } = options
+    this.#journalStart = journalStart ?? 0
+    this.changes =
+      this.#rebuilt?.changes ?? new Journal(changeLogBytes, journalStart === undefined ? undefined : seed >>> 0)
+    if (this.#rebuilt === undefined) this.machine.journalUser?.attach(this.changes)
     this.versions = new Versions(this.machine, options.newestLogFormat, options.holdVersion)
     this.applier = new Applier(this.machine, this.versions, this.table, this.tokens, this.changes, bytes)
     this.log = new Log(options.minLogBytesKept)
@@ -102,15 +108,28 @@ export class StoredState {
 
   /** Finishes loading the snapshot, if there is one. The log continues from its index. */
   begin(): void {
-    if (!this.#first) return
+    while (this.beginSome());
+  }
+
+  /** Does a part of `begin`, and returns false if nothing was left to do. The first part gives the journal its id. */
+  beginSome(): boolean {
+    if (this.#first) this.#finishSnapshot()
+    else if (this.#historyImport === undefined) return false
+    else if (this.#historyImport.next().done === true) this.#historyImport = undefined
+    return true
+  }
+
+  #finishSnapshot(): void {
     this.#first = false
+    this.#historyImport = this.#rebuilt?.historyImport
     // A rebuilt state machine knows its own version, but not the log format.
     if (this.#rebuilt !== undefined) this.versions.use(this.#rebuilt.header.digest)
     if (this.#rebuilt !== undefined) return this.#startAt(this.#rebuilt.header, this.#rebuilt.elapsedMs)
     if (this.#snapshot === undefined) return
     const { header, loader, next } = this.#snapshot
     assert(next === header.chunks, `the snapshot is incomplete: it has ${next} of ${header.chunks} chunks`)
-    loader.finish(header.index)
+    this.#historyImport = loader.finish(header)
+    if (header.journal !== undefined) this.changes.dropBefore(this.#journalStart)
     this.#startAt(header, loader.elapsedMs)
   }
 

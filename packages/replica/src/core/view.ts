@@ -1,6 +1,7 @@
 // The view of a replica that the simulator's invariants use (PROTOCOL 8). Production code never reads it.
 import type { Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import type { ReplicaMeta } from './io.js'
+import type { Journal } from './journal/journal.js'
 import type { Lease } from './lease.js'
 import type { Services } from './services.js'
 import { stateHash } from './writes/state-hash.js'
@@ -46,8 +47,9 @@ export interface ReplicaView {
   epochAt(index: Index): Epoch
   /** Hash of the machine's state and of the exactly-once table; may be slow. */
   stateHash(): string
-  /** Hash of the change log; equal at equal indexes. */
+  /** Hash of the journal; equal at equal indexes, unless a member has lost or converted history. */
   changesHash(): string
+  readonly journal: Journal
 }
 
 export function viewOf(s: Needs, lease: Lease): ReplicaView {
@@ -102,6 +104,9 @@ export function viewOf(s: Needs, lease: Lease): ReplicaView {
     },
     leaseValid: (now) => lease.holds(now),
     epochAt: (index) => s.role.epochAt(index),
+    get journal() {
+      return s.state.changes
+    },
     stateHash: () => stateHash(s),
     changesHash: () => s.state.changes.hash(s.bytes),
   }

@@ -57,12 +57,12 @@ export async function exportStranded(
 
 /** Lists the last state of every key that has changed, in the order of the changes. */
 async function exportKeys(
-  { directory, store, from, isCounted }: StrandedGroup,
+  { store, from, isCounted }: StrandedGroup,
   file: string,
   mergeables: readonly Mergeable[] | undefined,
 ): Promise<ExportedGroup['changes']> {
   const machine = new KvMachine(nodeBytes, mergeables)
-  const { changes, completeFrom } = await loadChanges(directory, store, machine, from)
+  const { changes, completeFrom } = await loadChanges(store, machine, from)
   const { keys } = machine
   const written: { version: Index; handle: number }[] = []
   keys.scan(EMPTY_BYTES, 0, 0, false, (handle) => {

@@ -23,7 +23,7 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly zone?: string | undefined
   /** The largest possible error of this host's clock, in milliseconds. `db.time()` requires it. */
   readonly clockErrorMs?: number | undefined
-  /** The memory for the history of keys, in bytes; 0 disables the history. Default: 128 MiB. */
+  /** The size of the previous values of keys to keep, in bytes; 0 disables the history. Default: 512 MiB. */
   readonly historyBytes?: number | undefined
   /** Keeps a downgrade to this release possible, by refusing operations that need a newer data format. */
   readonly holdVersion?: Release | undefined

@@ -14,6 +14,8 @@ interface Queued {
 }
 
 export class ReplicaDisk {
+  /** The number of writes that commit a snapshot and have not completed. */
+  snapshotCommits = 0
   readonly #segments: WriteQueue<DiskWrite>
   readonly #marks: WriteQueue<DiskWrite>
   #lane: Queued[] = []
@@ -55,7 +57,10 @@ export class ReplicaDisk {
 
   write(writes: readonly DiskWrite[], done: () => void): void {
     this.#queued++
+    const commits = writes.filter(({ kind }) => kind === 'snapshotCommit').length
+    this.snapshotCommits += commits
     const completed = (): void => {
+      this.snapshotCommits -= commits
       this.#completed++
       done()
       this.#wake()
@@ -76,6 +81,7 @@ export class ReplicaDisk {
     this.#lane = []
     this.#waiting = []
     this.#alone = false
+    this.snapshotCommits = 0
     this.#completed = this.#queued
     this.#segments.crash((writes) => writes.every((w) => w.kind === 'record'))
     this.#marks.crash()

@@ -4,6 +4,7 @@ import { NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { BytesPort, Epoch, Message, NodeId } from '@coppice/protocol'
 import { ReplicaLoader } from '@coppice/replica'
 import type {
+  JournalDone,
   KeptTime,
   Rebuilt,
   ReplicaEffect,
@@ -13,8 +14,10 @@ import type {
   StateMachine,
 } from '@coppice/replica'
 import type { NodeClock } from '../kernel/clock.js'
+import { Prng } from '../kernel/prng.js'
 import { check } from '../kernel/violation.js'
 import type { Oracle } from '../oracle/oracle.js'
+import { JournalDisk } from './journal-disk.js'
 import { Host } from './host.js'
 import { OLD_LOG_FORMAT } from './operation-count.js'
 import type { Surroundings } from './host.js'
@@ -30,6 +33,9 @@ export class ReplicaHost extends Host {
   readonly role = 'replica'
   store: ReplicaStore
   disk: ReplicaDisk
+  journalDisk: JournalDisk
+  /** Without journal files, the history is in memory and in the snapshots. That is always so for an older program. */
+  hasJournalFiles = true
   /** The free disk space that is reported to the core. */
   freeDiskBytes = FREE_BYTES
   /** Incremented whenever this host gets a new replica core, which happens at a reload and at a restart. */
@@ -68,6 +74,7 @@ export class ReplicaHost extends Host {
     this.#diskMs = diskMs
     this.store = this.#format()
     this.disk = this.#newDisk()
+    this.journalDisk = this.#newJournalDisk()
   }
 
   get storeId(): string {
@@ -97,7 +104,9 @@ export class ReplicaHost extends Host {
 
   /** Simulates SIGINT. The replica completes its last snapshot and exits. After `withinMs` it exits in any case. */
   stop(withinMs: number): void {
-    if (this.paused || this.#node?.wantsFinalSnapshot !== true) return this.crash('orderly end')
+    // A real store completes its writes when it is closed, which matters here only for the commit of a snapshot.
+    const hasSnapshot = this.#node !== undefined && (this.#node.wantsFinalSnapshot || this.disk.snapshotCommits > 0)
+    if (this.paused || !hasSnapshot) return this.crash('orderly end')
     const { incarnation } = this
     this.around.kernel.after(withinMs, () => this.incarnation === incarnation && this.crash('orderly end'))
     this.input({ kind: 'stop' })
@@ -109,6 +118,7 @@ export class ReplicaHost extends Host {
     this.store.destroyed = true
     this.store = this.#format()
     this.disk = this.#newDisk()
+    this.journalDisk = this.#newJournalDisk()
     this.#noted = undefined
   }
 
@@ -139,6 +149,12 @@ export class ReplicaHost extends Host {
     return new ReplicaDisk(this.around.kernel, this.around.random.fork(), this.#diskMs, (write) => store.apply(write))
   }
 
+  #newJournalDisk(): JournalDisk {
+    // The stream is not forked, so that the choices of everything else do not depend on whether there is a journal.
+    const random = new Prng([...this.storeId].reduce((seed, char) => (seed * 31 + char.charCodeAt(0)) >>> 0, 0))
+    return new JournalDisk(this.around.kernel, random, this.#diskMs, this.store.journal)
+  }
+
   protected override load(): void {
     this.#load(undefined)
     if (this.#options.restAfterMs !== undefined) this.#speakForOthers()
@@ -159,6 +175,8 @@ export class ReplicaHost extends Host {
       ...this.#options,
       seed: this.around.random.int(0x7fff_ffff),
       ...(this.speaks === NEWEST_PROTOCOL ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
+      ...(this.speaks === NEWEST_PROTOCOL &&
+        this.hasJournalFiles && { journalStart: store.journal.startFor(store.snapshot) }),
     }
     this.generation++
     this.guarded(() => {
@@ -220,6 +238,7 @@ export class ReplicaHost extends Host {
   protected override lose(): void {
     this.onLeft = undefined
     this.disk.crash()
+    this.journalDisk.crash()
     this.disk.hanging = false
     this.#node = undefined
   }
@@ -276,6 +295,11 @@ export class ReplicaHost extends Host {
       case 'readSnapshot':
         this.#whenDrained(() => this.#readSnapshot(own.token, own.snapshotId, own.chunk))
         return
+      case 'journal': {
+        let result: JournalDone
+        const execute = (done: () => void): void => this.journalDisk.execute(own, (found) => ((result = found), done()))
+        return this.#later(execute, () => this.input(result))
+      }
       case 'keepTime':
         this.#noted = { epoch: own.epoch, elapsedMs: own.elapsedMs, at: this.clock.machine(), by: this.incarnation }
         return
@@ -321,7 +345,7 @@ export class ReplicaHost extends Host {
   }
   #generationOnly(done: () => void): void {
     this.generation++
-    this.#whenDrained(done)
+    this.#later((drained) => this.disk.drained(() => this.journalDisk.drained(drained)), done)
   }
 }
 

@@ -2,8 +2,8 @@
 // reported as a violation of the invariant `disk`.
 import { InvariantError } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import { formatMeta, StoreContent } from '@coppice/replica'
-import type { DiskWrite, ReplicaMeta, SnapshotHeader, StoredRecord } from '@coppice/replica'
+import { formatMeta, JournalContent, StoreContent } from '@coppice/replica'
+import type { DiskWrite, JournalExtent, ReplicaMeta, SnapshotHeader, StoredRecord } from '@coppice/replica'
 import { Violation } from '../kernel/violation.js'
 
 export interface StoreImage {
@@ -11,6 +11,7 @@ export interface StoreImage {
   readonly records: readonly StoredRecord[]
   readonly snapshot: SnapshotHeader | undefined
   readonly chunks: readonly (readonly [string, Uint8Array[]])[]
+  readonly journals: readonly (readonly [number, JournalExtent[]])[]
 }
 
 /** Called after each durable write, for the oracle. */
@@ -24,6 +25,7 @@ export class ReplicaStore extends StoreContent {
   destroyed = false
   /** The highest end index that the log has ever had. */
   highestEnd: Index = 1
+  journal = new JournalContent()
   readonly #observe: StoreObserver
 
   constructor(id: string, group: string, storeId: string, observe: StoreObserver) {
@@ -34,7 +36,8 @@ export class ReplicaStore extends StoreContent {
   /** Returns a copy of the content, like an image of the disk. */
   save(): StoreImage {
     const chunks = [...this.chunksBySnapshot].map(([id, list]) => [id, list.slice()] as const)
-    return { meta: this.meta, records: this.records.slice(), snapshot: this.snapshot, chunks }
+    const journals = [...this.journal.extentsById].map(([id, extents]) => [id, copyOf(extents)] as const)
+    return { meta: this.meta, records: this.records.slice(), snapshot: this.snapshot, chunks, journals }
   }
 
   /**
@@ -47,6 +50,8 @@ export class ReplicaStore extends StoreContent {
     this.snapshot = image.snapshot
     this.chunksBySnapshot.clear()
     for (const [id, list] of image.chunks) this.chunksBySnapshot.set(id, list.slice())
+    this.journal.extentsById.clear()
+    for (const [id, extents] of image.journals) this.journal.extentsById.set(id, copyOf(extents))
     this.destroyed = true
   }
 
@@ -60,4 +65,8 @@ export class ReplicaStore extends StoreContent {
     this.highestEnd = Math.max(this.highestEnd, this.end, this.emptyEnd)
     this.#observe(this, write)
   }
+}
+
+function copyOf(extents: readonly JournalExtent[]): JournalExtent[] {
+  return extents.map((extent) => ({ ...extent, bytes: extent.bytes.slice() }))
 }

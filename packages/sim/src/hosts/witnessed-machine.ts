@@ -6,6 +6,7 @@ import { finish } from '@coppice/replica'
 import type {
   Allowed,
   ChangeSink,
+  JournalUser,
   MachineSize,
   NotAllowed,
   RepeatRules,
@@ -150,8 +151,8 @@ export class WitnessedMachine implements StateMachine {
     this.#witness.answered(this.#bytes.latin1(out.buffer, from, out.length), version)
     return version
   }
-  getHistory(): StateCapture {
-    return this.#machine.getHistory()
+  get journalUser(): JournalUser {
+    return this.#machine.journalUser
   }
   addHistory(piece: Uint8Array): void {
     this.#machine.addHistory(piece)

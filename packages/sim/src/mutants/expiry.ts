@@ -34,8 +34,8 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/key-store.js',
-        find: 'changes.change(STREAM_KEYS, CHANGE_EXPIRE, key, start, end, EMPTY_BYTES, 0, 0);',
-        replace: '',
+        find: 'this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes);',
+        replace: ';',
       },
     ],
     scenario: 'keys-end-in-their-tick',

@@ -13,6 +13,7 @@ import { DISK_MUTANTS } from './disks.js'
 import { DRAIN_MUTANTS } from './drain.js'
 import { ENDING_MUTANTS } from './expiry.js'
 import { ETCD_MUTANTS } from './etcd.js'
+import { JOURNAL_MUTANTS } from './journal.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TXN_MUTANTS,
   ...MERGE_MUTANTS,
   ...PAST_MUTANTS,
+  ...JOURNAL_MUTANTS,
   ...ETCD_MUTANTS,
   ...COUNT_MUTANTS,
   ...CACHE_MUTANTS,

@@ -41,7 +41,7 @@ export const LEARN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/transfer/fetch.js',
-        find: 'left?.origin.snapshotId === snapshotId ? left : undefined',
+        find: 'left !== undefined && haveSameState(left.origin.snapshotId, snapshotId) ? left : undefined',
         replace: 'left',
       },
     ],

@@ -7,14 +7,18 @@ export const PAST_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'the newest record of a key tells the past, not the oldest',
     rule: 'PROTOCOL 9 history',
-    edits: [{ file: 'vkv/dist/core/past/history-index.js', find: 'found = at;', replace: 'return at;' }],
+    edits: [
+      { file: 'vkv/dist/core/past/range-search.js', find: ' || readU53(b, undoAt + UNDO.version) > at', replace: '' },
+    ],
     scenario: SCENARIO,
     seeds: 1,
   },
   {
     name: 'what was dropped is taken for never changed',
     rule: 'PROTOCOL 9 history',
-    edits: [{ file: 'vkv/dist/core/past/undo-log.js', find: 'return this.#log.floor - 1', replace: 'return 0' }],
+    edits: [
+      { file: 'vkv/dist/core/past/key-history.js', find: 'return this.journal.undoFloor - 1', replace: 'return 0' },
+    ],
     scenario: SCENARIO,
     seeds: 1,
   },
@@ -23,10 +27,9 @@ export const PAST_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 history',
     edits: [
       {
-        file: 'vkv/dist/core/key-store.js',
-        find: `this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd);
-        this.keys.remove(`,
-        replace: 'this.keys.remove(',
+        file: 'vkv/dist/core/past/key-history.js',
+        find: 'if (this.keptBytes === 0 ||',
+        replace: 'if (kind !== CHANGE_PUT); else if (this.keptBytes === 0 ||',
       },
     ],
     scenario: SCENARIO,

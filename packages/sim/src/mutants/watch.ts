@@ -17,13 +17,13 @@ export const WATCH_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
-    name: 'checkpoint forgets the change log',
+    name: 'checkpoint forgets the journal',
     rule: 'PROTOCOL 5',
     edits: [
       {
         file: 'replica/dist/core/transfer/snapshot-loader.js',
-        find: 'return this.#changes.add(piece);',
-        replace: 'return;',
+        find: 'journal.resume(decodeMark(mark));',
+        replace: 'journal.floor = 1;',
       },
     ],
     scenario: 'new-member-serves-the-past',

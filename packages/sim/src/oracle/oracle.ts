@@ -20,6 +20,7 @@ import { check } from '../kernel/violation.js'
 import { Acceptors } from './acceptors.js'
 import { Commits } from './commits.js'
 import type { Told } from './expiry.js'
+import { Journals } from './journals.js'
 import { Ledger } from './ledger.js'
 import { LogTimes } from './log-times.js'
 import { Logs } from './logs.js'
@@ -48,8 +49,9 @@ export class Oracle {
   readonly #durableEpoch = new Map<string, number>()
   #steps = 0
   readonly #seenCommit = new Map<string, Index>()
-  readonly #hashes = new Map<string, { hash: string; node: NodeId }>()
+  readonly #hashes = new Map<string, { hash: string; newestChange: Index | undefined; node: NodeId }>()
   readonly #bytes: BytesPort
+  readonly journals: Journals
   readonly #versionOfAnswer = new Map<string, Index>()
   readonly #repliedTo = new Map<number, number>()
   /**
@@ -70,6 +72,7 @@ export class Oracle {
     this.#bytes = bytes
     this.registers = new Registers()
     this.ledger = new Ledger(bytes)
+    this.journals = new Journals(bytes)
     this.commits = new Commits(this.registers, this.ledger, this.stores)
   }
 
@@ -308,13 +311,14 @@ export class Oracle {
       const { view } = host
       if (view === undefined || view.stateless || view.isBehind || view.nextIndex <= 1) continue
       const place = `${view.epochAt(view.nextIndex - 1)}/${view.nextIndex}`
-      const hash = `${view.stateHash()} ${view.changesHash()}`
+      const hash = view.stateHash()
+      const newestChange = this.journals.check(host)
       const seen = this.#hashes.get(place)
-      if (seen === undefined) this.#hashes.set(place, { hash, node: host.id })
+      if (seen === undefined) this.#hashes.set(place, { hash, newestChange, node: host.id })
       else {
         this.hashComparisons++
         check(
-          seen.hash === hash,
+          seen.hash === hash && (seen.newestChange ?? newestChange) === (newestChange ?? seen.newestChange),
           'I9',
           () => `${host.id} and ${seen.node} differ in state or changes at (epoch/index) ${place}`,
         )

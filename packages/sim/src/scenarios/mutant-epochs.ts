@@ -18,6 +18,8 @@ function imageOf(s: Script, host: ReplicaHost): () => void {
   image.meta = meta
   image.records = [...records]
   image.snapshot = snapshot
+  // The journal's files stay as they are, because recovery uses only the part that the snapshot names.
+  image.journal = host.store.journal
   image.highestEnd = host.store.end
   for (const [id, chunks] of host.store.chunksBySnapshot) image.chunksBySnapshot.set(id, [...chunks])
   return () => {

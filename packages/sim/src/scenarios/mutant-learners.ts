@@ -106,18 +106,24 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
 ]
 
 /**
- * Starts to add a spare, and kills the spare when its disk has all chunks of a snapshot except the last. The last chunk
- * is dropped until `release` is called.
+ * Starts to add a spare, and kills the spare when its disk has all chunks of a snapshot's state except the last.
+ * That chunk is dropped until `release` is called.
  */
 async function killHalfway(s: Script): Promise<{ spare: ReplicaHost; release: () => void }> {
   const client = s.client('writer')
   while (s.members.some((r) => r.view!.base === 1)) await client.puts('x', 20)
   const spare = s.c.replicas.find((r) => !s.members.includes(r))!
-  const release = s.lose((_from, to, m) => m.kind === 'snapshotChunk' && to === spare.id && m.chunk === m.chunks - 1)
+  let last = -1
+  const release = s.lose((from, to, m) => {
+    if (m.kind !== 'snapshotChunk' || to !== spare.id) return false
+    // The chunks of the journal follow those of the state, and are not kept through a restart.
+    if (m.chunk === 0) last = s.replica(from).store.snapshot!.chunks - 1
+    return m.chunk === last
+  })
   s.c.requestReconfiguration([...s.members.slice(0, 2), spare])
   const halfway = await s.until(() => {
     const { unfinished } = spare.store
-    return unfinished !== undefined && unfinished.have.length === unfinished.origin.chunks - 1
+    return unfinished !== undefined && unfinished.have.length === last
   }, 4_000)
   check(halfway, 'I10', () => 'the spare gets no snapshot')
   s.crash(spare)

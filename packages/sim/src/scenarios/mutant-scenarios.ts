@@ -25,6 +25,7 @@ import { ORDER_SCENARIOS } from './mutant-order.js'
 import { OVERLOAD_SCENARIOS } from './mutant-overload.js'
 import { PAXOS_SCENARIOS } from './mutant-paxos.js'
 import { ETCD_SCENARIOS } from './mutant-etcd.js'
+import { JOURNAL_SCENARIOS } from './mutant-journal.js'
 import { PAST_SCENARIOS } from './mutant-past.js'
 import { TOKEN_SCENARIOS } from './mutant-tokens.js'
 import { TXN_SCENARIOS } from './mutant-txns.js'
@@ -46,6 +47,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...TXN_SCENARIOS,
   ...MERGE_SCENARIOS,
   ...PAST_SCENARIOS,
+  ...JOURNAL_SCENARIOS,
   ...ETCD_SCENARIOS,
   ...COUNT_SCENARIOS,
   ...VERIFY_SCENARIOS,

@@ -118,10 +118,19 @@ export class EtcdClients {
   async #readPast(client: Client, model: EtcdModel): Promise<void> {
     if (model.revisions.length === 0) return
     const revision = client.host.random.pick(model.revisions)
-    const txn = { compare: [], success: [{ requestRange: { ...below(model.prefix), revision } }], failure: [] }
+    const range = { ...below(model.prefix), revision }
+    const txn = { compare: [], success: [{ requestRange: range }], failure: [] }
     const { status, body } = await this.#call(client, { kind: etcd.QUERY_ETCD_TXN, txn })
     if (isUnavailable(status)) return
-    this.#compare(listOf(etcd.readTxnResult(body).results[0]), model.listAt(revision), `a read at ${revision}`)
+    let result = etcd.readTxnResult(body).results[0] as etcd.StepResult
+    // The search of the journal is unfinished. Like the gateway, the client then reads the range as a page.
+    if (result.deferredAt !== 0) {
+      const page = await this.#call(client, { kind: etcd.QUERY_ETCD_PAGE, range: { ...range, countOnly: true } })
+      if (isUnavailable(page.status)) return
+      result = etcd.readStepResult(page.body, etcd.RESULT_RANGE)
+      if (result.more) return
+    }
+    this.#compare(listOf(result), model.listAt(revision), `a read at ${revision}`)
   }
 
   async #readEvents(client: Client, model: EtcdModel): Promise<void> {

@@ -1,9 +1,9 @@
 // The replicated state of the KV store: the keys, their lifetimes and the auxiliary tables. Plain writes and
 // transactions both change keys through this class, so that every write replaces the key's previous lifetime and
 // notifies watchers.
-import { EMPTY_BYTES, ETCD_HISTORY_BYTES, HISTORY_BYTES, MIN_ETCD_HISTORY_BYTES } from '@coppice/protocol'
+import { EMPTY_BYTES } from '@coppice/protocol'
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
-import type { ChangeSink } from '@coppice/replica'
+import type { ChangeSink, Journal } from '@coppice/replica'
 import { CacheLeases, type LeasedKeys } from './cache-leases.js'
 import type { Endable } from './expiry.js'
 import { migrateSideKeys } from './etcd/migration.js'
@@ -13,12 +13,15 @@ import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merges/merge-table.js'
-import { HistoryIndex } from './past/history-index.js'
+import { KeyHistory } from './past/key-history.js'
 import type { Keys } from './past/key-state.js'
-import { UndoLog } from './past/undo-log.js'
+import { Searches } from './past/searches.js'
 import { ExpiryIndex } from './table/expiry-index.js'
 import { Table } from './table/table.js'
-import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from './wire/changes.js'
+import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT } from './wire/changes.js'
+
+/** The searches of the history are freed after this long without a query, in ms. */
+const SEARCHES_KEPT_MS = 60_000
 
 export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly keys: Table
@@ -30,8 +33,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly caches: CacheLeases
   readonly merges: MergeTable
   /** The previous values of keys. */
-  readonly undo: UndoLog
-  readonly history: HistoryIndex
+  readonly history: KeyHistory
   readonly etcd: EtcdState
   /** The tables of the first state machine version, in snapshot order. */
   readonly firstTables: readonly Table[]
@@ -41,10 +43,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly tables: readonly Table[]
   /** The log time of the entry being applied. */
   elapsedMs: Millis
-  readonly #historyBytes: number | undefined
+  #searches: Searches | undefined
 
-  /** `historyBytes`: the memory for the history, or undefined for the default. */
-  constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number | undefined) {
+  /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
+  constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number | undefined, journal: Journal | undefined) {
     const table = (): Table => new Table()
     this.elapsedMs = elapsedMs
     this.keys = table()
@@ -55,10 +57,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.once = new IdempotencyTable(table(), this.expiries, bytes)
     this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
     this.merges = new MergeTable(bytes)
-    this.#historyBytes = historyBytes
-    this.undo = new UndoLog(historyBytes ?? HISTORY_BYTES)
-    this.history = new HistoryIndex(this.undo)
     this.etcd = new EtcdState(this.keys, this.lifetimes)
+    this.history = new KeyHistory(this, historyBytes, journal)
     const { keys, locks, expiries, sessions, lifetimes, once, caches } = this
     const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]
     this.firstTables = [keys, locks.table, locks.waiting, ...ending, ...caches.tables]
@@ -66,12 +66,9 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.tables = [...this.mergingTables, ...this.etcd.tables]
   }
 
-  /**
-   * The etcd API serves its watches from the history. In a group that uses that API, the history therefore has a larger
-   * default size and cannot be disabled.
-   */
-  resizeHistory(): void {
-    if (this.etcd.enabled) this.undo.growTo((this.#historyBytes ?? ETCD_HISTORY_BYTES) || MIN_ETCD_HISTORY_BYTES)
+  /** The searches of the history that queries have begun. */
+  get searches(): Searches {
+    return (this.#searches ??= new Searches(this, this.history))
   }
 
   migrate(index: Index, changes: ChangeSink): void {
@@ -80,6 +77,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
 
   /** Advances the log time for the next entry and returns it. The log time never decreases. */
   passTo(elapsedMs: Millis): Millis {
+    if (this.#searches !== undefined && elapsedMs > this.#searches.askedAt + SEARCHES_KEPT_MS)
+      this.#searches = undefined
     return (this.elapsedMs = Math.max(this.elapsedMs, Math.floor(elapsedMs)))
   }
 
@@ -99,13 +98,13 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     session: Index,
     changes: ChangeSink,
   ): void {
-    this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
+    this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, b, valueStart, valueEnd, session !== 0, changes)
     this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
     this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd)
     if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {
       this.lifetimes.set(index, this.elapsedMs, ttlMs, session, b, keyStart, keyEnd)
     }
-    changes.change(STREAM_KEYS, CHANGE_PUT, b, keyStart, keyEnd, b, valueStart, valueEnd)
+    this.history.afterPut(b, keyStart, keyEnd)
   }
 
   /** Writes a mergeable key, which has neither a TTL nor a session. */
@@ -118,31 +117,30 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     changes: ChangeSink,
   ): void {
     const handle = this.keys.find(b, keyStart, keyEnd)
-    this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
+    this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, value, 0, value.length, false, changes)
     this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
     this.keys.put(handle, index, b, keyStart, keyEnd, value, 0, value.length)
-    changes.change(STREAM_KEYS, CHANGE_PUT, b, keyStart, keyEnd, value, 0, value.length)
+    this.history.afterPut(b, keyStart, keyEnd)
   }
 
   /** Deletes an existing key. `handle` must not be 0. */
   remove(handle: number, index: Index, b: Uint8Array, keyStart: number, keyEnd: number, changes: ChangeSink): void {
-    this.undo.note(index, this.elapsedMs, handle, this, b, keyStart, keyEnd)
+    this.history.record(index, CHANGE_DELETE, handle, b, keyStart, keyEnd, b, keyEnd, keyEnd, false, changes)
     this.keys.remove(handle, index)
     this.etcd.afterRemove(index, b, keyStart, keyEnd)
     if (this.lifetimes.table.count > 0) this.lifetimes.remove(index, b, keyStart, keyEnd)
     if (this.merges.types.count > 0) this.merges.remove(index, b, keyStart, keyEnd)
-    changes.change(STREAM_KEYS, CHANGE_DELETE, b, keyStart, keyEnd, b, keyEnd, keyEnd)
   }
 
   /** Deletes a key that has expired. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void {
     const handle = this.keys.find(key, start, end)
-    if (handle !== 0) this.undo.note(index, this.elapsedMs, handle, this, key, start, end)
+    if (handle !== 0)
+      this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes)
     this.lifetimes.remove(index, key, start, end)
     if (handle === 0) return
     this.keys.remove(handle, index)
     this.etcd.afterRemove(index, key, start, end)
-    changes.change(STREAM_KEYS, CHANGE_EXPIRE, key, start, end, EMPTY_BYTES, 0, 0)
   }
 
   /** Encodes the reply to a get of the key with this handle. */

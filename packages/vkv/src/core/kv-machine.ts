@@ -7,6 +7,8 @@ import type {
   Allowed,
   Asker,
   ChangeSink,
+  Journal,
+  JournalUser,
   LogPosition,
   MachineSize,
   NotAllowed,
@@ -49,7 +51,7 @@ import { readChanges } from './merges/read-changes.js'
 import { writeMergeable } from './merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './merges/registry.js'
 import type { Lifetimes } from './lifetimes/lifetimes.js'
-import { HistoryCapture, HistoryLoader } from './past/history-transfer.js'
+import { captureHistory, HistoryImport } from './past/portable-history.js'
 import { readPast } from './past/past.js'
 import { OP_DELETE_RANGE } from './wire/delete-range.js'
 import {
@@ -124,15 +126,17 @@ export class KvMachine implements StateMachine {
   #store: KeyStore
   #merges: Merges
   readonly #historyBytes: number | undefined
-  /** Loads the history that accompanies a snapshot. Undefined until the first piece of the history arrives. */
-  #historyLoader: HistoryLoader | undefined
+  /** The replica's journal. Without one, the store keeps its history in memory. */
+  #journal: Journal | undefined
+  /** The history within the snapshot that was loaded last, from its first piece until it is in the journal. */
+  #import: HistoryImport | undefined
   #lastIndex: Index = 0
   /** Whether the store's first mergeable value was written under the old rules since the last `takeWantedVersion`. */
   #firstMergeWasLegacy = false
 
   /**
    * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
-   * `historyBytes` is the memory for previous values of keys; 0 disables the history.
+   * `historyBytes` is the size of the previous values of keys that are kept; 0 disables the history.
    */
   constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
     this.#bytes = bytes
@@ -140,8 +144,18 @@ export class KvMachine implements StateMachine {
     this.#digest = this.versions[0]!
     this.repeats = new Repeats(bytes, { caches: () => this.#store.caches, lastIndex: () => this.#lastIndex })
     this.#historyBytes = historyBytes
-    this.#store = new KeyStore(bytes, 0, historyBytes)
+    this.#store = new KeyStore(bytes, 0, historyBytes, undefined)
     this.#merges = new Merges(this.#store, this.#registry, bytes)
+  }
+
+  /** @internal */
+  readonly journalUser: JournalUser = {
+    attach: (journal) => this.#store.history.attach((this.#journal = journal)),
+    importHistory: (changes) => {
+      const history = this.#import
+      this.#import = undefined
+      return history?.appendTo(this.#store.history.journal, changes)
+    },
   }
 
   get digest(): string {
@@ -192,7 +206,7 @@ export class KvMachine implements StateMachine {
       bytes += table.usedBytes
       spareBytes += table.spareBytes
     }
-    return { bytes: bytes + this.#store.undo.usedBytes, spareBytes }
+    return { bytes: bytes + this.#store.history.ownBytes, spareBytes }
   }
 
   /** The numbers of keys, locks that are held or awaited, sessions, and idempotency keys. */
@@ -543,20 +557,20 @@ export class KvMachine implements StateMachine {
   }
 
   getHistory(): StateCapture {
-    return new HistoryCapture(this.#store.undo)
+    return captureHistory(this.#store.history.journal)
   }
 
   addHistory(piece: Uint8Array): void {
     // From vkv/7 on, load the history even if it is disabled, because the snapshot may come from a group whose etcd
     // watches need it.
     if (this.#historyBytes === 0 && !this.#registry.has(SINCE_ETCD)) return
-    this.#historyLoader ??= new HistoryLoader(this.#store.undo)
-    this.#historyLoader.add(piece)
+    this.#import ??= new HistoryImport(this.#store)
+    this.#import.add(piece)
   }
 
   /** @internal */
   limitHistoryGrowth(bytes: number): void {
-    this.#store.undo.limitGrowth(bytes)
+    this.#store.history.limitGrowth(bytes)
   }
 
   /** @deprecated Use `allowedWhenFull`. */
@@ -586,8 +600,8 @@ export class KvMachine implements StateMachine {
 
   setState(): StateLoader {
     // The old state is dropped immediately, so that two states are never in memory together.
-    const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes)
-    this.#historyLoader = undefined
+    const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes, this.#journal)
+    this.#import = undefined
     this.#store = store
     this.#merges = new Merges(store, this.#registry, this.#bytes)
     const loaded = (marks: MachineMarks, lastChange: Index): void => {
@@ -598,13 +612,23 @@ export class KvMachine implements StateMachine {
       store.locks.abandoned.loaded()
       store.etcd.lastChange = lastChange
       store.etcd.readSettings()
-      store.resizeHistory()
-      if (this.#historyBytes === 0 && !store.etcd.enabled) this.#historyLoader = undefined
-      if (this.#historyLoader === undefined) store.undo.beginAfter(marks.lastIndex)
-      else this.#historyLoader.finish()
-      this.#historyLoader = undefined
+      this.#resumeHistory()
     }
     return new TableLoader(this.#tables, loaded, this.#format)
+  }
+
+  /** Determines how far back the history of a loaded state reaches. */
+  #resumeHistory(): void {
+    const { history } = this.#store
+    history.resize()
+    history.sideKeys.loaded()
+    if (history.keptBytes === 0) this.#import = undefined
+    if (this.#import !== undefined) history.beginAfter(this.#import.oldest)
+    // The journal has continued from its mark, or it is empty. No key has changed since the last operation.
+    else if (history.keptBytes === 0 || this.#journal === undefined || history.oldest > this.#lastIndex)
+      history.beginAfter(this.#lastIndex)
+    if (this.#journal !== undefined) return
+    for (const steps = this.journalUser.importHistory([]); steps?.next().done === false;);
   }
 
   hashing(): StateHashing {

@@ -18,8 +18,8 @@ export interface StartVkvReplicaOptions extends Omit<StartReplicaOptions, 'machi
    */
   readonly mergeables?: readonly Mergeable[] | undefined
   /**
-   * The memory for previous values of keys, in bytes; 0 disables the history. The default is 128 MiB, or 512 MiB once
-   * the etcd API is used. The history is written to disk with each snapshot.
+   * The size of the previous values of keys to keep, in bytes; 0 disables the history. The default is 512 MiB, or 4 GiB
+   * once the etcd API is used. The history takes up to twice that on disk.
    */
   readonly historyBytes?: number | undefined
 }

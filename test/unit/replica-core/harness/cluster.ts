@@ -215,6 +215,13 @@ export class Cluster {
           })
           break
         }
+        case 'journal': {
+          const bytes = server.disk.journal.execute(e.request)
+          this.after(this.faults.diskMs, () => {
+            if (server.incarnation === incarnation) this.input(id, { kind: 'journalDone', token: e.token, bytes })
+          })
+          break
+        }
         case 'event':
           this.events.push({ at: this.now, id, name: e.name, fields: e.fields })
           break

@@ -2,7 +2,7 @@
 // under way at a crash is lost.
 import { readRecordHeader } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
-import { formatMeta, ReplicaLoader } from '@coppice/replica'
+import { formatMeta, JournalContent, ReplicaLoader } from '@coppice/replica'
 import type {
   DiskWrite,
   Rebuilt,
@@ -19,6 +19,7 @@ export class TestDisk {
   records: Uint8Array[] = []
   snapshot: { header: SnapshotHeader; chunks: Uint8Array[] } | undefined
   readonly staged = new Map<string, Uint8Array[]>()
+  readonly journal = new JournalContent()
   copy: Omit<UnfinishedSnapshot, 'have'> | undefined
 
   constructor(id: string) {
@@ -98,7 +99,12 @@ export class TestDisk {
   }
 
   load(options: ReplicaOptions, state: StateMachine | Rebuilt, now: number): ReplicaNode {
-    const loader = new ReplicaLoader(options, this.meta, state, testBytes)
+    const loader = new ReplicaLoader(
+      { ...options, journalStart: this.journal.startFor(this.snapshot?.header) },
+      this.meta,
+      state,
+      testBytes,
+    )
     if (!('header' in state))
       this.snapshot?.chunks.forEach((c, i) => loader.addSnapshotChunk(this.snapshot!.header, i, c))
     for (const r of this.records) loader.addRecord(r)

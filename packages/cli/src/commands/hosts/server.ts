@@ -129,7 +129,7 @@ Example:
     .option('--backup-plaintext-ca-key', 'include the key of the CA although they are not encrypted')
     .option('--backup-every <duration>', 'interval between backups (default 1h)')
     .option('--backup-keep <n>', `the number of backup files to keep (default ${BACKUP_KEEP})`)
-    .option('--history <size>', 'memory for past versions of keys; 0 disables the history (default: 128MiB)')
+    .option('--history <size>', 'past values to keep, which take twice that on disk; 0 for none (default: 512MiB)')
     .option('--etcd-version <version>', 'the etcd release that the etcd API reports (default: 3.5.33)')
     .addHelpText(
       'after',

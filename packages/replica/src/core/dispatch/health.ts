@@ -3,7 +3,7 @@ import type { ReplicaInput } from '../io.js'
 import type { Parts } from '../parts.js'
 import type { Services } from '../services.js'
 
-type Needs = Pick<Services, 'disk' | 'log' | 'space' | 'state' | 'step' | 'time'>
+type Needs = Pick<Services, 'disk' | 'log' | 'recovered' | 'space' | 'state' | 'step' | 'time'>
 
 export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, { kind: 'health' }>): void {
   const { now } = s.step
@@ -11,6 +11,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize)
   s.state.limitHistory(s.space.historyGrowthBytes)
   s.space.forecast.look(now, s.space)
+  s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
   parts.timing.onHealth(lateMs, cpuUsage, health.diskMs)
   if (cpuMs !== undefined) parts.primary.onHealth(cpuMs)
   s.time.trueTime.onHealth(wallMs, wallAfter, now)

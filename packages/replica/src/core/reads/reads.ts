@@ -60,6 +60,12 @@ interface RemainingReads extends ReadsMessage {
   readonly answeredBytes?: number
 }
 
+/**
+ * A read that waits for the journal is answered after this many ms at the latest. The answer then tells the client to
+ * ask again, and shows it that the replica is alive.
+ */
+const MAX_JOURNAL_WAIT_MS = 100
+
 /** The answers to some of the reads in one client message. */
 interface Answers {
   readonly connection: ConnectionId
@@ -139,7 +145,7 @@ export class Reads implements Task {
     // PROTOCOL 10: if the caller uses a token, a stale read needs a lease or a ping round like any other read.
     // Otherwise this replica might not know that the token has been revoked.
     if (m.stale && !s.access.asks(connection))
-      return this.#answer(connection, m, leased ? 0 : s.step.now - this.#currentAt)
+      return this.#answer(connection, m, leased ? 0 : s.step.now - this.#currentAt, 0, askedAt)
     if (leased) return this.#answer(connection, m, 0, 0, askedAt)
     if (mayWait && this.#early.wait) return this.#waitForEpoch(connection, m, askedAt)
     // The replica is sealed and has no lease. Only the next epoch can show which replicas are current.
@@ -334,7 +340,7 @@ export class Reads implements Task {
       offsets = []
       laterDep = 0
     }
-    const { machine } = s.state
+    const { machine, changes: journal } = s.state
     const { slicing } = machine
     const overdueAt = m.stale ? undefined : s.time.overdueAt(OVERDUE_MS)
     let at = m.ops.start
@@ -393,6 +399,14 @@ export class Reads implements Task {
         s.step.reply(connection, refusedMessage(s, 'reads', 0, firstReadId + i, m.count - i, 'retry'))
         break
       }
+      if (journal.wanted !== undefined) {
+        // A query that has paused is no longer in the message, so its client must repeat it.
+        const ops = hasPaused ? undefined : { buffer: m.ops.buffer, start: start - 4, end: at }
+        if (this.#awaitJournal(connection, ops && { ...m, firstReadId: firstReadId + i, count: 1, ops }, askedAt)) {
+          ready.length = head
+          continue
+        }
+      }
       writeU32(ready.buffer, head, i)
       writeU32(ready.buffer, head + 4, ready.length - head - 8)
       bytes += ready.length - head
@@ -414,6 +428,28 @@ export class Reads implements Task {
     // An empty request gets an empty reply, which shows that reads are served.
     if (readyCount > 0 || m.count === 0) sendReady()
     if (offsets.length > 0) keepLater()
+  }
+
+  /**
+   * Reads the block of the journal that a query needs, and then repeats the query. Returns false if the query's present
+   * answer, which tells the client to ask again, must be sent instead.
+   */
+  #awaitJournal(connection: ConnectionId, query: ReadsMessage | undefined, askedAt: Millis): boolean {
+    const { changes: journal, journalIo } = this.#s.recovered
+    const position = journal.wanted!
+    journal.wanted = undefined
+    if (position < journal.start || journal.isLoaded(position)) return false
+    if (query === undefined || this.#s.step.now - askedAt >= MAX_JOURNAL_WAIT_MS) {
+      journalIo.whenLoaded(position)
+      return false
+    }
+    const own = this.#keep(connection, query)
+    if (own === undefined) return true
+    journalIo.whenLoaded(position, () => {
+      this.#drop(own)
+      this.#ask(connection, own, askedAt, true)
+    })
+    return true
   }
 
   /**

@@ -22,7 +22,7 @@ import type { TokenTable } from '../access/token-table.js'
 import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
-import type { ChangeLog } from './change-log.js'
+import type { Journal } from '../journal/journal.js'
 import type { Slicing, Job } from './slicing.js'
 import type { Asker, StateMachine } from './state-machine.js'
 import { scanRecord, type Supervision } from './supervision.js'
@@ -38,7 +38,7 @@ export class Applier {
   readonly #bytes: BytesPort
   readonly #table: ClerkTable
   readonly #tokens: TokenTable
-  readonly #changes: ChangeLog
+  readonly #changes: Journal
   readonly #out = new Writer(64 * 1024)
   readonly #split: Split = { problem: '', staleTo: 0, knownTo: 0, newTo: 0 }
   /**
@@ -52,7 +52,7 @@ export class Applier {
     versions: Versions,
     table: ClerkTable,
     tokens: TokenTable,
-    changes: ChangeLog,
+    changes: Journal,
     bytes: BytesPort,
   ) {
     this.#machine = machine

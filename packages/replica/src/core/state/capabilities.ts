@@ -1,6 +1,8 @@
 // The optional capabilities of a state machine. The interfaces only group related methods and fields. A replica uses
 // each method or field on its own, and falls back to the documented default if it is absent.
 import type { Index, Millis } from '@coppice/protocol'
+import type { Journal } from '../journal/journal.js'
+import type { PortableRecord } from '../journal/portable.js'
 import type {
   Allowed,
   ChangeSink,
@@ -156,6 +158,20 @@ export interface HistoryCapability {
    * @internal
    */
   limitHistoryGrowth?(bytes: number): void
+}
+
+/**
+ * A history that the state machine keeps in the replica's journal. The replica then does not call `getHistory`.
+ * @internal
+ */
+export interface JournalUser {
+  /** Called before the state machine applies an entry or loads a state. The journal is the sink of all its changes. */
+  attach(journal: Journal): void
+  /**
+   * Called after a state has been loaded. If `addHistory` has received pieces, returns the steps that append them to
+   * the journal, merged with the snapshot's `changes`.
+   */
+  importHistory(changes: Iterable<PortableRecord>): Iterator<void, void> | undefined
 }
 
 /** Cheaper ways to detect that the members' states have diverged. */

@@ -1,4 +1,4 @@
-// Access to a replica's state: the state machine, the exactly-once table, the tokens and the recent changes. Entries are
+// Access to a replica's state: the state machine, the exactly-once table, the tokens and the journal. Entries are
 // applied after they enter the log (due-entries.ts), so each accessor says which entries its result includes.
 import { assert } from '@coppice/protocol'
 import type { ClerkId, Millis } from '@coppice/protocol'
@@ -45,7 +45,7 @@ export class ReplicatedState {
     return this.#recovered.table
   }
 
-  /** The changes for watchers, up to the last entry of the log. */
+  /** The journal, up to the last entry of the log. */
   get changes(): Recovered['changes'] {
     assert(!this.stateless, 'a discarded state must not be read')
     this.#due.settle()

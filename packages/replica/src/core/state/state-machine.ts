@@ -6,6 +6,7 @@ import type {
   CapacityCapability,
   HistoryCapability,
   IntegrityCapability,
+  JournalUser,
   MonitoringCapability,
   SupervisionCapability,
   TimeCapability,
@@ -95,6 +96,8 @@ export interface StateMachine
    * @internal
    */
   readonly repeats?: RepeatRules | undefined
+  /** @internal */
+  readonly journalUser?: JournalUser | undefined
   /**
    * Present if entries and queries can be run in slices. The replica then calls it instead of `apply`, `tick` and `read`.
    * @internal

@@ -12,6 +12,10 @@ import type {
   Sender,
   SnapshotChunkMessage,
 } from '@coppice/protocol'
+import { Journal } from '../journal/journal.js'
+import { IncomingJournal } from './incoming-journal.js'
+import { haveSameState } from './offer.js'
+import { PIECE_JOURNAL } from './pieces.js'
 import { IncomingSnapshot } from './incoming-snapshot.js'
 import type { DiskWrite, Rebuilt, UnfinishedSnapshot } from '../io.js'
 import { agreeBelow, lineageBelow, lineageWith } from '../log/lineage.js'
@@ -35,6 +39,7 @@ type Needs = Pick<
   | 'recovered'
   | 'role'
   | 'scheduler'
+  | 'space'
   | 'state'
   | 'step'
   | 'supervision'
@@ -100,6 +105,8 @@ export class Fetch implements Task {
   /** The recipient of the newest request. */
   #asked: NodeId | '' = ''
   #incoming: IncomingSnapshot | undefined
+  /** The journal that arrives with `#incoming`, once its first piece has. */
+  #journal: IncomingJournal | undefined
   /** The part of a snapshot that the previous process had fetched when it exited. */
   #left: UnfinishedSnapshot | undefined
   /** The state built from the chunks of `#incoming` that have arrived. */
@@ -242,12 +249,19 @@ export class Fetch implements Task {
       if (isFirst) this.#goOnOrInstall(goal, incoming)
       return
     }
-    if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
-    const chunk = { kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes: m.bytes } as const
-    s.disk.write([chunk], -1, () => {
+    const written = (): void => {
       incoming.written()
-      if (this.#incoming === incoming) this.#goOnWith(goal, incoming)
-    })
+      if (this.#incoming === incoming && !incoming.complete) this.#goOnWith(goal, incoming)
+    }
+    if (m.bytes[0] === PIECE_JOURNAL && this.#newJournalId !== undefined) {
+      const { journalIo } = s.recovered
+      const maxBytes = journalIo.spaceBeside(s.space.freeDiskBytes)
+      const journal = (this.#journal ??= new IncomingJournal(journalIo, this.#newJournalId, maxBytes))
+      if (!this.#isSound(() => journal.add(m.bytes, written))) return
+    } else {
+      if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
+      s.disk.write([{ kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes: m.bytes }], -1, written)
+    }
     this.bytes += m.bytes.length
     this.#refusals = 0
     this.#goOnOrInstall(goal, incoming)
@@ -262,7 +276,7 @@ export class Fetch implements Task {
     const { snapshotId, index, lineage, chunks, totalBytes } = m
     const origin = { snapshotId, index, lineage, chunks, totalBytes }
     const left = this.#left
-    const resumed = left?.origin.snapshotId === snapshotId ? left : undefined
+    const resumed = left !== undefined && haveSameState(left.origin.snapshotId, snapshotId) ? left : undefined
     this.#left = undefined
     if (left !== undefined && resumed === undefined)
       s.disk.write([{ kind: 'snapshotDrop', snapshotId: left.snapshotId }], -1)
@@ -280,13 +294,27 @@ export class Fetch implements Task {
     } else if (goal.rebuild) {
       this.#snapshots.discard('the state was discarded to load a snapshot')
       const { changeLogBytes, newestLogFormat } = s.options
-      this.#rebuild = new Rebuild(s.state.giveUpState(), version, s.bytes, changeLogBytes, newestLogFormat)
+      this.#rebuild = new Rebuild(
+        s.state.giveUpState(),
+        version,
+        s.bytes,
+        new Journal(changeLogBytes, this.#newJournalId),
+        newestLogFormat,
+      )
     }
   }
 
   #goOnOrInstall(goal: Goal, incoming: IncomingSnapshot): void {
-    if (incoming.complete) this.#install(incoming)
-    else this.#goOn(goal)
+    if (!incoming.complete) return this.#goOn(goal)
+    if (this.#journal === undefined) return this.#install(incoming)
+    this.#retryAt = Infinity
+    this.#journal.sync(() => (this.#incoming === incoming ? this.#install(incoming) : undefined))
+  }
+
+  /** The id of the journal that will follow the snapshot, or undefined if this replica keeps no journal on disk. */
+  get #newJournalId(): number | undefined {
+    const { id } = this.#s.recovered.changes
+    return id === undefined ? undefined : (id + 1) >>> 0
   }
 
   onRefused(from: Sender, m: Refused): void {
@@ -329,8 +357,8 @@ export class Fetch implements Task {
   #dropIncoming(): void {
     if (this.#incoming !== undefined)
       this.#s.disk.write([{ kind: 'snapshotDrop', snapshotId: this.#incoming.ownId }], -1)
-    this.#incoming = undefined
-    this.#rebuild = undefined
+    this.#journal?.discard()
+    this.#incoming = this.#journal = this.#rebuild = undefined
   }
 
   /** Runs `load`. If the fetched data is malformed, fails the transfer and returns false. */
@@ -399,6 +427,7 @@ export class Fetch implements Task {
         snapshotId: '',
         chunk: 0,
         ...(goal.minIndex === undefined ? {} : { minIndex: goal.minIndex }),
+        ...(this.#newJournalId === undefined ? {} : { journal: true }),
       })
     } else {
       for (const chunk of this.#incoming.missing()) this.#putChunk(to, this.#incoming, chunk)
@@ -460,12 +489,14 @@ export class Fetch implements Task {
    */
   #install({ ownId, origin, version }: IncomingSnapshot): void {
     const s = this.#s
-    const { index, chunks, totalBytes } = origin
+    const { index } = origin
+    const { mark: journal, chunks: journalChunks = 0, bytes: journalBytes = 0 } = this.#journal ?? {}
     const lineage = lineageBelow(origin.lineage, index)
-    const header = { snapshotId: ownId, index, lineage, chunks, totalBytes, digest: version }
+    const sizes = { chunks: origin.chunks - journalChunks, totalBytes: origin.totalBytes - journalBytes }
+    const header = { snapshotId: ownId, index, lineage, ...sizes, digest: version, ...(journal && { journal }) }
     let rebuilt: Rebuilt | undefined
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
-    this.#incoming = undefined
+    this.#incoming = this.#journal = undefined
     this.stop()
     s.role.updateMeta({ lineage, rewoundIn: s.role.meta.epoch })
     if (s.role.meta.diverged !== undefined && index > s.role.meta.diverged.index)
@@ -478,7 +509,7 @@ export class Fetch implements Task {
       ],
       -1,
     )
-    s.step.event('transferDone', { how: 'full', index, bytes: totalBytes })
+    s.step.event('transferDone', { how: 'full', index, bytes: origin.totalBytes })
     s.lifecycle.reloadWhenDurable(rebuilt)
   }
 }

@@ -4,7 +4,7 @@
 import { assert } from '@coppice/protocol'
 import type { BytesPort } from '@coppice/protocol'
 import { TokenTable } from '../access/token-table.js'
-import { ChangeLog } from '../state/change-log.js'
+import type { Journal } from '../journal/journal.js'
 import { ClerkTable } from '../state/exactly-once.js'
 import type { Rebuilt, SnapshotHeader } from '../io.js'
 import { SnapshotLoader } from './snapshot-loader.js'
@@ -15,24 +15,19 @@ export class Rebuild {
   readonly #machine: StateMachine
   readonly #table: ClerkTable
   readonly #tokens = new TokenTable()
-  readonly #changes: ChangeLog
+  readonly #changes: Journal
   readonly #loader: SnapshotLoader
   /** Chunks that arrived before an earlier one. There are at most as many as can be in flight. */
   readonly #early = new Map<number, Uint8Array>()
   #next = 0
 
-  /** Discards the state of `machine`, and switches `machine` to `version`. */
-  constructor(
-    machine: StateMachine,
-    version: string,
-    bytes: BytesPort,
-    changeLogBytes: number | undefined,
-    newestLogFormat?: number,
-  ) {
+  /** Discards the state of `machine`, and switches `machine` to `version`. `journal` must be empty. */
+  constructor(machine: StateMachine, version: string, bytes: BytesPort, journal: Journal, newestLogFormat?: number) {
     this.#machine = machine
     new Versions(machine, newestLogFormat).use(version)
     this.#table = new ClerkTable(bytes)
-    this.#changes = new ChangeLog(changeLogBytes)
+    this.#changes = journal
+    machine.journalUser?.attach(journal)
     this.#loader = new SnapshotLoader(this.#table, this.#tokens, machine, this.#changes, bytes)
   }
 
@@ -51,9 +46,9 @@ export class Rebuild {
   /** Returns the snapshot's state once all chunks have arrived. Throws a DecodeError if it is incomplete. */
   finish(header: SnapshotHeader): Rebuilt {
     assert(this.#next === header.chunks, `the snapshot is incomplete: it has ${this.#next} of ${header.chunks} chunks`)
-    this.#loader.finish(header.index)
+    const historyImport = this.#loader.finish(header)
     const { elapsedMs } = this.#loader
     const tables = { table: this.#table, tokens: this.#tokens, changes: this.#changes }
-    return { header, machine: this.#machine, ...tables, elapsedMs }
+    return { header, machine: this.#machine, ...tables, historyImport, elapsedMs }
   }
 }

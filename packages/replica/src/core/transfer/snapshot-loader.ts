@@ -3,26 +3,31 @@ import { DecodeError, Reader } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { loadTokens } from '../access/token-image.js'
 import type { TokenTable } from '../access/token-table.js'
-import type { ChangeLoader, ChangeLog } from '../state/change-log.js'
+import type { SnapshotHeader } from '../io.js'
+import type { Journal } from '../journal/journal.js'
+import { decodeMark } from '../journal/mark.js'
+import { appendPortable, PortableChunks, type PortableRecord } from '../journal/portable.js'
 import type { ClerkTable } from '../state/exactly-once.js'
 import type { StateLoader, StateMachine } from '../state/state-machine.js'
-import { PIECE_CHANGES, PIECE_MACHINE, PIECE_PRELUDE, PIECE_TABLE, PIECE_TOKENS } from './state-image.js'
+import { PIECE_CHANGES, PIECE_MACHINE, PIECE_PRELUDE, PIECE_TABLE, PIECE_TOKENS } from './pieces.js'
 
 export class SnapshotLoader {
   elapsedMs: Millis = 0
   readonly #table: ClerkTable
   readonly #tokens: TokenTable
   readonly #bytes: BytesPort
-  readonly #changes: ChangeLoader
+  readonly #journal: Journal
+  readonly #changes = new PortableChunks()
   #changesFloor: Index | undefined
   readonly #state: StateMachine
   readonly #machine: StateLoader
 
-  constructor(table: ClerkTable, tokens: TokenTable, machine: StateMachine, changes: ChangeLog, bytes: BytesPort) {
+  /** `journal` must be empty, and attached to the state machine. */
+  constructor(table: ClerkTable, tokens: TokenTable, machine: StateMachine, journal: Journal, bytes: BytesPort) {
     this.#table = table
     this.#tokens = tokens
     this.#bytes = bytes
-    this.#changes = changes.loader()
+    this.#journal = journal
     this.#state = machine
     this.#machine = machine.setState()
   }
@@ -45,11 +50,19 @@ export class SnapshotLoader {
     }
   }
 
-  /** `index` is the index at which the snapshot was taken. */
-  finish(index: Index): void {
+  /**
+   * Completes the state. The journal continues from the snapshot's mark. If the snapshot holds the history instead, the
+   * returned steps fill the journal, and must be run before the next entry is applied.
+   */
+  finish({ index, journal: mark }: SnapshotHeader): Iterator<void, void> {
+    const journal = this.#journal
     // A snapshot from a release without change logs has no changes below its index.
-    this.#changes.finish(this.#changesFloor ?? index)
+    journal.floor = this.#changesFloor ?? index
+    journal.undoFloor = index
+    if (mark !== undefined && journal.id !== undefined) journal.resume(decodeMark(mark))
     this.#machine.finish()
+    const changes = this.#changes.take(journal.floor)
+    return this.#state.journalUser?.importHistory(changes) ?? appendAll(journal, changes)
   }
 
   #prelude(r: Reader): void {
@@ -57,4 +70,10 @@ export class SnapshotLoader {
     if (r.at < r.end) this.#changesFloor = r.u53()
     if (r.at < r.end) (this.#state.addMemories ?? this.#state.addHistory)?.call(this.#state, r.rest())
   }
+}
+
+/** The changes for watchers are so few that they are appended in one step. */
+function* appendAll(journal: Journal, changes: Iterable<PortableRecord>): Generator<void, void, void> {
+  for (const change of changes) appendPortable(journal, change)
+  yield
 }

@@ -20,6 +20,7 @@ type Needs = Pick<
   | 'log'
   | 'options'
   | 'random'
+  | 'recovered'
   | 'retention'
   | 'role'
   | 'scheduler'
@@ -59,6 +60,9 @@ interface Running {
   readonly version: string
   readonly bytesWritten: number
   readonly image: StateImage
+  /** The journal's mark at `index`, if the journal has a disk, and whether what it names is still being written. */
+  readonly journal: Uint8Array | undefined
+  awaitsJournal: boolean
   readonly pace: CapturePace
   captured: boolean
   chunks: number
@@ -283,15 +287,15 @@ export class Snapshots implements Task {
   maybeCommit(): void {
     const s = this.#s
     const run = this.#running
-    if (run === undefined || !run.captured || run.inFlight > 0) return
+    if (run === undefined || !run.captured || run.inFlight > 0 || run.awaitsJournal) return
     if (s.role.reloading) return // The log that this snapshot belongs to was truncated or replaced.
     if (s.role.commitIndex < run.index) return // usable only once all its entries are committed
     // If another replica has started to copy from this one, do not commit the new snapshot until that transfer ends.
     // The condition is checked again whenever the commit index advances.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
-    const { snapshotId, index, lineage, chunks, totalBytes, version } = run
-    const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version }
+    const { snapshotId, index, lineage, chunks, totalBytes, version, journal } = run
+    const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...(journal && { journal }) }
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
     // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
     const { sealed, configuration, meta } = s.role
@@ -344,12 +348,19 @@ export class Snapshots implements Task {
     this.#replication.close() // a snapshot ends where a record ends
     const index = s.log.nextIndex
     const word = Math.floor(s.random() * 2 ** 32).toString(36)
-    this.#running = {
+    const image = new StateImage(s.state, index, s.log.elapsedMs, s.bytes)
+    const journal = s.recovered.journalIo.mark(s.log.elapsedMs, () => {
+      run.awaitsJournal = false
+      if (this.#running === run) this.maybeCommit()
+    })
+    const run: Running = {
       snapshotId: `s${s.role.meta.epoch}.${index}.${word}`,
       index,
       lineage: lineageBelow(s.role.meta.lineage, index),
       bytesWritten: s.log.bytesWritten,
-      image: new StateImage(s.state, index, s.log.elapsedMs, s.bytes),
+      image,
+      journal,
+      awaitsJournal: journal !== undefined,
       // This is the version at `index`, because creating the image has applied all pending entries.
       version: s.versions.current,
       pace: new CapturePace(s.step.now, Math.max(s.log.snapshotBytes, dueBytes), dueBytes),
@@ -359,6 +370,7 @@ export class Snapshots implements Task {
       gathered: [],
       inFlight: 0,
     }
+    this.#running = run
     s.scheduler.activate(this)
     s.step.event('snapshotBegun', { index })
   }

@@ -3,12 +3,14 @@
 import { backoffMs, GENESIS_NEXT, LOADED_BYTES_PER_MS, LOG_PIECE_BYTES, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import { MAX_CHUNKS } from './incoming-snapshot.js'
-import type { ReplicaInput } from '../io.js'
+import type { ReplicaInput, SnapshotHeader } from '../io.js'
+import { decodeMark, markFrom } from '../journal/mark.js'
+import { portableOffer, wholeOffer, type Offer } from './offer.js'
 import type { Services } from '../services.js'
 
 type Needs = Pick<
   Services,
-  'bytes' | 'disk' | 'due' | 'log' | 'retention' | 'role' | 'state' | 'step' | 'supervision' | 'versions'
+  'bytes' | 'disk' | 'due' | 'log' | 'recovered' | 'retention' | 'role' | 'state' | 'step' | 'supervision' | 'versions'
 >
 type FetchLog = Extract<ReplicaToReplicaControl, { kind: 'fetchLog' }>
 type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
@@ -18,6 +20,8 @@ interface Question {
   readonly peer: NodeId
   readonly token: number
   readonly limit: Index
+  /** The offer that a chunk belongs to, or for a first chunk, the kind of offer that the peer can use. */
+  readonly offer?: Offer | 'whole' | 'portable'
 }
 /**
  * A chunk counts as in flight for at least this many ms after it was sent. During that time, a repeated request does
@@ -47,11 +51,16 @@ const MAX_DOUBLINGS = 4
  */
 const PIN_MS = 10_000
 
+/** The number of offers that are remembered. A transfer whose offer is forgotten begins again. */
+const MAX_OFFERS = 8
+
 export class TransferSource {
   readonly #s: Needs
   readonly #questions = new Map<number, Question>()
   /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
+  /** The snapshots that were offered together with their history, by id, least recently used first. */
+  readonly #offers = new Map<string, Offer>()
   #token = 0
 
   constructor(s: Needs) {
@@ -100,9 +109,40 @@ export class TransferSource {
     if (this.#underWay(from.id, m.token)) return this.#refuse(from.id, m.token, 'onItsWay')
     if (this.#isTooOld(from)) return this.#refuse(from.id, m.token, 'mismatch')
     this.#s.retention.shipUntil(this.#s.step.now + PIN_MS)
-    const token = this.#ask({ peer: from.id, token: m.token, limit: 0 })
-    if (token !== 0)
-      this.#s.step.effects.push({ kind: 'readSnapshot', token, snapshotId: m.snapshotId, chunk: m.chunk })
+    const offer = this.#offers.get(m.snapshotId)
+    const kind = m.snapshotId !== '' ? {} : ({ offer: m.journal === true ? 'whole' : 'portable' } as const)
+    const token = this.#ask({ peer: from.id, token: m.token, limit: 0, ...kind, ...(offer && { offer }) })
+    if (token === 0) return
+    if (offer !== undefined && m.chunk >= offer.stored.chunks) return this.#readHistory(token, offer, m.chunk)
+    const snapshotId = offer?.stored.snapshotId ?? m.snapshotId
+    this.#s.step.effects.push({ kind: 'readSnapshot', token, snapshotId, chunk: m.chunk })
+  }
+
+  /** Answers a request for a chunk that is made from the journal. */
+  #readHistory(token: number, offer: Offer, chunk: number): void {
+    const { journalIo } = this.#s.recovered
+    const extent = chunk < offer.header.chunks ? offer.extentOf(chunk) : undefined
+    const answer = (read: Uint8Array | undefined, error = 'the journal is damaged'): void => {
+      const q = this.#take(token)!
+      const bytes = chunk < offer.header.chunks ? offer.chunk(chunk, read) : undefined
+      if (bytes !== undefined) return this.#sendChunk(q, offer.header, chunk, bytes)
+      // The peer begins again, and is then offered only the history after the part that is lost.
+      if (extent !== undefined && offer.journalId === this.#s.recovered.changes.id)
+        journalIo.lose(extent.at + extent.length, error)
+      this.#offers.delete(offer.header.snapshotId)
+      this.#refuse(q.peer, q.token, 'noSnapshot')
+    }
+    if (extent === undefined) return answer(undefined)
+    const { at, length } = extent
+    journalIo.request({ op: 'read', id: offer.journalId, at, length }, (done) => answer(done.bytes, done.error))
+  }
+
+  /** Offers a snapshot with the part of its journal that this replica still has. */
+  #offer(stored: SnapshotHeader, kind: 'whole' | 'portable'): Offer | undefined {
+    const { recovered, bytes } = this.#s
+    if (stored.journal === undefined || recovered.changes.id === undefined) return undefined
+    const mark = markFrom(decodeMark(stored.journal), recovered.changes.start)
+    return (kind === 'whole' ? wholeOffer : portableOffer)(stored, mark, bytes)
   }
 
   onLogRead(input: Extract<ReplicaInput, { kind: 'logRead' }>): void {
@@ -120,8 +160,21 @@ export class TransferSource {
     if (q === undefined) return
     const { header, chunk, bytes } = input
     if (header === undefined || bytes === undefined) return this.#refuse(q.peer, q.token, 'noSnapshot')
+    const offer = typeof q.offer === 'string' ? this.#offer(header, q.offer) : q.offer
+    this.#sendChunk({ ...q, ...(offer && { offer }) }, offer?.header ?? header, chunk, bytes)
+  }
+
+  #sendChunk(q: Question, header: SnapshotHeader, chunk: number, bytes: Uint8Array): void {
     const { snapshotId, index, lineage, chunks, totalBytes, digest: version } = header
-    this.#s.retention.shipUntil(this.#s.step.now + PIN_MS + totalBytes / LOADED_BYTES_PER_MS)
+    let loadedBytes = totalBytes
+    if (typeof q.offer === 'object') {
+      this.#offers.delete(snapshotId)
+      this.#offers.set(snapshotId, q.offer)
+      if (this.#offers.size > MAX_OFFERS) this.#offers.delete(this.#offers.keys().next().value!)
+      this.#s.recovered.journalIo.pin(q.offer.start, this.#s.step.now + PIN_MS)
+      loadedBytes = q.offer.loadedBytes
+    }
+    this.#s.retention.shipUntil(this.#s.step.now + PIN_MS + loadedBytes / LOADED_BYTES_PER_MS)
     const crc = this.#s.bytes.crc32(bytes, 0, bytes.length)
     const message = {
       kind: 'snapshotChunk',

@@ -10,7 +10,7 @@ import {
   Writer,
 } from '@coppice/protocol'
 import type { BytesPort, ConnectionId, Index, Ops } from '@coppice/protocol'
-import type { Position } from '../state/change-log.js'
+import type { Position } from '../journal/record.js'
 
 export class Watch {
   readonly connection: ConnectionId
@@ -21,7 +21,7 @@ export class Watch {
    * too.
    */
   next: Index
-  /** The position in the change log that corresponds to `next`. It is kept up to date only while the watch lags. */
+  /** The position in the journal that corresponds to `next`. It is kept up to date only while the watch lags. */
   at: Position = 0
   /** The number of bytes that may still be sent to the watcher. The last message may exceed the remaining credit. */
   credit: number
@@ -29,14 +29,17 @@ export class Watch {
   underWay = 0
   /** Whether the watcher gets the changes without their payloads. */
   topicsOnly = false
+  /** Whether the watcher has received any message. */
+  isAnswered = false
   /**
    * The watch's state:
    * - `ahead`: the watch starts after the changes that have been scanned so far.
    * - `live`: it receives new changes as they are committed.
-   * - `behind`: it is catching up from the change log.
+   * - `behind`: it is catching up from the journal.
    * - `blocked`: flow control has paused it.
+   * - `reading`: it waits for a block of the journal from the disk.
    */
-  state: 'ahead' | 'live' | 'behind' | 'blocked' = 'ahead'
+  state: 'ahead' | 'live' | 'behind' | 'blocked' | 'reading' = 'ahead'
 
   constructor(connection: ConnectionId, watchId: number, group: WatchGroup, next: Index, credit: number) {
     this.connection = connection

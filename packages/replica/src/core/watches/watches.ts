@@ -23,7 +23,8 @@ import type {
   WatchMessage,
 } from '@coppice/protocol'
 import { refusalOfWatch } from '../access/permit.js'
-import type { ChangeLog, Position, Visit } from '../state/change-log.js'
+import type { Journal } from '../journal/journal.js'
+import type { Position, Visit } from '../journal/record.js'
 import type { Lease } from '../lease.js'
 import type { Ping, PingOutcome } from '../reads/ping.js'
 import type { Reporter } from '../report.js'
@@ -79,7 +80,7 @@ export class Watches implements Task {
   readonly #lease: Lease
   readonly #ping: Ping
   readonly #reporter: Reporter
-  readonly #log: ChangeLog
+  readonly #log: Journal
   readonly #groups: WatchGroups
   readonly #right: WatchLeaseGuard
   readonly #byConnection = new Map<ConnectionId, Map<number, Watch>>()
@@ -92,6 +93,8 @@ export class Watches implements Task {
   #headIndex: Index = 0
   /** True if the last scan stopped before it reached the end of the committed changes. */
   #stoppedEarly = false
+  /** True while the scan waits for a block of the journal from the disk. */
+  #awaitsDisk = false
   /** True if a watch has started since the last delivery. */
   #hasNew = false
   /** Lagging watchers, which are served in turn with changes below `#head`. */
@@ -197,6 +200,7 @@ export class Watches implements Task {
 
   #beginAt(watch: Watch, next: Index): void {
     watch.next = next
+    watch.state = 'ahead'
     this.#ahead.add(watch)
     this.#hasNew = true
   }
@@ -228,7 +232,7 @@ export class Watches implements Task {
 
   /** Whether there are changes to deliver after this turn's messages have been sent. */
   get hasChangesToSend(): boolean {
-    if (this.#count === 0 || this.#right.waits) return false
+    if (this.#count === 0 || this.#right.waits || this.#awaitsDisk) return false
     if (this.#behind.size > 0 || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
     return this.#s.role.commitIndex > this.#headIndex
   }
@@ -299,13 +303,15 @@ export class Watches implements Task {
     const log = this.#log
     const { commitIndex } = s.role
     if (this.#live === 0) {
-      this.#head = log.seek(commitIndex)
+      const head = log.seek(commitIndex)
+      if (head === undefined) return this.#awaitDisk(log.blockStartOf(commitIndex))
+      this.#head = head
       this.#headIndex = commitIndex
       this.#stoppedEarly = false
       this.#progressFrom = this.#head
       return
     }
-    // More changes arrived at once than the change log retains.
+    // More changes arrived at once than the journal retains.
     if (this.#head < log.start) {
       for (const watch of this.#all()) if (watch.state === 'live') this.#compacted(watch)
       this.#head = log.start
@@ -313,6 +319,7 @@ export class Watches implements Task {
     let left = SCAN_BYTES
     for (let go = true; go && left > 0;) {
       const from = this.#head
+      if (!log.isLoaded(from)) return this.#awaitDisk(from)
       let full = false
       const to = log.scan(from, log.end, left, (chunk, start, end, index) => {
         if (index >= commitIndex) return false // I7: only committed changes are sent.
@@ -330,8 +337,23 @@ export class Watches implements Task {
     }
   }
 
+  #awaitDisk(position: Position): void {
+    this.#awaitsDisk = this.#stoppedEarly = true
+    this.#s.recovered.journalIo.whenLoaded(position, () => (this.#awaitsDisk = false))
+  }
+
+  /** Pauses a watch until the block at `position` is in memory, and then calls `resume` unless the watch has ended. */
+  #readFor(watch: Watch, position: Position, resume: () => void): void {
+    watch.state = 'reading'
+    // The watch's first change may be gigabytes away, and a client that hears nothing moves to another replica.
+    if (!watch.isAnswered) this.#reply(watch, NOTHING, 0)
+    this.#s.recovered.journalIo.whenLoaded(position, () => {
+      if (this.#byConnection.get(watch.connection)?.get(watch.watchId) === watch) resume()
+    })
+  }
+
   /**
-   * Sends each group's batch of changes to the group's live watchers. The batches cover the change log from `from` to
+   * Sends each group's batch of changes to the group's live watchers. The batches cover the journal from `from` to
    * `#head`.
    */
   #flush(from: Position): void {
@@ -354,7 +376,9 @@ export class Watches implements Task {
       }
       this.#ahead.delete(watch)
       const at = this.#headIndex === watch.next ? this.#head : this.#log.seek(watch.next)
-      if (at < this.#head) this.#fallBehind(watch, at)
+      if (at === undefined)
+        this.#readFor(watch, this.#log.blockStartOf(watch.next), () => this.#beginAt(watch, watch.next))
+      else if (at < this.#head) this.#fallBehind(watch, at)
       else this.#goLive(watch)
     }
   }
@@ -373,6 +397,10 @@ export class Watches implements Task {
       }
       if (!this.#maySend(watch)) {
         this.#block(watch, watch.at)
+        continue
+      }
+      if (watch.at < this.#head && !this.#log.isLoaded(watch.at)) {
+        this.#readFor(watch, watch.at, () => this.#fallBehind(watch, watch.at))
         continue
       }
       if (piece?.group !== watch.group || piece.from !== watch.at) {
@@ -418,7 +446,12 @@ export class Watches implements Task {
     this.#underWay += bytes
     watch.next = next
     watch.at = at
+    this.#reply(watch, changes, next)
+  }
+
+  #reply(watch: Watch, changes: Ops, next: Index): void {
     const { connection, watchId } = watch
+    watch.isAnswered = true
     this.#s.step.reply(connection, { kind: 'changes', watchId, epoch: this.#s.role.meta.epoch, next, changes })
   }
 
@@ -470,6 +503,8 @@ export class Watches implements Task {
   }
 
   #endAll(): void {
+    // The next replica may no longer have the changes that were scanned for these watchers without a match.
+    this.#sendProgress()
     for (const watch of [...this.#all()]) this.#end(watch, 'moved', 0)
   }
 

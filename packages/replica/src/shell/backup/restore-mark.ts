@@ -3,6 +3,7 @@
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { StartupError } from '@coppice/runtime/server'
+import { JOURNAL_DIR } from '../store/journal-files.js'
 import { LOG_DIR, STORE_FILE } from '../store/open-store.js'
 
 const MARK_FILE = 'restoring'
@@ -34,7 +35,8 @@ export function beginRestore(dataDir: string): void {
   writeFileSync(join(dataDir, MARK_FILE), '', { flush: true })
   // lmdb keeps further files beside the store.
   for (const name of readdirSync(dataDir))
-    if (name === LOG_DIR || name.startsWith(STORE_FILE)) rmSync(join(dataDir, name), { recursive: true })
+    if (name === LOG_DIR || name === JOURNAL_DIR || name.startsWith(STORE_FILE))
+      rmSync(join(dataDir, name), { recursive: true })
 }
 
 /**

@@ -6,6 +6,7 @@ import type { StateMachine } from '../../core/state/state-machine.js'
 import { StoredState } from '../../core/stored-state.js'
 import { openReplicaStore } from '../store/open-store.js'
 import type { RecoverySink } from '../store/storage.js'
+import { readBackup } from './read-backup.js'
 import type { StoppedStore } from './stopped-store.js'
 
 /** Large enough that replaying a log drops none of its changes. */
@@ -47,22 +48,22 @@ function isWrite(run: Run, bytes: Uint8Array): boolean {
  * @internal
  */
 export async function loadChanges(
-  dir: string,
   stopped: StoppedStore,
   machine: StateMachine,
   from: Index,
 ): Promise<{ readonly changes: readonly Change[]; readonly completeFrom: Index }> {
   const options = { minLogBytesKept: MIN_LOG_BYTES_KEPT, changeLogBytes: CHANGE_LOG_BYTES }
   const state = new StoredState(options, stopped.meta.lineage, machine, nodeBytes)
-  await replay(dir, stopped, {
+  // Unlike the store's own snapshot, that of a backup holds the changes before it.
+  await readBackup(stopped.backup(), () => ({
     snapshotChunk: (header, chunk, bytes) => state.addSnapshotChunk(header, chunk, bytes),
     record: (bytes) => state.addRecord(bytes),
-  })
+  }))
   state.begin()
   const log = state.changes
   const changes: Change[] = []
   log.scan(
-    log.seek(from),
+    log.seek(Math.max(from, log.floor))!,
     log.end,
     Infinity,
     (chunk, start, end) => changes.push(...readChanges(chunk, start, end)) > 0,

@@ -1,14 +1,15 @@
 // Builds a core from the disk, at startup and again on `reload`.
-import { monotonicMs, nodeBytes, systemClock } from '@coppice/runtime'
+import { monotonicMs, nextTurn, nodeBytes, systemClock } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
+import type { JournalDone, JournalEffect } from '../../core/journal/requests.js'
 import { historyGrowthOf } from '../../core/space.js'
 import type { StateMachine } from '../../core/state/state-machine.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
 import { ReplicaLoader } from '../../index.js'
 import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
-import type { RecoverySink, ReplicaStorage } from '../store/storage.js'
+import type { JournalStorage, RecoverySink, ReplicaStorage } from '../store/storage.js'
 import { damaged } from '../store/store-metadata.js'
 
 /** Progress of a long recovery is logged this often. */
@@ -34,6 +35,8 @@ export interface Loading {
   readonly rebuilt: Rebuilt | undefined
   /** Returns the known log time when the core starts. */
   readonly time: () => KeptTime | undefined
+  /** Returns the free disk space, including what the journal could give up. */
+  readonly freeDiskBytes: () => number
   readonly logger: Logger
   /** Returns true once the core is no longer needed. */
   readonly given: () => boolean
@@ -51,11 +54,12 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
   const begun = monotonicMs()
   // The metadata must include all writes so far.
   await store.drained()
-  const { thread, options } = loading
+  const { thread } = loading
   const machine =
     thread === undefined
       ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
       : undefined
+  const options = { ...loading.options, ...(store.journal && { journalStart: await store.journal.start() }) }
   const loader: CoreLoader<HostedCore> =
     thread?.loader(options, store.meta) ?? new ReplicaLoader(options, store.meta, rebuilt ?? machine!, nodeBytes)
   const cost = { snapshotBytes: 0, logBytes: 0, records: 0 }
@@ -83,7 +87,7 @@ function sinkInto(
   loader: CoreLoader<HostedCore>,
   machine: StateMachine | undefined,
   cost: Cost,
-  { store, given }: Loading,
+  { store, given, freeDiskBytes }: Loading,
 ): RecoverySink {
   let measureAt = 0
   // Replaying the deletes that were made at the memory limit must need no more memory than they did then.
@@ -109,7 +113,29 @@ function sinkInto(
       limitHistory()
       refusing(store.path, () => loader.addRecord(bytes))
     },
+    // The journal is written while it is being rebuilt, so that it need not fit into memory. A core in a thread of its
+    // own keeps no history, and its few blocks can wait.
+    async pause() {
+      if (!(loader instanceof ReplicaLoader)) return
+      for (let hasMore = true; hasMore;) {
+        goOn()
+        hasMore = refusing(store.path, () => loader.loadSome())
+        const { journalIo } = loader
+        journalIo.trim(systemClock.now(), freeDiskBytes() - cost.snapshotBytes)
+        const results = journalIo.take().map((effect) => executeJournal(store.journal!, effect))
+        for (const result of results) journalIo.onDone(await result)
+        if (hasMore) await nextTurn()
+      }
+    },
   }
+}
+
+/** Executes a request of the journal. A failure is a result too. */
+export function executeJournal(files: JournalStorage, { token, request }: JournalEffect): Promise<JournalDone> {
+  return files.execute(request).then(
+    (bytes) => ({ kind: 'journalDone', token, bytes }),
+    (error: Error) => ({ kind: 'journalDone', token, error: error.message }),
+  )
 }
 
 /**

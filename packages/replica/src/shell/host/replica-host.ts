@@ -41,7 +41,7 @@ import { FinalSnapshot } from './final-snapshot.js'
 import { HeldClients, type ClientInput } from './held-clients.js'
 import { Leadership } from './leadership.js'
 import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
-import { loadCore } from './load-core.js'
+import { executeJournal, loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
 import type { SharedHost, GroupAccess, HostReplicaOptions } from '../options.js'
 import { whyNotReady } from './readiness.js'
@@ -57,7 +57,7 @@ const IDLE_AFTER_MS = 3_000
 
 type HostEffect = Extract<
   ReplicaEffect,
-  { kind: 'readLog' | 'readSnapshot' | 'keepTime' | 'left' | 'mayStop' | 'reload' }
+  { kind: 'readLog' | 'readSnapshot' | 'journal' | 'keepTime' | 'left' | 'mayStop' | 'reload' }
 >
 
 /** The resources that only the first replica of a process owns. */
@@ -366,6 +366,12 @@ export class ReplicaHost implements LivingServer {
         const read = (): Promise<SnapshotPiece> => this.store.readSnapshot(effect.snapshotId, chunk)
         return this.#answer(read, (piece) => ({ kind: 'snapshotRead', token, chunk, ...piece }))
       }
+      case 'journal': {
+        const generation = this.#generation
+        return void executeJournal(this.store.journal!, effect).then((done) => {
+          if (generation === this.#generation) this.#driver?.input(done)
+        })
+      }
       case 'keepTime':
         return this.#times.keep(effect)
       case 'left':
@@ -428,6 +434,7 @@ export class ReplicaHost implements LivingServer {
       thread: this.#thread,
       rebuilt,
       time: () => this.#times.time,
+      freeDiskBytes: () => this.#machine.diskBytes,
       logger,
       given: () => this.life.ended,
     })

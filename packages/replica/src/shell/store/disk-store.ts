@@ -1,12 +1,16 @@
-// The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, and everything else to
-// lmdb. Log writes become durable in order. Snapshot chunks have their own queue, called the bulk lane, so that the log
-// never waits for a snapshot. The first failure stops the store.
+// The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, the journal to its own
+// files, and everything else to lmdb. Log writes become durable in order. Snapshot chunks have their own queue, called
+// the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
 import { stat } from 'node:fs/promises'
-import { assert, type Index } from '@coppice/protocol'
+import { dirname, join } from 'node:path'
+import { assert, CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { StartupError, type Lmdb, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/disk/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
+import { decodeMark, storedEnd } from '../../core/journal/mark.js'
+import { withHistory } from '../backup/held-history.js'
+import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
 import { removeDead } from './dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
@@ -14,8 +18,16 @@ import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
 import { verifyChecksum } from './checksummed-bytes.js'
 import { sliceLog } from './slice-log.js'
-import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
-import { StoreImage, type StoreView } from './store-image.js'
+import type {
+  HeldStore,
+  JournalStorage,
+  LogSlice,
+  RecoveryProgress,
+  RecoverySink,
+  ReplicaStorage,
+  SnapshotPiece,
+} from './storage.js'
+import { headerOf, StoreImage, type StoreView } from './store-image.js'
 import { damaged, type LogMark } from './store-metadata.js'
 import type { StoreTables } from './store-tables.js'
 
@@ -55,6 +67,7 @@ export class DiskStore implements ReplicaStorage {
   readonly #lmdb: Lmdb
   readonly tables: StoreTables
   readonly #files: SegmentFiles
+  readonly #journalFiles: JournalFiles
   readonly #release: () => void
   #segments!: SegmentLog
   /** The store's state, including the lmdb writes that are queued or in flight. */
@@ -85,9 +98,16 @@ export class DiskStore implements ReplicaStorage {
   #failure: string | undefined
   #closing = false
 
-  private constructor(lmdb: Lmdb, tables: StoreTables, files: SegmentFiles, release: () => void) {
+  private constructor(
+    lmdb: Lmdb,
+    tables: StoreTables,
+    files: SegmentFiles,
+    journal: JournalFiles,
+    release: () => void,
+  ) {
     this.#lmdb = lmdb
     this.#files = files
+    this.#journalFiles = journal
     this.tables = tables
     this.#release = release
     this.path = tables.path
@@ -97,7 +117,7 @@ export class DiskStore implements ReplicaStorage {
 
   /** Opens the store. If it is corrupt, throws a StartupError that names the corrupt part. */
   static async open(lmdb: Lmdb, tables: StoreTables, files: SegmentFiles, release: () => void): Promise<DiskStore> {
-    const store = new DiskStore(lmdb, tables, files, release)
+    const store = new DiskStore(lmdb, tables, files, new JournalFiles(join(dirname(tables.path), JOURNAL_DIR)), release)
     const { manifest, log } = store.#image
     store.#segments = await SegmentLog.open(
       store.path,
@@ -122,10 +142,22 @@ export class DiskStore implements ReplicaStorage {
     return this.#image.unfinished
   }
 
+  readonly journal: JournalStorage = {
+    execute: (request) => this.#journalFiles.execute(request),
+    start: async () => {
+      await this.#journalFiles.drained()
+      const { journal } = this.#durable
+      if (journal === undefined) return 0
+      const mark = decodeMark(journal)
+      return this.#journalFiles.startOf(mark.id, storedEnd(mark))
+    },
+  }
+
   async heldBytes(): Promise<number> {
     const { size } = await stat(this.path)
     const snapshotBytes = this.#durable.manifest.snapshot?.header.totalBytes ?? 0
-    return Math.max(0, size - snapshotBytes) + this.#files.idleBytes
+    const historyBytes = Math.max(0, this.#journalFiles.bytes - CHANGE_LOG_BYTES)
+    return Math.max(0, size - snapshotBytes) + this.#files.idleBytes + historyBytes
   }
 
   write(token: number, writes: readonly DiskWrite[]): void {
@@ -153,8 +185,8 @@ export class DiskStore implements ReplicaStorage {
     return this.#reading(() => {
       const { snapshot } = this.#durable.manifest
       if (snapshot === null || (snapshotId !== '' && snapshotId !== snapshot.header.snapshotId)) return NO_PIECE
-      if (chunk < 0 || chunk >= snapshot.header.chunks) return { header: snapshot.header, bytes: undefined }
-      return { header: snapshot.header, bytes: this.#chunkOf(snapshot, chunk) }
+      const exists = chunk >= 0 && chunk < snapshot.header.chunks
+      return { header: headerOf(this.#durable), bytes: exists ? this.#chunkOf(snapshot, chunk) : undefined }
     })
   }
 
@@ -163,9 +195,9 @@ export class DiskStore implements ReplicaStorage {
     const { snapshot } = manifest
     this.#holds++
     let held = true
-    return {
+    const stored: HeldStore = {
       meta,
-      snapshot: snapshot?.header,
+      snapshot: headerOf(this.#durable),
       readSnapshot: async (chunk) => this.#reading(() => this.#chunkOf(snapshot!, chunk)),
       readLog: async (from, to, maxBytes) =>
         this.#reading(() => sliceLog(this.#segments, manifest, from, to, maxBytes)),
@@ -176,6 +208,7 @@ export class DiskStore implements ReplicaStorage {
         if (!this.#closing && this.#failure === undefined) this.#giveBackDead()
       },
     }
+    return withHistory(stored, this.#journalFiles)
   }
 
   /** Resolves once all writes queued before this call are durable, regardless of later ones. */
@@ -210,6 +243,7 @@ export class DiskStore implements ReplicaStorage {
     // A failure has been reported to onFailed. The files are closed anyway.
     await this.#markEnd().catch(() => undefined)
     await this.#segments.close()
+    await this.#journalFiles.close()
     await this.#lmdb.close()
     this.#release()
   }
@@ -220,6 +254,7 @@ export class DiskStore implements ReplicaStorage {
     // No queued write is started any more.
     this.fail(`the store ${this.path} is no longer in use`)
     await this.#segments.close()
+    await this.#journalFiles.close()
     await this.#lmdb.close()
     this.#release()
   }

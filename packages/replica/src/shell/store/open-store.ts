@@ -16,6 +16,7 @@ import { lockDataDir, openLmdb, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/disk/meta.js'
 import { recordsIn, SegmentFiles } from '../log/segment-files.js'
 import { DiskStore } from './disk-store.js'
+import { JOURNAL_DIR } from './journal-files.js'
 import { FRESH_MANIFEST } from './manifest.js'
 import {
   damaged,
@@ -53,7 +54,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
   const lock = await lockDataDir(
     dataDir,
     `replica ${identity.id}`,
-    (name) => name === LOG_DIR || name.startsWith(STORE_FILE),
+    (name) => name === LOG_DIR || name === JOURNAL_DIR || name.startsWith(STORE_FILE),
   )
   lock.onLost = (reason) => store?.fail(reason)
   const path = join(dataDir, STORE_FILE)

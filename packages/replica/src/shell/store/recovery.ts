@@ -4,7 +4,7 @@ import { monotonicMs, nextTurn } from '@coppice/runtime'
 import type { SegmentLog } from '../log/segment-log.js'
 import { verifyChecksum } from './checksummed-bytes.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
-import type { StoreView } from './store-image.js'
+import { headerOf, type StoreView } from './store-image.js'
 import { damaged } from './store-metadata.js'
 import type { StoreTables } from './store-tables.js'
 
@@ -26,6 +26,7 @@ export async function recoverStore(
 ): Promise<void> {
   if (known === undefined) await recoverSnapshot(t, view, sink, onProgress)
   else assert(view.manifest.snapshot?.header.snapshotId === known, `snapshot ${known} is the one on the disk`)
+  await sink.pause?.()
   await recoverLog(log, view, sink, onProgress)
 }
 
@@ -37,7 +38,8 @@ async function recoverSnapshot(
 ): Promise<void> {
   const { snapshot } = view.manifest
   if (snapshot === null) return
-  const { slot, header } = snapshot
+  const { slot } = snapshot
+  const header = headerOf(view)!
   const name = `snapshot ${header.snapshotId}`
   let bytes = 0
   let sliceEnd = monotonicMs() + SLICE_MS
@@ -72,6 +74,7 @@ async function recoverLog(log: SegmentLog, view: StoreView, sink: RecoverySink, 
     bytes += record.length
     if (monotonicMs() < sliceEnd) continue
     onProgress({ phase: 'log', bytes, totalBytes: 0 })
+    await sink.pause?.()
     await nextTurn()
     sliceEnd = monotonicMs() + SLICE_MS
   }

@@ -1,5 +1,7 @@
 // The storage interface of a replica (PROTOCOL 7). Tests and hosts may wrap or replace it.
 import type { Index } from '@coppice/protocol'
+import type { Position } from '../../core/journal/record.js'
+import type { JournalRequest } from '../../core/journal/requests.js'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
 
 /** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
@@ -19,6 +21,16 @@ export interface SnapshotPiece {
 export interface RecoverySink {
   snapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void
   record(bytes: Uint8Array): void
+  /** Awaited after the snapshot, and regularly between records. */
+  pause?(): Promise<void>
+}
+
+/** @internal The files of a replica's journal. */
+export interface JournalStorage {
+  /** Resolves to the bytes of a read. A failure does not stop the store. */
+  execute(request: JournalRequest): Promise<Uint8Array | undefined>
+  /** Resolves to the position from which the files have the journal that the committed snapshot names. */
+  start(): Promise<Position>
 }
 
 /**
@@ -28,7 +40,7 @@ export interface RecoverySink {
  */
 export interface HeldStore {
   readonly meta: ReplicaMeta
-  /** The snapshot to recover from, or undefined if the log begins at genesis. */
+  /** The snapshot to recover from, or undefined if the log begins at genesis. Its chunks include the history. */
   readonly snapshot: SnapshotHeader | undefined
   /** Reads one chunk of the snapshot. Rejects if it is corrupt. */
   readSnapshot(chunk: number): Promise<Uint8Array>
@@ -61,9 +73,11 @@ export interface ReplicaStorage {
    * another snapshot is committed.
    */
   readonly unfinished: UnfinishedSnapshot | undefined
+  /** Without it, the journal stays in memory, and snapshots hold the history. */
+  readonly journal?: JournalStorage
   /**
-   * Returns the number of unused bytes in the store's files. The log and the next snapshot reuse that space before the
-   * files grow. Without this method, the number is taken to be 0.
+   * Returns the number of bytes in the store's files that the log and the next snapshot can claim: unused space, and
+   * history. Without this method, the number is taken to be 0.
    */
   heldBytes?(): Promise<number>
   /**

@@ -14,19 +14,28 @@ import {
   type Manifest,
 } from './manifest.js'
 import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
-import { needMark, putMark, readManifest, STORE_KIND, SWITCHED_STORE_FORMAT, type LogMark } from './store-metadata.js'
+import { needMark, putJournalMark, putMark, readJournalMark, readManifest } from './store-metadata.js'
+import { STORE_KIND, SWITCHED_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
 
 /** The part of the store's metadata that readers need. */
 export interface StoreView {
   readonly meta: ReplicaMeta
   readonly manifest: Manifest
+  /** The journal's mark of the committed snapshot. It is stored apart, because the manifest is rewritten often. */
+  readonly journal: Uint8Array | undefined
+}
+
+/** Returns the header of the committed snapshot, as the core wrote it. */
+export function headerOf({ manifest, journal }: StoreView): SnapshotHeader | undefined {
+  return manifest.snapshot === null ? undefined : { ...manifest.snapshot.header, ...(journal && { journal }) }
 }
 
 export class StoreImage implements StoreView {
   readonly #tables: StoreTables
   meta: ReplicaMeta
   manifest: Manifest
+  journal: Uint8Array | undefined
   log: LogMark
   /**
    * The numbers of the chunks that have been written so far for each unfinished snapshot, keyed by the snapshot's slot
@@ -39,6 +48,7 @@ export class StoreImage implements StoreView {
     this.#tables = tables
     this.meta = needMark(tables, 'meta')
     this.manifest = readManifest(tables)
+    this.journal = readJournalMark(tables, this.manifest.snapshot?.header.snapshotId)
     this.log = needMark(tables, 'log')
     for (const { slot } of this.manifest.unfinished) {
       for (const key of tables.chunks.keys({ start: [slot, 0], end: [slot + 1, 0] }))
@@ -65,6 +75,8 @@ export class StoreImage implements StoreView {
     if (this.meta.version !== undefined && before.meta.version === undefined)
       putMark(this.#tables, 'format', { kind: STORE_KIND, format: SWITCHED_STORE_FORMAT })
     if (this.manifest !== before.manifest) putMark(this.#tables, 'manifest', this.manifest)
+    if (this.journal !== undefined && this.journal !== before.journal)
+      putJournalMark(this.#tables, this.manifest.snapshot!.header.snapshotId, this.journal)
     this.putLog({ ...known, end })
     return lent
   }
@@ -91,7 +103,7 @@ export class StoreImage implements StoreView {
   }
 
   view(): StoreView {
-    return { meta: this.meta, manifest: this.manifest }
+    return { meta: this.meta, manifest: this.manifest, journal: this.journal }
   }
 
   #plan(write: DiskWrite, segments: SegmentLog, pieces: [ChunkKey, Uint8Array][]): void {
@@ -142,7 +154,8 @@ export class StoreImage implements StoreView {
     this.#piecesOf(slot).add(chunk)
   }
 
-  #commitSnapshot(header: SnapshotHeader): void {
+  #commitSnapshot({ journal, ...header }: SnapshotHeader): void {
+    this.journal = journal
     this.manifest = commitSnapshot(this.manifest, header)
     const pieces = this.#piecesOf(this.manifest.snapshot!.slot)
     for (let chunk = 0; chunk < header.chunks; chunk++) {

@@ -2,11 +2,12 @@
 // the log metadata. Each value has its own checksum. The index at which the log ends is recorded whenever any other
 // value is written, and at a clean shutdown. Recovery uses that index to detect a log that has silently lost records.
 // Other replicas must never copy from a store that has lost acknowledged data.
-import type { Index } from '@coppice/protocol'
+import { Reader, Writer, type Index } from '@coppice/protocol'
+import { nodeText } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/io.js'
 import { checkManifest, type Manifest } from './manifest.js'
-import { verifyChecksum, sealJson } from './checksummed-bytes.js'
+import { sealJson, verifyChecksum, withChecksum } from './checksummed-bytes.js'
 import type { StoreTables } from './store-tables.js'
 
 /** Version of the layout of store-tables.ts and of the values in it. */
@@ -49,12 +50,35 @@ export function damaged(path: string, what: string): StartupError {
 }
 
 export function readMark<N extends MarkName>(t: StoreTables, name: N): Marks[N] | undefined {
+  const bytes = readVerified(t, name)
+  return bytes === undefined ? undefined : (JSON.parse(Buffer.from(bytes).toString('utf8')) as Marks[N])
+}
+
+/** Stores the journal's mark of a snapshot. Must be called inside a commit. */
+export function putJournalMark(t: StoreTables, snapshotId: string, mark: Uint8Array): void {
+  const w = new Writer(128 + mark.length)
+  w.bytes(nodeText.encode(snapshotId))
+  w.raw(mark)
+  t.marks.put('journal', withChecksum(w.view()))
+}
+
+/**
+ * Returns the journal's mark of this snapshot. An older release ignores the entry, so it may be that of an earlier one.
+ */
+export function readJournalMark(t: StoreTables, snapshotId: string | undefined): Uint8Array | undefined {
+  const bytes = readVerified(t, 'journal')
+  if (bytes === undefined) return undefined
+  const r = new Reader(new Uint8Array(bytes))
+  return nodeText.decode(r.bytes()) === snapshotId ? r.rest() : undefined
+}
+
+function readVerified(t: StoreTables, name: string): Uint8Array | undefined {
   const sealed = t.marks.get(name)
   if (sealed === undefined) return undefined
   const bytes = verifyChecksum(sealed)
   if (bytes === undefined)
     throw damaged(t.path, `the metadata entry "${name}" is damaged (its checksum does not match)`)
-  return JSON.parse(Buffer.from(bytes).toString('utf8')) as Marks[N]
+  return bytes
 }
 
 export function needMark<N extends MarkName>(t: StoreTables, name: N): Marks[N] {

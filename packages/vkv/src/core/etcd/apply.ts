@@ -30,7 +30,7 @@ export function* writeReply(store: KeyStore, out: Writer, body: Job<number>): Jo
 export function* applyEtcd(request: EtcdRequest, index: Index, store: KeyStore, out: Writer, changes: ChangeSink): Job {
   if (!store.etcd.enabled) {
     enableEtcd(store, index)
-    store.resizeHistory()
+    store.history.resize()
   }
   yield* writeReply(store, out, applyRequest(request, index, store, out, changes))
 }
@@ -102,7 +102,7 @@ function compact(revision: Revision, index: Index, store: KeyStore): number {
   if (revision <= etcd.compacted && etcd.compacted > 0) return EtcdStatus.COMPACTED
   if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
   etcd.update(index, { compacted: revision })
-  store.undo.release(revision - etcd.offset)
+  store.history.release(revision - etcd.offset)
   return EtcdStatus.OK
 }
 

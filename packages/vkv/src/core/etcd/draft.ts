@@ -128,8 +128,10 @@ export class Draft {
     const { buffer: b, length: end } = shared
     const session = ignoreLease || lease === 0n ? 0 : etcd.sessionOf(lease)
     store.put(handle, index, b, 0, key.length, key.length, end, ignoreLease ? KEPT_TTL : 0, session, changes)
-    if (imported !== undefined)
+    if (imported !== undefined) {
       etcd.setRevisions(index, b, 0, key.length, imported.createRevision, imported.version, imported.modRevision)
+      store.history.afterPut(b, 0, key.length)
+    }
     if (b.length > MAX_KEPT_BUFFER_BYTES) shared.giveAway(4_096)
   }
 

@@ -1,55 +1,114 @@
-// Reads watch events from the history. A history record holds a key's state before a change. The state after the change
-// is therefore found in the key's next record, or in the store if the key has no later record.
-import { EMPTY_BYTES, MAX_ETCD_EVENT_PAGE_BYTES, writeU32, type Writer } from '@coppice/protocol'
+// Reads watch events from the journal. A record holds the key's state before and after the change, so the events are read
+// in sequence, however old they are.
+import {
+  CHANGE_HEADER_BYTES,
+  changeKind,
+  changeTopicEnd,
+  EMPTY_BYTES,
+  MAX_ETCD_EVENT_PAGE_BYTES,
+  writeU32,
+  type Index,
+  type Writer,
+} from '@coppice/protocol'
+import { UNDO } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
-import { NO_RECORD } from '../past/history-index.js'
+import { KeyState } from '../past/key-state.js'
+import type { Searches } from '../past/searches.js'
+import { countWork, VISIT_WORK } from '../table/work.js'
+import { CHANGE_PUT } from '../wire/changes.js'
+import { KEY_MISSING } from '../wire/past-replies.js'
 import { isReserved } from './legacy.js'
-import { spanContains, spanOf, type Revision } from './model.js'
+import { spanContains, spanOf, type KeyValue } from './model.js'
 import { EVENT_DELETE, EVENT_HAS_PREVIOUS, writeKeyValue } from './replies.js'
 import type { EventsQuery } from './requests.js'
-import { currentKey, keyBefore } from './views.js'
+import { readMeta } from './state.js'
+import { pastKeyValue } from './past-view.js'
 
 /** One page examines at most this many records, which takes a few milliseconds. */
 const MAX_RECORDS_PER_PAGE = 32_768
 
+const state = new KeyState()
+
 /**
- * Writes one page of events, followed by the position at which the next page starts. The caller must first bring the
- * history index up to date.
+ * Writes one page of events, followed by the position at which the next page starts: a revision, and the number of its
+ * key changes that have been passed. Returns false if the query must be repeated, because it has made no progress.
  */
-export function writeEvents(store: KeyStore, query: EventsQuery, out: Writer): void {
-  const { history, etcd } = store
+export function writeEvents(store: KeyStore, searches: Searches, query: EventsQuery, out: Writer): boolean {
+  const { journal } = store.history
+  const { offset, revision } = store.etcd
   const span = spanOf(query)
-  const last = query.to === 0 ? etcd.revision : Math.min(query.to, etcd.revision)
-  const first = history.firstRecordOf(query.from - etcd.offset) + query.skip
-  const end = history.firstRecordOf(last + 1 - etcd.offset)
-  const countAt = out.grow(4)
+  const first = query.from - offset
+  const last = (query.to === 0 ? revision : Math.min(query.to, revision)) - offset
+  // The changes of one entry may fill many blocks, which need not be read to be skipped.
+  let toSkip = query.skip
+  let number = journal.findBlock((block) => block.undoIndex >= first)
+  for (let block = journal.blocks[number]; block?.undoIndex === first && toSkip >= block.undoCount;) {
+    toSkip -= block.undoCount
+    block = journal.blocks[++number]
+  }
+  let index = first
+  let skip = query.skip
+  const hasAdvanced = (): boolean => index > first || skip > query.skip
   let count = 0
-  const stop = history.scan(first, Math.min(end, first + MAX_RECORDS_PER_PAGE), (record, b, keyStart, keyEnd) => {
-    if (out.length - countAt > MAX_ETCD_EVENT_PAGE_BYTES) return false
-    if (spanContains(span, b, keyStart, keyEnd) && !isReserved(b, keyStart, keyEnd))
-      if (writeEvent(store, query, record, b.subarray(keyStart, keyEnd), out)) count++
+  let examined = 0
+  const countAt = out.grow(4)
+  const from = journal.blocks[number]?.at ?? journal.end
+  const stop = journal.scan(from, journal.end, Infinity, (b, start, end, found, undoAt) => {
+    countWork(VISIT_WORK)
+    if (found < first || (found === first && undoAt < start && toSkip-- > 0)) return true
+    if (found > index) [index, skip] = [found, 0]
+    const isFull = examined++ > MAX_RECORDS_PER_PAGE || out.length - countAt > MAX_ETCD_EVENT_PAGE_BYTES
+    if (found > last || (isFull && hasAdvanced())) return false
+    if (undoAt === start) return true
+    const [keyStart, keyEnd] = [start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start)]
+    const isPut = changeKind(b, start) === CHANGE_PUT
+    const isWanted = !(isPut ? query.noPut : query.noDelete) && spanContains(span, b, keyStart, keyEnd)
+    if (isWanted && !isReserved(b, keyStart, keyEnd)) {
+      const key = b.subarray(keyStart, keyEnd)
+      const after = isPut ? keyAfter(b, undoAt, key, b.subarray(keyEnd, end), found) : undefined
+      const before = query.prevKv ? stateBefore(searches, state.previous(b, undoAt, start), key, found, after) : null
+      if (before === undefined) return false
+      const previous = before === null ? undefined : pastKeyValue(before, key)
+      const modRevision = found + offset
+      out.u8((isPut ? 0 : EVENT_DELETE) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))
+      writeKeyValue(out, after ?? { key, value: EMPTY_BYTES, createRevision: 0, modRevision, version: 0, lease: 0n })
+      if (previous !== undefined) writeKeyValue(out, previous)
+      count++
+    }
+    skip++
     return true
   })
+  const next = stop === journal.end ? Infinity : journal.indexAt(stop)
+  if (next > index) [index, skip] = [next, 0]
+  if (index <= last && !hasAdvanced()) {
+    if (!journal.isLoaded(stop)) journal.wanted = stop
+    return false
+  }
   writeU32(out.buffer, countAt, count)
-  const isComplete = stop >= end
-  out.u53(isComplete ? Math.max(query.from, last + 1) : history.indexOf(stop) + etcd.offset)
-  out.u53(isComplete ? 0 : stop - history.firstRecordOf(history.indexOf(stop)))
+  out.u53(index > last ? Math.max(query.from, last + 1 + offset) : index + offset)
+  out.u53(index > last ? 0 : skip)
+  return true
 }
 
-/** Returns false if the query's filters drop the event. */
-function writeEvent(store: KeyStore, query: EventsQuery, record: number, key: Uint8Array, out: Writer): boolean {
-  const { history } = store
-  const next = history.nextOf(record)
-  const after = next === NO_RECORD ? currentKey(store, key) : keyBefore(store, next, key)
-  if (after === undefined ? query.noDelete : query.noPut) return false
-  // One transaction can change a key twice. In both events, the previous value is the one from before the transaction.
-  // The exception is a put that recreates a deleted key, which has no previous value.
-  const first = query.prevKv ? history.firstInEntry(record) : record
-  const isRecreated = first !== record && after !== undefined && after.createRevision === after.modRevision
-  const previous = query.prevKv && !isRecreated ? keyBefore(store, first, key) : undefined
-  const modRevision: Revision = history.indexOf(record) + store.etcd.offset
-  out.u8((after === undefined ? EVENT_DELETE : 0) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))
-  writeKeyValue(out, after ?? { key, value: EMPTY_BYTES, createRevision: 0, modRevision, version: 0, lease: 0n })
-  if (previous !== undefined) writeKeyValue(out, previous)
-  return true
+function keyAfter(b: Uint8Array, undoAt: number, key: Uint8Array, value: Uint8Array, index: Index): KeyValue {
+  const kv = { key, value, createRevision: index, modRevision: index, version: 1, lease: 0n }
+  if (b[undoAt + UNDO.extensionLength]! > 0) readMeta(b, undoAt + UNDO.head, kv)
+  return kv
+}
+
+/**
+ * Returns the state that an event shows as the previous one, null for none, or undefined if it has not been found yet.
+ * One transaction can change a key twice. Both events then show the state from before the transaction, except for a put
+ * that recreates the key.
+ */
+function stateBefore(
+  searches: Searches,
+  replaced: KeyState,
+  key: Uint8Array,
+  index: Index,
+  after: KeyValue | undefined,
+): KeyState | null | undefined {
+  if (replaced.kind === KEY_MISSING || replaced.version !== index) return replaced
+  if (after !== undefined && after.createRevision === after.modRevision) return null
+  return searches.stateAt(key, index - 1, replaced)
 }

@@ -1,10 +1,8 @@
 // Divides a span of keys into parts that are quick to visit. A long scan pauses between two parts (PROTOCOL 5 R10).
-import type { Index } from '@coppice/protocol'
-import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../key-store.js'
 import type { Table } from '../table/table.js'
 import type { Span } from './model.js'
-import { currentView, pastView, type SpanView } from './views.js'
+import { currentView, type SpanView } from './views.js'
 
 const KEYS_PER_PART = 256
 
@@ -17,23 +15,8 @@ export function* currentParts(
   for (const part of partsOf(span, store.keys)) yield viewOf(part)
 }
 
-/** Like `currentParts`, for the keys as they were right after log entry `index`. */
-export function* pastParts(store: KeyStore, span: Span, index: Index): Generator<SpanView> {
-  for (const part of partsOf(span, store.keys))
-    for (const smaller of partsOf(part, store.history.keys)) yield pastView(store, smaller, index)
-}
-
-export function* countParts(parts: Iterable<SpanView>): Job<number> {
-  let count = 0
-  for (const part of parts) {
-    count += part.count()
-    yield
-  }
-  return count
-}
-
 /** Yields consecutive spans that together cover `span`, each with at most KEYS_PER_PART keys of the table. */
-function* partsOf(span: Span, table: Table): Generator<Span> {
+export function* partsOf(span: Span, table: Table): Generator<Span> {
   for (let rest = span; ;) {
     const cut = rest.single ? undefined : firstKeyOfNextPart(rest, table)
     if (cut === undefined) return yield rest

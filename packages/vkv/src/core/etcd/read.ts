@@ -15,7 +15,8 @@ import { writeEvents } from './events.js'
 import { writeInt64 } from './int64.js'
 import { isReserved, legacyLeases } from './legacy.js'
 import { spanOf, type RangeRequest, type Revision } from './model.js'
-import { countParts, currentParts, pastParts } from './parts.js'
+import { currentParts } from './parts.js'
+import { pastView } from './past-view.js'
 import { EtcdStatus } from './replies.js'
 import { QUERY_ETCD_EVENTS, QUERY_ETCD_LEASE, QUERY_ETCD_LEASES, QUERY_ETCD_PAGE, QUERY_ETCD_TXN } from './requests.js'
 import type { EtcdRequest, EventsQuery } from './requests.js'
@@ -43,11 +44,11 @@ function* writeBody(request: EtcdRequest, store: KeyStore, now: Millis, out: Wri
   const { etcd, sessions, lifetimes } = store
   switch (request.kind) {
     case QUERY_ETCD_TXN:
-      return yield* new TxnEvaluation(store, undefined, oldestRevision(store), out).run(request.txn)
+      return yield* new TxnEvaluation(store, undefined, oldestRevision(store), out, now).run(request.txn)
     case QUERY_ETCD_PAGE:
-      return yield* writePage(request.range, store, out)
+      return yield* writePage(request.range, store, now, out)
     case QUERY_ETCD_EVENTS:
-      return writeEventsPage(request.events, store, out)
+      return writeEventsPage(request.events, store, now, out)
     case QUERY_ETCD_LEASE:
       return yield* writeLease(request.id, request.withKeys, store, now, out)
     case QUERY_ETCD_LEASES:
@@ -64,34 +65,37 @@ function* writeBody(request: EtcdRequest, store: KeyStore, now: Millis, out: Wri
 }
 
 /** The oldest revision that this replica's history can reconstruct. The current one needs no history. */
-function oldestRevision({ undo, etcd }: KeyStore): Revision {
-  return Math.min(undo.oldest, etcd.lastChange) + etcd.offset
+function oldestRevision({ history, etcd }: KeyStore): Revision {
+  return Math.min(history.oldest, etcd.lastChange) + etcd.offset
 }
 
 /** The first revision from which a new watch can start. */
 function watchFloor(store: KeyStore): Revision {
-  return Math.max(store.etcd.compacted, store.undo.isComplete ? 0 : oldestRevision(store) + 1)
+  return Math.max(store.etcd.compacted, store.history.isComplete ? 0 : oldestRevision(store) + 1)
 }
 
 /**
  * Writes one page of a range. A page continues a read that was accepted earlier, so it is served even if a client has
  * compacted its revision in the meantime.
  */
-function* writePage(range: RangeRequest, store: KeyStore, out: Writer): Job<number> {
+function* writePage(range: RangeRequest, store: KeyStore, now: Millis, out: Writer): Job<number> {
   const { etcd } = store
   const revision = range.revision || etcd.revision
   if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
   if (revision < oldestRevision(store)) return EtcdStatus.COMPACTED
   const isPast = revision < etcd.revision
-  if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
   const span = spanOf(range)
-  const parts = () => (isPast ? pastParts(store, span, revision - etcd.offset) : currentParts(store, span))
+  const past = isPast ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset) : undefined
+  if (isPast && past === undefined) return EtcdStatus.INDEXING
   const page = { ...range, sortOrder: 0, sortTarget: 0, limit: Math.min(range.limit || Infinity, MAX_PAGE_KEYS) }
   out.u53(revision)
-  const { more, overflows } = yield* select(parts(), page, MAX_ETCD_READ_BYTES, out)
-  out.u8(more || overflows ? 1 : 0)
+  const { more, overflows } = yield* select(past?.parts ?? currentParts(store, span), page, MAX_ETCD_READ_BYTES, out)
+  const cutAt = more || overflows ? undefined : past?.cutAt
+  out.u8(more || overflows || cutAt !== undefined ? 1 : 0)
   if (!range.countOnly) out.u53(0)
-  else out.u53(isPast ? yield* countParts(parts()) : currentView(store, span).count())
+  else out.u53(past === undefined ? currentView(store, span).count() : yield* past.count())
+  // The filters may have left this page empty, so its last key would not say where the next one begins.
+  if (cutAt !== undefined) out.bytes(cutAt)
   return EtcdStatus.OK
 }
 
@@ -99,7 +103,7 @@ function* writePage(range: RangeRequest, store: KeyStore, out: Writer): Job<numb
  * Writes one page of watch events. An etcd compaction does not cancel a running watch. The watch fails only if this
  * replica no longer has the history that the watch needs.
  */
-function writeEventsPage(query: EventsQuery, store: KeyStore, out: Writer): number {
+function writeEventsPage(query: EventsQuery, store: KeyStore, now: Millis, out: Writer): number {
   const { revision, offset } = store.etcd
   out.u53(watchFloor(store))
   out.u53(offset)
@@ -109,10 +113,8 @@ function writeEventsPage(query: EventsQuery, store: KeyStore, out: Writer): numb
     out.u53(0)
     return EtcdStatus.OK
   }
-  if (!store.undo.isComplete && query.from <= oldestRevision(store)) return EtcdStatus.COMPACTED
-  if (!store.history.catchUp()) return EtcdStatus.INDEXING
-  writeEvents(store, query, out)
-  return EtcdStatus.OK
+  if (!store.history.isComplete && query.from <= oldestRevision(store)) return EtcdStatus.COMPACTED
+  return writeEvents(store, store.searches.beginQuery(now), query, out) ? EtcdStatus.OK : EtcdStatus.INDEXING
 }
 
 function* writeLease(id: bigint, withKeys: boolean, store: KeyStore, now: Millis, out: Writer): Job<number> {

@@ -3,6 +3,7 @@
 //   reply:    u8 status · u53 current revision · body (only if the status is OK)
 //   txn:      u8 succeeded · u32 n · n × (u8 kind · result)
 //   range:    u53 revision · keys · u8 more · u53 count
+//   page:     range · [u32 n · the key at which the next page begins, unless it is the one after the last key]
 //   put:      u53 revision · keys (the previous one, if it was asked for)
 //   delete:   u53 revision · keys (the previous ones, if they were asked for) · u53 deleted
 //   keys:     u8 0 · u32 n · n × key-value  |  u8 1 · u53 revision at which the gateway must read them

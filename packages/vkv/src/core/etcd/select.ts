@@ -4,7 +4,7 @@ import type { Job } from '@coppice/replica'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
 import { comparatorOf, type KeyValue, type RangeRequest } from './model.js'
 import { KEY_VALUE_OVERHEAD, writeKeyValue, writeKeyValues } from './replies.js'
-import type { SpanView } from './views.js'
+import type { SpanScan } from './views.js'
 
 export interface Selection {
   /** The limit left out at least one key. */
@@ -17,7 +17,7 @@ export interface Selection {
 }
 
 /** Writes the selected keys as `writeKeyValues` does. `parts` are views of consecutive parts of the span. */
-export function* select(parts: Iterable<SpanView>, range: RangeRequest, maxBytes: number, out: Writer): Job<Selection> {
+export function* select(parts: Iterable<SpanScan>, range: RangeRequest, maxBytes: number, out: Writer): Job<Selection> {
   const comparator = comparatorOf(range)
   const limit = range.limit > 0 ? range.limit : Infinity
   writeKeyValues(out, [])

@@ -29,6 +29,13 @@ export function readMeta(b: Uint8Array, at: number, into: KeyMeta): void {
   into.lease = getInt64(b, at + 24)
 }
 
+export function writeMeta(meta: KeyMeta, to: Uint8Array, at: number): void {
+  writeU53(to, at, meta.createRevision)
+  writeU53(to, at + 8, meta.modRevision)
+  writeU53(to, at + 16, meta.version)
+  setInt64(to, at + 24, meta.lease)
+}
+
 export class EtcdState {
   readonly #settings = new Table()
   readonly #revisions = new Table()
@@ -121,16 +128,6 @@ export class EtcdState {
     } else if (this.#migrating) this.#describeBySideKey(index, b.subarray(start, end), into)
     if (this.enabled)
       into.lease = this.#leases.count === 0 ? 0n : this.leaseOf(this.#lifetimes.sessionOf(b, start, end))
-  }
-
-  /** Writes the fields of an existing key into a history record, in the layout that `readMeta` reads. */
-  writeMeta(handle: number, b: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
-    const meta = this.#meta
-    this.describe(handle, b, start, end, meta)
-    writeU53(to, at, meta.createRevision)
-    writeU53(to, at + 8, meta.modRevision)
-    writeU53(to, at + 16, meta.version)
-    setInt64(to, at + 24, meta.lease)
   }
 
   /**

@@ -15,7 +15,8 @@ import type {
   Span,
   TxnRequest,
 } from './model.js'
-import { countParts, currentParts, pastParts } from './parts.js'
+import { currentParts } from './parts.js'
+import { pastView } from './past-view.js'
 import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from './replies.js'
 import { writeDeferred, writeKeyValues } from './replies.js'
 import { select } from './select.js'
@@ -42,6 +43,8 @@ export class TxnEvaluation {
   readonly #draft: Draft | undefined
   readonly #floor: Revision
   readonly #out: Writer
+  /** The log time of a query. */
+  readonly #now: number
   /** The length of `out` up to which key-values are written into the reply. */
   #maxLength: number
   #overflows = 0
@@ -50,7 +53,8 @@ export class TxnEvaluation {
    * `draft` collects the transaction's writes, and is undefined for a query. `floor` is the oldest revision that can be
    * read.
    */
-  constructor(store: KeyStore, draft: Draft | undefined, floor: Revision, out: Writer) {
+  constructor(store: KeyStore, draft: Draft | undefined, floor: Revision, out: Writer, now = 0) {
+    this.#now = now
     this.#store = store
     this.#draft = draft
     this.#floor = floor
@@ -108,11 +112,15 @@ export class TxnEvaluation {
     // In a transaction that writes, leave a read of an earlier revision to the gateway. The result of a log entry must
     // not depend on the history, which differs between replicas.
     if (isPast && draft !== undefined) return this.#deferRange(range.revision)
-    if (isPast && !store.history.catchUp()) return EtcdStatus.INDEXING
-    const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true
     const index = range.revision - etcd.offset
+    // The journal may have dropped blocks while this job was paused.
+    if (isPast && index < store.history.oldest) return EtcdStatus.COMPACTED
+    const past = isPast ? pastView(store, store.searches.beginQuery(this.#now), span, index) : undefined
+    // The gateway reads the range in pages, which can wait for the search.
+    if (isPast && (past === undefined || past.cutAt !== undefined)) return this.#deferRange(range.revision)
+    const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true
     const viewOf = (part: Span) => (seesDraft ? draft.view(part) : currentView(store, part))
-    const parts = isPast ? pastParts(store, span, index) : currentParts(store, span, viewOf)
+    const parts = past?.parts ?? currentParts(store, span, viewOf)
     const start = out.length
     const selection = range.countOnly ? undefined : yield* select(parts, range, this.#maxLength - start, out)
     if (selection === undefined) writeKeyValues(out, [])
@@ -123,7 +131,7 @@ export class TxnEvaluation {
       return seesDraft ? EtcdStatus.REPLY_TOO_LARGE : this.#deferRange(range.revision || etcd.revision)
     }
     out.u8(selection?.more === true ? 1 : 0)
-    out.u53(isPast ? yield* countParts(pastParts(store, span, index)) : viewOf(span).count())
+    out.u53(past === undefined ? viewOf(span).count() : yield* past.count())
     return EtcdStatus.OK
   }
 

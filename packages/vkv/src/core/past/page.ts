@@ -1,10 +1,9 @@
-// Writes one page of a historical query, entry by entry until it is full, and iterates over the query's keys.
+// Writes one page of a historical query, entry by entry until it is full.
 import { MAX_PAGE_BYTES, writeU32, type Millis, type Writer } from '@coppice/protocol'
 import type { Table } from '../table/table.js'
-import type { ParsedPastRange } from '../wire/past-queries.js'
-
-/** Maximum number of keys that one page visits, whether or not it includes them. */
-export const PASSED_PER_PAGE = 4_096
+import { writeKey } from '../wire/operation-parts.js'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING } from '../wire/past-replies.js'
+import type { KeyState } from './key-state.js'
 
 export class PageWriter {
   readonly out: Writer
@@ -62,17 +61,19 @@ export class PageWriter {
   }
 }
 
-/** Visits the records of a range in the direction of its query. */
-export function walk(table: Table, query: ParsedPastRange, visit: (handle: number) => boolean): void {
-  const { start, end, behindStart, reverse } = query
-  if (!reverse) {
-    table.scan(start, 0, start.length, behindStart, (handle) => {
-      return (end.length === 0 || table.compareKey(handle, end) < 0) && visit(handle)
-    })
-    return
+/** Encodes a state as wire/past-replies.ts describes it. */
+export function writeState(state: KeyState, sessionLives: boolean, withValue: boolean, out: Writer): void {
+  out.u8(state.kind)
+  if (state.kind === KEY_MISSING) return
+  out.u53(state.version)
+  out.u32(withValue ? state.valueLength : 0)
+  if (withValue) state.writeValue(out)
+  if (state.kind === KEY_LASTING) {
+    out.u53(state.expiry)
+    out.u53(state.session)
+    out.u8(sessionLives ? 1 : 0)
+  } else if (state.kind === KEY_MERGEABLE) {
+    out.u32(state.typeVersion)
+    writeKey(out, state.type)
   }
-  table.scanBack(end, 0, end.length, (handle) => {
-    const order = table.compareKey(handle, start)
-    return (behindStart ? order > 0 : order >= 0) && visit(handle)
-  })
 }

@@ -8,9 +8,7 @@
 //   indexAgo:           u53 index
 //   page:               u53 log time · u32 n · n × … · u8 more · [key to continue after …]
 //   state:              u8 kind · [u53 version · u32 n · value · [u53 expiry · u53 session · u8 alive | u32 typeVersion · u16 n · type]]
-import { copyOf, DecodeError, Reader, type Index, type Millis, type Writer } from '@coppice/protocol'
-import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, type KeyState } from '../past/key-state.js'
-import { writeKey } from './operation-parts.js'
+import { copyOf, DecodeError, Reader, type Index, type Millis } from '@coppice/protocol'
 
 export const PAST_OK = 0
 export const PAST_LOOKING = 1
@@ -18,6 +16,13 @@ export const PAST_LOOKING = 1
 export const PAST_GONE = 2
 /** The log has not reached the requested index yet. */
 export const PAST_AHEAD = 3
+
+/** The kinds of a key's state. */
+export const KEY_MISSING = 0
+export const KEY_PLAIN = 1
+/** A key with a TTL, a session, or both. */
+export const KEY_LASTING = 2
+export const KEY_MERGEABLE = 3
 
 /** A past or current state of a key. The byte arrays are views into the reply. */
 export interface PastState {
@@ -28,22 +33,6 @@ export interface PastState {
   readonly session?: { readonly id: Index; readonly lives: boolean } | undefined
   /** The type of a mergeable value. */
   readonly merged?: { readonly type: Uint8Array; readonly typeVersion: number } | undefined
-}
-
-export function writeState(state: KeyState, sessionLives: boolean, withValue: boolean, out: Writer): void {
-  out.u8(state.kind)
-  if (state.kind === KEY_MISSING) return
-  out.u53(state.version)
-  out.u32(withValue ? state.valueLength : 0)
-  if (withValue) state.writeValue(out)
-  if (state.kind === KEY_LASTING) {
-    out.u53(state.expiry)
-    out.u53(state.session)
-    out.u8(sessionLives ? 1 : 0)
-  } else if (state.kind === KEY_MERGEABLE) {
-    out.u32(state.typeVersion)
-    writeKey(out, state.type)
-  }
 }
 
 /** Decodes a key's state, or returns undefined if the key is missing. Throws DecodeError on malformed input. */

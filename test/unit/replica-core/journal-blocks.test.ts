@@ -1,8 +1,8 @@
-// The ring of the newest changes: order, floor, walking, and images of it that others load.
+// A journal without a disk: order, floor and scans, and the portable captures of the deprecated ChangeLog.
 import { describe, expect, test } from 'vitest'
 import { changeIndex, changeTopicEnd, CHANGE_HEADER_BYTES, readChanges } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { ChangeLog } from '../../../packages/replica/dist/core/state/change-log.js'
+import { ChangeLog } from '@coppice/replica'
 
 const utf8 = new TextEncoder()
 
@@ -36,7 +36,7 @@ function copyOf(log: ChangeLog, pieceBytes: number, limit: number): ChangeLog {
 }
 
 describe('changes', () => {
-  test('scan_shows_every_change_in_order_across_chunks', () => {
+  test('a scan visits every change in order across blocks', () => {
     const log = new ChangeLog(1_000_000)
     for (let i = 1; i <= 20_000; i++) add(log, i, `k${i % 7}`, `v${i}`)
     expect(changesIn(log)).toEqual(Array.from({ length: 20_000 }, (_, i) => `${i + 1}:k${(i + 1) % 7}=v${i + 1}`))
@@ -44,7 +44,7 @@ describe('changes', () => {
     expect(changesIn(log, 30_000)).toEqual([])
   })
 
-  test('floor_rises_with_what_is_dropped_and_nothing_above_it_is_missing', () => {
+  test('the floor rises with what is dropped, and nothing above it is missing', () => {
     const log = new ChangeLog(4_000)
     for (let i = 1; i <= 1_000; i++) {
       add(log, i, 'key', `${i}`)
@@ -56,7 +56,7 @@ describe('changes', () => {
     expect(log.end - log.start).toBeLessThanOrEqual(4_000)
   })
 
-  test('floor_is_above_an_entry_of_which_only_a_part_is_left', () => {
+  test('the floor is above an entry of which only a part is left', () => {
     const log = new ChangeLog(4_000)
     for (let n = 0; n < 200; n++) add(log, 7, `key${n}`, 'x'.repeat(40))
     expect(log.floor).toBe(8)
@@ -65,7 +65,7 @@ describe('changes', () => {
     expect(changesIn(log)).toEqual(['8:a='])
   })
 
-  test('large_changes_have_chunks_of_their_own_that_are_never_written_again', () => {
+  test('a large change has a block of its own that is never overwritten', () => {
     const log = new ChangeLog(3 * 1024 * 1024)
     const large = new Uint8Array(300_000).fill(65)
     const lent: Uint8Array[] = []
@@ -83,7 +83,7 @@ describe('changes', () => {
     }
   })
 
-  test('scan_ends_where_it_is_told_and_goes_on_from_there', () => {
+  test('a scan continues where it has stopped', () => {
     const log = new ChangeLog(100_000)
     for (let i = 1; i <= 500; i++) add(log, i, 'k', `${i}`)
     const seen: number[] = []
@@ -98,7 +98,7 @@ describe('changes', () => {
 })
 
 describe('captures', () => {
-  test.each([17, 200, 100_000])('copy_in_pieces_of_%i_is_equal_and_stays_equal', (pieceBytes) => {
+  test.each([17, 200, 100_000])('a copy from pieces of %i bytes is equal and stays equal', (pieceBytes) => {
     const log = new ChangeLog(20_000)
     const entry = (to: ChangeLog, i: number): void => {
       add(to, i, `k${i % 5}`, 'v'.repeat((i * 37) % 200))
@@ -116,7 +116,7 @@ describe('captures', () => {
     expect(changesIn(copy)).toEqual(changesIn(log))
   })
 
-  test('capture_shows_the_log_as_it_was_while_it_goes_on', () => {
+  test('a capture is not affected by later changes', () => {
     const log = new ChangeLog(8_000)
     for (let i = 1; i <= 300; i++) add(log, i, 'key', `${i}`)
     const before = log.hash(nodeBytes)

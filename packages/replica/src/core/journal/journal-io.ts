@@ -1,0 +1,232 @@
+// Moves the blocks of a journal between memory and the disk (PROTOCOL 7). Complete blocks are written in the
+// background, and only the newest stay in memory. An older block is read when a watcher or a query needs it, and its
+// checksum is verified then. A block that cannot be read is dropped, with everything before it.
+import { changeEnd, EMPTY_BYTES, FREE_DISK_WATERMARK_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
+import type { Journal } from './journal.js'
+import { encodeMark, type Block } from './mark.js'
+import { changeOf, type Position } from './record.js'
+import type { JournalDone, JournalEffect, JournalRequest } from './requests.js'
+
+/** The sizes below are fractions of the watchers' share of the journal, which is 40 MiB in production. */
+const TAIL_PART = 1 / 10
+const CACHE_PART = 1 / 4
+const READ_AHEAD_PART = 1 / 40
+/** A query may need two blocks at once, however large they are. */
+const MIN_CACHED_READS = 2
+const MAX_READS_IN_FLIGHT = 2
+/** The cache of old blocks is emptied after this long without a read, in ms. */
+const CACHE_IDLE_MS = 10_000
+
+/** The history uses only space beyond this much, so it is dropped before the log is shortened or a write is refused. */
+const RESERVED_BYTES = 2 * FREE_DISK_WATERMARK_BYTES
+
+type OnDone = (done: JournalDone) => void
+
+export class JournalIo {
+  /** Called when `take` has something to return. */
+  onWork: (() => void) | undefined
+  /** Called when the disk has failed or has returned damaged data. */
+  onProblem: ((reason: string) => void) | undefined
+  readonly #journal: Journal
+  readonly #crc32: BytesPort['crc32']
+  readonly #shareBytes: number
+  #effects: JournalEffect[] = []
+  readonly #callbacks = new Map<number, OnDone>()
+  #token = 0
+  /** The newest written blocks, which stay in memory, and their size. */
+  readonly #tail: Block[] = []
+  #tailBytes = 0
+  /** The blocks of recent reads, oldest read first, and their size. */
+  readonly #cache: (readonly Block[])[] = []
+  #cacheBytes = 0
+  /** The time since which nothing was read, or undefined if there was a read since the last `trim`. */
+  #quietSince: Millis | undefined
+  /** The blocks that are needed, in the order of their first request, each with its waiters. */
+  readonly #waiting = new Map<Block, (() => void)[]>()
+  readonly #reading = new Set<Block>()
+  #readsInFlight = 0
+  /** The disk was told to remove everything below this position. */
+  #droppedTo: Position = 0
+  /** The bytes from this position on stay on the disk for a transfer, even if the journal has dropped them. */
+  #pinnedFrom: Position = Infinity
+  #pinnedUntil: Millis = -Infinity
+  #isFailing = false
+
+  /** The journal must have resumed from its mark, if it has one. `shareBytes` is its limit for watchers. */
+  constructor(journal: Journal, shareBytes: number, { crc32 }: BytesPort) {
+    this.#journal = journal
+    this.#shareBytes = shareBytes
+    this.#crc32 = crc32
+    if (journal.id === undefined) return
+    journal.onChange = () => this.onWork?.()
+    this.request({ op: 'keep', id: journal.id })
+  }
+
+  /** Returns the requests that are due. */
+  take(): readonly JournalEffect[] {
+    const { id, start } = this.#journal
+    if (id === undefined) return this.#effects
+    this.#write(id)
+    const below = Math.min(start, this.#pinnedFrom)
+    if (below > this.#droppedTo) this.request({ op: 'drop', id, below: (this.#droppedTo = below) })
+    const effects = this.#effects
+    this.#effects = []
+    return effects
+  }
+
+  /** Queues a request, which may concern another journal. `then` runs when it has completed or failed. */
+  request(request: JournalRequest, then?: OnDone): void {
+    const token = ++this.#token
+    this.#effects.push({ kind: 'journal', token, request })
+    this.#callbacks.set(token, (done) => {
+      if (request.op === 'append' || request.op === 'sync') this.#noteWrite(done.error)
+      then?.(done)
+    })
+    this.onWork?.()
+  }
+
+  onDone(done: JournalDone): void {
+    const then = this.#callbacks.get(done.token)!
+    this.#callbacks.delete(done.token)
+    then(done)
+  }
+
+  /**
+   * Returns the journal's mark for a snapshot that is taken now, and calls `durable` when all that the mark names is
+   * durable. Returns undefined, and never calls it, if the journal has no disk.
+   */
+  mark(elapsedMs: Millis, durable: () => void): Uint8Array | undefined {
+    const journal = this.#journal
+    const { id } = journal
+    if (id === undefined) return undefined
+    journal.completeIfFull()
+    this.#write(id)
+    this.request({ op: 'sync', id }, durable)
+    return encodeMark(journal.mark(elapsedMs))
+  }
+
+  /** Reads the block at `position`, which must not be in memory. Calls `then` when it is loaded or has been dropped. */
+  whenLoaded(position: Position, then?: () => void): void {
+    const block = this.#journal.blockAt(position)
+    const waiters = this.#waiting.get(block) ?? []
+    this.#waiting.set(block, waiters)
+    if (then !== undefined) waiters.push(then)
+    this.#readNext()
+  }
+
+  /** Keeps the bytes from `position` on the disk, at least until `until`. */
+  pin(position: Position, until: Millis): void {
+    this.#pinnedFrom = Math.min(this.#pinnedFrom, position)
+    this.#pinnedUntil = until
+  }
+
+  /** Gives up the history below `end`, because a part of it cannot be read. */
+  lose(end: Position, reason: string): void {
+    if (end <= this.#journal.start) return
+    this.#journal.dropBefore(end)
+    this.onProblem?.(reason)
+  }
+
+  /**
+   * Fits the journal into the disk, and frees the cached and the pinned blocks that nobody needs any more. Call it
+   * regularly. `freeBytes` is the free space beyond the next snapshot, including what the journal could give up.
+   */
+  trim(now: Millis, freeBytes: number): void {
+    if (this.#journal.id === undefined) return
+    this.#journal.fitInto(freeBytes - RESERVED_BYTES)
+    this.#quietSince ??= now
+    if (now - this.#quietSince >= CACHE_IDLE_MS) while (this.#cache.length > 0) this.#evictRead()
+    if (this.#pinnedFrom === Infinity || (now < this.#pinnedUntil && freeBytes >= RESERVED_BYTES)) return
+    this.#pinnedFrom = Infinity
+    this.onWork?.()
+  }
+
+  /** Returns the size that a second journal may have beside this one. `freeBytes` is as for `trim`. */
+  spaceBeside(freeBytes: number): number {
+    const { start, end } = this.#journal
+    return this.#shareBytes + Math.max(0, freeBytes - RESERVED_BYTES - (end - start))
+  }
+
+  #write(id: number): void {
+    for (const block of this.#journal.unwritten.splice(0)) {
+      const bytes = block.bytes!.subarray(0, block.length)
+      block.crc = this.#crc32(bytes, 0, bytes.length)
+      this.request({ op: 'append', id, at: block.at, bytes }, () => this.#onWritten(block))
+    }
+  }
+
+  /** A block whose write has failed is treated like any other. The loss is found if the block is ever read. */
+  #onWritten(block: Block): void {
+    this.#journal.writtenTo = block.at + block.length
+    this.#tail.push(block)
+    this.#tailBytes += block.length
+    while (this.#tailBytes > this.#shareBytes * TAIL_PART) {
+      const oldest = this.#tail.shift()!
+      this.#tailBytes -= oldest.length
+      // A queued message may point into a block that holds one large record.
+      if (!isOneRecord(oldest)) this.#journal.recycle(oldest.bytes!)
+      oldest.bytes = undefined
+    }
+  }
+
+  #noteWrite(error: string | undefined): void {
+    if (error !== undefined && !this.#isFailing) this.onProblem?.(`the journal cannot be written: ${error}`)
+    // A failure during recovery is reported when it recurs.
+    this.#isFailing = error !== undefined && this.onProblem !== undefined
+  }
+
+  #readNext(): void {
+    const journal = this.#journal
+    for (const first of this.#waiting.keys()) {
+      if (this.#readsInFlight >= MAX_READS_IN_FLIGHT) return
+      if (this.#reading.has(first)) continue
+      const blocks = [first]
+      let end = first.at + first.length
+      while (end >= journal.start && end < journal.end) {
+        const next = journal.blockAt(end)
+        const isTooFar = end + next.length - first.at > this.#shareBytes * READ_AHEAD_PART
+        if (isTooFar || next.bytes !== undefined || this.#reading.has(next)) break
+        blocks.push(next)
+        end += next.length
+      }
+      for (const block of blocks) this.#reading.add(block)
+      this.#readsInFlight++
+      const request = { op: 'read', id: journal.id!, at: first.at, length: end - first.at } as const
+      this.request(request, (done) => this.#onRead(blocks, done))
+    }
+  }
+
+  #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error }: JournalDone): void {
+    this.#readsInFlight--
+    this.#quietSince = undefined
+    const [first] = blocks as [Block]
+    for (const block of blocks) {
+      this.#reading.delete(block)
+      const from = block.at - first.at
+      const own = bytes.subarray(from, from + block.length)
+      if (own.length === block.length && this.#crc32(own, 0, own.length) === block.crc) block.bytes = own
+      // A failed read says nothing about the blocks that were only read ahead.
+      else if (error === undefined || block === first)
+        this.lose(block.at + block.length, error ?? `the journal is damaged at byte ${block.at}`)
+    }
+    const loaded = blocks.filter((block) => block.bytes !== undefined)
+    for (const block of loaded) this.#cacheBytes += block.length
+    this.#cache.push(loaded)
+    while (this.#cache.length > MIN_CACHED_READS && this.#cacheBytes > this.#shareBytes * CACHE_PART) this.#evictRead()
+    const waiters = blocks.flatMap((block) => this.#waiting.get(block) ?? [])
+    for (const block of blocks) this.#waiting.delete(block)
+    for (const then of waiters) then()
+    this.#readNext()
+  }
+
+  #evictRead(): void {
+    for (const block of this.#cache.shift()!) {
+      this.#cacheBytes -= block.length
+      block.bytes = undefined
+    }
+  }
+}
+
+function isOneRecord({ bytes, length }: Block): boolean {
+  return changeEnd(bytes!, changeOf(bytes!, 0)) === length
+}

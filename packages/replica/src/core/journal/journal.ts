@@ -1,0 +1,382 @@
+// The journal of changes (PROTOCOL 7): what the applied entries did, in order. Watches, reads of the past and etcd's
+// events are all served from it. It is not part of the replicated state. No entry's result depends on it, so losing a
+// part of it only raises its floors.
+//
+// This class appends records, finds them, and decides which blocks to drop. journal-io.ts moves blocks to and from the
+// disk. A journal without a disk keeps all its blocks in memory.
+import {
+  assert,
+  CHANGE_CHUNK_BYTES,
+  CHANGE_HEADER_BYTES,
+  CHANGE_LOG_BYTES,
+  changeIndex,
+  copyRange,
+  EMPTY_BYTES,
+  GENESIS_NEXT,
+  writeChangeHeader,
+  writeU32,
+  writeU53,
+} from '@coppice/protocol'
+import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { ChangeSink } from '../state/machine-types.js'
+import type { Block, JournalMark } from './mark.js'
+import {
+  changeOf,
+  PORTABLE_UNDO_HEAD_BYTES,
+  RECORD_PREFIX_BYTES,
+  scanRecords,
+  UNDO,
+  type Position,
+  type Visit,
+} from './record.js'
+
+/** The block size of a very small journal. */
+const MIN_BLOCK_BYTES = 256
+const MAX_SPARE_BUFFERS = 16
+
+/** @internal */
+export class Journal implements ChangeSink {
+  /** Names the journal's files. Undefined if it has no disk. */
+  id: number | undefined
+  /** The entry that is being applied. */
+  index: Index = 0
+  /** All changes from this index on are retained. It never decreases. */
+  floor: Index = GENESIS_NEXT
+  /** All undo parts from this index on are retained. A state machine that omits one raises it. */
+  undoFloor: Index = GENESIS_NEXT
+  /** The buffer in which `open` or `openUndo` has last reserved space. */
+  opened: Uint8Array = EMPTY_BYTES
+  /** Set by a query that has to be repeated once the block at this position is in memory. The replica resets it. */
+  wanted: Position | undefined
+  /** The complete blocks that have not been handed to the disk, oldest first. */
+  readonly unwritten: Block[] = []
+  /** The blocks below this position have been written to the disk. */
+  writtenTo: Position = 0
+  /** Called when there is something to write or to remove. */
+  onChange: (() => void) | undefined
+  /** Buffers that the next blocks reuse. */
+  readonly #spare: Uint8Array[] = []
+  #blocks: Block[] = []
+  /** The newest block. It is not complete, so its last record can still be amended. */
+  #newest: Block | undefined
+  /** The bytes that `#newest` still accepts. */
+  #free = 0
+  #end: Position = 0
+  /** The size of the undo parts in `#blocks`. */
+  #undoBytes = 0
+  /** The size of the change for which `openUndo` has reserved space, or 0. */
+  #reserved = 0
+  #changeLimit = 0
+  #historyLimit = 0
+  #undoBudget = 0
+  #ceiling = Infinity
+  #blockBytes = 0
+
+  /** The journal keeps about `changeLimit` bytes of changes for watchers, even if it keeps no history. */
+  constructor(changeLimit: number = CHANGE_LOG_BYTES, id?: number) {
+    this.id = id
+    this.setLimit(changeLimit)
+  }
+
+  /** The position of the oldest record. */
+  get start(): Position {
+    return this.#blocks[0]?.at ?? this.#end
+  }
+  /** The position after the newest record. */
+  get end(): Position {
+    return this.#end
+  }
+
+  /** The size of the records that are only in memory. */
+  get pendingBytes(): number {
+    return this.#end - Math.max(this.start, this.writtenTo)
+  }
+
+  setLimit(changeLimit: number): void {
+    this.#changeLimit = changeLimit
+    this.keepHistory(this.#historyLimit, this.#undoBudget)
+  }
+
+  /** Lets the journal grow to `limit` bytes. A portable snapshot holds `undoBudget` bytes of its undo parts. */
+  keepHistory(limit: number, undoBudget: number): void {
+    this.#historyLimit = limit
+    this.#undoBudget = undoBudget
+    const eighth = Math.floor((this.#changeLimit || limit) / 8)
+    this.#blockBytes = Math.min(CHANGE_CHUNK_BYTES, Math.max(MIN_BLOCK_BYTES, eighth))
+  }
+
+  /** Limits the journal to the watchers' share plus `spareBytes`, whatever history it should keep. */
+  fitInto(spareBytes: number): void {
+    this.#ceiling = Math.max(this.#changeLimit, MIN_BLOCK_BYTES) + Math.max(0, spareBytes)
+    while (this.#blocks.length > 1 && this.#end - this.start > this.#ceiling) this.#drop()
+  }
+
+  change(
+    stream: number,
+    kind: number,
+    topic: Uint8Array,
+    topicStart: number,
+    topicEnd: number,
+    payload: Uint8Array,
+    payloadStart: number,
+    payloadEnd: number,
+  ): void {
+    const topicBytes = topicEnd - topicStart
+    const at = this.open(stream, kind, topicBytes, payloadEnd - payloadStart)
+    // In an operation, the value usually follows the key directly, so one copy suffices.
+    if (topic === payload && topicEnd === payloadStart) return copyRange(topic, topicStart, payloadEnd, this.opened, at)
+    copyRange(topic, topicStart, topicEnd, this.opened, at)
+    copyRange(payload, payloadStart, payloadEnd, this.opened, at + topicBytes)
+  }
+
+  /**
+   * Appends a change. The caller must immediately write its topic and payload into `opened`, at the returned offset.
+   */
+  open(stream: number, kind: number, topicBytes: number, payloadBytes: number): number {
+    const changeBytes = CHANGE_HEADER_BYTES + topicBytes + payloadBytes
+    if (this.#reserved === 0) this.#append(0, changeBytes)
+    else assert(this.#reserved === changeBytes, 'an undo part is followed by its change')
+    this.#reserved = 0
+    const at = this.#newest!.length - changeBytes
+    writeChangeHeader(this.opened, at, this.index, stream, kind, topicBytes, payloadBytes)
+    return at + CHANGE_HEADER_BYTES
+  }
+
+  /**
+   * Begins a record with an undo part (record.ts), and returns the offset of the part's payload in `opened`. The caller
+   * writes the payload, and the extension before it. The next change completes the record, and must have the announced
+   * sizes.
+   */
+  openUndo(
+    time: Millis,
+    kind: number,
+    flags: number,
+    version: Index,
+    extensionBytes: number,
+    payloadBytes: number,
+    topicBytes: number,
+    valueBytes: number,
+  ): number {
+    assert(this.#reserved === 0, 'an undo part is followed by its change')
+    const undoBytes = UNDO.head + extensionBytes + payloadBytes
+    const changeBytes = CHANGE_HEADER_BYTES + topicBytes + valueBytes
+    const at = this.#append(undoBytes, changeBytes)
+    const block = this.#newest!
+    block.undoCount = block.undoIndex === this.index ? block.undoCount + 1 : 1
+    block.undoIndex = this.index
+    block.undoTime = time
+    block.undoBytes += undoBytes
+    block.portableUndoBytes += CHANGE_HEADER_BYTES + PORTABLE_UNDO_HEAD_BYTES + topicBytes + payloadBytes
+    this.#undoBytes += undoBytes
+    this.#reserved = changeBytes
+    const to = this.opened
+    to[at + UNDO.kind] = kind
+    to[at + UNDO.flags] = flags
+    to[at + UNDO.extensionLength] = extensionBytes
+    writeU53(to, at + UNDO.version, version)
+    writeU53(to, at + UNDO.time, time)
+    return at + UNDO.head + extensionBytes
+  }
+
+  /** Drops the oldest blocks that hold only entries below `index`, while the journal exceeds `keptBytes`. */
+  dropBelow(index: Index, keptBytes: number): void {
+    while (this.#exceeds(keptBytes) && this.#blocks[0]!.lastIndex < index) this.#drop()
+  }
+
+  /** Drops the complete blocks that begin below `position`, because the disk has lost one of them. */
+  dropBefore(position: Position): void {
+    while (this.start < position && this.#blocks[0] !== this.#newest) this.#drop()
+  }
+
+  /** The blocks, oldest first. */
+  get blocks(): readonly Block[] {
+    return this.#blocks
+  }
+
+  /**
+   * Returns the number, in `blocks`, of the first block for which `isReached` holds. It must hold for all later ones.
+   */
+  findBlock(isReached: (block: Block) => boolean): number {
+    let low = 0
+    let high = this.#blocks.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (isReached(this.#blocks[middle]!)) high = middle
+      else low = middle + 1
+    }
+    return low
+  }
+
+  /** Returns the block that holds a position in [start, end). */
+  blockAt(position: Position): Block {
+    const newest = this.#newest
+    if (newest !== undefined && position >= newest.at) return newest
+    return this.#blocks[this.findBlock((block) => block.at + block.length > position)]!
+  }
+
+  /** Whether a scan can begin at this position without the disk. */
+  isLoaded(position: Position): boolean {
+    return position >= this.#end || this.blockAt(position).bytes !== undefined
+  }
+
+  /** Returns the position of the first block that has a record of entry `index` or a later one, or `end`. */
+  blockStartOf(index: Index): Position {
+    return this.#blocks[this.findBlock((block) => block.lastIndex >= index)]?.at ?? this.#end
+  }
+
+  /**
+   * Returns the position of the first record of entry `index` or a later one. Returns undefined if that takes the block
+   * at `blockStartOf(index)`, and the block is not in memory.
+   */
+  seek(index: Index): Position | undefined {
+    const at = this.blockStartOf(index)
+    if (at === this.#end || this.blockAt(at).firstIndex >= index) return at
+    if (!this.isLoaded(at)) return undefined
+    return this.scan(at, this.#end, Infinity, (_b, _start, _end, found) => found < index)
+  }
+
+  /**
+   * Visits the records in [from, to), and returns the position at which it stopped. It stops early when `visit` returns
+   * false, after `maxBytes`, and before a block that is not in memory. `from` must be the position of a retained
+   * record.
+   */
+  scan(from: Position, to: Position, maxBytes: number, visit: Visit): Position {
+    const limit = Math.min(to, from + maxBytes)
+    let position = from
+    while (position < limit) {
+      const { at, length, bytes } = this.blockAt(position)
+      if (bytes === undefined) break
+      position = at + scanRecords(bytes, position - at, Math.min(length, limit - at), visit)
+      if (position < at + length) break
+    }
+    return position
+  }
+
+  /** Returns the index of the record at a position below `end`, at which a scan has just stopped. */
+  indexAt(position: Position): Index {
+    const { at, bytes, firstIndex } = this.blockAt(position)
+    return position === at ? firstIndex : changeIndex(bytes!, changeOf(bytes!, position - at))
+  }
+
+  /** Offers a buffer that nothing refers to any more. */
+  recycle(buffer: Uint8Array): void {
+    if (buffer.length === this.#blockBytes && this.#spare.length < MAX_SPARE_BUFFERS) this.#spare.push(buffer)
+  }
+
+  /** Completes the newest block if it accepts no more records. Call it only between two entries. */
+  completeIfFull(): void {
+    if (this.#free === 0) this.#complete()
+  }
+
+  /** Describes the journal as it is now. Later appends do not affect the result. */
+  mark(elapsedMs: Millis): JournalMark {
+    const blocks = this.#blocks.map((block) => ({ ...block }))
+    const open = this.#newest === undefined ? undefined : blocks.at(-1)!
+    if (open !== undefined && this.#free > 0) open.bytes = open.bytes!.slice(0, open.length)
+    const { id = 0, floor, undoFloor, start } = this
+    const budgets = { changeBudget: this.#changeLimit, undoBudget: this.#undoBudget }
+    return { id, floor, undoFloor, elapsedMs, ...budgets, start, blocks, open }
+  }
+
+  /** Makes an empty journal continue from a mark, whose blocks it takes over. What follows the mark is overwritten. */
+  resume({ id, floor, undoFloor, start, blocks, open }: JournalMark): void {
+    assert(this.#end === 0, 'only an empty journal resumes')
+    this.id = id
+    this.floor = floor
+    this.undoFloor = undoFloor
+    this.#blocks = [...blocks]
+    this.#end = blocks.reduce((end, block) => end + block.length, start)
+    this.#undoBytes = blocks.reduce((sum, block) => sum + block.undoBytes, 0)
+    this.writtenTo = open?.at ?? this.#end
+    if (open === undefined) return
+    const bytes = new Uint8Array(Math.max(this.#blockBytes, open.length))
+    bytes.set(open.bytes!)
+    open.bytes = bytes
+    this.#newest = open
+    this.#free = bytes.length - open.length
+  }
+
+  /** Hashes all retained records. Members that have the same settings and have lost nothing agree at the same index. */
+  hash({ crc32 }: BytesPort): string {
+    const sums = this.#blocks.map(({ bytes, length, crc }) => `${length}:${bytes ? crc32(bytes, 0, length) : crc}`)
+    return `${this.floor}:${sums.join(',')}`
+  }
+
+  /** Appends a record of these sizes, and returns the offset of its undo part in `opened`. */
+  #append(undoBytes: number, changeBytes: number): number {
+    const bytes = RECORD_PREFIX_BYTES + undoBytes + changeBytes
+    // A large record gets a block of its own, whose memory is never reused. It can then be sent without a copy.
+    if (bytes * 2 > this.#blockBytes) this.#beginBlock(new Uint8Array(bytes))
+    else if (bytes > this.#free) this.#beginBlock(this.#usualBuffer())
+    const block = this.#newest!
+    const at = block.length
+    block.length = at + bytes
+    block.lastIndex = this.index
+    this.#free -= bytes
+    this.#end += bytes
+    writeU32((this.opened = block.bytes!), at, undoBytes)
+    return at + RECORD_PREFIX_BYTES
+  }
+
+  #usualBuffer(): Uint8Array {
+    const spare = this.#spare.pop()
+    return spare?.length === this.#blockBytes ? spare : new Uint8Array(this.#blockBytes)
+  }
+
+  #beginBlock(bytes: Uint8Array): void {
+    this.#complete()
+    const { undoIndex = 0, undoTime = 0 } = this.#blocks.at(-1) ?? {}
+    const { index } = this
+    this.#newest = {
+      at: this.#end,
+      length: 0,
+      crc: 0,
+      firstIndex: index,
+      lastIndex: index,
+      undoBytes: 0,
+      portableUndoBytes: 0,
+      undoIndex,
+      undoTime,
+      undoCount: 0,
+      bytes,
+    }
+    this.#free = bytes.length
+    this.#blocks.push(this.#newest)
+    while (this.#exceeds(this.#historyLimit) || (this.#size > this.#ceiling && this.#blocks.length > 1)) this.#drop()
+  }
+
+  #complete(): void {
+    const block = this.#newest
+    if (block === undefined) return
+    // A block that a large record has ended early does not keep its whole buffer.
+    if (block.length < this.#free) {
+      this.recycle(block.bytes!)
+      block.bytes = block.bytes!.slice(0, block.length)
+    }
+    this.#newest = undefined
+    this.#free = 0
+    if (this.id === undefined) return
+    this.unwritten.push(block)
+    this.onChange?.()
+  }
+
+  /** The size that the journal will have when its newest block is full. */
+  get #size(): number {
+    return this.#end + this.#free - this.start
+  }
+
+  /** Whether the journal is larger than `limit`, and holds more changes than watchers are promised. */
+  #exceeds(limit: number): boolean {
+    return this.#blocks.length > 1 && this.#size > limit && this.#size - this.#undoBytes > this.#changeLimit
+  }
+
+  #drop(): void {
+    const block = this.#blocks.shift()!
+    if (this.unwritten[0] === block) this.unwritten.shift()
+    this.#undoBytes -= block.undoBytes
+    // The block's last entry may have more records in the next block. That entry is incomplete now.
+    this.floor = Math.max(this.floor, block.lastIndex + 1)
+    this.undoFloor = Math.max(this.undoFloor, block.undoIndex + 1)
+    this.onChange?.()
+  }
+}

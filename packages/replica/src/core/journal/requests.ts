@@ -1,0 +1,31 @@
+// What a replica's core asks of the journal's files (PROTOCOL 7). To the host, a journal is a sequence of bytes with an
+// id. The host executes all requests except reads in order.
+import type { Position } from './record.js'
+
+/** @internal One operation on the files of the journal `id`. */
+export type JournalRequest =
+  /** Discards all bytes from `at` on, and writes `bytes` there. They need not survive a crash until the next `sync`. */
+  | { readonly op: 'append'; readonly id: number; readonly at: Position; readonly bytes: Uint8Array }
+  | { readonly op: 'sync'; readonly id: number }
+  /** Reads bytes whose append has completed. */
+  | { readonly op: 'read'; readonly id: number; readonly at: Position; readonly length: number }
+  /** Allows the bytes below `below` to be removed. */
+  | { readonly op: 'drop'; readonly id: number; readonly below: Position }
+  /** Removes all other journals. */
+  | { readonly op: 'keep'; readonly id: number }
+
+/** @internal The host answers with a `JournalDone` that has the same token. */
+export interface JournalEffect {
+  readonly kind: 'journal'
+  readonly token: number
+  readonly request: JournalRequest
+}
+
+/** @internal A failure does not stop the replica, because its state does not depend on the journal. */
+export interface JournalDone {
+  readonly kind: 'journalDone'
+  readonly token: number
+  /** The result of a read. */
+  readonly bytes?: Uint8Array | undefined
+  readonly error?: string | undefined
+}

@@ -1,0 +1,36 @@
+// Adds the newest part of the journal to a held snapshot, in the portable format (PROTOCOL 7). A backup file is
+// therefore complete in itself, and every release since 0.2.0 can restore it.
+import { nodeBytes } from '@coppice/runtime'
+import { decodeMark, markFrom, storedEnd } from '../../core/journal/mark.js'
+import { portableOffer } from '../../core/transfer/offer.js'
+import type { JournalFiles } from '../store/journal-files.js'
+import type { HeldStore } from '../store/storage.js'
+
+/** The result's chunks must be read in order. `held` is released if this throws. */
+export function withHistory(held: HeldStore, files: JournalFiles): HeldStore {
+  const { snapshot } = held
+  if (snapshot?.journal === undefined) return held
+  try {
+    const mark = decodeMark(snapshot.journal)
+    const end = storedEnd(mark)
+    const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), nodeBytes)
+    const journal = files.hold(mark.id, offer.start, end)
+    return {
+      ...held,
+      snapshot: offer.header,
+      async readSnapshot(chunk) {
+        if (chunk < snapshot.chunks) return held.readSnapshot(chunk)
+        const extent = offer.extentOf(chunk)
+        // Damaged history must not prevent a backup of the state.
+        return offer.chunk(chunk, extent && (await journal.read(extent.at, extent.length))) ?? offer.without(chunk)
+      },
+      release() {
+        journal.release()
+        held.release()
+      },
+    }
+  } catch (error) {
+    held.release()
+    throw error
+  }
+}

@@ -1,0 +1,255 @@
+// The files of the journal (PROTOCOL 7). A journal is a sequence of bytes, which is split into files so that its oldest
+// part can be removed. A file's name gives the journal's id and the position of its first byte. The files have no
+// structure of their own, because the snapshot holds the boundaries and the checksums of the blocks.
+import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
+import { mkdir, open, rm, type FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { retryWhileOutOfFiles, uninitialized } from '@coppice/runtime/server'
+import { contiguousStart } from '../../core/journal/journal-content.js'
+import type { Position } from '../../core/journal/record.js'
+import type { JournalRequest } from '../../core/journal/requests.js'
+
+/** @internal The directory of the journal's files within a data directory. */
+export const JOURNAL_DIR = 'journal'
+
+const FILE_BYTES = 16 * 1024 * 1024
+const NAME = /^([0-9a-f]{8})-(\d{16})\.journal$/
+const readAt = promisify(read)
+
+interface JournalFile {
+  readonly id: number
+  readonly at: Position
+  length: number
+}
+
+/** Consecutive appends that are written with one system call. */
+interface Batch {
+  readonly id: number
+  readonly at: Position
+  end: Position
+  readonly buffers: Uint8Array[]
+  readonly written: Promise<undefined>
+}
+
+/** Reads a part of a journal, whatever is removed meanwhile. */
+export interface HeldJournal {
+  /** Resolves to undefined if some of the bytes are missing. */
+  read(at: Position, length: number): Promise<Uint8Array | undefined>
+  release(): void
+}
+
+export class JournalFiles {
+  readonly #dir: string
+  /** The files of all journals. Those of one journal are in ascending order. */
+  #files: JournalFile[]
+  /** The file that was written last. */
+  #current: { readonly file: JournalFile; readonly handle: FileHandle } | undefined
+  /** Settles when all requests so far, except reads, have ended. */
+  #queue: Promise<unknown> = Promise.resolve()
+  /** Resolves when the files before the current one are durable and closed, to the first error if there was one. */
+  #retired: Promise<Error | undefined> = Promise.resolve(undefined)
+  /** The queued appends that a further one may join. */
+  #batch: Batch | undefined
+  #isDirectoryDurable = true
+  #isClosed = false
+
+  constructor(dir: string) {
+    this.#dir = dir
+    this.#files = (existsSync(dir) ? readdirSync(dir).sort() : []).flatMap((name) => {
+      const [, id, at] = NAME.exec(name) ?? []
+      return id === undefined ? [] : { id: parseInt(id, 16), at: Number(at), length: statSync(join(dir, name)).size }
+    })
+  }
+
+  /** The size of all files. */
+  get bytes(): number {
+    return this.#files.reduce((sum, file) => sum + file.length, 0)
+  }
+
+  execute(request: JournalRequest): Promise<Uint8Array | undefined> {
+    if (request.op === 'read') return this.#read(request.id, request.at, request.length)
+    if (request.op === 'append') return this.#queueAppend(request.id, request.at, request.bytes)
+    // An append may overtake only a request that cannot affect it.
+    if (request.op !== 'drop' || request.below > (this.#batch?.at ?? 0)) this.#batch = undefined
+    return this.#queued(async () => {
+      if (request.op === 'sync') await this.#sync()
+      else if (request.op === 'keep') await this.#remove((file) => file.id !== request.id)
+      else await this.#remove((file) => file.id === request.id && file.at + file.length <= request.below)
+      return undefined
+    })
+  }
+
+  /** Resolves when the requests so far, except reads, have ended. */
+  async drained(): Promise<void> {
+    await this.#queue
+  }
+
+  /** Returns the lowest position from which all bytes up to `end` exist. */
+  startOf(id: number, end: Position): Position {
+    return contiguousStart(
+      this.#files.filter((file) => file.id === id),
+      end,
+    )
+  }
+
+  /** Opens the files that hold [from, to). A file that is open can be read even after it has been removed. */
+  hold(id: number, from: Position, to: Position): HeldJournal {
+    const held: (JournalFile & { readonly fd: number })[] = []
+    const release = (): void => held.splice(0).forEach(({ fd }) => closeSync(fd))
+    try {
+      for (const file of this.#filesWith(id, from, to)) held.push({ ...file, fd: openSync(this.#pathOf(file), 'r') })
+    } catch (error) {
+      release()
+      throw error
+    }
+    const readPart = async ({ fd }: (typeof held)[number], into: Uint8Array, offset: number): Promise<number> =>
+      (await readAt(fd, into, 0, into.length, offset)).bytesRead
+    return { read: (at, length) => gather(held, at, length, readPart), release }
+  }
+
+  /** Waits for the request that is running, and rejects all later ones. No snapshot names what they would write. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#queue
+    await this.#current?.handle.close()
+    this.#current = undefined
+    await this.#retired
+  }
+
+  #queued<T>(run: () => Promise<T>): Promise<T> {
+    const result = this.#queue.then(() => (this.#isClosed ? Promise.reject(new Error('it is closed')) : run()))
+    // The caller receives the error.
+    this.#queue = result.catch(() => undefined)
+    return result
+  }
+
+  /** A write takes a turn of the event loop, and a busy turn produces many blocks, so the waiting ones are joined. */
+  #queueAppend(id: number, at: Position, bytes: Uint8Array): Promise<undefined> {
+    const last = this.#batch
+    if (last?.id === id && last.end === at && at - last.at < FILE_BYTES) {
+      last.buffers.push(bytes)
+      last.end += bytes.length
+      return last.written
+    }
+    const buffers = [bytes]
+    const written = this.#queued(async () => {
+      if (this.#batch?.buffers === buffers) this.#batch = undefined
+      await this.#append(id, at, buffers)
+      return undefined
+    })
+    this.#batch = { id, at, end: at + bytes.length, buffers, written }
+    return written
+  }
+
+  async #read(id: number, at: Position, length: number): Promise<Uint8Array> {
+    const bytes = await gather(this.#filesWith(id, at, at + length), at, length, async (file, into, offset) => {
+      const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), 'r'))
+      try {
+        return (await handle.read(into, 0, into.length, offset)).bytesRead
+      } finally {
+        await handle.close()
+      }
+    })
+    if (bytes === undefined) throw new Error(`${this.#dir} lacks some of the bytes from ${at} to ${at + length}`)
+    return bytes
+  }
+
+  async #append(id: number, at: Position, buffers: Uint8Array[]): Promise<void> {
+    await this.#remove((file) => file.id === id && file.at >= at)
+    let file = this.#files.findLast((each) => each.id === id)
+    if (file !== undefined && file.at + file.length > at) {
+      await (await this.#handleOf(file, 'r+')).truncate(at - file.at)
+      file.length = at - file.at
+    }
+    if (file === undefined || file.at + file.length < at || file.length >= FILE_BYTES) {
+      // The parent is not created, because a data directory that was deleted must not come back.
+      if (!existsSync(this.#dir)) await mkdir(this.#dir, 0o700)
+      await this.#handleOf((file = { id, at, length: 0 }), 'w')
+      this.#files.push(file)
+      this.#isDirectoryDurable = false
+    }
+    const handle = await this.#handleOf(file, 'r+')
+    while (buffers.length > 0) {
+      let { bytesWritten: done } = await handle.writev(buffers, file.length)
+      file.length += done
+      while (buffers.length > 0 && buffers[0]!.length <= done) done -= buffers.shift()!.length
+      if (done > 0) buffers[0] = buffers[0]!.subarray(done)
+    }
+  }
+
+  async #handleOf(file: JournalFile, flags: 'r+' | 'w'): Promise<FileHandle> {
+    if (this.#current?.file === file) return this.#current.handle
+    this.#retire()
+    const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), flags, 0o600))
+    this.#current = { file, handle }
+    return handle
+  }
+
+  /** Makes the current file durable in the background, so that little is left for the next `sync`. */
+  #retire(): void {
+    const handle = this.#current?.handle
+    this.#current = undefined
+    if (handle === undefined) return
+    this.#retired = this.#retired.then((earlier) =>
+      handle
+        .datasync()
+        .finally(() => handle.close())
+        .then(
+          () => earlier,
+          (error: Error) => earlier ?? error,
+        ),
+    )
+  }
+
+  async #sync(): Promise<void> {
+    const error = await this.#retired
+    this.#retired = Promise.resolve(undefined)
+    await this.#current?.handle.datasync()
+    // Windows cannot open a directory, and makes a file's name durable with the file.
+    if (!this.#isDirectoryDurable && process.platform !== 'win32') {
+      for (const dir of [this.#dir, join(this.#dir, '..')]) {
+        const handle = await retryWhileOutOfFiles(() => open(dir, 'r'))
+        await handle.sync().finally(() => handle.close())
+      }
+    }
+    this.#isDirectoryDurable = true
+    if (error !== undefined) throw error
+  }
+
+  async #remove(isObsolete: (file: JournalFile) => boolean): Promise<void> {
+    const obsolete = this.#files.filter(isObsolete)
+    if (obsolete.length === 0) return
+    this.#files = this.#files.filter((file) => !isObsolete(file))
+    const current = this.#current
+    if (current !== undefined && isObsolete(current.file)) {
+      this.#current = undefined
+      await current.handle.close()
+    }
+    for (const file of obsolete) await rm(this.#pathOf(file), { force: true })
+  }
+
+  #filesWith(id: number, from: Position, to: Position): JournalFile[] {
+    return this.#files.filter((file) => file.id === id && file.at < to && file.at + file.length > from)
+  }
+
+  #pathOf({ id, at }: JournalFile): string {
+    return join(this.#dir, `${id.toString(16).padStart(8, '0')}-${String(at).padStart(16, '0')}.journal`)
+  }
+}
+
+/** Reads bytes that may span several files. `readPart` resolves to the number of bytes that it has read. */
+async function gather<F extends JournalFile>(
+  files: readonly F[],
+  at: Position,
+  length: number,
+  readPart: (file: F, into: Uint8Array, offset: number) => Promise<number>,
+): Promise<Uint8Array | undefined> {
+  const out = uninitialized(length)
+  let next = at
+  for (const file of files) {
+    const end = Math.min(at + length, file.at + file.length)
+    if (file.at <= next && next < end) next += await readPart(file, out.subarray(next - at, end - at), next - file.at)
+  }
+  return next === at + length ? out : undefined
+}

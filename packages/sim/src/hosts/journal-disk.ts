@@ -1,0 +1,65 @@
+// The simulated files of a replica's journal. Requests complete after a delay, and all except reads in order. A crash
+// loses, tears or garbles what has not been synced.
+import type { JournalContent, JournalDone, JournalEffect } from '@coppice/replica'
+import type { Kernel } from '../kernel/kernel.js'
+import type { Prng } from '../kernel/prng.js'
+
+export class JournalDisk {
+  /** A factor on the latency. */
+  slowness = 1
+  /** The number of reads, and of crashes that damaged the journal's tail. */
+  reads = 0
+  tornTails = 0
+  readonly content: JournalContent
+  readonly #kernel: Kernel
+  readonly #random: Prng
+  readonly #latencyMs: number
+  /** The time at which the last queued request completes. */
+  #busyUntil = 0
+  #crashes = 0
+
+  constructor(kernel: Kernel, random: Prng, latencyMs: number, content: JournalContent) {
+    this.#kernel = kernel
+    this.#random = random
+    this.#latencyMs = latencyMs
+    this.content = content
+  }
+
+  execute({ token, request }: JournalEffect, done: (result: JournalDone) => void): void {
+    const isRead = request.op === 'read'
+    const duration = this.#latencyMs * this.slowness * this.#random.exponential(request.op === 'sync' ? 3 : 0.3)
+    const at = (isRead ? this.#kernel.now : Math.max(this.#kernel.now, this.#busyUntil)) + duration
+    if (isRead) this.reads++
+    else this.#busyUntil = at
+    const crashes = this.#crashes
+    this.#kernel.at(at, () => {
+      if (crashes !== this.#crashes) return
+      const bytes = this.content.execute(request)
+      done({ kind: 'journalDone', token, bytes, error: isRead && bytes === undefined ? 'missing bytes' : undefined })
+    })
+  }
+
+  /** Calls `run` when the requests so far, except reads, have completed. */
+  drained(run: () => void): void {
+    if (this.#busyUntil <= this.#kernel.now) return run()
+    const crashes = this.#crashes
+    this.#kernel.at(this.#busyUntil, () => (crashes === this.#crashes ? run() : undefined))
+  }
+
+  crash(): void {
+    this.#crashes++
+    this.#busyUntil = 0
+    const random = this.#random
+    const unsynced = [...this.content.extentsById.values()].flat().filter(({ isDurable }) => !isDurable)
+    if (unsynced.length > 0) this.tornTails++
+    for (const extent of unsynced) {
+      if (random.chance(0.3)) extent.bytes = extent.bytes.subarray(0, random.int(extent.bytes.length + 1))
+      if (random.chance(0.7)) extent.bytes.fill(random.pick([0, 0xff]), random.int(extent.bytes.length + 1))
+    }
+  }
+
+  /** Changes the last byte of every block on the disk, which usually belongs to a value. */
+  damage(): void {
+    for (const { bytes } of [...this.content.extentsById.values()].flat()) bytes[bytes.length - 1]! ^= 1
+  }
+}

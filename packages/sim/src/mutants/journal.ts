@@ -1,0 +1,38 @@
+// Mutants of the journal: when it is durable, where it continues after a restart, and how it reaches a new member.
+import type { MutantDefinition } from './mutant.js'
+
+const CRASHES = 'journal-is-torn-by-crashes'
+const TRANSFER = 'journal-arrives-with-a-snapshot'
+
+function mutant(name: string, scenario: string, file: string, find: string, replace: string): MutantDefinition {
+  const edits = [{ file: `replica/dist/core/${file}.js`, find, replace }]
+  return { name, rule: 'PROTOCOL 7 journal', edits, scenario, seeds: 2 }
+}
+
+export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
+  mutant('a snapshot does not wait for its journal', CRASHES, 'transfer/snapshots', ' || run.awaitsJournal', ''),
+  mutant('the journal is never synced', CRASHES, 'journal/journal-io', "{ op: 'sync', id }", "{ op: 'keep', id }"),
+  mutant(
+    'a restart forgets the open block',
+    CRASHES,
+    'journal/journal',
+    'this.#free = bytes.length - open.length;',
+    'this.#end -= open.length; open.length = 0; this.#free = bytes.length;',
+  ),
+  mutant('a block is not verified', 'journal-is-damaged', 'journal/journal-io', '=== block.crc', '>= 0'),
+  mutant('a transfer leaves out the journal', TRANSFER, 'transfer/source', 'stored.journal === undefined', 'true'),
+  mutant(
+    'a received journal is not synced',
+    TRANSFER,
+    'transfer/incoming-journal',
+    "op: 'sync'",
+    "op: 'drop', below: 0",
+  ),
+  mutant(
+    'an older program receives no changes',
+    'older-program-receives-the-history',
+    'transfer/snapshot-loader',
+    'return this.#changes.add(piece);',
+    'return;',
+  ),
+]

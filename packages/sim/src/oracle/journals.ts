@@ -1,0 +1,65 @@
+// Checks the journals of all replicas against each other (PROTOCOL 7): an entry has the same changes everywhere, none
+// is missing above a journal's floor, and what a replica has on its disk is what it wrote.
+import type { BytesPort, Index } from '@coppice/protocol'
+import { scanRecords, type Journal, type Position } from '@coppice/replica'
+import type { ReplicaHost } from '../hosts/replica-host.js'
+import { check } from '../kernel/violation.js'
+
+/** How far a journal has been checked. */
+interface Checked {
+  at: Position
+  /** The entry of the last change, and the number of its changes so far. */
+  index: Index
+  count: number
+}
+
+export class Journals {
+  /** Set by a scenario that damages a disk. Otherwise no replica may lose history. */
+  mayBeDamaged = false
+  readonly #bytes: BytesPort
+  readonly #checked = new WeakMap<Journal, Checked>()
+  /**
+   * For each change by epoch, index and number: its checksum, and the entry of the change before it if that is known.
+   */
+  readonly #changes = new Map<string, { readonly crc: number; previous: Index | undefined }>()
+
+  constructor(bytes: BytesPort) {
+    this.#bytes = bytes
+  }
+
+  /**
+   * Checks the records that a replica has added. Returns the entry of its newest change, or undefined if it has none.
+   */
+  check(host: ReplicaHost): Index | undefined {
+    const view = host.view!
+    const { journal } = view
+    if (this.mayBeDamaged) return undefined
+    const known = this.#checked.get(journal)
+    const checked = known !== undefined && known.at >= journal.start ? known : { at: journal.start, index: 0, count: 0 }
+    this.#checked.set(journal, checked)
+    while (checked.at < journal.end) {
+      const { at, length, crc, bytes: cached } = journal.blockAt(checked.at)
+      const bytes = cached ?? host.store.journal.execute({ op: 'read', id: journal.id!, at, length })
+      const isIntact = bytes !== undefined && (bytes === cached || this.#bytes.crc32(bytes, 0, length) === crc)
+      check(isIntact, 'journal', () => `${host.id} has lost the block at ${at} of its journal`)
+      scanRecords(bytes!, checked.at - at, length, (b, start, end, index) => {
+        if (index < journal.floor) checked.index = 0
+        if (index < journal.floor) return true
+        check(index >= checked.index, 'journal', () => `${host.id} has entry ${index} after ${checked.index}`)
+        const previous = checked.index === 0 ? undefined : checked.index
+        checked.count = index === checked.index ? checked.count + 1 : 1
+        checked.index = index
+        const place = `${view.epochAt(index)}/${index}/${checked.count}`
+        const own = { crc: this.#bytes.crc32(b, start, end), previous }
+        const other = this.#changes.get(place) ?? own
+        this.#changes.set(place, other)
+        other.previous ??= previous
+        const isSame = other.crc === own.crc && (previous === undefined || other.previous === previous)
+        check(isSame, 'journal', () => `${host.id} has another change at or before (epoch/index/number) ${place}`)
+        return true
+      })
+      checked.at = at + length
+    }
+    return checked.index === 0 ? undefined : checked.index
+  }
+}

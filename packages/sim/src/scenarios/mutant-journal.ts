@@ -1,0 +1,93 @@
+// Directed scenarios about the journal: crashes while it is being written, transfers, and a damaged disk.
+import { Db } from '@coppice/vkv/core'
+import type { ReplicaHost } from '../hosts/replica-host.js'
+import { check } from '../kernel/violation.js'
+import { scripted, type Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+/** Blocks hold about 40 puts, nearly all are on the disk, and none is dropped. */
+const PLAN = { changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 20_000 }
+/** A sync then takes longer than a snapshot. */
+const SLOW = 100
+
+async function writeUntilCompacted(s: Script): Promise<void> {
+  const client = s.client('writer')
+  await client.puts('x', 60)
+  // The changes of a lock have no undo parts.
+  const db = new Db(s.client('holder').clerk, { text: s.c.text })
+  await (await db.lock('l')).release()
+  await db.close()
+  await client.puts('x', 60)
+  while (s.members.some((member) => member.view!.base === 1)) await client.puts('x', 20)
+}
+
+async function restart(s: Script, host: ReplicaHost): Promise<void> {
+  host.crash()
+  await s.sleep(50)
+  host.start()
+  expectWholeJournal(s, host)
+}
+
+function expectWholeJournal(s: Script, host: ReplicaHost): void {
+  const { floor } = host.view!.journal
+  check(floor === 1, 'journal', () => `${host.id} has lost the changes below ${floor}`)
+  s.c.oracle.compareHashes()
+}
+
+/** Moves the group to a spare, which crashes as soon as it has installed the snapshot. */
+async function moveToSpare(s: Script): Promise<void> {
+  await writeUntilCompacted(s)
+  const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+  spare.journalDisk.slowness = SLOW
+  s.c.requestReconfiguration([spare])
+  check(await s.until(() => spare.store.snapshot !== undefined, 4_000), 'I10', () => 'the spare gets no snapshot')
+  await restart(s, spare)
+  s.w.watches.watch('', false, undefined, 1)
+  await s.client('later').puts('x', 2)
+}
+
+export const JOURNAL_SCENARIOS: readonly Scenario[] = [
+  // A backup whose journal is slow crashes right after each of its snapshots.
+  scripted(
+    'journal-is-torn-by-crashes',
+    async (s) => {
+      const client = s.client('writer')
+      const backup = s.members[1]!
+      backup.journalDisk.slowness = SLOW
+      for (let round = 0; round < 3; round++) {
+        const before = backup.store.snapshot
+        const writes = client.puts('x', 70)
+        await s.until(() => backup.store.snapshot !== before, 3_000)
+        await restart(s, backup)
+        await writes
+      }
+      s.w.watches.watch('', false, undefined, 1)
+    },
+    PLAN,
+  ),
+  scripted('journal-arrives-with-a-snapshot', moveToSpare, { ...PLAN, spares: 1 }),
+  // Like an older program, the spare has no journal files, so it receives the history within the snapshot.
+  scripted(
+    'older-program-receives-the-history',
+    async (s) => {
+      const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+      spare.crash()
+      spare.hasJournalFiles = false
+      spare.start()
+      await moveToSpare(s)
+    },
+    { ...PLAN, spares: 1 },
+  ),
+  // Every block on every disk is damaged. A watch from the beginning must end rather than deliver a wrong value.
+  scripted(
+    'journal-is-damaged',
+    async (s) => {
+      await writeUntilCompacted(s)
+      s.c.oracle.journals.mayBeDamaged = true
+      for (const member of s.members) member.journalDisk.damage()
+      const watched = s.w.watches.watch('', false, undefined, 1)
+      check(await s.until(() => watched.received.length > 0, 4_000), 'I10', () => 'the watcher receives nothing')
+    },
+    PLAN,
+  ),
+]

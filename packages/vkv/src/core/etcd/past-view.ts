@@ -1,0 +1,126 @@
+// The keys as the etcd API showed them at an earlier revision: the current keys that have not changed since, overlaid
+// with the states that a search of the journal has found.
+import type { Index } from '@coppice/protocol'
+import type { Job } from '@coppice/replica'
+import type { KeyStore } from '../key-store.js'
+import { KeyState } from '../past/key-state.js'
+import type { RangeSearch } from '../past/range-search.js'
+import type { Searches } from '../past/searches.js'
+import { KEY_MISSING } from '../wire/past-replies.js'
+import { isReserved } from './legacy.js'
+import { compareKeys, type KeyValue, type Span } from './model.js'
+import { readMeta } from './state.js'
+import { partsOf } from './parts.js'
+import { countKeys, currentView, keyValueOf, scanOverlaid, scanTable, type Override, type SpanScan } from './views.js'
+
+/** A search that began this many keys before a page is not worth reusing, because they would have to be counted. */
+const MAX_KEYS_BEFORE_PAGE = 16_384
+
+/** The keys of a span at an earlier revision. It is valid until the next change or search. */
+export interface PastView {
+  /** Consecutive parts of the span, each of which is quick to visit. They can be iterated once. */
+  readonly parts: Iterable<SpanScan>
+  /** The key at which the parts end, if the search could not hold the whole span in memory. */
+  readonly cutAt: Uint8Array | undefined
+  /** Counts the keys of the whole span. */
+  count(): Job<number>
+}
+
+const state = new KeyState()
+
+/**
+ * Returns the keys as they were right after entry `index`, which the history must reach. Returns undefined if the query
+ * must be repeated.
+ */
+export function pastView(store: KeyStore, searches: Searches, span: Span, index: Index): PastView | undefined {
+  const { start } = span
+  if (span.single) {
+    const found = isReserved(start, 0, start.length) ? null : searches.stateAt(start, index, state)
+    if (found === undefined) return undefined
+    const kv = found === null ? undefined : keyValueAt(store, found, start, index)
+    const parts: SpanScan[] = kv === undefined ? [] : [{ scan: (visit) => void visit(kv) }]
+    return { parts, cutAt: undefined, count: () => countParts(parts) }
+  }
+  let search = searches.rangeAt(index, span, false)
+  if (search !== undefined && keysBefore(store, search, start) > MAX_KEYS_BEFORE_PAGE) {
+    searches.forget(search)
+    search = searches.rangeAt(index, span, false)
+  }
+  if (search === undefined) return undefined
+  const cutAt = search.window === search.bounds ? undefined : search.window.end
+  const parts = pastParts(store, search, { ...span, end: cutAt ?? span.end })
+  return { parts, cutAt, count: () => countFrom(store, search, start) }
+}
+
+/** Returns a previous state of a key as the etcd API shows it. */
+export function pastKeyValue(previous: KeyState, key: Uint8Array): KeyValue | undefined {
+  const { kind, version: index, bytes, metaStart } = previous
+  if (kind === KEY_MISSING) return undefined
+  const kv = { key, value: previous.value, createRevision: index, modRevision: index, version: 1, lease: 0n }
+  if (metaStart >= 0) readMeta(bytes, metaStart, kv)
+  return kv
+}
+
+/** Like `pastKeyValue`, for a state as of entry `index` that may be the current one. */
+function keyValueAt(store: KeyStore, found: KeyState, key: Uint8Array, index: Index): KeyValue | undefined {
+  const handle = store.keys.find(key, 0, key.length)
+  const isCurrent = handle !== 0 && store.keys.versionOf(handle) <= index
+  return isCurrent ? keyValueOf(store, handle, key) : pastKeyValue(found, key)
+}
+
+function* pastParts(store: KeyStore, search: RangeSearch, span: Span): Generator<SpanScan> {
+  for (const part of partsOf(span, store.keys))
+    for (const smaller of partsOf(part, search.keys)) yield { scan: scanOf(store, search, smaller) }
+}
+
+function* countParts(parts: Iterable<SpanScan>): Job<number> {
+  let count = 0
+  for (const part of parts) {
+    part.scan(() => ++count > 0)
+    yield
+  }
+  return count
+}
+
+function scanOf(store: KeyStore, search: RangeSearch, span: Span): SpanScan['scan'] {
+  const { keys } = store
+  const unchanged: SpanScan = {
+    scan: (visit) =>
+      scanTable(
+        keys,
+        span,
+        (handle, key) => keys.versionOf(handle) > search.at || visit(keyValueOf(store, handle, key)),
+      ),
+  }
+  return (visit) => {
+    const overrides: Override[] = []
+    scanTable(search.keys, span, (handle, key) => {
+      return overrides.push({ key, read: () => pastKeyValue(search.read(handle, state), key) }) > 0
+    })
+    scanOverlaid(unchanged, overrides, visit)
+  }
+}
+
+/** Returns the first key of the latest count that does not lie after `start`. */
+function countedStart({ counted, bounds }: RangeSearch, start: Uint8Array): Uint8Array {
+  return counted !== undefined && compareKeys(counted.start, start) <= 0 ? counted.start : bounds.start
+}
+
+/** Returns the number of keys that `countFrom` would visit. */
+function keysBefore({ keys }: KeyStore, search: RangeSearch, start: Uint8Array): number {
+  const from = countedStart(search, start)
+  return compareKeys(from, start) === 0 ? 0 : countKeys(keys, from, start) + countKeys(search.keys, from, start)
+}
+
+/** The number of keys at an earlier revision never changes, so each page subtracts the keys of the one before it. */
+function* countFrom(store: KeyStore, search: RangeSearch, start: Uint8Array): Job<number> {
+  const from = countedStart(search, start)
+  let keys =
+    from === search.counted?.start
+      ? search.counted.keys
+      : currentView(store, { ...search.bounds, single: false }).count() + search.surplus
+  if (compareKeys(from, start) < 0)
+    keys -= yield* countParts(pastParts(store, search, { start: from, end: start, single: false }))
+  search.counted = { start: start.slice(), keys }
+  return keys
+}

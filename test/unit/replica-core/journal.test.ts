@@ -1,0 +1,122 @@
+// The journal in a running replica: watches of old history, a disk that fills up, and transfers.
+import { FREE_DISK_WATERMARK_BYTES, readChanges } from '@coppice/protocol'
+import type { JournalUser } from '@coppice/replica'
+import { expect, test } from 'vitest'
+import { CounterMachine } from './harness/counter-machine.js'
+import { addAll, change, startCluster, type Setup } from './harness/setup.js'
+
+const CHANGES = 3_000
+const SHARE_BYTES = 4_000
+
+class HistoryMachine extends CounterMachine {
+  readonly journalUser: JournalUser = {
+    attach: (journal) => journal.keepHistory(1_000_000, 0),
+    importHistory: () => undefined,
+  }
+}
+
+/** A cluster whose journals hold CHANGES changes. The last is the only one of key 255. */
+function filled(options: Parameters<typeof startCluster>[0] = {}): Setup {
+  const s = startCluster({ changeLogBytes: SHARE_BYTES, makeMachine: () => new HistoryMachine(), ...options })
+  for (let first = 0; first < CHANGES; first += 100)
+    addAll(
+      s,
+      Array.from({ length: 100 }, (_, i) => (first + i === CHANGES - 1 ? 255 : i)),
+    )
+  s.c.run(300)
+  return s
+}
+
+/** Watches from index 1 until the watch has caught up or ended. Returns its messages as text, and its changes. */
+function watch(s: Setup, at: string, topic = new Uint8Array(0)): { messages: string[]; indexes: number[] } {
+  const messages: string[] = []
+  const indexes: number[] = []
+  const before = s.c.onClient
+  s.c.onClient = (server, connection, m) => {
+    if (m.kind === 'watchEnd') messages.push(m.reason)
+    if (m.kind !== 'changes') return before(server, connection, m)
+    const changes = readChanges(m.changes.buffer, m.changes.start, m.changes.end)
+    indexes.push(...changes.map(({ index }) => index))
+    messages.push(changes.length > 0 ? 'changes' : m.next === 0 ? 'accepted' : 'synced')
+  }
+  s.c.client(at, 77, { kind: 'watch', watchId: 1, stream: 0, exact: false, topic, from: 1, credit: 1_000_000 })
+  s.c.run(2_000, () => ['synced', 'compacted'].includes(messages.at(-1)!))
+  s.c.onClient = before
+  return { messages, indexes }
+}
+
+const inMemory = (s: Setup, id: string): number =>
+  s.c.view(id).journal.blocks.reduce((sum, { bytes }) => sum + (bytes?.length ?? 0), 0)
+const onDisk = (s: Setup, id: string): number =>
+  [...s.c.server(id).disk.journal.extentsById.values()].flat().reduce((sum, { bytes }) => sum + bytes.length, 0)
+
+test('a watch reads the whole history from the disk, and memory stays below the share for watchers', () => {
+  const s = filled()
+  const { indexes } = watch(s, 'b')
+  const first = s.c.view('b').nextIndex - CHANGES
+  expect(indexes).toEqual(Array.from({ length: CHANGES }, (_, i) => first + i))
+  expect(onDisk(s, 'b')).toBeGreaterThan(15 * SHARE_BYTES)
+  expect(inMemory(s, 'b')).toBeLessThan(SHARE_BYTES)
+})
+
+test('a watch whose first change is far away is told at once that it was accepted', () => {
+  expect(watch(filled(), 'b', Uint8Array.of(255)).messages).toEqual(['accepted', 'changes', 'synced'])
+})
+
+test('a disk that fills up loses its oldest history first, down to the share for watchers', () => {
+  const s = filled()
+  const withFree = (freeDiskBytes: number): number => {
+    s.c.input('b', { kind: 'health', wallMs: s.c.now, sleptMs: 0, freeDiskBytes })
+    s.c.run(10)
+    return onDisk(s, 'b')
+  }
+  const whole = onDisk(s, 'b')
+  expect(withFree(3 * FREE_DISK_WATERMARK_BYTES)).toBe(whole)
+  const snapshotBytes = s.c.server('b').core!.figures.logBytes
+  const half = withFree(2 * FREE_DISK_WATERMARK_BYTES + snapshotBytes + whole / 2)
+  expect(half).toBeGreaterThan(whole / 2)
+  expect(half).toBeLessThanOrEqual(whole / 2 + SHARE_BYTES)
+  expect(withFree(1.9 * FREE_DISK_WATERMARK_BYTES)).toBeLessThanOrEqual(SHARE_BYTES)
+  expect(s.c.events.map(({ name }) => name)).not.toContain('diskLow')
+  expect(watch(s, 'b').messages).toEqual(['compacted'])
+  expect(watch(s, 'c').indexes).toHaveLength(CHANGES)
+})
+
+const WITH_SPARE = { ids: ['a', 'b', 'c'], members: ['a', 'b'], snapshotEveryBytes: 5_000 }
+
+test('a new member has the same journal as the others, and no history in its snapshot', () => {
+  const s = filled(WITH_SPARE)
+  change(s, ['c', 'b'], 20_000)
+  expect(s.c.view('c').base).toBeGreaterThan(1)
+  expect(s.c.view('c').changesHash()).toBe(s.c.view('b').changesHash())
+  expect(s.c.server('c').disk.snapshot!.header.totalBytes).toBeLessThan(SHARE_BYTES)
+  expect(watch(s, 'c').indexes).toHaveLength(CHANGES)
+})
+
+test('a new member with little disk space keeps only the newest part of the journal', () => {
+  const s = filled(WITH_SPARE)
+  const freeDiskBytes = 2 * FREE_DISK_WATERMARK_BYTES + 3 * SHARE_BYTES
+  s.c.input('c', { kind: 'health', wallMs: s.c.now, sleptMs: 0, freeDiskBytes })
+  const { journal } = s.c.server('c').disk
+  const execute = journal.execute.bind(journal)
+  let largest = 0
+  journal.execute = (request) => {
+    if (request.op === 'append') largest = Math.max(largest, request.bytes.length)
+    return execute(request)
+  }
+  change(s, ['c', 'b'], 20_000)
+  // The whole journal would arrive in one chunk.
+  expect(largest).toBeLessThanOrEqual(4 * SHARE_BYTES)
+  expect(s.c.view('c').stateHash()).toBe(s.c.view('b').stateHash())
+  expect(onDisk(s, 'c')).toBeGreaterThan(2 * SHARE_BYTES)
+  expect(s.c.events.map(({ name }) => name)).not.toContain('historyLost')
+})
+
+test('a source that has lost a part of its journal transfers the rest', () => {
+  const s = filled(WITH_SPARE)
+  for (const id of ['a', 'b']) [...s.c.server(id).disk.journal.extentsById.values()][0]!.splice(5, 1)
+  change(s, ['c', 'b'], 20_000)
+  expect(s.c.events.map(({ name }) => name)).toContain('historyLost')
+  expect(s.c.view('c').stateHash()).toBe(s.c.view('b').stateHash())
+  expect(watch(s, 'c').messages).toEqual(['compacted'])
+})
