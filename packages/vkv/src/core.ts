@@ -1,7 +1,7 @@
 // The portable part of vKV: the state machine, its operations as bytes, and the clients over any
 // clerk. Runs in the simulator unchanged.
 export { KvMachine } from './core/kv-machine.js'
-export type { Mergeable } from './core/merges/registry.js'
+export type { Mergeable } from './core/native/merges/registry.js'
 export type { Guard } from './core/wire/operation-parts.js'
 export { encodeCondPut, encodeDelete, encodePut, type Lifetime, type WriteConditions } from './core/wire/operations.js'
 export { encodeOnce, type Once } from './core/wire/idempotency.js'

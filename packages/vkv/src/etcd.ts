@@ -1,7 +1,15 @@
 // The etcd operations of the state machine, for the gateway, the importer and the simulator. This entry
 // is internal to the repository and may change at any time.
-export { comparatorOf, compareKeys, mayWrite, plainRange, someStep, spanContains, spanOf } from './core/etcd/model.js'
-export { CompareResult, CompareTarget, SORT_DESCEND, SortTarget } from './core/etcd/model.js'
+export {
+  comparatorOf,
+  compareKeys,
+  mayWrite,
+  plainRange,
+  someStep,
+  spanContains,
+  spanOf,
+} from './core/wire/etcd/model.js'
+export { CompareResult, CompareTarget, SORT_DESCEND, SortTarget } from './core/wire/etcd/model.js'
 export type {
   Compare,
   DeleteRangeRequest,
@@ -13,7 +21,7 @@ export type {
   RequestOp,
   Revision,
   TxnRequest,
-} from './core/etcd/model.js'
+} from './core/wire/etcd/model.js'
 export {
   encodeEtcdRequest,
   OP_ETCD_BEGIN_IMPORT,
@@ -31,7 +39,7 @@ export {
   QUERY_ETCD_TXN,
   writeEtcdRequest,
   type EtcdRequest,
-} from './core/etcd/requests.js'
+} from './core/wire/etcd/requests.js'
 export {
   decodeEtcdReply,
   EtcdStatus,
@@ -49,4 +57,4 @@ export {
   type KeyEvent,
   type StepResult,
   type TxnResult,
-} from './core/etcd/replies.js'
+} from './core/wire/etcd/replies.js'

@@ -1,9 +1,9 @@
 // Internals of the store for this repository's own programs: the simulator, its scenarios and the tests. They may
 // change at any time.
-export { decodeSession } from './core/lifetimes/session-table.js'
+export { decodeSession } from './core/store/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
-export { decodeLock } from './core/locks/lock-record.js'
-export { GRANT_MS } from './core/locks/lock-table.js'
+export { decodeLock } from './core/store/locks/lock-record.js'
+export { GRANT_MS } from './core/store/locks/lock-table.js'
 export { OP_COND_PUT, OP_PUT, ParsedOperation } from './core/wire/operations.js'
 export {
   OP_END_SESSION,

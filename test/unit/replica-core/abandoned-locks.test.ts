@@ -5,7 +5,10 @@ import { KvMachine } from '@coppice/vkv/core'
 import { decodeAcquireReply, encodeAcquire } from '@coppice/vkv/internal'
 import { expect, test } from 'vitest'
 import { Versions } from '../../../packages/replica/src/core/state/versions.js'
-import { KEPT_ABANDONED_LOCKS, MAX_ABANDONED_LOCKS } from '../../../packages/vkv/src/core/locks/abandoned-locks.js'
+import {
+  KEPT_ABANDONED_LOCKS,
+  MAX_ABANDONED_LOCKS,
+} from '../../../packages/vkv/src/core/store/locks/abandoned-locks.js'
 import { bytes } from '../vkv/machine-help.js'
 import { StoreClient } from './harness/store-client.js'
 

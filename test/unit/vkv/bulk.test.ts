@@ -2,7 +2,7 @@
 import { expect, test, vi } from 'vitest'
 import { Writer } from '@coppice/protocol'
 import { encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
-import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/prefetch.js'
+import { MIN_PREFETCH_KEYS } from '../../../packages/vkv/src/core/native/prefetch.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
 import { hashKey } from '../../../packages/vkv/src/core/table/hash-index.js'
 import { Leaf } from '../../../packages/vkv/src/core/table/key-leaf.js'

@@ -3,7 +3,7 @@
 import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
-import { encodeGetChanges } from '../../../packages/vkv/src/core/merges/read-changes.js'
+import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import {

@@ -21,7 +21,7 @@ import {
 } from '@coppice/vkv/internal'
 import { ExpiryIndex, EXPIRY_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
-import { LockTable } from '../../../packages/vkv/src/core/locks/lock-table.js'
+import { LockTable } from '../../../packages/vkv/src/core/store/locks/lock-table.js'
 import { Table } from '../../../packages/vkv/src/core/table/table.js'
 import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.js'
 import { bytes, text } from './machine-help.js'

@@ -7,12 +7,12 @@ export const CACHE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/core/cache-leases.js',
+        file: 'vkv/dist/core/store/cache-leases.js',
         find: 'if (waitMs < 0) {',
         replace: 'if (true) {',
       },
       {
-        file: 'vkv/dist/core/cache-leases.js',
+        file: 'vkv/dist/core/store/cache-leases.js',
         find: 'changes.change(STREAM_CACHES, LEASE_REVOKED, topic, 0, ID_BYTES, b, keyStart, keyEnd);',
         replace: ';',
       },

@@ -10,8 +10,8 @@ export const COUNT_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'done = applyIncrement(op, index, b, store, out, changes);',
-        replace: 'done = applyIncrement(op, index, b, store, out, changes) && false;',
+        find: 'if (isDone)',
+        replace: "if (isDone && OPERATIONS[op.kind].name !== 'increment')",
       },
     ],
     scenario: SCENARIO,
@@ -22,7 +22,7 @@ export const COUNT_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/apply-increment.js',
+        file: 'vkv/dist/core/native/apply-increment.js',
         find: 'handle === 0 ? op.ttlMs : KEPT_TTL',
         replace: 'op.ttlMs',
       },
@@ -35,7 +35,7 @@ export const COUNT_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/lifetimes/lifetimes.js',
+        file: 'vkv/dist/core/store/lifetimes/lifetimes.js',
         find: `if (ttlMs === KEPT_TTL && session === 0)
             return;`,
         replace: 'if (ttlMs === KEPT_TTL) ttlMs = 0;',

@@ -9,8 +9,8 @@ function mutant(name: string, file: string, find: string, replace: string): Muta
 export const ETCD_MUTANTS: readonly MutantDefinition[] = [
   mutant('a step does not see the writes before it', 'etcd/txn', 'draft?.mayHaveChanged(span) === true', 'false'),
   mutant('the count of a past range is the current one', 'etcd/past-view', ' + search.surplus', ''),
-  mutant('a deleted key keeps its version', 'etcd/state', 'this.#revisions.remove(row, index);', ';'),
+  mutant('a deleted key keeps its version', 'store/etcd-state', 'this.#revisions.remove(row, index);', ';'),
   mutant('an event lacks the fields after its put', 'etcd/events', 'readMeta(b, undoAt + UNDO.head, kv);', ';'),
-  mutant('snapshots leave out the etcd tables', 'key-store', '...this.etcd.tables', '...[]'),
+  mutant('snapshots leave out the etcd tables', 'store/key-store', '...this.etcd.tables', '...[]'),
   mutant('a keep-alive does not renew a lease', 'etcd/apply', 'renew(index, store.elapsedMs,', 'renew(index, 0,'),
 ]

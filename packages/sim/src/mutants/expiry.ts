@@ -33,7 +33,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 watch',
     edits: [
       {
-        file: 'vkv/dist/core/key-store.js',
+        file: 'vkv/dist/core/store/key-store.js',
         find: 'this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes);',
         replace: ';',
       },
@@ -85,7 +85,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/key-store.js',
+        file: 'vkv/dist/core/store/key-store.js',
         find: 'if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {',
         replace: 'if (ttlMs !== 0 || session !== 0) {',
       },
@@ -111,7 +111,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 sessions',
     edits: [
       {
-        file: 'vkv/dist/core/lifetimes/session-table.js',
+        file: 'vkv/dist/core/store/lifetimes/session-table.js',
         find: 'const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)));',
         replace: 'const expiry = before;',
       },
@@ -124,7 +124,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 sessions',
     edits: [
       {
-        file: 'vkv/dist/core/expiry.js',
+        file: 'vkv/dist/core/store/expiry.js',
         find: 'state.expire(index, name, 1, name.length, changes);',
         replace: 'state.lifetimes.remove(index, name, 1, name.length);',
       },
@@ -154,7 +154,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
       {
         file: 'vkv/dist/core/kv-machine.js',
         find: 'return once.writeReply(out);',
-        replace: 'return applyWrite(op, index, b, store, out, changes);',
+        replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, this.#merges);',
       },
     ],
     scenario: 'repeated-under-its-idempotency-key',
@@ -165,9 +165,9 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/wire/operations.js',
-        find: 'if (kind === OP_ACQUIRE || kind === OP_RENEW)\n        return true',
-        replace: 'if (kind === OP_RENEW) return true',
+        file: 'vkv/dist/core/operation-table.js',
+        find: "name: 'acquire',\n        readsTime: always,",
+        replace: "name: 'acquire',",
       },
     ],
     scenario: 'lock-is-taken-in-a-record-begun-earlier',
@@ -178,9 +178,9 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/wire/operations.js',
-        find: 'if (kind === OP_ACQUIRE || kind === OP_RENEW)\n        return true',
-        replace: 'if (kind === OP_ACQUIRE) return true',
+        file: 'vkv/dist/core/operation-table.js',
+        find: "name: 'renew',\n        readsTime: always,",
+        replace: "name: 'renew',",
       },
     ],
     scenario: 'lock-is-renewed-in-a-record-begun-earlier',
@@ -191,9 +191,9 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 6',
     edits: [
       {
-        file: 'vkv/dist/core/wire/cache-operations.js',
-        find: 'OP_CACHE_KEEP || kind === OP_CACHE_LEASE',
-        replace: 'OP_CACHE_KEEP',
+        file: 'vkv/dist/core/operation-table.js',
+        find: 'OP_CACHE_LEASE]: { ...ofCache, readsTime: always }',
+        replace: 'OP_CACHE_LEASE]: ofCache',
       },
     ],
     scenario: 'key-that-ends-is-cached-in-a-record-begun-earlier',

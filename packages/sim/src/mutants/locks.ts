@@ -1,7 +1,7 @@
 // Mutants of locks (PROTOCOL 9).
 import type { MutantDefinition } from './mutant.js'
 
-const TABLE = 'vkv/dist/core/locks/lock-table.js'
+const TABLE = 'vkv/dist/core/store/locks/lock-table.js'
 /** A patch that makes the client's deadline for a lock or a session ignore any later suspension of the host. */
 const SLEEPLESS = {
   find: 'new Hold(clerk,',
@@ -59,7 +59,11 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     name: 'holding without an end',
     rule: 'PROTOCOL 9',
     edits: [
-      { file: 'vkv/dist/core/expiry.js', find: 'state.locks.endDue(due.name.slice(0, due.nameEnd));', replace: '' },
+      {
+        file: 'vkv/dist/core/store/expiry.js',
+        find: 'state.locks.endDue(due.name.slice(0, due.nameEnd));',
+        replace: '',
+      },
     ],
     scenario: 'holder-dies',
     seeds: 1,

@@ -10,8 +10,8 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'done = this.#merges.apply(op.merge, index, b, out, changes);',
-        replace: 'done = this.#merges.apply(op.merge, index, b, out, changes) && false;',
+        find: 'if (isDone)',
+        replace: 'if (isDone && op.kind !== OP_MERGE)',
       },
     ],
     scenario: SCENARIO,
@@ -22,7 +22,7 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/merges/judge-edit.js',
+        file: 'vkv/dist/core/native/merges/judge-edit.js',
         find: 'edit.lcaVersion === version',
         replace: 'edit.lcaVersion > 0',
       },
@@ -37,7 +37,7 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/merges/merge-table.js',
+        file: 'vkv/dist/core/store/merge-table.js',
         find: 'past.length - first < maxVersions',
         replace: 'past.length - first < 1 + ((this.seen = (this.seen ?? 0) + 1) % 16)',
       },
@@ -50,7 +50,7 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 merges',
     edits: [
       {
-        file: 'vkv/dist/core/key-store.js',
+        file: 'vkv/dist/core/store/key-store.js',
         find: 'this.merges.types, this.merges.past]',
         replace: 'this.merges.types]',
       },

@@ -55,7 +55,7 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'no barrier at a blocked write',
     rule: 'O3',
-    edits: [{ file: 'vkv/dist/core/repeats.js', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],
+    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],
     scenario: 'write-follows-a-blocked-one',
     seeds: 1,
   },
@@ -69,7 +69,7 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'unapplied lease request overlooked',
     rule: 'O3',
-    edits: [{ file: 'vkv/dist/core/repeats.js', find: 'if (kind === OP_CACHE_LEASE)', replace: 'if (false)' }],
+    edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'if (kind === OP_CACHE_LEASE)', replace: 'if (false)' }],
     scenario: 'write-follows-a-lease-request',
     seeds: 1,
   },

@@ -8,7 +8,11 @@ export const PAST_MUTANTS: readonly MutantDefinition[] = [
     name: 'the newest record of a key tells the past, not the oldest',
     rule: 'PROTOCOL 9 history',
     edits: [
-      { file: 'vkv/dist/core/past/range-search.js', find: ' || readU53(b, undoAt + UNDO.version) > at', replace: '' },
+      {
+        file: 'vkv/dist/core/store/history/range-search.js',
+        find: ' || readU53(b, undoAt + UNDO.version) > at',
+        replace: '',
+      },
     ],
     scenario: SCENARIO,
     seeds: 1,
@@ -17,7 +21,11 @@ export const PAST_MUTANTS: readonly MutantDefinition[] = [
     name: 'what was dropped is taken for never changed',
     rule: 'PROTOCOL 9 history',
     edits: [
-      { file: 'vkv/dist/core/past/key-history.js', find: 'return this.journal.undoFloor - 1', replace: 'return 0' },
+      {
+        file: 'vkv/dist/core/store/history/key-history.js',
+        find: 'return this.journal.undoFloor - 1',
+        replace: 'return 0',
+      },
     ],
     scenario: SCENARIO,
     seeds: 1,
@@ -27,7 +35,7 @@ export const PAST_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 history',
     edits: [
       {
-        file: 'vkv/dist/core/past/key-history.js',
+        file: 'vkv/dist/core/store/history/key-history.js',
         find: 'if (this.keptBytes === 0 ||',
         replace: 'if (kind !== CHANGE_PUT); else if (this.keptBytes === 0 ||',
       },

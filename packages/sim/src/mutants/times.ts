@@ -142,7 +142,7 @@ export const TIME_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'vkv/dist/core/lifetimes/returns-expired.js',
+        file: 'vkv/dist/core/store/lifetimes/returns-expired.js',
         find: 'return expiries.someDue(',
         replace: 'return false && expiries.someDue(',
       },

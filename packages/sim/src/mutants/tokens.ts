@@ -112,7 +112,7 @@ export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 10, whose sessions and caches are',
     edits: [
       {
-        file: 'vkv/dist/core/lifetimes/owners.js',
+        file: 'vkv/dist/core/store/lifetimes/owners.js',
         find: 'if (this.asker === undefined)\n            return id;',
         replace: 'return id;',
       },

@@ -1,7 +1,7 @@
 // Mutants of the atomicity of transactions (PROTOCOL 6, 9).
 import type { MutantDefinition } from './mutant.js'
 
-const FILE = 'vkv/dist/core/apply-txn.js'
+const FILE = 'vkv/dist/core/native/apply-txn.js'
 const WRITE = 'return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes);'
 const SCENARIO = 'moves-between-keys'
 
@@ -78,7 +78,7 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'ttl of a transaction counts from an older time',
     rule: 'PROTOCOL 6',
-    edits: [{ file: 'vkv/dist/core/wire/operations.js', find: 'kind === OP_TXN_TIMED || ', replace: '' }],
+    edits: [{ file: 'vkv/dist/core/operation-table.js', find: '...txn, readsTime: always', replace: '...txn' }],
     scenario: 'ttl-of-a-transaction-in-a-record-begun-earlier',
     seeds: 2,
   },
@@ -88,8 +88,8 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'done = writes !== undefined;',
-        replace: 'done = false;',
+        find: 'if (isDone)',
+        replace: 'if (isDone && op.kind !== OP_TXN && op.kind !== OP_TXN_TIMED)',
       },
     ],
     scenario: 'transaction-repeated-under-its-idempotency-key',

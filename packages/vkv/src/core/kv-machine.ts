@@ -20,16 +20,29 @@ import type {
   StateMachine,
   Job,
 } from '@coppice/replica'
-import { cacheDenial } from './access/cache-denial.js'
 import { etcdDenial } from './access/etcd-denial.js'
-import { operationDenial } from './access/operation-denial.js'
 import { queryDenial, watchDenial } from './access/query-denial.js'
-import { applyDeleteRange } from './apply-delete-range.js'
-import { applyIncrement } from './apply-increment.js'
-import { applyTxn, isTxnOverMerged } from './apply-txn.js'
-import { applyWrite, isPutOverMerged } from './apply-write.js'
-import type { CacheLeases } from './cache-leases.js'
-import { cacheOperationProblem, cacheReadsTime, isCacheOperation } from './wire/cache-operations.js'
+import { readEtcd } from './etcd/read.js'
+import { isTxnOverMerged } from './native/apply-txn.js'
+import { isPutOverMerged } from './native/apply-write.js'
+import { Merges } from './native/merges/apply-merge.js'
+import { readChanges } from './native/merges/read-changes.js'
+import { writeMergeable } from './native/merges/read-mergeable.js'
+import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
+import { readPast } from './native/past/past.js'
+import { prefetchKeys } from './native/prefetch.js'
+import { readCount, readRange, type TtlMsOf } from './native/range.js'
+import { readMany } from './native/read-many.js'
+import { Repeats } from './native/repeats.js'
+import { NAMES, OPERATIONS } from './operation-table.js'
+import type { CacheLeases } from './store/cache-leases.js'
+import { endDue } from './store/expiry.js'
+import { captureHistory, HistoryImport } from './store/history/portable-history.js'
+import { KeyStore } from './store/key-store.js'
+import type { Lifetimes } from './store/lifetimes/lifetimes.js'
+import { returnsExpired } from './store/lifetimes/returns-expired.js'
+import type { SessionTable } from './store/lifetimes/session-table.js'
+import type { MergeTable } from './store/merge-table.js'
 import {
   ETCD_FORMAT,
   FIRST_FORMAT,
@@ -38,32 +51,14 @@ import {
   TableLoader,
   type MachineMarks,
 } from './table/capture.js'
-import { endDue, endSession } from './expiry.js'
-import { applyEtcd, etcdAllowedWhenFull } from './etcd/apply.js'
-import { putDirectly } from './etcd/direct-put.js'
-import { readEtcd } from './etcd/read.js'
-import { isEtcdOperation, isEtcdQuery, OP_ETCD_TXN, parseEtcdRequest } from './etcd/requests.js'
-import { KeyStore } from './key-store.js'
-import { allowedWhenFull } from './allowed-when-full.js'
-import { Merges } from './merges/apply-merge.js'
-import type { MergeTable } from './merges/merge-table.js'
-import { readChanges } from './merges/read-changes.js'
-import { writeMergeable } from './merges/read-mergeable.js'
-import { MergeRegistry, type Mergeable } from './merges/registry.js'
-import type { Lifetimes } from './lifetimes/lifetimes.js'
-import { captureHistory, HistoryImport } from './past/portable-history.js'
-import { readPast } from './past/past.js'
-import { OP_DELETE_RANGE } from './wire/delete-range.js'
-import {
-  OP_ACQUIRE,
-  OP_COND_PUT,
-  OP_DELETE,
-  OP_PUT,
-  OP_RELEASE,
-  OP_RENEW,
-  ParsedOperation,
-  readsTime,
-} from './wire/operations.js'
+import { TableHash } from './table/table-hash.js'
+import type { Table } from './table/table.js'
+import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
+import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
+import { OP_ONCE } from './wire/idempotency.js'
+import { OP_MERGE } from './wire/merge-operations.js'
+import { OP_COND_PUT, OP_PUT, ParsedOperation } from './wire/operations.js'
+import { isPastQuery, pastProblem } from './wire/past-queries.js'
 import {
   QUERY_COUNT,
   QUERY_ENTRIES,
@@ -77,23 +72,7 @@ import {
   TABLE_KEYS,
   TABLE_LOCKS,
 } from './wire/queries.js'
-import { readCount, readRange, type TtlMsOf } from './range.js'
-import { RENEWALS } from './renewals.js'
-import { returnsExpired } from './lifetimes/returns-expired.js'
-import { prefetchKeys } from './prefetch.js'
-import { readMany } from './read-many.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
-import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
-import { Repeats } from './repeats.js'
-import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './wire/session-operations.js'
-import type { SessionTable } from './lifetimes/session-table.js'
-import type { Table } from './table/table.js'
-import { TableHash } from './table/table-hash.js'
-import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
-import { OP_INCREMENT } from './wire/increment.js'
-import { OP_MERGE } from './wire/merge-operations.js'
-import { NAMES } from './wire/names.js'
-import { isPastQuery, pastProblem } from './wire/past-queries.js'
 import { SINCE_ETCD, SINCE_FIRST, SINCE_FORGOTTEN_LOCKS, SINCE_MERGE_PATCHES } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
@@ -217,7 +196,6 @@ export class KvMachine implements StateMachine {
   }
 
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
-    if (start < end && isCacheOperation(buffer[start]!)) return cacheOperationProblem(buffer, start, end)
     const problem = this.#op.parse(buffer, start, end)
     if (problem !== undefined) return problem
     if (this.#op.kind === OP_MERGE) return this.#registry.problemOf(this.#op.merge, buffer)
@@ -253,17 +231,15 @@ export class KvMachine implements StateMachine {
   }
 
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
-    if (isCacheOperation(buffer[start]!)) return true
     const op = this.#op
-    if (op.parse(buffer, start, end) !== undefined) return false
-    return isEtcdOperation(op.kind) ? etcdAllowedWhenFull(op.etcd) : allowedWhenFull(op, buffer)
+    return op.parse(buffer, start, end) === undefined && OPERATIONS[op.kind]!.allowedWhenFull?.(op, buffer) === true
   }
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */
   legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
     const store = this.#store
     const op = this.#op
-    if (store.merges.types.count === 0 || isCacheOperation(buffer[start]!)) return undefined
+    if (store.merges.types.count === 0) return undefined
     if (op.parse(buffer, start, end) !== undefined) return undefined
     // An operation whose idempotency key is already known gets its usual reply.
     if (op.onceEnd > op.onceStart && store.once.find(op, buffer) !== 'new') return undefined
@@ -277,12 +253,12 @@ export class KvMachine implements StateMachine {
   }
 
   readsTime(buffer: Uint8Array, start: number): boolean {
-    return readsTime(buffer, start) || cacheReadsTime(buffer[start]!)
+    return buffer[start] === OP_ONCE || OPERATIONS[buffer[start]!]?.readsTime?.(buffer, start) === true
   }
 
   /** @internal */
   isRenewal(buffer: Uint8Array, start: number, end: number): boolean {
-    return start < end && RENEWALS.has(buffer[start]!)
+    return start < end && OPERATIONS[buffer[start]!]?.isRenewal === true
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
@@ -302,14 +278,14 @@ export class KvMachine implements StateMachine {
     end: number,
     allowed: Allowed,
   ): NotAllowed | undefined {
-    if (what === 'query' ? isEtcdQuery(buffer[start]!) : isEtcdOperation(buffer[start]!)) {
-      const request = parseEtcdRequest(buffer, start, end)
-      return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
+    if (what === 'operation') {
+      const op = this.#op
+      const message = op.parse(buffer, start, end)
+      return message === undefined ? OPERATIONS[op.kind]!.denial(op, buffer, allowed) : { why: 'scope', message }
     }
-    if (what === 'query') return queryDenial(buffer, start, end, allowed)
-    if (isCacheOperation(buffer[start]!)) return cacheDenial(buffer, start, allowed)
-    const problem = this.#op.parse(buffer, start, end)
-    return problem === undefined ? operationDenial(this.#op, buffer, allowed) : { why: 'scope', message: problem }
+    if (!isEtcdQuery(buffer[start]!)) return queryDenial(buffer, start, end, allowed)
+    const request = parseEtcdRequest(buffer, start, end)
+    return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
   }
 
   denialOfWatch(stream: number, exact: boolean, topic: Uint8Array, allowed: Allowed): NotAllowed | undefined {
@@ -330,7 +306,6 @@ export class KvMachine implements StateMachine {
     if (rest !== undefined) finish(rest)
   }
 
-  /** A job that is returned must not use `#op`, into which other operations are parsed while the job is paused. */
   #apply(
     index: Index,
     elapsedMs: Millis,
@@ -342,66 +317,15 @@ export class KvMachine implements StateMachine {
   ): Job | void {
     this.#lastIndex = index
     const store = this.#store
-    const { owners } = store.sessions
-    const now = store.passTo(elapsedMs)
-    if (start < end && isCacheOperation(buffer[start]!)) {
-      if (cacheOperationProblem(buffer, start, end) === undefined)
-        store.caches.apply(index, now, buffer, start, end, out)
-      return
-    }
+    store.passTo(elapsedMs)
     const op = this.#op
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
-    switch (op.kind) {
-      case OP_PUT:
-      case OP_DELETE:
-      case OP_COND_PUT:
-        return applyWrite(op, index, buffer, store, out, changes)
-      case OP_TXN:
-      case OP_TXN_TIMED:
-        return applyTxn(op.txn, index, buffer, store, out, changes)
-      case OP_MERGE:
-        this.#firstMergeWasLegacy ||= this.#registry.isLegacy && this.#store.merges.types.count === 0
-        this.#merges.apply(op.merge, index, buffer, out, changes)
-        return
-      case OP_INCREMENT:
-        applyIncrement(op, index, buffer, store, out, changes)
-        return
-      case OP_DELETE_RANGE:
-        return applyDeleteRange(op.deleteRange, index, buffer, store, out, changes)
-      case OP_REVOKE_LEASES:
-        eachRevokedKey(buffer, start, (keyStart, keyEnd) => {
-          const { caches } = store
-          if (caches.revoke(index, now, buffer, keyStart, keyEnd, changes) >= 0)
-            caches.mark(index, now, buffer, keyStart, keyEnd)
-        })
-        return out.u8(WRITE_OK)
-      case OP_ACQUIRE:
-        op.session = owners.own(op.session)
-        return store.locks.at(index, now, changes).acquire(op, buffer, out)
-      case OP_RENEW:
-        return store.locks.at(index, now, changes).renew(op, buffer, out)
-      case OP_RELEASE:
-        op.session = owners.own(op.session)
-        return store.locks.at(index, now, changes).release(op, buffer, out)
-      case OP_OPEN_SESSION:
-        return store.sessions.open(index, now, op, buffer, out)
-      case OP_KEEP_ALIVE:
-        return store.sessions.keepAlive(index, now, op, buffer, out)
-      case OP_END_SESSION:
-        return this.#endSession(index, owners.endable(op.session), op.why, out, changes)
-      default:
-        if (!isEtcdOperation(op.kind)) return
-        if (op.etcd.kind === OP_ETCD_TXN && putDirectly(op.etcd.txn, buffer, index, store, out, changes)) return
-        return applyEtcd(op.etcd, index, store, out, changes)
-    }
-  }
-
-  *#endSession(index: Index, session: Index, why: number, out: Writer, changes: ChangeSink): Job {
-    const keys = yield* endSession(this.#store, index, session, why, changes)
-    out.u8(keys < 0 ? 0 : 1)
+    if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
+    const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
+    if (typeof result === 'object') return result
   }
 
   /** @internal */
@@ -447,19 +371,10 @@ export class KvMachine implements StateMachine {
         // Reject the operation if its reply cannot be stored, because a retry would then run it a second time.
         if (once.full) return refuseFull(out, FULL_IDEMPOTENCY_KEYS)
         const start = out.length
-        let done: boolean
-        let writes: Job | undefined
-        if (op.kind === OP_TXN || op.kind === OP_TXN_TIMED) {
-          writes = applyTxn(op.txn, index, b, store, out, changes)
-          done = writes !== undefined
-        } else if (op.kind === OP_MERGE) done = this.#merges.apply(op.merge, index, b, out, changes)
-        else if (op.kind === OP_INCREMENT) done = applyIncrement(op, index, b, store, out, changes)
-        else {
-          applyWrite(op, index, b, store, out, changes)
-          done = out.buffer[start] === WRITE_OK
-        }
-        if (done) once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
-        return writes
+        const result = OPERATIONS[op.kind]!.apply(op, index, b, store, out, changes, this.#merges)
+        const isDone = result === undefined ? out.buffer[start] === WRITE_OK : result !== false
+        if (isDone) once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
+        if (typeof result === 'object') return result
       }
     }
   }

@@ -2,8 +2,8 @@
 import type { ReadAs } from '@coppice/replica/server'
 import { sendJson, sendText, type Route } from '@coppice/lookout'
 import { EMPTY_BYTES } from '@coppice/protocol'
-import { decodeSession } from '../core/lifetimes/session-table.js'
-import { decodeLock } from '../core/locks/lock-record.js'
+import { decodeSession } from '../core/store/lifetimes/session-table.js'
+import { decodeLock } from '../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS, TABLE_SESSIONS, type RangeQuery } from '../core/wire/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
 

@@ -3,7 +3,7 @@
 // created or lost.
 import { CoppiceError, utf8Of, type Index, type Duration } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { BANK_LOCK_PREFIX } from '../../core/locks/lock-record.js'
+import { BANK_LOCK_PREFIX } from '../../core/store/locks/lock-record.js'
 import { compareBytes } from '../../core/table/compare-bytes.js'
 import { encodeGetMany } from '../../core/wire/queries.js'
 import { decodeManyReply } from '../../core/wire/replies.js'

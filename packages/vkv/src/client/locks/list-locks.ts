@@ -1,7 +1,7 @@
 // Lists locks with their holders and waiters.
 import { copyOf, EMPTY_BYTES, utf8Of, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { decodeLock } from '../../core/locks/lock-record.js'
+import { decodeLock } from '../../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
 import { decodeRangeReply } from '../../core/wire/replies.js'
 import { Budget, type Options } from '../calls/budget.js'

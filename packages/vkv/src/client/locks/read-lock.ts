@@ -1,7 +1,7 @@
 // Reads the store's record of one lock, for clients that do not hold it.
 import { EMPTY_BYTES, type Index } from '@coppice/protocol'
 import type { CallOptions, ClerkLike } from '@coppice/clerk/core'
-import { decodeLock, FREE, type LockRecord } from '../../core/locks/lock-record.js'
+import { decodeLock, FREE, type LockRecord } from '../../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
 import { decodeRangeReply } from '../../core/wire/replies.js'
 

@@ -2,8 +2,8 @@
 // in both branches, because the branch that runs is known only when the transaction is applied.
 import { Writer } from '@coppice/protocol'
 import type { Allowed, NotAllowed } from '@coppice/replica'
-import { spanOf, type KeyRange, type RequestOp, type TxnRequest } from '../etcd/model.js'
-import * as etcd from '../etcd/requests.js'
+import { spanOf, type KeyRange, type RequestOp, type TxnRequest } from '../wire/etcd/model.js'
+import * as etcd from '../wire/etcd/requests.js'
 import { writeKey } from '../wire/operation-parts.js'
 import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
 

@@ -1,74 +1,47 @@
 // Authorizes every part of an operation (PROTOCOL 10): its keys, the locks of its guards, and each step in both
-// branches of a transaction.
+// branches of a transaction. Each function returns why the token may not run the operation, or undefined if it may.
 //
 // Sessions have numeric IDs, which prefixes cannot restrict, so each session belongs to the token that opened it
 // (lifetimes/owners.ts).
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { END_REVOKED } from '../wire/changes.js'
-import { OP_DELETE_RANGE, type ParsedDeleteRange } from '../wire/delete-range.js'
-import { OP_INCREMENT } from '../wire/increment.js'
-import { OP_MERGE, type ParsedMerge } from '../wire/merge-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
-import {
-  OP_ACQUIRE,
-  OP_COND_PUT,
-  OP_DELETE,
-  OP_PUT,
-  OP_RELEASE,
-  OP_RENEW,
-  type ParsedOperation,
-} from '../wire/operations.js'
-import { eachRevokedKey, OP_REVOKE_LEASES } from '../wire/revoke-leases.js'
-import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from '../wire/session-operations.js'
+import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations.js'
+import { eachRevokedKey } from '../wire/revoke-leases.js'
 import { STEP_GET } from '../wire/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
-import { nameDenial, namesDenial, scopeDenial, unbound, unknown } from './denials.js'
+import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
+import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
 
-/** Returns why the token may not run the operation parsed from `b`, or undefined if it may. */
-export function operationDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
-  const { kind, keyStart, keyEnd } = op
-  switch (kind) {
-    case OP_PUT:
-    case OP_DELETE:
-    case OP_COND_PUT:
-      return writeDenial(op, b, allowed)
-    case OP_INCREMENT:
-      // The reply reveals the number, so the read scope is needed too.
-      return (
-        scopeDenial(allowed, 'increment', 'write') ??
-        scopeDenial(allowed, 'increment', 'read') ??
-        nameDenial(allowed, 'increment', b, keyStart, keyEnd) ??
-        guardsDenial(allowed, b, op.guardsAt, op.guards)
-      )
-    case OP_ACQUIRE:
-    case OP_RENEW:
-    case OP_RELEASE:
-      return scopeDenial(allowed, 'a lock', 'lock') ?? nameDenial(allowed, 'lock', b, keyStart, keyEnd)
-    case OP_OPEN_SESSION:
-    case OP_KEEP_ALIVE:
-      return scopeDenial(allowed, 'a session', 'lock')
-    case OP_END_SESSION: {
-      const denial = scopeDenial(allowed, 'ending a session', 'lock')
-      return denial ?? (op.why === END_REVOKED ? unbound(allowed, "revoking another client's session") : undefined)
-    }
-    case OP_TXN:
-    case OP_TXN_TIMED:
-      return txnDenial(op.txn, b, allowed)
-    case OP_MERGE:
-      return mergeDenial(op.merge, b, allowed)
-    case OP_REVOKE_LEASES: {
-      let denial = scopeDenial(allowed, 'revoking leases', 'write')
-      eachRevokedKey(b, keyStart, (start, end) => (denial ??= nameDenial(allowed, 'revoking leases on', b, start, end)))
-      return denial
-    }
-    case OP_DELETE_RANGE:
-      return deleteRangeDenial(op.deleteRange, b, allowed)
-    default:
-      return unknown(`operation ${kind}`)
-  }
+/** An increment needs the read scope too, because the reply reveals the number. */
+export function incrementDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  return (
+    scopeDenial(allowed, 'increment', 'write') ??
+    scopeDenial(allowed, 'increment', 'read') ??
+    nameDenial(allowed, 'increment', b, op.keyStart, op.keyEnd) ??
+    guardsDenial(allowed, b, op.guardsAt, op.guards)
+  )
 }
 
-function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+export function lockDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  return scopeDenial(allowed, 'a lock', 'lock') ?? nameDenial(allowed, 'lock', b, op.keyStart, op.keyEnd)
+}
+
+export function sessionDenial(_op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  return scopeDenial(allowed, 'a session', 'lock')
+}
+
+export function endSessionDenial(op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  const denial = scopeDenial(allowed, 'ending a session', 'lock')
+  return denial ?? (op.why === END_REVOKED ? unbound(allowed, "revoking another client's session") : undefined)
+}
+
+export function revokeLeasesDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  let denial = scopeDenial(allowed, 'revoking leases', 'write')
+  eachRevokedKey(b, op.keyStart, (start, end) => (denial ??= nameDenial(allowed, 'revoking leases on', b, start, end)))
+  return denial
+}
+
+export function writeDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   const what = op.kind === OP_DELETE ? 'delete' : 'put'
   // Some writes also need the read scope: a failed condition returns the current value, and a repeated update returns
   // the value that the first attempt wrote.
@@ -95,7 +68,7 @@ export function guardsDenial(allowed: Allowed, b: Uint8Array, at: number, guards
   return undefined
 }
 
-function txnDenial(txn: ParsedTxn, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+export function txnDenial({ txn }: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   // A scope is needed even if the transaction only checks locks or is empty.
   const denial = scopeDenial(allowed, 'a transaction', 'read', 'write')
   return (
@@ -108,8 +81,8 @@ function txnDenial(txn: ParsedTxn, b: Uint8Array, allowed: Allowed): NotAllowed 
 }
 
 /** A merge needs the read scope too, because the reply reveals the stored value. */
-function mergeDenial(
-  { guards, guardsAt, edits }: ParsedMerge,
+export function mergeDenial(
+  { merge: { guards, guardsAt, edits } }: ParsedOperation,
   b: Uint8Array,
   allowed: Allowed,
 ): NotAllowed | undefined {
@@ -123,8 +96,8 @@ function mergeDenial(
 }
 
 /** A range deletion needs the read scope too, because the reply reveals the last key visited. */
-function deleteRangeDenial(
-  { guards, guardsAt, boundsAt }: ParsedDeleteRange,
+export function deleteRangeDenial(
+  { deleteRange: { guards, guardsAt, boundsAt } }: ParsedOperation,
   b: Uint8Array,
   allowed: Allowed,
 ): NotAllowed | undefined {

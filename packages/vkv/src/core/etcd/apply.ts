@@ -2,16 +2,16 @@
 // by the log's time like any other session, and its keys are deleted in the same log entry.
 import { MAX_SESSIONS, writeU53, type Index, type Writer } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import { endSession } from '../expiry.js'
-import type { KeyStore } from '../key-store.js'
+import { enableEtcd } from '../store/etcd-migration.js'
+import { endSession } from '../store/expiry.js'
+import type { KeyStore } from '../store/key-store.js'
 import { END_CLOSED } from '../wire/changes.js'
+import { plainRange, spanOf, type Revision, type TxnRequest } from '../wire/etcd/model.js'
+import { EtcdStatus } from '../wire/etcd/replies.js'
+import { OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from '../wire/etcd/requests.js'
+import { OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.js'
+import { ascii } from '../wire/etcd/reserved-keys.js'
 import { Draft } from './draft.js'
-import { ascii } from './legacy.js'
-import { enableEtcd } from './migration.js'
-import { plainRange, someStep, spanOf, type Revision, type TxnRequest } from './model.js'
-import { EtcdStatus } from './replies.js'
-import { OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from './requests.js'
-import { OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from './requests.js'
 import { TxnEvaluation } from './txn.js'
 import { currentView } from './views.js'
 
@@ -64,12 +64,6 @@ function* applyRequest(
     default:
       return EtcdStatus.OK
   }
-}
-
-/** Whether the operation is accepted while the servers are nearly out of disk space or memory. */
-export function etcdAllowedWhenFull(request: EtcdRequest): boolean {
-  if (request.kind === OP_ETCD_TXN) return !someStep(request.txn, (step) => step.requestPut !== undefined)
-  return request.kind !== OP_ETCD_GRANT
 }
 
 function* applyTxn(

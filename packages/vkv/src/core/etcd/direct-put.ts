@@ -2,9 +2,9 @@
 // needs no draft and no job. It handles only success, and its result is always that of the general path.
 import type { Index, Writer } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
-import type { KeyStore } from '../key-store.js'
-import type { PutRequest, TxnRequest } from './model.js'
-import { EtcdStatus, RESULT_PUT, writeKeyValues } from './replies.js'
+import type { KeyStore } from '../store/key-store.js'
+import type { PutRequest, TxnRequest } from '../wire/etcd/model.js'
+import { EtcdStatus, RESULT_PUT, writeKeyValues } from '../wire/etcd/replies.js'
 import { holdsFor } from './txn.js'
 import { currentKey } from './views.js'
 

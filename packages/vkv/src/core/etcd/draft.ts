@@ -2,12 +2,19 @@
 // writes applied. The store itself changes only in `commit`, so a transaction that is rejected halfway changes nothing.
 import { Writer, type Index } from '@coppice/protocol'
 import type { ChangeSink, Job } from '@coppice/replica'
-import type { KeyStore } from '../key-store.js'
+import type { KeyStore } from '../store/key-store.js'
 import { keysFrom } from '../table/keys-from.js'
 import { countWork } from '../table/work.js'
+import {
+  compareKeys,
+  spanContains,
+  type KeyValue,
+  type PutRequest,
+  type Revision,
+  type Span,
+} from '../wire/etcd/model.js'
+import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { KEPT_TTL } from '../wire/step-cursor.js'
-import { isReserved } from './legacy.js'
-import { compareKeys, spanContains, type KeyValue, type PutRequest, type Revision, type Span } from './model.js'
 import { currentKey, currentView, scanOverlaid, type SpanView, type VisitKey } from './views.js'
 
 /** A span stands for the deletion of all keys that it has when the earlier writes have been made. */

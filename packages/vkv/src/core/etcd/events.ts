@@ -1,5 +1,5 @@
-// Reads watch events from the journal. A record holds the key's state before and after the change, so the events are read
-// in sequence, however old they are.
+// Reads watch events from the journal. A record holds the key's state before and after the change, so the events are
+// read in sequence, however old they are.
 import {
   CHANGE_HEADER_BYTES,
   changeKind,
@@ -11,17 +11,17 @@ import {
   type Writer,
 } from '@coppice/protocol'
 import { UNDO } from '@coppice/replica'
-import type { KeyStore } from '../key-store.js'
-import { KeyState } from '../past/key-state.js'
-import type { Searches } from '../past/searches.js'
+import { readMeta } from '../store/etcd-state.js'
+import { KeyState } from '../store/history/key-state.js'
+import type { Searches } from '../store/history/searches.js'
+import type { KeyStore } from '../store/key-store.js'
 import { countWork, VISIT_WORK } from '../table/work.js'
 import { CHANGE_PUT } from '../wire/changes.js'
+import { spanContains, spanOf, type KeyValue } from '../wire/etcd/model.js'
+import { EVENT_DELETE, EVENT_HAS_PREVIOUS, writeKeyValue } from '../wire/etcd/replies.js'
+import type { EventsQuery } from '../wire/etcd/requests.js'
+import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { KEY_MISSING } from '../wire/past-replies.js'
-import { isReserved } from './legacy.js'
-import { spanContains, spanOf, type KeyValue } from './model.js'
-import { EVENT_DELETE, EVENT_HAS_PREVIOUS, writeKeyValue } from './replies.js'
-import type { EventsQuery } from './requests.js'
-import { readMeta } from './state.js'
 import { pastKeyValue } from './past-view.js'
 
 /** One page examines at most this many records, which takes a few milliseconds. */

@@ -1,7 +1,7 @@
 // Divides a span of keys into parts that are quick to visit. A long scan pauses between two parts (PROTOCOL 5 R10).
-import type { KeyStore } from '../key-store.js'
+import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
-import type { Span } from './model.js'
+import type { Span } from '../wire/etcd/model.js'
 import { currentView, type SpanView } from './views.js'
 
 const KEYS_PER_PART = 256

@@ -8,18 +8,25 @@ import {
   type Writer,
 } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import type { KeyStore } from '../key-store.js'
-import { BOUND_KEY } from '../lifetimes/session-table.js'
+import { legacyLeases } from '../store/etcd-legacy.js'
+import type { KeyStore } from '../store/key-store.js'
+import { BOUND_KEY } from '../store/lifetimes/session-table.js'
+import { writeInt64 } from '../wire/etcd/int64.js'
+import { spanOf, type RangeRequest, type Revision } from '../wire/etcd/model.js'
+import { EtcdStatus } from '../wire/etcd/replies.js'
+import {
+  QUERY_ETCD_EVENTS,
+  QUERY_ETCD_LEASE,
+  QUERY_ETCD_LEASES,
+  QUERY_ETCD_PAGE,
+  QUERY_ETCD_TXN,
+} from '../wire/etcd/requests.js'
+import type { EtcdRequest, EventsQuery } from '../wire/etcd/requests.js'
+import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { writeReply } from './apply.js'
 import { writeEvents } from './events.js'
-import { writeInt64 } from './int64.js'
-import { isReserved, legacyLeases } from './legacy.js'
-import { spanOf, type RangeRequest, type Revision } from './model.js'
 import { currentParts } from './parts.js'
 import { pastView } from './past-view.js'
-import { EtcdStatus } from './replies.js'
-import { QUERY_ETCD_EVENTS, QUERY_ETCD_LEASE, QUERY_ETCD_LEASES, QUERY_ETCD_PAGE, QUERY_ETCD_TXN } from './requests.js'
-import type { EtcdRequest, EventsQuery } from './requests.js'
 import { select } from './select.js'
 import { TxnEvaluation } from './txn.js'
 import { currentView } from './views.js'

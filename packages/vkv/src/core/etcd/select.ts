@@ -2,8 +2,8 @@
 import { writeU32, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import { comparatorOf, type KeyValue, type RangeRequest } from './model.js'
-import { KEY_VALUE_OVERHEAD, writeKeyValue, writeKeyValues } from './replies.js'
+import { comparatorOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import { KEY_VALUE_OVERHEAD, writeKeyValue, writeKeyValues } from '../wire/etcd/replies.js'
 import type { SpanScan } from './views.js'
 
 export interface Selection {

@@ -2,9 +2,8 @@
 // before the transaction, and each step sees the writes of the steps before it.
 import { EMPTY_BYTES, MAX_ETCD_READ_BYTES, MAX_ETCD_WRITE_REPLY_BYTES, writeU53, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import type { KeyStore } from '../key-store.js'
-import type { Draft } from './draft.js'
-import { compareKeys, CompareResult, CompareTarget, plainRange, spanOf } from './model.js'
+import type { KeyStore } from '../store/key-store.js'
+import { compareKeys, CompareResult, CompareTarget, plainRange, spanOf } from '../wire/etcd/model.js'
 import type {
   Compare,
   DeleteRangeRequest,
@@ -14,11 +13,12 @@ import type {
   Revision,
   Span,
   TxnRequest,
-} from './model.js'
+} from '../wire/etcd/model.js'
+import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '../wire/etcd/replies.js'
+import { writeDeferred, writeKeyValues } from '../wire/etcd/replies.js'
+import type { Draft } from './draft.js'
 import { currentParts } from './parts.js'
 import { pastView } from './past-view.js'
-import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from './replies.js'
-import { writeDeferred, writeKeyValues } from './replies.js'
 import { select } from './select.js'
 import { currentKey, currentView } from './views.js'
 

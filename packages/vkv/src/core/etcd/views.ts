@@ -1,9 +1,9 @@
 // Views of the keys as the etcd API shows them: now, at an earlier revision, or in the middle of a transaction. The
 // last two views are built by overlaying the current keys with a sorted list of differences.
-import type { KeyStore } from '../key-store.js'
+import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
-import { isReserved, RESERVED_END, RESERVED_START } from './legacy.js'
-import { compareKeys, type KeyValue, type Span } from './model.js'
+import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
+import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-keys.js'
 
 /**
  * A callback that receives each key of a scan, and returns false to end the scan. The bytes of `kv` are valid until the

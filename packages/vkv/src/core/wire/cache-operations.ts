@@ -21,14 +21,6 @@ export function isCacheOperation(kind: number): boolean {
   return kind >= OP_CACHE_OPEN && kind <= OP_CACHE_CLOSE
 }
 
-/**
- * Returns whether this cache operation depends on the log time. It does if the client uses the reply to compute when
- * its cache or a leased key expires.
- */
-export function cacheReadsTime(kind: number): boolean {
-  return kind === OP_CACHE_OPEN || kind === OP_CACHE_KEEP || kind === OP_CACHE_LEASE
-}
-
 /** The limits of a holder's TTL, in ms. */
 export const MIN_HOLDER_TTL_MS = 100
 export const MAX_HOLDER_TTL_MS = 60_000

@@ -10,15 +10,15 @@
 // idempotency.ts for idempotency keys. A value extends to the end of the operation. A flag distinguishes an absent
 // value from an empty one.
 import { MAX_TTL_MS, MAX_VALUE_BYTES, readU32, readU53, Writer, type Index } from '@coppice/protocol'
-import { isEtcdOperation, OP_ETCD_ENABLE, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE } from '../etcd/requests.js'
-import { parseEtcdRequest, type EtcdRequest } from '../etcd/requests.js'
+import { cacheOperationProblem, isCacheOperation } from './cache-operations.js'
 import { OP_DELETE_RANGE, ParsedDeleteRange } from './delete-range.js'
+import { isEtcdOperation, OP_ETCD_ENABLE, parseEtcdRequest, type EtcdRequest } from './etcd/requests.js'
 import { OP_ONCE, parseOnce } from './idempotency.js'
-import { hasTtl, OP_INCREMENT, parseIncrement } from './increment.js'
-import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
-import { isSessionOperation, OP_END_SESSION, parseSessionOperation } from './session-operations.js'
+import { OP_INCREMENT, parseIncrement } from './increment.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
+import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
+import { isSessionOperation, parseSessionOperation } from './session-operations.js'
 import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS } from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
@@ -234,6 +234,12 @@ export class ParsedOperation {
         this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)
       default:
+        if (isCacheOperation(this.kind)) {
+          // The table of cache leases reads the fields itself, so the key's range is that of the whole operation.
+          this.keyStart = start
+          this.keyEnd = end
+          return cacheOperationProblem(b, start, end)
+        }
         if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
         return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
     }
@@ -372,14 +378,9 @@ export class ParsedOperation {
   }
 }
 
-/** Returns whether the effect of a validated operation depends on the log time. */
-export function readsTime(b: Uint8Array, start: number): boolean {
-  const kind = b[start]!
-  if (kind <= OP_COND_PUT) return (b[start + 1]! & FLAG_TTL) !== 0
-  if (kind === OP_INCREMENT) return hasTtl(b, start)
-  if (kind === OP_ACQUIRE || kind === OP_RENEW) return true
-  if (kind === OP_ETCD_GRANT || kind === OP_ETCD_KEEP_ALIVE) return true
-  return kind === OP_ONCE || kind === OP_TXN_TIMED || (isSessionOperation(kind) && kind !== OP_END_SESSION)
+/** Returns whether the valid put, delete or condPut at `start` sets a TTL. */
+export function writeHasTtl(b: Uint8Array, start: number): boolean {
+  return (b[start + 1]! & FLAG_TTL) !== 0
 }
 
 function tooLong(what: string, bytes: number): string {

@@ -1,0 +1,72 @@
+// Adds to a number that a key stores as decimal text (PROTOCOL 9). A rejected increment leaves the key unchanged. A
+// missing key counts as 0 and is created with the operation's TTL. An existing key keeps its expiry time.
+import { Writer, type Index } from '@coppice/protocol'
+import type { ChangeSink } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
+import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import { INCREMENT_NO_NUMBER, INCREMENT_OUT_OF_RANGE, writeCounted } from '../wire/increment.js'
+import type { ParsedOperation } from '../wire/operations.js'
+import { WRITE_FENCED, WRITE_MERGEABLE } from '../wire/replies.js'
+import { KEPT_TTL } from '../wire/step-cursor.js'
+
+/** Maximum length of a safe integer as text, including the sign. */
+const MAX_DIGITS = 17
+const MINUS = 45
+const ZERO = 48
+
+/** Applies an increment that was parsed from `b`, and returns whether it succeeded. */
+export function applyIncrement(
+  op: ParsedOperation,
+  index: Index,
+  b: Uint8Array,
+  store: KeyStore,
+  out: Writer,
+  changes: ChangeSink,
+): boolean {
+  const { keys, lifetimes, caches, elapsedMs } = store
+  const { keyStart, keyEnd } = op
+  const locks = store.locks.table
+  const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
+  if (broken >= 0) {
+    out.u8(WRITE_FENCED)
+    writeBroken(locks, b, op.guardsAt, broken, out)
+    return false
+  }
+  if (store.merges.has(b, keyStart, keyEnd)) return refuse(out, WRITE_MERGEABLE)
+  const handle = keys.find(b, keyStart, keyEnd)
+  const before = handle === 0 ? 0 : numberIn(keys.valueOf(handle))
+  if (before === undefined) return refuse(out, INCREMENT_NO_NUMBER)
+  const sum = before + op.by
+  if (!Number.isSafeInteger(sum)) return refuse(out, INCREMENT_OUT_OF_RANGE)
+  if (!caches.idle && caches.blocks(index, elapsedMs, b, keyStart, keyEnd, out, changes)) return false
+  const w = new Writer(keyEnd - keyStart + MAX_DIGITS)
+  w.rawRange(b, keyStart, keyEnd)
+  const nameEnd = w.length
+  for (const digit of String(sum)) w.u8(digit.charCodeAt(0))
+  const ttlMs = handle === 0 ? op.ttlMs : KEPT_TTL
+  store.put(handle, index, w.buffer, 0, nameEnd, nameEnd, w.length, ttlMs, 0, changes)
+  writeCounted(out, index, handle !== 0, sum, lifetimes.ttlMs(b, keyStart, keyEnd, elapsedMs))
+  return true
+}
+
+function refuse(out: Writer, status: number): false {
+  out.u8(status)
+  return false
+}
+
+/** Parses a safe integer in the exact form that `String` produces. Returns undefined for anything else. */
+function numberIn(value: Uint8Array): number | undefined {
+  const start = value[0] === MINUS ? 1 : 0
+  const digits = value.length - start
+  if (digits === 0 || value.length > MAX_DIGITS) return undefined
+  // Reject leading zeros (007) and -0.
+  if (value[start] === ZERO && value.length > 1) return undefined
+  let number = 0
+  for (let i = start; i < value.length; i++) {
+    const digit = value[i]! - ZERO
+    if (digit < 0 || digit > 9) return undefined
+    number = number * 10 + digit
+  }
+  if (!Number.isSafeInteger(number)) return undefined
+  return start === 0 ? number : -number
+}

@@ -1,0 +1,224 @@
+// Applies a transaction in one log entry (PROTOCOL 6, 9): first the guards and comparisons, then the gets of the chosen
+// branch, then its writes. A rejected transaction writes nothing. The causes are a broken guard, a reply too large to
+// store for retries, a session that has ended or is full, cache leases, and a put over a mergeable value.
+//
+//   reply:   u8 0 · u53 index · u8 1 · u16 n · n × result                    all comparisons held
+//            u8 0 · u53 index · u8 0 · u16 comparison · u16 n · n × result   the first comparison that failed
+//            u8 1 · u8 guard · u53 fence  |  u8 2  |  u8 3 · u32 waitMs  |  u8 4 · u53 session  |  u8 5  |  u8 6 · u8 limit  |  u8 7
+//   result:  u8 kind · put, delete: u8 existed · get: u8 found · [u53 version · u32 n · value]
+import { MAX_STORED_REPLY_BYTES, readU32, readU53, type Index, type Writer } from '@coppice/protocol'
+import type { ChangeSink, Job } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
+import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import type { MergeTable } from '../store/merge-table.js'
+import type { Table } from '../table/table.js'
+import { readU16, writeU16 } from '../wire/operation-parts.js'
+import { FULL_SESSION_KEYS, refuseEnded, refuseFull } from '../wire/replies.js'
+import { STEP_GET, STEP_PUT, StepCursor } from '../wire/step-cursor.js'
+import {
+  EXISTS,
+  MISSING,
+  operandBytes,
+  RANGE_UNCHANGED,
+  VALUE_EQUAL,
+  VALUE_NOT_EQUAL,
+  VERSION_ABOVE,
+  VERSION_BELOW,
+  VERSION_EQUAL,
+  VERSION_NOT_EQUAL,
+  type ParsedTxn,
+} from '../wire/txn-operations.js'
+import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from '../wire/txn-reply.js'
+
+/**
+ * Decides a parsed transaction and writes its reply. If the chosen branch has writes, returns the job that makes them.
+ * Only then is the reply worth storing under an idempotency key.
+ */
+export function applyTxn(
+  txn: ParsedTxn,
+  index: Index,
+  b: Uint8Array,
+  store: KeyStore,
+  out: Writer,
+  changes: ChangeSink,
+): Job | undefined {
+  const broken = brokenGuard(store.locks.table, b, txn.guardsAt, txn.guards)
+  if (broken >= 0) {
+    out.u8(TXN_FENCED)
+    writeBroken(store.locks.table, b, txn.guardsAt, broken, out)
+    return undefined
+  }
+  const failed = firstFailed(txn, b, store.keys)
+  const branch = failed < 0 ? 'success' : 'failure'
+  const start = out.length
+  out.u8(TXN_DONE)
+  out.u53(index)
+  out.u8(failed < 0 ? 1 : 0)
+  if (failed >= 0) writeU16(out, failed)
+  writeU16(out, txn[branch])
+  if (!writeResults(txn.stepsOf(branch), b, store.keys, out, start + MAX_STORED_REPLY_BYTES)) {
+    out.length = start
+    out.u8(TXN_REPLY_TOO_LARGE)
+    return undefined
+  }
+  if (txn.bindsKeys && sessionsRefuse(txn.stepsOf(branch), b, store, out, start)) return undefined
+  if (store.merges.types.count > 0 && putsOverMerged(txn.stepsOf(branch), b, store.merges)) {
+    out.length = start
+    out.u8(TXN_MERGEABLE)
+    return undefined
+  }
+  const { caches, elapsedMs, keys } = store
+  const waitMs = caches.idle
+    ? -1
+    : caches.holdUp(index, elapsedMs, b, (visit) => eachWritten(txn.stepsOf(branch), b, keys, visit), changes)
+  if (waitMs >= 0) {
+    out.length = start
+    out.u8(TXN_BLOCKED)
+    out.u32(Math.min(waitMs, 0xffff_ffff))
+    return undefined
+  }
+  if (!hasWrites(txn.stepsOf(branch), b)) return undefined
+  // The job has a cursor of its own, because other transactions are parsed while it is paused.
+  return writeKeys(txn.stepsOf(branch, new StepCursor()), index, b, store, changes)
+}
+
+/** Returns the position of the first comparison that fails, or -1 if all hold. */
+function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
+  let at = txn.comparisonsAt
+  for (let i = 0; i < txn.comparisons; i++) {
+    const relation = b[at]!
+    const afterKey = at + 3 + readU16(b, at + 1)
+    const isMet =
+      relation === RANGE_UNCHANGED
+        ? isUnchanged(b, at + 3, afterKey, keys)
+        : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
+    if (!isMet) return i
+    at = afterKey + operandBytes(relation, b, afterKey)
+  }
+  return -1
+}
+
+/** Evaluates RANGE_UNCHANGED for the range whose lower bound is b[start, startEnd). */
+function isUnchanged(b: Uint8Array, start: number, startEnd: number, keys: Table): boolean {
+  const end = startEnd + 2
+  const endEnd = end + readU16(b, startEnd)
+  const isBehind = b[endEnd] === 1
+  const since = readU53(b, endEnd + 1)
+  // Compare the number of keys first. This bounds the scan below by the key count that is given in the operation.
+  if (keys.countKeys(b, start, startEnd, isBehind, end, endEnd) !== readU32(b, endEnd + 9)) return false
+  let isOld = true
+  keys.scan(b, start, startEnd, isBehind, (handle) => {
+    if (end < endEnd && keys.compareKey(handle, b, end, endEnd) >= 0) return false
+    isOld = keys.versionOf(handle) <= since
+    return isOld
+  })
+  return isOld
+}
+
+function holds(relation: number, handle: number, b: Uint8Array, operand: number, keys: Table): boolean {
+  switch (relation) {
+    case EXISTS:
+      return handle !== 0
+    case MISSING:
+      return handle === 0
+    case VALUE_EQUAL:
+    case VALUE_NOT_EQUAL: {
+      const start = operand + 4
+      const equal = handle !== 0 && keys.valueEquals(handle, b, start, start + readU32(b, operand))
+      return equal === (relation === VALUE_EQUAL)
+    }
+    default: {
+      const version = handle === 0 ? 0 : keys.versionOf(handle)
+      const other = readU53(b, operand)
+      if (relation === VERSION_EQUAL) return version === other
+      if (relation === VERSION_NOT_EQUAL) return version !== other
+      return relation === VERSION_BELOW ? version < other : relation === VERSION_ABOVE && version > other
+    }
+  }
+}
+
+/** Encodes the step results from the state before the branch's writes. Returns false if `out` would exceed `limit`. */
+function writeResults(steps: StepCursor, b: Uint8Array, keys: Table, out: Writer, limit: number): boolean {
+  while (steps.next(b)) {
+    const handle = keys.find(b, steps.keyStart, steps.keyEnd)
+    out.u8(steps.kind)
+    out.u8(handle === 0 ? 0 : 1)
+    if (steps.kind !== STEP_GET || handle === 0) continue
+    const length = keys.valueLengthOf(handle)
+    // Check the size before copying, so that a thousand gets of large values cannot exhaust the memory.
+    if (out.length + 12 + length > limit) return false
+    out.u53(keys.versionOf(handle))
+    out.u32(length)
+    keys.writeValue(handle, out)
+  }
+  return out.length <= limit
+}
+
+/**
+ * Returns true if a put would bind a key to a session that has ended, or to a session that would exceed its limit of
+ * keys. In that case the reply, which begins at offset `start`, is replaced with the rejection. Keys that the same
+ * transaction removes from the session still count towards the limit.
+ */
+function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: Writer, start: number): boolean {
+  const { lifetimes, sessions } = store
+  const added = new Map<Index, number>()
+  while (steps.next(b)) {
+    const { session } = steps
+    if (session === 0) continue
+    // Reject the put if the session has ended, because a key bound to that session would never expire.
+    if (!sessions.serves(session)) {
+      out.length = start
+      refuseEnded(out, session)
+      return true
+    }
+    if (lifetimes.sessionOf(b, steps.keyStart, steps.keyEnd) === session) continue
+    const more = (added.get(session) ?? 0) + 1
+    if (!sessions.hasSpace(session, more)) {
+      out.length = start
+      refuseFull(out, FULL_SESSION_KEYS)
+      return true
+    }
+    added.set(session, more)
+  }
+  return false
+}
+
+/** Visits the keys that a branch changes. Deleting a missing key is not a change. */
+function eachWritten(steps: StepCursor, b: Uint8Array, keys: Table, visit: (start: number, end: number) => void): void {
+  while (steps.next(b)) {
+    const { kind, keyStart, keyEnd } = steps
+    if (kind === STEP_PUT || (kind !== STEP_GET && keys.find(b, keyStart, keyEnd) !== 0)) visit(keyStart, keyEnd)
+  }
+}
+
+/** Returns whether the transaction would be rejected for a put over a mergeable value. */
+export function isTxnOverMerged(txn: ParsedTxn, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
+  if (brokenGuard(locks.table, b, txn.guardsAt, txn.guards) >= 0) return false
+  return putsOverMerged(txn.stepsOf(firstFailed(txn, b, keys) < 0 ? 'success' : 'failure'), b, merges)
+}
+
+/** Returns whether a step puts an ordinary value over a mergeable one. */
+function putsOverMerged(steps: StepCursor, b: Uint8Array, merges: MergeTable): boolean {
+  while (steps.next(b)) if (steps.kind === STEP_PUT && merges.has(b, steps.keyStart, steps.keyEnd)) return true
+  return false
+}
+
+/** Returns whether a branch has a put or a delete. A delete counts even if its key is missing. */
+function hasWrites(steps: StepCursor, b: Uint8Array): boolean {
+  while (steps.next(b)) if (steps.kind !== STEP_GET) return true
+  return false
+}
+
+/** Runs the puts and deletes of a branch. */
+function* writeKeys(steps: StepCursor, index: Index, b: Uint8Array, store: KeyStore, changes: ChangeSink): Job {
+  while (steps.next(b)) {
+    const { kind, keyStart, keyEnd, ttlMs, session } = steps
+    if (kind === STEP_GET) continue
+    const handle = store.keys.find(b, keyStart, keyEnd)
+    if (kind === STEP_PUT) {
+      const { valueStart, valueEnd } = steps
+      store.put(handle, index, b, keyStart, keyEnd, valueStart, valueEnd, ttlMs, session, changes)
+    } else if (handle !== 0) store.remove(handle, index, b, keyStart, keyEnd, changes)
+    yield
+  }
+}

@@ -1,0 +1,79 @@
+// Applies a put, condPut or delete in one log entry. The fencing tokens, expected version, expected value, session and
+// cache leases are checked before the key is written. A rejected operation writes nothing.
+import type { Index, Writer } from '@coppice/protocol'
+import type { ChangeSink } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
+import { brokenGuard, writeBroken } from '../store/locks/lock-record.js'
+import type { Table } from '../table/table.js'
+import { OP_COND_PUT, type ParsedOperation } from '../wire/operations.js'
+import {
+  FULL_SESSION_KEYS,
+  refuseEnded,
+  refuseFull,
+  WRITE_FENCED,
+  WRITE_MERGEABLE,
+  WRITE_MISMATCH,
+  WRITE_OK,
+} from '../wire/replies.js'
+
+/** Applies a write that was parsed from `b`. */
+export function applyWrite(
+  op: ParsedOperation,
+  index: Index,
+  b: Uint8Array,
+  store: KeyStore,
+  out: Writer,
+  changes: ChangeSink,
+): void {
+  const { keys } = store
+  // Fencing tokens are checked in the same log entry as the write, so a lock cannot pass to another client between the
+  // check and the write.
+  if (op.guards > 0) {
+    const locks = store.locks.table
+    const broken = brokenGuard(locks, b, op.guardsAt, op.guards)
+    if (broken >= 0) {
+      out.u8(WRITE_FENCED)
+      return writeBroken(locks, b, op.guardsAt, broken, out)
+    }
+  }
+  const handle = keys.find(b, op.keyStart, op.keyEnd)
+  if (!isAsExpected(op, handle, b, keys)) return refuseMismatch(store, handle, out)
+  const { session, keyStart, keyEnd } = op
+  if (op.hasNext && store.merges.has(b, keyStart, keyEnd)) return out.u8(WRITE_MERGEABLE)
+  if (session !== 0) {
+    const { sessions, lifetimes } = store
+    // Reject the write if the session has ended, because a key bound to that session would never expire.
+    if (!sessions.serves(session)) return refuseEnded(out, session)
+    const bound = lifetimes.sessionOf(b, keyStart, keyEnd)
+    if (bound !== session && !sessions.hasSpace(session, 1)) return refuseFull(out, FULL_SESSION_KEYS)
+  }
+  if (op.hasNext || handle !== 0) {
+    const { caches } = store
+    if (!caches.idle && caches.blocks(index, store.elapsedMs, b, keyStart, keyEnd, out, changes)) return
+  }
+  if (op.hasNext) {
+    store.put(handle, index, b, keyStart, keyEnd, op.nextStart, op.nextEnd, op.ttlMs, session, changes)
+  } else if (handle !== 0) store.remove(handle, index, b, keyStart, keyEnd, changes)
+  out.u8(WRITE_OK)
+  out.u53(index)
+  out.u8(handle === 0 ? 0 : 1)
+}
+
+/** Returns whether the key has the version and the value that the write expects. */
+function isAsExpected(op: ParsedOperation, handle: number, b: Uint8Array, keys: Table): boolean {
+  if (op.ifVersion >= 0 && (handle === 0 ? 0 : keys.versionOf(handle)) !== op.ifVersion) return false
+  if (op.kind !== OP_COND_PUT) return true
+  return op.hasExpected ? handle !== 0 && keys.valueEquals(handle, b, op.expectedStart, op.expectedEnd) : handle === 0
+}
+
+/** Returns whether the write would be rejected only because the key holds a mergeable value. */
+export function isPutOverMerged(op: ParsedOperation, b: Uint8Array, { keys, merges, locks }: KeyStore): boolean {
+  const { hasNext, keyStart, keyEnd, guardsAt, guards } = op
+  if (!hasNext || !merges.has(b, keyStart, keyEnd) || brokenGuard(locks.table, b, guardsAt, guards) >= 0) return false
+  return isAsExpected(op, keys.find(b, keyStart, keyEnd), b, keys)
+}
+
+function refuseMismatch(store: KeyStore, handle: number, out: Writer): void {
+  out.u8(WRITE_MISMATCH)
+  store.writeFound(handle, out)
+}

@@ -1,0 +1,123 @@
+// Writes one page of a range as it was after a given entry, or of the differences between then and now. Both walk the
+// current keys together with the keys that a search of the journal has collected.
+import type { Millis, Writer } from '@coppice/protocol'
+import { KeyState } from '../../store/history/key-state.js'
+import type { Bounds, RangeSearch } from '../../store/history/range-search.js'
+import type { KeyStore } from '../../store/key-store.js'
+import type { Table } from '../../table/table.js'
+import type { ParsedPastRange } from '../../wire/past-queries.js'
+import { KEY_MISSING } from '../../wire/past-replies.js'
+import { PageWriter, writeState } from './page.js'
+
+/** The maximum number of keys that one page leaves out, and of collected keys that it visits. */
+const PASSED_PER_PAGE = 4_096
+/** The maximum number of value bytes that one page of differences compares. */
+const COMPARED_BYTES = 4 * 1024 * 1024
+
+/**
+ * Visits a key by its record in the store and in the search; one of them may be 0. `table` and `handle` name the key.
+ * Returns false to end the page before this key.
+ */
+type VisitKey = (current: number, collected: number, table: Table, handle: number) => boolean
+
+/** A range of a query, and the search that covers it. */
+export interface PastRange {
+  readonly query: ParsedPastRange
+  readonly bounds: Bounds
+  readonly search: RangeSearch
+}
+
+export function writeRangeAt(store: KeyStore, range: PastRange, now: Millis, out: Writer): void {
+  const { query, search } = range
+  const state = new KeyState()
+  const page = new PageWriter(out, now, query.limit)
+  let passed = 0
+  walkBoth(store.keys, range, page, (current, collected, table, handle) => {
+    if (collected !== 0) search.read(collected, state)
+    else if (store.keys.versionOf(current) <= search.at) readCurrent(store, current, state)
+    else {
+      page.pass(table, handle)
+      return ++passed < PASSED_PER_PAGE
+    }
+    if (!page.hasSpace(query.keysOnly ? 0 : state.valueLength)) return false
+    page.begin(table, handle)
+    writeState(state, store.sessions.has(state.session), !query.keysOnly, out)
+    return true
+  })
+}
+
+export function writeChanged(store: KeyStore, range: PastRange, now: Millis, out: Writer): void {
+  const { keys, sessions } = store
+  const { query, search } = range
+  const was = new KeyState()
+  const is = new KeyState()
+  const page = new PageWriter(out, now, query.limit)
+  let passed = 0
+  let compared = 0
+  walkBoth(keys, range, page, (current, collected, table, handle) => {
+    if (passed++ === PASSED_PER_PAGE || compared > COMPARED_BYTES) return false
+    let differs = collected !== 0 || keys.versionOf(current) > search.at
+    if (differs) {
+      if (collected === 0) was.clear(KEY_MISSING)
+      else search.read(collected, was)
+      compared += was.valueLength
+      differs = !was.equals(readCurrent(store, current, is))
+    }
+    if (!differs) {
+      page.pass(table, handle)
+      return true
+    }
+    if (!page.hasSpace(was.valueLength + (query.keysOnly ? 0 : is.valueLength))) return false
+    page.begin(table, handle)
+    writeState(was, sessions.has(was.session), true, out)
+    writeState(is, sessions.has(is.session), !query.keysOnly, out)
+    return true
+  })
+}
+
+function readCurrent(store: KeyStore, handle: number, into: KeyState): KeyState {
+  const { keys } = store
+  return handle === 0
+    ? into.present(store, 0, into.bytes, 0, 0)
+    : into.present(store, handle, keys.pageOf(handle), keys.keyOffset(handle), keys.valueOffset(handle))
+}
+
+/**
+ * Visits the keys of both tables in the query's direction, as far as the search's window reaches, and ends the page.
+ */
+function walkBoth(keys: Table, { query, bounds, search }: PastRange, page: PageWriter, visit: VisitKey): void {
+  const { reverse } = query
+  const { window } = search
+  const collected: number[] = []
+  const reached = reverse ? { start: window.start, end: bounds.end } : { start: bounds.start, end: window.end }
+  walk(search.keys, reached, reverse, (handle) => collected.push(handle) < PASSED_PER_PAGE)
+  // Beyond the last of these keys, it is unknown which keys have changed.
+  const isCut = collected.length === PASSED_PER_PAGE || window !== search.bounds
+  let next = 0
+  let goesOn = true
+  const visitCollected = (current: number): boolean => visit(current, collected[next]!, search.keys, collected[next++]!)
+  walk(keys, reached, reverse, (handle) => {
+    while (goesOn && next < collected.length) {
+      const other = collected[next]!
+      const bytes = search.keys.pageOf(other)
+      const order = keys.compareKey(handle, bytes, search.keys.keyOffset(other), search.keys.valueOffset(other))
+      if (reverse ? order > 0 : order < 0) break
+      goesOn = visitCollected(order === 0 ? handle : 0)
+      if (order === 0) return goesOn
+    }
+    if (!goesOn || (isCut && next === collected.length)) return false
+    return (goesOn = visit(handle, 0, keys, handle))
+  })
+  while (goesOn && next < collected.length) goesOn = visitCollected(0)
+  if (isCut || !goesOn) page.cutHere()
+  page.end()
+}
+
+function walk(table: Table, { start, end }: Bounds, reverse: boolean, visit: (handle: number) => boolean): void {
+  if (reverse) table.scanBack(end, 0, end.length, (handle) => table.compareKey(handle, start) >= 0 && visit(handle))
+  else {
+    table.scan(start, 0, start.length, false, (handle) => {
+      return (end.length === 0 || table.compareKey(handle, end) < 0) && visit(handle)
+    })
+  }
+}

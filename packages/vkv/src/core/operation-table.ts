@@ -1,0 +1,201 @@
+// Lists every operation of the store with all that the state machine must know about it (PROTOCOL 9). To add an
+// operation, give it an encoding in wire/, a function that applies it, and a row here.
+import type { Index, Writer } from '@coppice/protocol'
+import type { Allowed, ChangeSink, Job, NotAllowed, OperationNames } from '@coppice/replica'
+import { cacheDenial } from './access/cache-denial.js'
+import { etcdDenial } from './access/etcd-denial.js'
+import * as denials from './access/operation-denial.js'
+import { applyEtcd } from './etcd/apply.js'
+import { putDirectly } from './etcd/direct-put.js'
+import { applyDeleteRange } from './native/apply-delete-range.js'
+import { applyIncrement } from './native/apply-increment.js'
+import { applyTxn } from './native/apply-txn.js'
+import { applyWrite } from './native/apply-write.js'
+import type { Merges } from './native/merges/apply-merge.js'
+import { endSession } from './store/expiry.js'
+import type { KeyStore } from './store/key-store.js'
+import * as cache from './wire/cache-operations.js'
+import { OP_DELETE_RANGE } from './wire/delete-range.js'
+import { someStep } from './wire/etcd/model.js'
+import * as etcd from './wire/etcd/requests.js'
+import { OP_ONCE } from './wire/idempotency.js'
+import { hasTtl, OP_INCREMENT } from './wire/increment.js'
+import { OP_MERGE } from './wire/merge-operations.js'
+import { OP_ACQUIRE, OP_COND_PUT, OP_DELETE, OP_PUT, OP_RELEASE, OP_RENEW, writeHasTtl } from './wire/operations.js'
+import type { ParsedOperation } from './wire/operations.js'
+import { QUERY_NAMES } from './wire/query-names.js'
+import { WRITE_OK } from './wire/replies.js'
+import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
+import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './wire/session-operations.js'
+import { STEP_PUT } from './wire/step-cursor.js'
+import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/txn-operations.js'
+
+/** In all methods, `op` is the valid operation that was parsed from `b`. */
+export interface Operation {
+  /** The name in metrics and messages. */
+  readonly name: string
+  /**
+   * Returns the job that completes the operation, or whether it has taken effect, or nothing if the status in its reply
+   * says that. A job must not use `op`, into which other operations are parsed while the job is paused.
+   */
+  apply(
+    op: ParsedOperation,
+    index: Index,
+    b: Uint8Array,
+    store: KeyStore,
+    out: Writer,
+    changes: ChangeSink,
+    merges: Merges,
+  ): Job | boolean | void
+  /** Returns why a token may not run the operation, or undefined if it may (PROTOCOL 10). */
+  denial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined
+  /** Whether it is accepted on nearly full servers, because it only removes something or keeps something alive. */
+  allowedWhenFull?(op: ParsedOperation, b: Uint8Array): boolean
+  /** Whether the effect or the reply of the operation at `start` depends on the log time. */
+  readsTime?(b: Uint8Array, start: number): boolean
+  /** True if it only keeps something from expiring. An overloaded primary admits it first (PROTOCOL 5 R9). */
+  readonly isRenewal?: true
+}
+
+const always = (): boolean => true
+
+const write = { apply: applyWrite, denial: denials.writeDenial, readsTime: writeHasTtl }
+const txn: Operation = {
+  name: 'txn',
+  apply: (op, index, b, store, out, changes) => applyTxn(op.txn, index, b, store, out, changes) ?? false,
+  denial: denials.txnDenial,
+  allowedWhenFull: (op, b) => !hasPut(op.txn, 'success', b) && !hasPut(op.txn, 'failure', b),
+}
+const ofCache: Operation = {
+  name: 'cache',
+  apply: (op, index, b, store, out) => store.caches.apply(index, store.elapsedMs, b, op.keyStart, op.keyEnd, out),
+  denial: (op, b, allowed) => cacheDenial(b, op.keyStart, allowed),
+  allowedWhenFull: always,
+}
+const ofEtcd: Operation = {
+  name: 'etcdMaintenance',
+  apply: (op, index, _b, store, out, changes) => applyEtcd(op.etcd, index, store, out, changes),
+  denial: (op, _b, allowed) => etcdDenial(op.etcd, allowed),
+  allowedWhenFull: always,
+}
+
+const ROWS: Readonly<Record<number, Operation>> = {
+  [OP_PUT]: { ...write, name: 'put' },
+  [OP_DELETE]: { ...write, name: 'delete', allowedWhenFull: always },
+  [OP_COND_PUT]: { ...write, name: 'condPut', allowedWhenFull: (op) => !op.hasNext },
+  [OP_TXN]: txn,
+  [OP_TXN_TIMED]: { ...txn, readsTime: always },
+  [OP_MERGE]: {
+    name: 'merge',
+    apply: (op, index, b, _store, out, changes, merges) => merges.apply(op.merge, index, b, out, changes),
+    denial: denials.mergeDenial,
+  },
+  [OP_INCREMENT]: { name: 'increment', apply: applyIncrement, denial: denials.incrementDenial, readsTime: hasTtl },
+  [OP_DELETE_RANGE]: {
+    name: 'deleteRange',
+    apply: (op, index, b, store, out, changes) => applyDeleteRange(op.deleteRange, index, b, store, out, changes),
+    denial: denials.deleteRangeDenial,
+    allowedWhenFull: always,
+  },
+  [OP_ACQUIRE]: {
+    name: 'acquire',
+    readsTime: always,
+    apply(op, index, b, { locks, sessions, elapsedMs }, out, changes) {
+      op.session = sessions.owners.own(op.session)
+      locks.at(index, elapsedMs, changes).acquire(op, b, out)
+    },
+    denial: denials.lockDenial,
+  },
+  [OP_RENEW]: {
+    name: 'renew',
+    readsTime: always,
+    apply: (op, index, b, { locks, elapsedMs }, out, changes) => locks.at(index, elapsedMs, changes).renew(op, b, out),
+    denial: denials.lockDenial,
+    allowedWhenFull: always,
+    isRenewal: true,
+  },
+  [OP_RELEASE]: {
+    name: 'release',
+    apply(op, index, b, { locks, sessions, elapsedMs }, out, changes) {
+      op.session = sessions.owners.own(op.session)
+      locks.at(index, elapsedMs, changes).release(op, b, out)
+    },
+    denial: denials.lockDenial,
+    allowedWhenFull: always,
+  },
+  [OP_OPEN_SESSION]: {
+    name: 'openSession',
+    apply: (op, index, b, store, out) => store.sessions.open(index, store.elapsedMs, op, b, out),
+    denial: denials.sessionDenial,
+    readsTime: always,
+  },
+  [OP_KEEP_ALIVE]: {
+    name: 'keepAlive',
+    apply: (op, index, b, store, out) => store.sessions.keepAlive(index, store.elapsedMs, op, b, out),
+    denial: denials.sessionDenial,
+    allowedWhenFull: always,
+    readsTime: always,
+    isRenewal: true,
+  },
+  [OP_END_SESSION]: {
+    name: 'endSession',
+    apply: (op, index, _b, store, out, changes) =>
+      replyWhenEnded(endSession(store, index, store.sessions.owners.endable(op.session), op.why, changes), out),
+    denial: denials.endSessionDenial,
+    allowedWhenFull: always,
+  },
+  [OP_REVOKE_LEASES]: {
+    name: 'cache',
+    apply(op, index, b, { caches, elapsedMs }, out, changes) {
+      eachRevokedKey(b, op.keyStart, (start, end) => {
+        if (caches.revoke(index, elapsedMs, b, start, end, changes) >= 0) caches.mark(index, elapsedMs, b, start, end)
+      })
+      out.u8(WRITE_OK)
+    },
+    denial: denials.revokeLeasesDenial,
+  },
+  // A client computes from these three replies when its cache or a leased key expires.
+  [cache.OP_CACHE_OPEN]: { ...ofCache, readsTime: always },
+  [cache.OP_CACHE_KEEP]: { ...ofCache, readsTime: always, isRenewal: true },
+  [cache.OP_CACHE_LEASE]: { ...ofCache, readsTime: always },
+  [cache.OP_CACHE_FORGET]: ofCache,
+  [cache.OP_CACHE_DROP]: ofCache,
+  [cache.OP_CACHE_CLOSE]: ofCache,
+  [etcd.OP_ETCD_TXN]: {
+    ...ofEtcd,
+    name: 'etcdTxn',
+    apply: ({ etcd: request }, index, b, store, out, changes) =>
+      (request.kind === etcd.OP_ETCD_TXN && putDirectly(request.txn, b, index, store, out, changes)) ||
+      applyEtcd(request, index, store, out, changes),
+    allowedWhenFull: ({ etcd: request }) =>
+      request.kind === etcd.OP_ETCD_TXN && !someStep(request.txn, (step) => step.requestPut !== undefined),
+  },
+  [etcd.OP_ETCD_GRANT]: { ...ofEtcd, name: 'etcdLease', allowedWhenFull: () => false, readsTime: always },
+  [etcd.OP_ETCD_REVOKE]: { ...ofEtcd, name: 'etcdLease' },
+  [etcd.OP_ETCD_KEEP_ALIVE]: { ...ofEtcd, name: 'etcdLease', readsTime: always, isRenewal: true },
+  [etcd.OP_ETCD_COMPACT]: ofEtcd,
+  [etcd.OP_ETCD_ENABLE]: ofEtcd,
+  [etcd.OP_ETCD_BEGIN_IMPORT]: ofEtcd,
+}
+
+/** The operations by their first byte. OP_ONCE has no row, because it only gives another one an idempotency key. */
+export const OPERATIONS: readonly (Operation | undefined)[] = Array.from({ length: 256 }, (_, kind) => ROWS[kind])
+
+const operations: OperationNames = {
+  ...Object.fromEntries(Object.entries(ROWS).map(([kind, { name }]) => [kind, name])),
+  [OP_ONCE]: 'once',
+}
+
+/** The names in metrics, indexed by the first byte of the operation or query. */
+export const NAMES = { operations, queries: QUERY_NAMES } as const
+
+function hasPut(parsed: ParsedTxn, branch: 'success' | 'failure', b: Uint8Array): boolean {
+  const steps = parsed.stepsOf(branch)
+  while (steps.next(b)) if (steps.kind === STEP_PUT) return true
+  return false
+}
+
+function* replyWhenEnded(ending: Job<number>, out: Writer): Job {
+  const keys = yield* ending
+  out.u8(keys < 0 ? 0 : 1)
+}

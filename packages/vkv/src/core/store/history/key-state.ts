@@ -1,0 +1,169 @@
+// The state of a key at some index: its value, expiry time and session. Instances are reused, so that scanning many
+// keys allocates nothing.
+import { copyRange, EMPTY_BYTES, readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
+import type { Index, Millis, Writer } from '@coppice/protocol'
+import { UNDO } from '@coppice/replica'
+import { compareBytes } from '../../table/compare-bytes.js'
+import type { Table } from '../../table/table.js'
+import { readU16 } from '../../wire/operation-parts.js'
+import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN } from '../../wire/past-replies.js'
+import { META_BYTES, type EtcdState } from '../etcd-state.js'
+import type { Lifetimes } from '../lifetimes/lifetimes.js'
+import type { MergeTable } from '../merge-table.js'
+
+/** The bytes of an encoded state that precede the value of a key with a TTL or session. */
+const LASTING_BYTES = 16
+/** The bytes of an encoded state that precede the type of a mergeable key. */
+const TYPE_HEAD_BYTES = 6
+
+/**
+ * Two expiry times count as equal if they differ by less than this many ms. When a client restores a key's earlier
+ * state, the TTL is only this precise.
+ */
+const SAME_END_MS = 1_000
+
+/** The tables that hold the current state of keys. */
+export interface Keys {
+  readonly keys: Table
+  readonly lifetimes: Lifetimes
+  readonly merges: MergeTable
+  readonly etcd: EtcdState
+  /** The log time of the entry being applied. */
+  readonly elapsedMs: Millis
+}
+
+export class KeyState {
+  kind = KEY_MISSING
+  /** The key's version, or 0 if it is missing. */
+  version: Index = 0
+  /** The expiry in log time, or 0 if the key has no TTL. */
+  expiry: Millis = 0
+  /** The key's session, or 0 if it has none. */
+  session: Index = 0
+  typeVersion = 0
+  type: Uint8Array = EMPTY_BYTES
+  /** The buffer that holds the value. Valid until the next change of the store. */
+  bytes: Uint8Array = EMPTY_BYTES
+  valueStart = 0
+  valueEnd = 0
+  /** The offset in `bytes` of the etcd fields of a previous state, or -1 if none were recorded. */
+  metaStart = -1
+
+  /** Loads the current state of the key b[start, end). `handle` is its record, or 0 if it is missing. */
+  present({ keys, lifetimes, merges }: Keys, handle: number, b: Uint8Array, start: number, end: number): this {
+    this.clear(KEY_MISSING)
+    if (handle === 0) return this
+    this.kind = KEY_PLAIN
+    this.version = keys.versionOf(handle)
+    const large = keys.largeOf(handle)
+    if (large !== undefined) {
+      this.bytes = large
+      this.valueEnd = large.length
+    } else {
+      this.bytes = keys.pageOf(handle)
+      this.valueStart = keys.valueOffset(handle)
+      this.valueEnd = this.valueStart + keys.valueLengthOf(handle)
+    }
+    const lasting = lifetimes.table.count === 0 ? 0 : lifetimes.table.find(b, start, end)
+    if (lasting !== 0) {
+      const page = lifetimes.table.pageOf(lasting)
+      const at = lifetimes.table.valueOffset(lasting)
+      this.kind = KEY_LASTING
+      this.expiry = readU53(page, at)
+      this.session = readU53(page, at + 8)
+    } else if (merges.has(b, start, end)) {
+      this.kind = KEY_MERGEABLE
+      ;({ typeVersion: this.typeVersion, type: this.type } = merges.typeOf(b, start, end))
+    }
+    return this
+  }
+
+  /** Loads the previous state that the undo part b[at, end) of a journal's record holds (key-history.ts). */
+  previous(b: Uint8Array, at: number, end: number): this {
+    const payloadAt = at + UNDO.head + b[at + UNDO.extensionLength]!
+    this.decode(b[at + UNDO.kind]!, b[at + UNDO.flags]!, readU53(b, at + UNDO.version), b, payloadAt, end)
+    if (b[at + UNDO.extensionLength] === 2 * META_BYTES) this.metaStart = payloadAt - META_BYTES
+    return this
+  }
+
+  /** Loads a state from the payload b[start, end) of an undo part. */
+  decode(kind: number, flags: number, version: Index, b: Uint8Array, start: number, end: number): this {
+    this.clear(kind)
+    this.version = version
+    this.bytes = b
+    this.valueEnd = end
+    if (flags === 1) this.metaStart = start
+    const at = flags === 1 ? start + META_BYTES : start
+    this.valueStart = at
+    if (kind === KEY_LASTING) {
+      this.expiry = readU53(b, at)
+      this.session = readU53(b, at + 8)
+      this.valueStart = at + LASTING_BYTES
+    } else if (kind === KEY_MERGEABLE) {
+      this.typeVersion = readU32(b, at)
+      this.valueStart = at + TYPE_HEAD_BYTES + readU16(b, at + 4)
+      this.type = b.subarray(at + TYPE_HEAD_BYTES, this.valueStart)
+    }
+    return this
+  }
+
+  /** The number of bytes that `encode` writes. */
+  get encodedLength(): number {
+    const { kind, valueLength } = this
+    if (kind === KEY_MERGEABLE) return TYPE_HEAD_BYTES + this.type.length + valueLength
+    return kind === KEY_LASTING ? LASTING_BYTES + valueLength : valueLength
+  }
+
+  /** Writes the payload of an undo part, apart from the etcd fields. */
+  encode(to: Uint8Array, at: number): void {
+    const { kind, type } = this
+    if (kind === KEY_LASTING) {
+      writeU53(to, at, this.expiry)
+      writeU53(to, at + 8, this.session)
+    } else if (kind === KEY_MERGEABLE) {
+      writeU32(to, at, this.typeVersion)
+      to[at + 4] = type.length
+      to[at + 5] = type.length >>> 8
+      to.set(type, at + TYPE_HEAD_BYTES)
+    }
+    copyRange(this.bytes, this.valueStart, this.valueEnd, to, at + this.encodedLength - this.valueLength)
+  }
+
+  clear(kind: number): void {
+    this.kind = kind
+    this.version = 0
+    this.expiry = 0
+    this.session = 0
+    this.typeVersion = 0
+    this.type = EMPTY_BYTES
+    this.bytes = EMPTY_BYTES
+    this.valueStart = 0
+    this.valueEnd = 0
+    this.metaStart = -1
+  }
+
+  get valueLength(): number {
+    return this.valueEnd - this.valueStart
+  }
+
+  get value(): Uint8Array {
+    return this.bytes.subarray(this.valueStart, this.valueEnd)
+  }
+
+  writeValue(out: Writer): void {
+    out.rawRange(this.bytes, this.valueStart, this.valueEnd)
+  }
+
+  /** Returns whether two states are equal apart from their versions. */
+  equals(other: KeyState): boolean {
+    const endsAlike = Math.abs(this.expiry - other.expiry) < SAME_END_MS
+    if (this.kind !== other.kind || !endsAlike || this.session !== other.session) return false
+    if (this.typeVersion !== other.typeVersion || compare(this.type, other.type) !== 0) return false
+    const { bytes, valueStart, valueEnd } = other
+    return compareBytes(this.bytes, this.valueStart, this.valueEnd, bytes, valueStart, valueEnd) === 0
+  }
+}
+
+function compare(a: Uint8Array, b: Uint8Array): number {
+  return compareBytes(a, 0, a.length, b, 0, b.length)
+}

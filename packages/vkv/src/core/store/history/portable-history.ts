@@ -1,0 +1,191 @@
+// Converts between the journal and the history in a portable snapshot (PROTOCOL 7). A portable undo record holds only
+// the state before a change. The state after it is that in the key's next record, or the current one if there is none.
+import {
+  CHANGE_HEADER_BYTES,
+  changeEnd,
+  changeIndex,
+  changeKind,
+  changeStream,
+  changeTopicEnd,
+  copyRange,
+  EMPTY_BYTES,
+  Reader,
+  readU32,
+  readU53,
+  writeU32,
+  Writer,
+  type Index,
+} from '@coppice/protocol'
+import { appendPortable, PORTABLE_UNDO_HEAD_BYTES, PortableChunks, PortableHistory } from '@coppice/replica'
+import type { Journal, PortableRecord, StateCapture } from '@coppice/replica'
+import { Table } from '../../table/table.js'
+import { CHANGE_DELETE, CHANGE_PUT, STREAM_KEYS } from '../../wire/changes.js'
+import type { KeyMeta } from '../../wire/etcd/model.js'
+import { isReserved } from '../../wire/etcd/reserved-keys.js'
+import { KEY_MISSING } from '../../wire/past-replies.js'
+import { applySideRecord, sideKeyOf } from '../etcd-legacy.js'
+import { META_BYTES, readMeta, writeMeta } from '../etcd-state.js'
+import type { KeyStore } from '../key-store.js'
+import { KeyState } from './key-state.js'
+
+/** An import pauses after this many records, so that the journal can be written to the disk. */
+const RECORDS_PER_STEP = 4_096
+
+/** Captures the history of a journal without a disk, in the pieces that `HistoryImport.add` takes. */
+export function captureHistory(journal: Journal): StateCapture {
+  const history = new PortableHistory({ ...journal.mark(0), changeBudget: 0 })
+  const out = new Writer(64)
+  let piece = 0
+  const next = (): Uint8Array | undefined => {
+    if (piece === history.pieces) return undefined
+    out.reset()
+    history.writeUndo(out, piece, history.blockOf(piece++)?.bytes)
+    return out.view()
+  }
+  return { next, release: () => void (piece = history.pieces) }
+}
+
+export class HistoryImport {
+  /** The oldest index at which the imported history can be read. */
+  oldest: Index = 0
+  readonly #store: KeyStore
+  readonly #chunks = new PortableChunks()
+  /** The buffer and the offset of each record. A buffer is freed once its records have been appended. */
+  readonly #buffers: Uint8Array[] = []
+  readonly #starts: number[] = []
+  /** The number of the next record of the same key, or 0. */
+  readonly #next: number[] = []
+  /** The previous values of side keys, by version and name. */
+  readonly #sideRecords = new Map<string, Uint8Array>()
+  readonly #before = new KeyState()
+  readonly #after = new KeyState()
+  readonly #meta: KeyMeta = { createRevision: 0, modRevision: 0, version: 0, lease: 0n }
+
+  constructor(store: KeyStore) {
+    this.#store = store
+  }
+
+  /** Adds a piece: u53 oldest readable index · [chunk of undo records]. Throws a DecodeError if it is malformed. */
+  add(piece: Uint8Array): void {
+    const r = new Reader(piece)
+    this.oldest = r.u53()
+    if (r.at < r.end) this.#chunks.add(r.rest())
+  }
+
+  /**
+   * Appends the history to an empty journal, merged with the snapshot's `changes` of all streams. The store must be
+   * loaded, and must not change meanwhile.
+   */
+  *appendTo(journal: Journal, changes: Iterable<PortableRecord>): Generator<void, void, void> {
+    yield* this.#link()
+    const count = this.#starts.length
+    let number = 0
+    let steps = 0
+    const nextIndex = (): Index =>
+      number < count ? changeIndex(this.#buffers[number]!, this.#starts[number]!) : Infinity
+    for (const change of changes) {
+      // The undo records may reach further back than the changes.
+      while (nextIndex() < change.index) {
+        this.#append(journal, nextIndex(), number++, undefined)
+        if (++steps % RECORDS_PER_STEP === 0) yield
+      }
+      const hasUndo = nextIndex() === change.index && changeStream(change.b, change.start) === STREAM_KEYS
+      if (hasUndo) this.#append(journal, change.index, number++, changeKind(change.b, change.start))
+      else appendPortable(journal, change)
+      if (++steps % RECORDS_PER_STEP === 0) yield
+    }
+    while (number < count) {
+      this.#append(journal, nextIndex(), number++, undefined)
+      if (++steps % RECORDS_PER_STEP === 0) yield
+    }
+  }
+
+  /** Numbers the records, and links each to the next one of its key. */
+  *#link(): Generator<void, void, void> {
+    const newest = new Table()
+    const value = new Uint8Array(4)
+    for (const { b, start } of this.#chunks.take(this.oldest + 1)) {
+      const number = this.#starts.push(start) - 1
+      this.#buffers.push(b)
+      this.#next.push(0)
+      const key = keyOf(b, start)
+      const handle = newest.find(key, 0, key.length)
+      if (handle !== 0) this.#next[readU32(newest.pageOf(handle), newest.valueOffset(handle))] = number
+      writeU32(value, 0, number)
+      newest.put(handle, 1, key, 0, key.length, value, 0, value.length)
+      if (isReserved(key, 0, key.length)) {
+        const state = this.#read(number, this.#before)
+        this.#sideRecords.set(`${state.version} ${key.join()}`, state.value)
+      }
+      if (number % RECORDS_PER_STEP === 0) yield
+    }
+  }
+
+  /** `kind` is that of the change, if the snapshot still has it. */
+  #append(journal: Journal, index: Index, number: number, kind: number | undefined): void {
+    const store = this.#store
+    const b = this.#buffers[number]!
+    const start = this.#starts[number]!
+    const key = keyOf(b, start)
+    const before = this.#read(number, this.#before)
+    const next = this.#next[number]!
+    const handle = next === 0 ? store.keys.find(key, 0, key.length) : 0
+    const after = next === 0 ? this.#after.present(store, handle, key, 0, key.length) : this.#read(next, this.#after)
+    const isFromSideKey = before.metaStart < 0 && this.#sideRecordOf(before, key) !== undefined
+    const hasNewMeta = after.metaStart >= 0 || (handle !== 0 && store.etcd.enabled) || !!this.#sideRecordOf(after, key)
+    const extensionBytes = isFromSideKey ? 2 * META_BYTES : hasNewMeta ? META_BYTES : 0
+    const payloadAt = changeTopicEnd(b, start)
+    const time = readU53(b, start + CHANGE_HEADER_BYTES + 8)
+    const [flags, length] = [changeStream(b, start), before.valueEnd - payloadAt]
+    journal.index = index
+    const at = journal.openUndo(
+      time,
+      before.kind,
+      flags,
+      before.version,
+      extensionBytes,
+      length,
+      key.length,
+      after.valueLength,
+    )
+    copyRange(b, payloadAt, before.valueEnd, journal.opened, at)
+    if (isFromSideKey) writeMeta(this.#metaOf(before, key), journal.opened, at - META_BYTES)
+    if (extensionBytes > 0) {
+      if (handle !== 0) store.etcd.describe(handle, key, 0, key.length, this.#meta)
+      writeMeta(handle !== 0 ? this.#meta : this.#metaOf(after, key), journal.opened, at - extensionBytes)
+    }
+    const changed = kind ?? (after.kind === KEY_MISSING ? CHANGE_DELETE : CHANGE_PUT)
+    journal.change(STREAM_KEYS, changed, key, 0, key.length, after.bytes, after.valueStart, after.valueEnd)
+    this.#buffers[number] = EMPTY_BYTES
+  }
+
+  #read(number: number, into: KeyState): KeyState {
+    const b = this.#buffers[number]!
+    const start = this.#starts[number]!
+    const version = readU53(b, start + CHANGE_HEADER_BYTES)
+    const end = changeEnd(b, start)
+    return into.decode(changeKind(b, start), changeStream(b, start), version, b, changeTopicEnd(b, start), end)
+  }
+
+  /** Returns the etcd fields of a state from a record. */
+  #metaOf(state: KeyState, key: Uint8Array): KeyMeta {
+    const meta = { createRevision: state.version, modRevision: state.version, version: 1, lease: 0n }
+    if (state.metaStart >= 0) readMeta(state.bytes, state.metaStart, meta)
+    else applySideRecord(this.#sideRecordOf(state, key) ?? EMPTY_BYTES, meta)
+    return meta
+  }
+
+  /** Returns the value of the side key that was written together with this state of a key, if there was one. */
+  #sideRecordOf({ kind, version }: KeyState, key: Uint8Array): Uint8Array | undefined {
+    const { keys, history } = this.#store
+    if (kind === KEY_MISSING || (this.#sideRecords.size === 0 && !history.sideKeys.exist)) return undefined
+    const name = sideKeyOf(key)
+    const handle = keys.find(name, 0, name.length)
+    const isCurrent = handle !== 0 && keys.versionOf(handle) === version
+    return isCurrent ? keys.valueOf(handle) : this.#sideRecords.get(`${version} ${name.join()}`)
+  }
+}
+
+function keyOf(b: Uint8Array, start: number): Uint8Array {
+  return b.subarray(start + CHANGE_HEADER_BYTES + PORTABLE_UNDO_HEAD_BYTES, changeTopicEnd(b, start))
+}

@@ -1,0 +1,166 @@
+// The replicated state of the KV store: the keys, their lifetimes and the auxiliary tables. Plain writes and
+// transactions both change keys through this class, so that every write replaces the key's previous lifetime and
+// notifies watchers.
+import { EMPTY_BYTES } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
+import type { ChangeSink, Journal } from '@coppice/replica'
+import { ExpiryIndex } from '../table/expiry-index.js'
+import { Table } from '../table/table.js'
+import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT } from '../wire/changes.js'
+import { CacheLeases, type LeasedKeys } from './cache-leases.js'
+import { migrateSideKeys } from './etcd-migration.js'
+import { EtcdState } from './etcd-state.js'
+import type { Endable } from './expiry.js'
+import { KeyHistory } from './history/key-history.js'
+import type { Keys } from './history/key-state.js'
+import { Searches } from './history/searches.js'
+import { IdempotencyTable } from './lifetimes/idempotency-table.js'
+import { Lifetimes } from './lifetimes/lifetimes.js'
+import { SessionTable } from './lifetimes/session-table.js'
+import { LockTable } from './locks/lock-table.js'
+import { MergeTable } from './merge-table.js'
+
+/** The searches of the history are freed after this long without a query, in ms. */
+const SEARCHES_KEPT_MS = 60_000
+
+export class KeyStore implements Endable, LeasedKeys, Keys {
+  readonly keys: Table
+  readonly locks: LockTable
+  readonly expiries: ExpiryIndex
+  readonly sessions: SessionTable
+  readonly lifetimes: Lifetimes
+  readonly once: IdempotencyTable
+  readonly caches: CacheLeases
+  readonly merges: MergeTable
+  /** The previous values of keys. */
+  readonly history: KeyHistory
+  readonly etcd: EtcdState
+  /** The tables of the first state machine version, in snapshot order. */
+  readonly firstTables: readonly Table[]
+  /** `firstTables` plus the tables that vkv/4 added. */
+  readonly mergingTables: readonly Table[]
+  /** All tables, including those that vkv/7 added. */
+  readonly tables: readonly Table[]
+  /** The log time of the entry being applied. */
+  elapsedMs: Millis
+  #searches: Searches | undefined
+
+  /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
+  constructor(bytes: BytesPort, elapsedMs: Millis, historyBytes: number | undefined, journal: Journal | undefined) {
+    const table = (): Table => new Table()
+    this.elapsedMs = elapsedMs
+    this.keys = table()
+    this.expiries = new ExpiryIndex(table())
+    this.sessions = new SessionTable(table(), table(), this.expiries)
+    this.locks = new LockTable(table(), table(), this.expiries, (session) => this.sessions.has(session))
+    this.lifetimes = new Lifetimes(table(), this.expiries, this.sessions)
+    this.once = new IdempotencyTable(table(), this.expiries, bytes)
+    this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
+    this.merges = new MergeTable(bytes)
+    this.etcd = new EtcdState(this.keys, this.lifetimes)
+    this.history = new KeyHistory(this, historyBytes, journal)
+    const { keys, locks, expiries, sessions, lifetimes, once, caches } = this
+    const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]
+    this.firstTables = [keys, locks.table, locks.waiting, ...ending, ...caches.tables]
+    this.mergingTables = [...this.firstTables, this.merges.types, this.merges.past]
+    this.tables = [...this.mergingTables, ...this.etcd.tables]
+  }
+
+  /** The searches of the history that queries have begun. */
+  get searches(): Searches {
+    return (this.#searches ??= new Searches(this, this.history))
+  }
+
+  migrate(index: Index, changes: ChangeSink): void {
+    migrateSideKeys(this, index, changes)
+  }
+
+  /** Advances the log time for the next entry and returns it. The log time never decreases. */
+  passTo(elapsedMs: Millis): Millis {
+    if (this.#searches !== undefined && elapsedMs > this.#searches.askedAt + SEARCHES_KEPT_MS)
+      this.#searches = undefined
+    return (this.elapsedMs = Math.max(this.elapsedMs, Math.floor(elapsedMs)))
+  }
+
+  /**
+   * Writes a key. `handle` is the latest result of `find` for this key. `ttlMs` and `session` (0 for none) replace the
+   * key's previous TTL and session.
+   */
+  put(
+    handle: number,
+    index: Index,
+    b: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+    ttlMs: Millis,
+    session: Index,
+    changes: ChangeSink,
+  ): void {
+    this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, b, valueStart, valueEnd, session !== 0, changes)
+    this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
+    this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd)
+    if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {
+      this.lifetimes.set(index, this.elapsedMs, ttlMs, session, b, keyStart, keyEnd)
+    }
+    this.history.afterPut(b, keyStart, keyEnd)
+  }
+
+  /** Writes a mergeable key, which has neither a TTL nor a session. */
+  putMerged(
+    index: Index,
+    b: Uint8Array,
+    keyStart: number,
+    keyEnd: number,
+    value: Uint8Array,
+    changes: ChangeSink,
+  ): void {
+    const handle = this.keys.find(b, keyStart, keyEnd)
+    this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, value, 0, value.length, false, changes)
+    this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
+    this.keys.put(handle, index, b, keyStart, keyEnd, value, 0, value.length)
+    this.history.afterPut(b, keyStart, keyEnd)
+  }
+
+  /** Deletes an existing key. `handle` must not be 0. */
+  remove(handle: number, index: Index, b: Uint8Array, keyStart: number, keyEnd: number, changes: ChangeSink): void {
+    this.history.record(index, CHANGE_DELETE, handle, b, keyStart, keyEnd, b, keyEnd, keyEnd, false, changes)
+    this.keys.remove(handle, index)
+    this.etcd.afterRemove(index, b, keyStart, keyEnd)
+    if (this.lifetimes.table.count > 0) this.lifetimes.remove(index, b, keyStart, keyEnd)
+    if (this.merges.types.count > 0) this.merges.remove(index, b, keyStart, keyEnd)
+  }
+
+  /** Deletes a key that has expired. */
+  expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void {
+    const handle = this.keys.find(key, start, end)
+    if (handle !== 0)
+      this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes)
+    this.lifetimes.remove(index, key, start, end)
+    if (handle === 0) return
+    this.keys.remove(handle, index)
+    this.etcd.afterRemove(index, key, start, end)
+  }
+
+  /** Encodes the reply to a get of the key with this handle. */
+  writeFound(handle: number, out: Writer): void {
+    out.u8(handle === 0 ? 0 : 1)
+    if (handle === 0) return
+    out.u53(this.keys.versionOf(handle))
+    this.keys.writeValue(handle, out)
+  }
+
+  answer(b: Uint8Array, start: number, end: number, out: Writer): void {
+    this.writeFound(this.keys.find(b, start, end), out)
+  }
+
+  valueBytes(b: Uint8Array, start: number, end: number): number {
+    const handle = this.keys.find(b, start, end)
+    return handle === 0 ? 0 : this.keys.valueLengthOf(handle)
+  }
+
+  restMs(b: Uint8Array, start: number, end: number, now: Millis): number {
+    return this.lifetimes.restMs(b, start, end, now)
+  }
+}

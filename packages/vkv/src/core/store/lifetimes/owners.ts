@@ -1,0 +1,62 @@
+// Ownership of sessions and caches (PROTOCOL 10). The IDs of sessions and caches are easy to guess, and a token's
+// prefixes cannot restrict them. Each session or cache therefore belongs to the token that opened it, and appears not
+// to exist to any other token. A session or cache that was opened without a token is available to everyone.
+//
+//   id (8 bytes, big-endian) · u8 1 → u53 serial of the token       stored in the sessions' `bound` table
+import { readU53, Writer, type Index } from '@coppice/protocol'
+import type { Asker } from '@coppice/replica'
+import { ID_BYTES, writeOrdered } from '../../table/expiry-index.js'
+import type { Table } from '../../table/table.js'
+
+/**
+ * The byte after the ID that marks a table row as an owner row. Rows for keys that are bound to a session have 0 there.
+ */
+const OWNER = 1
+const NAME_BYTES = ID_BYTES + 1
+
+export class Owners {
+  /** The caller of the operation being applied. */
+  asker: Asker | undefined
+  readonly #table: Table
+  readonly #name = new Uint8Array(NAME_BYTES)
+  readonly #serial = new Writer(8)
+
+  constructor(table: Table) {
+    this.#table = table
+    this.#name[ID_BYTES] = OWNER
+  }
+
+  /**
+   * Records the current caller as the owner of a new session or cache. `id` is the index of the log entry that opened
+   * it.
+   */
+  opened(id: Index): void {
+    if (this.asker === undefined) return
+    const w = this.#serial
+    w.reset()
+    w.u53(this.asker.serial)
+    this.#table.put(this.#find(id), id, this.#name, 0, NAME_BYTES, w.buffer, 0, w.length)
+  }
+
+  ended(index: Index, id: Index): void {
+    const handle = this.#find(id)
+    if (handle !== 0) this.#table.remove(handle, index)
+  }
+
+  /** Returns `id` if the caller may use it, and otherwise 0, which is never a valid ID. */
+  own(id: Index): Index {
+    if (this.asker === undefined) return id
+    const handle = this.#find(id)
+    return handle === 0 || readU53(this.#table.valueOf(handle), 0) === this.asker.serial ? id : 0
+  }
+
+  /** Like `own`, for operations that only end a session. An administrator may end another token's session. */
+  endable(id: Index): Index {
+    return this.asker?.scopes.includes('admin') === true ? id : this.own(id)
+  }
+
+  #find(id: Index): number {
+    writeOrdered(this.#name, 0, id)
+    return this.#table.find(this.#name, 0, NAME_BYTES)
+  }
+}

@@ -1,0 +1,216 @@
+// Client sessions (`db.session`). A session is kept alive by its client and expires by log time. Everything bound to it
+// ends in the same log entry. A session's ID is the index of the entry that opened it.
+//
+//   sessions: id (8 bytes, big-endian) → u53 expiry · u53 ttl · u32 number of bound items · name
+//   bound:    id · u8 kind · name → nothing                 also holds each session's owner (owners.ts)
+import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer } from '@coppice/protocol'
+import type { Index, Millis } from '@coppice/protocol'
+import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
+import { keysFrom } from '../../table/keys-from.js'
+import type { Table } from '../../table/table.js'
+import type { ParsedOperation } from '../../wire/operations.js'
+import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies.js'
+import { Owners } from './owners.js'
+
+/** The kind byte of a key that is bound to a session. */
+export const BOUND_KEY = 0
+
+const HEAD_BYTES = 20
+const BOUND_HEAD_BYTES = ID_BYTES + 1
+
+/** A decoded session record, used for listing sessions. */
+export interface SessionRecord {
+  readonly id: Index
+  /** The log time at which the session expires unless it is kept alive. */
+  readonly expiry: Millis
+  readonly ttlMs: Millis
+  /** The number of keys bound to the session. */
+  readonly keys: number
+  readonly name: Uint8Array
+}
+
+/** Decodes a session record. The result's `name` is a view into `value`, so it is valid only as long as `value` is. */
+export function decodeSession(key: Uint8Array, value: Uint8Array): SessionRecord {
+  return {
+    id: readOrdered(key, 0),
+    expiry: readU53(value, 0),
+    ttlMs: readU53(value, 8),
+    keys: readU32(value, 16),
+    name: value.subarray(HEAD_BYTES),
+  }
+}
+
+/**
+ * Returns the expiry time for a TTL that starts at the log time `now`. Log times are rounded down to whole milliseconds
+ * at both the start and the end, so one millisecond is added to prevent an early expiry.
+ */
+export function endOf(now: Millis, ttlMs: Millis): Millis {
+  return now + ttlMs + 1
+}
+
+export class SessionTable {
+  readonly table: Table
+  readonly bound: Table
+  /** The owners of both sessions and caches. */
+  readonly owners: Owners
+  readonly #expiries: ExpiryIndex
+  readonly #id = new Uint8Array(ID_BYTES)
+  readonly #bound = new Uint8Array(BOUND_HEAD_BYTES + MAX_KEY_BYTES)
+  readonly #record = new Writer(128)
+
+  constructor(table: Table, bound: Table, expiries: ExpiryIndex) {
+    this.table = table
+    this.bound = bound
+    this.owners = new Owners(bound)
+    this.#expiries = expiries
+  }
+
+  open(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    if (this.table.count >= MAX_SESSIONS) {
+      out.u8(WRITE_FULL)
+      out.u8(FULL_SESSIONS)
+      return
+    }
+    this.add(index, now, op.ttlMs, b, op.ownerStart, op.ownerEnd)
+    out.u8(WRITE_OK)
+    out.u53(index)
+  }
+
+  /** Opens the session whose id is `index`, with the name b[nameStart, nameEnd). */
+  add(index: Index, now: Millis, ttlMs: Millis, b: Uint8Array, nameStart: number, nameEnd: number): void {
+    const w = this.#record
+    w.reset()
+    w.u53(endOf(now, ttlMs))
+    w.u53(ttlMs)
+    w.u32(0)
+    w.rawRange(b, nameStart, nameEnd)
+    this.#put(this.#find(index), index)
+    this.#expiries.add(index, endOf(now, ttlMs), EXPIRY_SESSION, this.#id, 0, ID_BYTES)
+    this.owners.opened(index)
+  }
+
+  /** Restarts the TTL of each listed session. The reply lists the sessions that have already ended. */
+  keepAlive(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    out.u8(WRITE_OK)
+    for (let i = 0; i < op.ids; i++) {
+      const id = readU53(b, op.idsAt + 8 * i)
+      if (this.renew(index, now, id) === 0) out.u53(id)
+    }
+  }
+
+  /**
+   * Restarts the TTL of a session and returns the TTL in ms. Returns 0 if the session does not exist or belongs to
+   * another token.
+   */
+  renew(index: Index, now: Millis, id: Index): Millis {
+    const handle = this.#find(this.owners.own(id))
+    if (handle === 0) return 0
+    const w = this.#copyOf(handle)
+    const before = readU53(w.buffer, 0)
+    const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)))
+    if (expiry !== before) {
+      this.#expiries.remove(index, before, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
+      this.#expiries.add(index, expiry, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
+      w.length = 0
+      w.u53(expiry)
+      w.length = this.table.valueLengthOf(handle)
+      this.#put(handle, index)
+    }
+    return readU53(w.buffer, 8)
+  }
+
+  /** Returns the TTL of an existing session. */
+  ttlOf(id: Index): Millis {
+    return readU53(this.#copyOf(this.#find(id)).buffer, 8)
+  }
+
+  /** Returns the log time at which the session expires unless it is kept alive, or Infinity if it does not exist. */
+  expiryOf(id: Index): Millis {
+    const handle = this.#find(id)
+    return handle === 0 ? Infinity : readU53(this.table.pageOf(handle), this.table.valueOffset(handle))
+  }
+
+  has(id: Index): boolean {
+    return this.#find(id) !== 0
+  }
+
+  /** Returns whether the session exists and the current caller may use it. */
+  serves(id: Index): boolean {
+    return this.has(this.owners.own(id))
+  }
+
+  /** Returns whether `more` additional keys can be bound to an existing session. */
+  hasSpace(id: Index, more: number): boolean {
+    return readU32(this.#copyOf(this.#find(id)).buffer, 16) + more <= MAX_SESSION_KEYS
+  }
+
+  /** Binds an item to an existing session. */
+  bind(index: Index, id: Index, kind: number, name: Uint8Array, start: number, end: number): void {
+    const length = this.#boundKey(id, kind, name, start, end)
+    const handle = this.bound.find(this.#bound, 0, length)
+    if (handle !== 0) return
+    this.bound.put(0, index, this.#bound, 0, length, this.#bound, 0, 0)
+    this.#count(index, id, 1)
+  }
+
+  unbind(index: Index, id: Index, kind: number, name: Uint8Array, start: number, end: number): void {
+    const length = this.#boundKey(id, kind, name, start, end)
+    const handle = this.bound.find(this.#bound, 0, length)
+    if (handle === 0) return
+    this.bound.remove(handle, index)
+    this.#count(index, id, -1)
+  }
+
+  /** Yields the items bound to a session, each as `kind · name`, in byte order. They may be unbound meanwhile. */
+  *boundTo(id: Index): Generator<Uint8Array> {
+    const prefix = new Uint8Array(ID_BYTES)
+    writeOrdered(prefix, 0, id)
+    for (const key of keysFrom(this.bound, prefix, (handle) => this.bound.hasPrefix(handle, prefix, 0, ID_BYTES)))
+      yield key.subarray(ID_BYTES)
+  }
+
+  /** Removes the session record, after its items have been unbound. Returns false if the session does not exist. */
+  remove(index: Index, id: Index): boolean {
+    const handle = this.#find(id)
+    if (handle === 0) return false
+    const expiry = readU53(this.#copyOf(handle).buffer, 0)
+    this.table.remove(handle, index)
+    this.owners.ended(index, id)
+    this.#expiries.remove(index, expiry, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
+    return true
+  }
+
+  #find(id: Index): number {
+    writeOrdered(this.#id, 0, id)
+    return this.table.find(this.#id, 0, ID_BYTES)
+  }
+
+  #put(handle: number, index: Index): void {
+    this.table.put(handle, index, this.#id, 0, ID_BYTES, this.#record.buffer, 0, this.#record.length)
+  }
+
+  #copyOf(handle: number): Writer {
+    const w = this.#record
+    w.reset()
+    this.table.writeValue(handle, w)
+    return w
+  }
+
+  #count(index: Index, id: Index, more: number): void {
+    const handle = this.#find(id)
+    if (handle === 0) return
+    const w = this.#copyOf(handle)
+    const keys = readU32(w.buffer, 16) + more
+    w.length = 16
+    w.u32(keys)
+    w.length = this.table.valueLengthOf(handle)
+    this.#put(handle, index)
+  }
+
+  #boundKey(id: Index, kind: number, name: Uint8Array, start: number, end: number): number {
+    writeOrdered(this.#bound, 0, id)
+    this.#bound[ID_BYTES] = kind
+    this.#bound.set(name.subarray(start, end), BOUND_HEAD_BYTES)
+    return BOUND_HEAD_BYTES + end - start
+  }
+}

@@ -1,0 +1,311 @@
+// Locks as log operations (PROTOCOL 9). A lock has an owner, a fencing token and an expiry in log time. A free lock is
+// acquired at once. If the lock is busy, the caller joins a queue. The log entry that frees the lock (by a release, an
+// abandonment or expiry) also grants it to the first waiter. The fencing token is the index of the entry that gave the
+// lock to its owner, and renewals do not change the token. A waiter holds the lock only after it has confirmed the
+// grant with a renewal. A lock that was granted to a crashed waiter therefore soon passes to the next waiter.
+import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
+import type { ChangeSink } from '@coppice/replica'
+import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
+import type { Table } from '../../table/table.js'
+import {
+  CHANGE_LOCK_FREE,
+  CHANGE_LOCK_GRANTED,
+  CHANGE_LOCK_HELD,
+  CHANGE_LOCK_LEFT,
+  CHANGE_LOCK_QUEUED,
+  STREAM_LOCKS,
+  writeLockTopic,
+} from '../../wire/changes.js'
+import type { ParsedOperation } from '../../wire/operations.js'
+import {
+  ACQUIRE_BUSY,
+  ACQUIRE_FULL,
+  ACQUIRE_NO_SESSION,
+  ACQUIRE_OK,
+  ACQUIRE_QUEUED,
+  TAKEN_EXPIRED,
+  TAKEN_FREE,
+  TAKEN_OWN,
+} from '../../wire/replies.js'
+import { AbandonedLocks } from './abandoned-locks.js'
+import { LockQueue, type Waiter } from './lock-queue.js'
+import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.js'
+
+/** Maximum number of waiters for all locks together. */
+export const MAX_WAITERS = 100_000
+/** A waiter must confirm a grant within this much log time, or the lock passes to the next waiter. */
+export const GRANT_MS = 3_000
+/**
+ * When one log entry grants a lock, it skips at most this many waiters whose sessions have ended. A later tick
+ * continues with the rest of the queue.
+ */
+const MAX_PASSED_OVER = 256
+/** Maximum number of an ended session's waiters that one tick removes from the lock queues. */
+const MAX_SWEPT = 256
+
+export class LockTable {
+  readonly table: Table
+  readonly abandoned: AbandonedLocks
+  readonly #queue: LockQueue
+  /** Returns whether a session is alive. A waiter whose session has ended is never granted the lock. */
+  readonly #lives: (session: Index) => boolean
+  readonly #expiries: ExpiryIndex
+  readonly #scratch = new Writer(128)
+  readonly #payload = new Writer(128)
+  readonly #topic = new Writer(128)
+  readonly #id = new Uint8Array(ID_BYTES)
+  // The context of the entry being applied.
+  #index: Index = 0
+  #now: Millis = 0
+  #changes!: ChangeSink
+
+  readonly #maxWaiters: number
+
+  constructor(
+    table: Table,
+    waiting: Table,
+    expiries: ExpiryIndex,
+    lives: (session: Index) => boolean,
+    maxWaiters = MAX_WAITERS,
+  ) {
+    this.#maxWaiters = maxWaiters
+    this.table = table
+    this.abandoned = new AbandonedLocks(table)
+    this.#queue = new LockQueue(waiting)
+    this.#expiries = expiries
+    this.#lives = lives
+  }
+
+  /** The table of waiters, which snapshots capture together with the locks. */
+  get waiting(): Table {
+    return this.#queue.table
+  }
+
+  /** Sets the log entry to which the following calls belong. */
+  at(index: Index, now: Millis, changes: ChangeSink): this {
+    this.#index = index
+    this.#now = now
+    this.#changes = changes
+    return this
+  }
+
+  acquire(op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    const name = b.slice(op.keyStart, op.keyEnd)
+    const me = b.slice(op.ownerStart, op.ownerEnd)
+    const lock = this.#settled(name)
+    const until = this.#now + op.ttlMs
+    if (lock.fence !== 0 && sameBytes(lock.owner, me)) {
+      // The current holder is retrying: return the same fencing token and apply the requested TTL.
+      const taken = lock.inherited ? TAKEN_EXPIRED : lock.granted ? TAKEN_FREE : TAKEN_OWN
+      this.#hold(name, lock, op, b, until)
+      return acquired(out, lock.fence, taken)
+    }
+    if (lock.fence === 0 && lock.waiters === 0) {
+      const taken = { ...lock, fence: this.#index, expiry: until, owner: me, value: valueOf(op, b) }
+      this.#save(name, lock, taken)
+      this.#publish(CHANGE_LOCK_HELD, name, taken)
+      return acquired(out, this.#index, lock.inherited ? TAKEN_EXPIRED : TAKEN_FREE)
+    }
+    this.#wait(name, lock, me, op.session, out)
+  }
+
+  /** Adds the owner `me` to the lock's queue. If the request has no session, the reply reports a busy lock instead. */
+  #wait(name: Uint8Array, lock: LockRecord, me: Uint8Array, session: Index, out: Writer): void {
+    if (session === 0) return refused(out, ACQUIRE_BUSY, lock.fence)
+    if (!this.#lives(session)) return refused(out, ACQUIRE_NO_SESSION, lock.fence)
+    let place = this.#queue.placeOf(session, name, me)
+    if (place === 0) {
+      if (this.#queue.count >= this.#maxWaiters) return refused(out, ACQUIRE_FULL, lock.fence)
+      place = this.#index
+      this.#queue.add(this.#index, name, { place, session, owner: me })
+      this.#save(name, lock, { ...lock, waiters: lock.waiters + 1 })
+      this.#publishPlace(CHANGE_LOCK_QUEUED, name, me)
+    }
+    refused(out, ACQUIRE_QUEUED, lock.fence)
+    out.u53(place)
+    out.u53(this.#index)
+  }
+
+  renew(op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    const name = b.slice(op.keyStart, op.keyEnd)
+    const lock = this.#settled(name)
+    const mine = lock.fence !== 0 && lock.fence === op.fence && isOwner(lock.owner, op, b)
+    if (mine && op.ttlMs === 0) this.#pass(name, lock, lock.granted ? lock.inherited : true)
+    else if (mine) this.#hold(name, lock, op, b, this.#now + op.ttlMs)
+    out.u8(mine ? 1 : 0)
+  }
+
+  release(op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    const name = b.slice(op.keyStart, op.keyEnd)
+    const lock = this.#settled(name)
+    const mine = lock.fence !== 0 && (op.fence === 0 || lock.fence === op.fence) && isOwner(lock.owner, op, b)
+    // `inherited` means that an earlier holder did not release the lock. A caller that never learned that it held the
+    // lock has not seen that flag, so the flag must be passed on to the next holder.
+    if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
+    else if (op.session !== 0) this.#leave(name, lock, op.session, b.slice(op.ownerStart, op.ownerEnd))
+    out.u8(mine ? 1 : 0)
+  }
+
+  /**
+   * Schedules the removal of an ended session's waiters from the lock queues. Later ticks remove the waiters, and no
+   * lock is granted to them in the meantime.
+   */
+  endSession(index: Index, session: Index): void {
+    if (this.#queue.someOf(session) === undefined) return
+    writeOrdered(this.#id, 0, session)
+    this.#expiries.add(index, 0, EXPIRY_PLACES, this.#id, 0, ID_BYTES)
+  }
+
+  /**
+   * Takes an expired lock from its holder and grants it to the next waiter. Called when the expiry index reports the
+   * lock as due.
+   */
+  endDue(name: Uint8Array): void {
+    this.#settled(name)
+  }
+
+  /** Removes one batch of an ended session's waiters from the lock queues, and returns the number removed. */
+  sweep(session: Index): number {
+    for (let swept = 0; swept < MAX_SWEPT; swept++) {
+      const waiter = this.#queue.someOf(session)
+      if (waiter === undefined) return swept
+      this.#leave(waiter.name, this.#load(waiter.name), session, waiter.owner)
+    }
+    this.endSession(this.#index, session)
+    return MAX_SWEPT
+  }
+
+  /**
+   * Returns the lock's record as of the current log entry. If the lock has expired, it is first taken from its holder
+   * and granted to the next waiter.
+   */
+  #settled(name: Uint8Array): LockRecord {
+    const lock = this.#load(name)
+    if ((lock.fence === 0 && lock.waiters === 0) || this.#now < lock.expiry) return lock
+    // A waiter that did not confirm its grant never held the lock. In that case `inherited` (an earlier holder did not
+    // release the lock) keeps its value.
+    this.#pass(name, lock, lock.fence === 0 || lock.granted ? lock.inherited : true)
+    return this.#load(name)
+  }
+
+  /** Confirms or extends the owner's hold, so that it lasts at least until `until`. */
+  #hold(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array, until: Millis): void {
+    const held = {
+      ...lock,
+      granted: false,
+      expiry: lock.granted ? until : Math.max(lock.expiry, until),
+      value: op.hasNext ? valueOf(op, b) : lock.value,
+    }
+    this.#save(name, lock, held)
+    if (lock.granted || op.hasNext) this.#publish(CHANGE_LOCK_HELD, name, held)
+  }
+
+  /** Ends the hold and, in the same entry, grants the lock to the first waiter whose session is alive. */
+  #pass(name: Uint8Array, lock: LockRecord, inherited: boolean): void {
+    let { waiters } = lock
+    for (let passed = 0; waiters > 0; passed++) {
+      const waiter = this.#queue.first(name)!
+      const lives = this.#lives(waiter.session)
+      if (!lives && passed === MAX_PASSED_OVER) break
+      waiters--
+      if (!lives) {
+        this.#drop(name, waiter)
+        continue
+      }
+      this.#queue.remove(this.#index, name, waiter)
+      const expiry = this.#now + GRANT_MS
+      const next = { ...FREE, fence: this.#index, expiry, inherited, granted: true, waiters, owner: waiter.owner }
+      this.#save(name, lock, next)
+      return this.#publish(CHANGE_LOCK_GRANTED, name, next)
+    }
+    // If waiters remain, a later entry tries again.
+    this.#save(name, lock, { ...FREE, expiry: this.#now + 1, inherited, waiters })
+    if (lock.fence !== 0) this.#publish(CHANGE_LOCK_FREE, name, { ...lock, inherited })
+  }
+
+  /** Removes the owner from the lock's queue. */
+  #leave(name: Uint8Array, lock: LockRecord, session: Index, owner: Uint8Array): void {
+    const place = this.#queue.placeOf(session, name, owner)
+    if (place === 0) return
+    this.#drop(name, { place, session, owner })
+    this.#save(name, lock, { ...lock, waiters: lock.waiters - 1 })
+  }
+
+  #drop(name: Uint8Array, waiter: Waiter): void {
+    this.#queue.remove(this.#index, name, waiter)
+    this.#publishPlace(CHANGE_LOCK_LEFT, name, waiter.owner)
+  }
+
+  #load(name: Uint8Array): LockRecord {
+    const handle = this.table.find(name, 0, name.length)
+    return handle === 0 ? FREE : decodeLock(this.table.valueOf(handle))
+  }
+
+  #save(name: Uint8Array, old: LockRecord, next: LockRecord): void {
+    this.abandoned.changed(name, old, next)
+    const oldDue = dueOf(old)
+    const nextDue = dueOf(next)
+    if (oldDue !== nextDue) {
+      if (oldDue !== Infinity) this.#expiries.remove(this.#index, oldDue, EXPIRY_LOCK, name, 0, name.length)
+      if (nextDue !== Infinity) this.#expiries.add(this.#index, nextDue, EXPIRY_LOCK, name, 0, name.length)
+    }
+    const handle = this.table.find(name, 0, name.length)
+    if (next.fence !== 0 || next.waiters > 0 || next.inherited) {
+      encodeLock(next, this.#scratch)
+      this.table.put(handle, this.#index, name, 0, name.length, this.#scratch.buffer, 0, this.#scratch.length)
+    } else if (handle !== 0) this.table.remove(handle, this.#index)
+  }
+
+  /** Notifies watchers that the lock's holder has changed. */
+  #publish(kind: number, name: Uint8Array, lock: LockRecord): void {
+    const w = this.#payload
+    w.reset()
+    w.u53(lock.fence)
+    w.u8(lock.inherited ? 1 : 0)
+    w.raw(lock.value)
+    this.#change(kind, name, lock.owner, w.length)
+  }
+
+  #publishPlace(kind: number, name: Uint8Array, owner: Uint8Array): void {
+    this.#change(kind, name, owner, 0)
+  }
+
+  #change(kind: number, name: Uint8Array, owner: Uint8Array, payloadEnd: number): void {
+    const w = this.#topic
+    w.reset()
+    writeLockTopic(w, name, owner)
+    this.#changes.change(STREAM_LOCKS, kind, w.buffer, 0, w.length, this.#payload.buffer, 0, payloadEnd)
+  }
+}
+
+/** Returns the log time at which the lock needs a tick, or Infinity if it needs none. */
+function dueOf(lock: LockRecord): Millis {
+  return lock.fence !== 0 || lock.waiters > 0 ? lock.expiry : Infinity
+}
+
+function valueOf(op: ParsedOperation, b: Uint8Array): Uint8Array {
+  return op.hasNext ? b.slice(op.nextStart, op.nextEnd) : EMPTY
+}
+
+function acquired(out: Writer, fence: Index, taken: number): void {
+  out.u8(ACQUIRE_OK)
+  out.u53(fence)
+  out.u8(taken)
+}
+
+function refused(out: Writer, status: number, fence: Index): void {
+  out.u8(status)
+  out.u53(fence)
+}
+
+function isOwner(owner: Uint8Array, op: ParsedOperation, b: Uint8Array): boolean {
+  if (owner.length !== op.ownerEnd - op.ownerStart) return false
+  for (let i = 0; i < owner.length; i++) if (owner[i] !== b[op.ownerStart + i]) return false
+  return true
+}
+
+function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  if (a.length !== b.length) return false
+  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
+  return true
+}
