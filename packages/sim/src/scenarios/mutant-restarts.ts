@@ -54,24 +54,6 @@ export const RESTART_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
-  // The time for a stop ends at every stage of the last snapshot. The member returns with all that it had acknowledged.
-  scripted(
-    'stop-cuts-a-snapshot-off',
-    async (s) => {
-      const writer = s.client('writer')
-      for (const withinMs of [0, 0.3, 0.6, 1, 2, 4]) {
-        const member = s.members[0]!
-        await writer.puts('x', SOME_PUTS)
-        const end = member.view!.nextIndex
-        member.stop(withinMs)
-        await s.until(() => !member.alive)
-        member.start()
-        check(member.view!.nextIndex >= end, 'disk', () => `${member.id} lost entries when it stopped`)
-        await writer.puts('x', 1)
-      }
-    },
-    { ...PLAN, wanted: 1 },
-  ),
   // A primary is cut off, and stops with an entry that is never committed. It must neither wait for that entry nor keep it
   // in a snapshot.
   scripted(
@@ -104,5 +86,27 @@ export const RESTART_SCENARIOS: readonly Scenario[] = [
       }
     },
     PLAN,
+  ),
+]
+
+/** Scenarios of a stop that no mutant needs. */
+export const STOP_SCENARIOS: readonly Scenario[] = [
+  // The time for a stop ends at every stage of the last snapshot. The member returns with all that it had acknowledged.
+  scripted(
+    'stop-cuts-a-snapshot-off',
+    async (s) => {
+      const writer = s.client('writer')
+      for (const withinMs of [0, 0.3, 0.6, 1, 2, 4]) {
+        const member = s.members[0]!
+        await writer.puts('x', SOME_PUTS)
+        const end = member.view!.nextIndex
+        member.stop(withinMs)
+        await s.until(() => !member.alive)
+        member.start()
+        check(member.view!.nextIndex >= end, 'disk', () => `${member.id} lost entries when it stopped`)
+        await writer.puts('x', 1)
+      }
+    },
+    { ...PLAN, wanted: 1 },
   ),
 ]

@@ -5,6 +5,7 @@ import { CHANGE_SCENARIOS } from './changes.js'
 import { LEASE_SCENARIOS } from './leases.js'
 import { OUT_OF_TOUCH_SCENARIOS } from './out-of-touch.js'
 import { MACHINE_SCENARIOS } from './machines.js'
+import { STOP_SCENARIOS } from './mutant-restarts.js'
 import { PLAN_SCENARIOS } from './plans.js'
 import { ROLLING_SCENARIOS } from './rolling.js'
 import type { Scenario } from './scenario.js'
@@ -17,6 +18,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...CHANGE_SCENARIOS,
   ...PLAN_SCENARIOS,
   ...ROLLING_SCENARIOS,
+  ...STOP_SCENARIOS,
   ...LEASE_SCENARIOS,
   ...OUT_OF_TOUCH_SCENARIOS,
   ...CALL_SCENARIOS,
