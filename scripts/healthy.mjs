@@ -25,7 +25,8 @@ const BACKUPS = 12
 /** By how much the peak of the last quarter may exceed that of the third: a fraction, and an amount. */
 const TOLERANCES = { 'memory, MiB': [0.1, 8], 'disk, MiB': [0.1, 8], 'open files': [0, 8] }
 
-const cluster = await Cluster.start()
+// The journal grows until the history is full, which must happen in the first half.
+const cluster = await Cluster.start({ replicaFlags: ['--history', '128MiB'] })
 const findings = []
 const begunAt = performance.now()
 const elapsedMs = () => performance.now() - begunAt
@@ -110,7 +111,8 @@ async function backUp(n) {
 
 function sample() {
   const usageOf = ({ pid, dataDir }) => ({
-    'memory, MiB': Number(/VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024,
+    // The resident size would also count the mapped pages of the data files, which belong to the page cache.
+    'memory, MiB': Number(/RssAnon:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024,
     'disk, MiB': diskBytes(dataDir) / MiB,
     'open files': readdirSync(`/proc/${pid}/fd`).length,
   })

@@ -15,6 +15,7 @@ import { until } from './wait.mjs'
  * @property {number} [replicas] The number of replicas, including spares.
  * @property {number} [wanted]
  * @property {string} [command] The coppice command of all servers, such as that of an earlier release.
+ * @property {readonly string[]} [replicaFlags] Further flags for every replica.
  * @property {Readonly<Record<string, string>>} [scripts] By id, scripts that take the options of `coppice server replica`.
  */
 
@@ -26,6 +27,7 @@ export class Cluster {
   replicas = []
   #command
   #scripts
+  #replicaFlags
   #dbs = []
   /** @type {import('@coppice/clerk').AdminClient | undefined} */
   #adminClient
@@ -33,6 +35,7 @@ export class Cluster {
   /** @param {ClusterOptions} options */
   constructor(options) {
     this.#command = options.command ?? COMMAND
+    this.#replicaFlags = options.replicaFlags ?? []
     this.wanted = options.wanted ?? 3
     this.#scripts = options.scripts ?? {}
   }
@@ -201,6 +204,7 @@ export class Cluster {
     const address = await freeAddress()
     const dataDir = join(this.dir, id)
     const args = ['--id', id, '--listen', address, '--advertise', address, '--config', config, '--data', dataDir]
+    args.push(...this.#replicaFlags)
     const script = this.#scripts[id]
     const command = script === undefined ? [this.#command, 'server', 'replica', ...args] : [script, ...args]
     const replica = new ServerProcess({ id, kind: 'replica', address, dataDir }, command)
