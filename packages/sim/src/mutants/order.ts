@@ -10,7 +10,7 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
     rule: 'O1',
     edits: [{ file: STREAMS, find: 'return -1 - readU53(encoded, 1);', replace: 'return NO_STREAM;' }],
     scenario: 'small-messages-follow-a-large-one',
-    seeds: 1,
+    seeds: 6,
   },
   {
     name: 'small request overtakes a large one',
