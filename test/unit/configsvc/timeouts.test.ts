@@ -9,7 +9,21 @@ function running(configs = 1): Network {
   return net
 }
 
-test('a new failure timeout applies at once, without a new epoch', () => {
+test('a lower failure timeout applies only after the replicas have had time to report more often', () => {
+  const net = running()
+  net.setTimeouts({ failMs: 10_000 })
+  net.replicas.get('r2')!.crash()
+  net.runFor(3_000)
+  net.setTimeouts({ failMs: 1_000 })
+  net.runFor(3_000)
+  expect(net.main!.epoch).toBe(1)
+  net.runFor(8_000)
+  net.replicas.get('r3')!.crash()
+  net.runFor(2_500)
+  expect(net.main!.history.map(({ detail }) => detail)).toContain('r3 is silent for 1000 ms')
+})
+
+test('a higher failure timeout applies at once, without a new epoch', () => {
   const net = running()
   expect(net.setTimeouts({ failMs: 5_000 })).toMatchObject({ ok: true, epoch: 1 })
   expect(net.main!.wanted).toBe(3)

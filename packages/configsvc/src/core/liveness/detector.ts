@@ -4,6 +4,7 @@ import { firstStoreOf, RECENT_MS, shortageOf, timeoutsOf } from '@coppice/protoc
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
 import { MAX_STRETCH_WITHOUT_CONTACT } from '../bounds.js'
 import { earlyTimeoutOf } from './early-timeout.js'
+import { FailTimeout } from './fail-timeout.js'
 import { latenessOf, stretchOf, type Judge } from './lateness.js'
 import { Processes, type Voucher } from './processes.js'
 
@@ -48,6 +49,7 @@ interface Known {
 export class Detector {
   readonly #judge: Judge
   readonly #processes: Processes
+  readonly #timeout = new FailTimeout()
   readonly #knownById = new Map<NodeId, Known>()
   /**
    * For each member, the index at which it was allowed to truncate its log, and the epoch to which that permission
@@ -69,7 +71,7 @@ export class Detector {
   }
 
   get #failMs(): Millis {
-    return this.#judge.chosen.params.failMs
+    return this.#timeout.at(this.#judge.now, this.#judge.chosen.params.failMs)
   }
 
   /** The recent delays of this leader and of the servers other than `id`. */
@@ -85,7 +87,7 @@ export class Detector {
   timeoutOf(id: NodeId): Millis {
     const { failMs, maxFailMs } = timeoutsOf(this.#judge.chosen)
     const most = Math.min(maxFailMs / failMs, this.hasContact(id) ? Infinity : MAX_STRETCH_WITHOUT_CONTACT)
-    return failMs * stretchOf(this.latenessBeside(id), most)
+    return this.#failMs * stretchOf(this.latenessBeside(id), most)
   }
 
   #reportWithin(ms: Millis, id: NodeId): Report | undefined {
