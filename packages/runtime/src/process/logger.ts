@@ -44,6 +44,7 @@ const WARNINGS: ReadonlySet<EventName> = new Set<EventName>([
   'noSpace',
   'dataLossSuspected',
   'statesDiffer',
+  'historyLost',
   'timerFailed',
 ])
 
