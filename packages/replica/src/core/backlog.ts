@@ -3,7 +3,7 @@
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
 import type { ClerkId, ClientToReplica, ConnectionId, RefusedMessage } from '@coppice/protocol'
 import type { Services } from './services.js'
-import { leadingRenewals } from './writes/renewals.js'
+import { isOldestRequest, leadingRenewals } from './writes/renewals.js'
 import { refusedMessage } from './writes/replies.js'
 
 type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'role' | 'rules' | 'step'>
@@ -14,6 +14,7 @@ export type StateMessage = Extract<ClientToReplica, { kind: 'requests' | 'regist
 interface Held {
   readonly connection: ConnectionId
   readonly message: StateMessage
+  readonly isUrgent: boolean
 }
 
 const MAX_HELD = 16_384
@@ -29,7 +30,7 @@ export class Backlog {
   /** Renewals, and registrations, because a clerk may need another session for its renewals. */
   #urgent: Held[] = []
   #ordinary: Held[] = []
-  /** The number of held messages of each session. A renewal must not overtake them. */
+  /** The number of each session's messages in `#ordinary`. */
   readonly #countByClerk = new Map<ClerkId, number>()
   #bytes = 0
 
@@ -49,17 +50,19 @@ export class Backlog {
     // Only authorized callers may use the space.
     if (isFull || this.#s.access.permitOf(connection).refusal !== undefined)
       return this.#s.step.reply(connection, overloaded(this.#s, message))
-    const queue = this.#isUrgent(message) ? this.#urgent : this.#ordinary
-    queue.push({ connection, message: owned(message) })
-    this.#count(message, 1)
+    const held = { connection, message: owned(message), isUrgent: this.#isUrgent(message) }
+    const queue = held.isUrgent ? this.#urgent : this.#ordinary
+    queue.push(held)
+    this.#count(held, 1)
   }
 
   /** Delivers messages until the slice is spent. A core that is about to be replaced redirects all of them. */
   release(): void {
     const s = this.#s
     while (this.#size > 0 && (s.role.reloading || (s.due.advance() && !s.due.isSpent))) {
-      const { connection, message } = this.#urgent.shift() ?? this.#ordinary.shift()!
-      this.#count(message, -1)
+      const held = this.#urgent.shift() ?? this.#ordinary.shift()!
+      const { connection, message } = held
+      this.#count(held, -1)
       this.#deliver(connection, message)
       s.due.spend(MESSAGE_WORK + sizeOf(message) / BYTES_PER_WORK)
     }
@@ -68,7 +71,7 @@ export class Backlog {
   clientGone(connection: ConnectionId): void {
     if (this.isEmpty) return
     const stays = (each: Held): boolean => each.connection !== connection
-    for (const each of [...this.#urgent, ...this.#ordinary]) if (!stays(each)) this.#count(each.message, -1)
+    for (const each of [...this.#urgent, ...this.#ordinary]) if (!stays(each)) this.#count(each, -1)
     this.#urgent = this.#urgent.filter(stays)
     this.#ordinary = this.#ordinary.filter(stays)
   }
@@ -79,18 +82,20 @@ export class Backlog {
 
   #isUrgent(m: StateMessage): boolean {
     if (m.kind !== 'requests') return m.kind === 'register'
-    return !this.#countByClerk.has(m.clerkId) && leadingRenewals(this.#s.rules, m, m.count) === m.count
+    const isNext = isOldestRequest(m) || !this.#countByClerk.has(m.clerkId)
+    return isNext && leadingRenewals(this.#s.rules, m, m.count) === m.count
   }
 
-  #count(message: StateMessage, sign: 1 | -1): void {
+  #count({ message, isUrgent }: Held, sign: 1 | -1): void {
     this.#bytes += sign * sizeOf(message)
-    if (message.kind !== 'requests' && message.kind !== 'skip') return
+    if (message.kind === 'requests') {
+      this.writes.operations += sign * message.count
+      this.writes.bytes += sign * sizeOf(message)
+    }
+    if (isUrgent || (message.kind !== 'requests' && message.kind !== 'skip')) return
     const count = (this.#countByClerk.get(message.clerkId) ?? 0) + sign
     if (count === 0) this.#countByClerk.delete(message.clerkId)
     else this.#countByClerk.set(message.clerkId, count)
-    if (message.kind === 'skip') return
-    this.writes.operations += sign * message.count
-    this.writes.bytes += sign * sizeOf(message)
   }
 }
 

@@ -63,7 +63,7 @@ export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
     'this.#leadingRenewals(m) :',
     '0 :',
   ),
-  mutant('renewal waits for admitted writes', ADMITTED, BACKLOG, '!this.#countByClerk.has(m.clerkId) &&', 'false &&'),
+  mutant('renewal waits for admitted writes', ADMITTED, BACKLOG, 'return isNext &&', 'return false &&'),
   mutant('a burst enters the log before its cost is known', ADMITTED, PRIMARY, ' || this.#isAhead', ''),
   mutant('registration waits for admitted writes', ADMITTED, BACKLOG, "return m.kind === 'register';", 'return false;'),
 ]

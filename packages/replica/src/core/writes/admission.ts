@@ -12,7 +12,7 @@ import {
 } from '@coppice/protocol'
 import type { ConnectionId, Index, Millis, RequestsMessage, SkipMessage } from '@coppice/protocol'
 import type { Services } from '../services.js'
-import { leadingRenewals } from './renewals.js'
+import { isOldestRequest, leadingRenewals } from './renewals.js'
 import { refusedMessage } from './replies.js'
 import { bytesOf, endOf, firstOf, joinAdjacent, partOf, RequestQueue, type Lane, type Queued } from './request-queue.js'
 
@@ -110,7 +110,8 @@ export class Admission {
     const queue = this.#queue
     if (queue.lanes === 0 && m.count <= this.#space && fits(m, this.#ports.uncommittedBytes()))
       return this.admit(connection, m)
-    const renewals = queue.find(connection, m.clerkId) === undefined ? this.#leadingRenewals(m) : 0
+    const isNext = isOldestRequest(m) || queue.find(connection, m.clerkId) === undefined
+    const renewals = isNext ? this.#leadingRenewals(m) : 0
     const cut = m.firstRequestId + renewals
     if (renewals > 0) this.admit(connection, partOf(m, 0, cut))
     if (renewals < m.count) this.#enqueue(connection, token, partOf(m, cut, Infinity))

@@ -17,3 +17,11 @@ export function leadingRenewals(
   }
   return renewals
 }
+
+/**
+ * Whether the sender has the answers to all earlier requests of its session. Any of them that still wait here are
+ * retransmitted copies, which a renewal may overtake.
+ */
+export function isOldestRequest({ firstIncomplete, firstRequestId }: RequestsMessage): boolean {
+  return firstIncomplete === firstRequestId
+}
