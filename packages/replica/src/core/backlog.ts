@@ -3,7 +3,7 @@
 import { MAX_UNCOMMITTED_BYTES, ownOps } from '@coppice/protocol'
 import type { ClerkId, ClientToReplica, ConnectionId, RefusedMessage } from '@coppice/protocol'
 import type { Services } from './services.js'
-import { isOldestRequest, leadingRenewals } from './writes/renewals.js'
+import { overtakingRenewals } from './writes/renewals.js'
 import { refusedMessage } from './writes/replies.js'
 
 type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'role' | 'rules' | 'step'>
@@ -82,8 +82,7 @@ export class Backlog {
 
   #isUrgent(m: StateMessage): boolean {
     if (m.kind !== 'requests') return m.kind === 'register'
-    const isNext = isOldestRequest(m) || !this.#countByClerk.has(m.clerkId)
-    return isNext && leadingRenewals(this.#s.rules, m, m.count) === m.count
+    return overtakingRenewals(this.#s.rules, m, this.#countByClerk.has(m.clerkId)) === m.count
   }
 
   #count({ message, isUrgent }: Held, sign: 1 | -1): void {

@@ -60,10 +60,10 @@ export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
     'renewal waits in the queue of the primary',
     'renewal-arrives-behind-a-hundred-clients',
     ADMISSION,
-    'this.#leadingRenewals(m) :',
-    '0 :',
+    'WINDOW.max + RENEWAL_RESERVE - this.#inFlight;',
+    '0;',
   ),
-  mutant('renewal waits for admitted writes', ADMITTED, BACKLOG, 'return isNext &&', 'return false &&'),
+  mutant('renewal waits for admitted writes', ADMITTED, BACKLOG, 'return overtakingRenewals(', 'return 0 && ('),
   mutant('a burst enters the log before its cost is known', ADMITTED, PRIMARY, ' || this.#isAhead', ''),
   mutant('registration waits for admitted writes', ADMITTED, BACKLOG, "return m.kind === 'register';", 'return false;'),
 ]

@@ -12,7 +12,7 @@ import {
 } from '@coppice/protocol'
 import type { ConnectionId, Index, Millis, RequestsMessage, SkipMessage } from '@coppice/protocol'
 import type { Services } from '../services.js'
-import { isOldestRequest, leadingRenewals } from './renewals.js'
+import { overtakingRenewals } from './renewals.js'
 import { refusedMessage } from './replies.js'
 import { bytesOf, endOf, firstOf, joinAdjacent, partOf, RequestQueue, type Lane, type Queued } from './request-queue.js'
 
@@ -110,8 +110,9 @@ export class Admission {
     const queue = this.#queue
     if (queue.lanes === 0 && m.count <= this.#space && fits(m, this.#ports.uncommittedBytes()))
       return this.admit(connection, m)
-    const isNext = isOldestRequest(m) || queue.find(connection, m.clerkId) === undefined
-    const renewals = isNext ? this.#leadingRenewals(m) : 0
+    // The window may have shrunk far below the operations in flight, which must not keep renewals out.
+    const reserve = WINDOW.max + RENEWAL_RESERVE - this.#inFlight
+    const renewals = overtakingRenewals(this.#s.rules, m, queue.find(connection, m.clerkId) !== undefined, reserve)
     const cut = m.firstRequestId + renewals
     if (renewals > 0) this.admit(connection, partOf(m, 0, cut))
     if (renewals < m.count) this.#enqueue(connection, token, partOf(m, cut, Infinity))
@@ -209,12 +210,6 @@ export class Admission {
     this.#queue.remove(lane)
     const s = this.#s
     s.step.reply(connection, refusedMessage(s, 'requests', clerkId, firstOf(items[0]!.message), count, 'overloaded'))
-  }
-
-  /** The number of renewals with which the message begins, as far as the reserve has space for them. */
-  #leadingRenewals(m: RequestsMessage): number {
-    // The window may have shrunk far below the operations in flight, which must not keep renewals out.
-    return leadingRenewals(this.#s.rules, m, WINDOW.max + RENEWAL_RESERVE - this.#inFlight)
   }
 
   get #space(): number {
