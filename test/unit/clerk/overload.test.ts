@@ -60,6 +60,9 @@ test.each(['submit', 'read'] as const)(
     expect(clerk.counts.open).toBe(0)
     const kinds = new Set(errors.map(({ code, outcome, retryable }) => `${code} ${outcome} ${retryable}`))
     expect([...kinds]).toEqual(['OVERLOADED not-applied true'])
+    // Shed calls get no stack trace, but the program's own errors still do.
+    expect(errors[0]!.stack).not.toContain('    at ')
+    expect(new Error('other').stack).toContain('    at ')
     await clerk.close()
   },
 )

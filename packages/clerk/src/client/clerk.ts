@@ -34,7 +34,7 @@ import type {
 } from './api.js'
 import { type Call, newCall, observeEnd } from './calls/call.js'
 import { DirectPath } from './calls/direct.js'
-import { failure, refusalAtOnce, refusedCall, timeoutMessage, withoutStackTrace } from './calls/failures.js'
+import { failure, failureWithoutStackTrace, refusalAtOnce, refusedCall, timeoutMessage } from './calls/failures.js'
 import { RequestOutcomes, ambiguous } from './writes/request-outcomes.js'
 import type { Member } from './routing/members.js'
 import { OpenCalls } from './calls/open-calls.js'
@@ -106,7 +106,7 @@ export class Clerk implements ClerkLike {
     )
     const calls = this.#calls
     const routing = this.#routing
-    const shed = (call: Call): void => this.#fail(call, 'OVERLOADED', SHED, undefined)
+    const shed = (call: Call): void => this.#fail(call, 'OVERLOADED', SHED, undefined, failureWithoutStackTrace)
     this.#reads = new Reads({ clock, random, routing, calls, schedule, shed, maxInFlight, silenceMs, zone })
     this.#times = new Times({ clock, routing, calls, schedule, silenceMs })
     const onTokenDenied = (message: string): void => this.#endLongLived(() => refusedCall('UNAUTHORIZED', message))
@@ -282,13 +282,12 @@ export class Clerk implements ClerkLike {
     if (isPermanent(error)) this.#endLongLived(() => error)
   }
 
-  #fail(call: Call, code: ErrorCode, message: string, cause: unknown): void {
+  #fail(call: Call, code: ErrorCode, message: string, cause: unknown, errorOf = failure): void {
     const { owner } = call
     const clerkId = owner instanceof Session ? owner.clerkId : undefined
     const outcome: Outcome = owner.withdraw(call)
     const details = { outcome, epoch: this.configuration?.epoch, clerkId, cause }
-    const build = (): CoppiceError => failure(call, code, message, details)
-    this.#calls.fail(call, code === 'OVERLOADED' ? withoutStackTrace(build) : build())
+    this.#calls.fail(call, errorOf(call, code, message, details))
   }
 
   #failAll(code: ErrorCode, message: string): void {

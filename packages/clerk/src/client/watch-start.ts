@@ -6,7 +6,7 @@ import type { Change, Index } from '@coppice/protocol'
 import type { Moment } from './writes/moments.js'
 
 /** One message to a watcher. */
-export interface Told {
+export interface WatchBatch {
   readonly changes: readonly Change[]
   readonly next: Index
   /** The bytes of the flow control window that the message used. */
@@ -17,7 +17,7 @@ export class WatchStart {
   /** For each client session, its position in its sequence of requests at the time when the watch was opened. */
   readonly moments: readonly Moment[]
   /** The messages received from the replica so far. */
-  batches: Told[] = []
+  batches: WatchBatch[] = []
 
   constructor(moments: readonly Moment[]) {
     this.moments = moments

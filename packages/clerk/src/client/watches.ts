@@ -29,7 +29,7 @@ import type { Member, ReplicaLink } from './routing/members.js'
 import { ReplicaChoice } from './routing/replica-choice.js'
 import type { Moment } from './writes/moments.js'
 import type { Routing } from './routing/routing.js'
-import { type Told, WatchStart } from './watch-start.js'
+import { type WatchBatch, WatchStart } from './watch-start.js'
 
 const AVOID_BASE_MS = 10
 /**
@@ -273,7 +273,7 @@ export class Watches {
     for (const batch of start.batches) if (this.#byId.has(watch.id)) this.#deliver(watch, batch)
   }
 
-  #deliver(watch: OpenWatch, { changes, next, bytes }: Told): void {
+  #deliver(watch: OpenWatch, { changes, next, bytes }: WatchBatch): void {
     if (changes.length === 0) {
       this.#advance(watch, next, 0)
       watch.handler.synced?.(next)

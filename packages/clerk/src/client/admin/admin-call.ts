@@ -44,7 +44,7 @@ export interface AdminCallHost {
 
 /** Why a server gave no answer. */
 export interface Silence {
-  readonly said: string
+  readonly description: string
   /** Set if the server rejects this client permanently. */
   readonly refused: ErrorCode | undefined
   /** True if the server has rejected the client's token. Every other server would reject the token too. */
@@ -134,7 +134,11 @@ export class AdminCall {
         link.close()
       }
       const giveUp = (): void =>
-        settle({ said: link.open ? 'connected, but no answer' : 'no answer', refused: undefined, owed: link.open })
+        settle({
+          description: link.open ? 'connected, but no answer' : 'no answer',
+          refused: undefined,
+          owed: link.open,
+        })
       const cancel = this.#after(waitMs, giveUp)
       this.#wake = giveUp
       link.onOpen = () => {
@@ -145,10 +149,15 @@ export class AdminCall {
       link.onMessage = (message) => {
         if (!('requestId' in message) || message.requestId !== question.requestId) return
         if (message.kind !== 'denied') return settle(message as AnswerOf<A>)
-        settle({ said: message.message, refused: 'UNAUTHORIZED', denied: true, owed: false })
+        settle({ description: message.message, refused: 'UNAUTHORIZED', denied: true, owed: false })
       }
       link.onClose = (reason, refusal) =>
-        settle({ said: reason, refused: lastingRefusal(refusal), overloaded: refusal === 'OVERLOADED', owed: false })
+        settle({
+          description: reason,
+          refused: lastingRefusal(refusal),
+          overloaded: refusal === 'OVERLOADED',
+          owed: false,
+        })
       link.send(question)
     })
   }
@@ -188,7 +197,7 @@ export class AdminCall {
     if (denied !== undefined) {
       // A change that was sent only once and was rejected has not been applied.
       if (this.#changes === 1) this.#changes = 0
-      return this.#error('UNAUTHORIZED', denied.said, false)
+      return this.#error('UNAUTHORIZED', denied.description, false)
     }
     const refused = silences.find((silence) => silence.refused !== undefined)?.refused
     const code = refused ?? (silences.some(({ owed }) => owed) ? 'TIMEOUT' : 'UNAVAILABLE')
@@ -197,7 +206,7 @@ export class AdminCall {
       code,
       `no answer: ${message}`,
       refused === undefined,
-      full && refusedCall('OVERLOADED', full.said),
+      full && refusedCall('OVERLOADED', full.description),
     )
   }
 
@@ -213,7 +222,7 @@ export class AdminCall {
 }
 
 const TOO_OLD: Silence = {
-  said: 'runs an older version that does not support this request: upgrade it first',
+  description: 'runs an older version that does not support this request: upgrade it first',
   refused: 'PROTOCOL_VERSION',
   owed: false,
 }

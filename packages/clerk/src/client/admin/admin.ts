@@ -89,7 +89,7 @@ type ConfigReply = Extract<ConfigToClient, { requestId: number }>
 type ReplicaReply = Extract<ReplicaToClient, { requestId: number }>
 
 /** An interpreted answer: either the value, or the leader to try next. */
-type Taken<T> = { readonly value: T } | { readonly tryLeader: NodeId | ''; readonly said: string }
+type Taken<T> = { readonly value: T } | { readonly tryLeader: NodeId | ''; readonly description: string }
 
 /**
  * The admin client queries the status of servers and requests changes from the config service. Every failure is a
@@ -136,7 +136,7 @@ export class AdminClient {
     return this.#askConfig(call, TIMEOUT_MS, question, (answer) => {
       if (answer.kind !== 'config') return undefined
       const { leader, configuration } = answer
-      if (configuration === null) return { tryLeader: leader, said: noGroupMessage(group, leader) }
+      if (configuration === null) return { tryLeader: leader, description: noGroupMessage(group, leader) }
       this.#onEpoch(configuration.epoch)
       return { value: configuration }
     })
@@ -158,9 +158,9 @@ export class AdminClient {
         const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_TIMEOUT_MS, id)
         const answered = 'kind' in answer && answer.kind === 'tokensAnswer'
         if (answered && answer.result !== null) return answer.result
-        const silence = answered ? { ...ANSWERED, said: 'is not the primary of the group' } : silenceOf(answer)
+        const silence = answered ? { ...ANSWERED, description: 'is not the primary of the group' } : silenceOf(answer)
         if (silence.refused !== undefined || call.over)
-          throw call.failure(`replica ${id} at ${address}: ${silence.said}`, [silence])
+          throw call.failure(`replica ${id} at ${address}: ${silence.description}`, [silence])
         await call.pause(backoffMs(tries, POLL_BASE_MS, POLL_MAX_MS, this.#ports.random))
       }
     })
@@ -181,7 +181,7 @@ export class AdminClient {
     const view = await this.#askConfig(call, TIMEOUT_MS, question, (answer, address): Taken<GroupView> | undefined => {
       if (answer.kind !== 'groupAnswer') return undefined
       const { leader, state } = answer
-      if (state === null) return { tryLeader: leader, said: noGroupMessage(group, leader) }
+      if (state === null) return { tryLeader: leader, description: noGroupMessage(group, leader) }
       this.#learn(state)
       askedAt = address
       return { value: { leader, state } }
@@ -287,7 +287,7 @@ export class AdminClient {
       this.#askConfig(call, ADMIN_TIMEOUT_MS, question, (answer) => {
         if (answer.kind !== 'adminAnswer') return undefined
         const { leader, result } = answer
-        return result === null ? { tryLeader: leader, said: 'is not the config leader' } : { value: result }
+        return result === null ? { tryLeader: leader, description: 'is not the config leader' } : { value: result }
       }),
     )
   }
@@ -352,14 +352,19 @@ export class AdminClient {
       const answer = await call.ask(configDialer, address, question(++this.#requestId), waitMs, ANY_SERVER)
       const taken = 'kind' in answer ? read(answer, address) : undefined
       if (taken !== undefined && 'value' in taken) return taken.value
-      silenceByAddress.set(address, taken === undefined ? silenceOf(answer) : { ...ANSWERED, said: taken.said })
+      silenceByAddress.set(
+        address,
+        taken === undefined ? silenceOf(answer) : { ...ANSWERED, description: taken.description },
+      )
       if (silenceByAddress.get(address)?.denied === true) break
       if (this.#addresses.every((each) => silenceByAddress.get(each)?.refused !== undefined)) break
       at = this.#placeOf(taken?.tryLeader ?? '') ?? (at + 1) % this.#addresses.length
       const round = Math.floor(tries / this.#addresses.length)
       if (tries > 0) await call.pause(backoffMs(round, POLL_BASE_MS, POLL_MAX_MS, random))
     }
-    const message = [...silenceByAddress].map(([address, { said }]) => `config server ${address}: ${said}`).join('; ')
+    const message = [...silenceByAddress]
+      .map(([address, { description }]) => `config server ${address}: ${description}`)
+      .join('; ')
     throw call.failure(message, [...silenceByAddress.values()])
   }
 
@@ -386,10 +391,10 @@ export class AdminClient {
 const ANSWERED = { refused: undefined, owed: false } as const
 
 function silenceOf(answer: ConfigReply | ReplicaReply | Silence): Silence {
-  return 'kind' in answer ? { ...ANSWERED, said: `sent an unexpected response of kind ${answer.kind}` } : answer
+  return 'kind' in answer ? { ...ANSWERED, description: `sent an unexpected response of kind ${answer.kind}` } : answer
 }
 
 function failureAt(call: AdminCall, address: string, answer: ConfigReply | ReplicaReply | Silence): CoppiceError {
   const silence = silenceOf(answer)
-  return call.failure(`${address}: ${silence.said}`, [silence])
+  return call.failure(`${address}: ${silence.description}`, [silence])
 }

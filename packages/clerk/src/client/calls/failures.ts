@@ -33,15 +33,15 @@ export function failure(call: Call, code: ErrorCode, message: string, details: F
 }
 
 /**
- * Returns what `build` returns, but records no stack trace for the errors that it creates. The trace of a call that is
- * dropped shows only the clerk's timer, and capturing it costs more than the whole call.
+ * Returns the error of a call that is shed. Its stack trace would show only the clerk's timer, and capturing it costs more
+ * than the whole call.
  */
-export function withoutStackTrace<T>(build: () => T): T {
+export function failureWithoutStackTrace(...args: Parameters<typeof failure>): CoppiceError {
   const limit: unknown = Reflect.get(Error, 'stackTraceLimit')
   // Unlike an assignment, `Reflect.set` does not throw if the program has frozen the built-in objects.
   Reflect.set(Error, 'stackTraceLimit', 0)
   try {
-    return build()
+    return failure(...args)
   } finally {
     Reflect.set(Error, 'stackTraceLimit', limit)
   }

@@ -50,7 +50,7 @@ interface Server {
   /** The send time of the pending request on `link`, if there is one. */
   askedAt: Millis | undefined
   /** The server's last response, for the error message of a call that reached no server. */
-  said: string
+  description: string
   refused: ErrorCode | undefined
   /** Whether the last attempt to connect failed, and no link has opened since. */
   dialFailed: boolean
@@ -131,7 +131,7 @@ export class ConfigurationFinder {
 
   /** Lists every address with its last response. */
   describe(): string {
-    return this.#servers.map((s) => `config server ${s.address}: ${s.said}`).join('; ')
+    return this.#servers.map((s) => `config server ${s.address}: ${s.description}`).join('; ')
   }
 
   close(): void {
@@ -163,7 +163,7 @@ export class ConfigurationFinder {
       server.dialFailed = false
       server.refused = undefined
       server.full = false
-      if (server.said === 'not asked yet') server.said = 'connected, but no answer'
+      if (server.description === 'not asked yet') server.description = 'connected, but no answer'
     }
     link.onMessage = (message) => {
       if (message.kind === 'config') this.#onAnswer(server, message)
@@ -173,7 +173,7 @@ export class ConfigurationFinder {
       if (server.link !== link) return
       server.link = undefined
       server.askedAt = undefined
-      server.said = reason
+      server.description = reason
       server.refused = lastingRefusal(refusal)
       server.dialFailed = !opened
       server.full = refusal === 'OVERLOADED'
@@ -192,24 +192,24 @@ export class ConfigurationFinder {
     server.refused = undefined
     server.lacksGroup = configuration === null && leader !== ''
     if (configuration === null) {
-      server.said = noGroupMessage(this.#ports.group, leader)
+      server.description = noGroupMessage(this.#ports.group, leader)
       this.#fruitlessAnswer(server, leader)
       return
     }
     const known = this.configuration
     if (known !== undefined && configuration.clusterId !== known.clusterId) {
       // The address now belongs to another cluster, whose configuration this clerk must never use.
-      server.said = `belongs to cluster ${configuration.clusterId}, not ${known.clusterId}`
+      server.description = `belongs to cluster ${configuration.clusterId}, not ${known.clusterId}`
       this.#fruitlessAnswer(server, '')
       return
     }
     if (ended === true) {
-      server.said = `group ${this.#ports.group} was removed`
+      server.description = `group ${this.#ports.group} was removed`
       this.enough()
-      this.#ports.onEnded(server.said)
+      this.#ports.onEnded(server.description)
       return
     }
-    server.said = `answered (epoch ${configuration.epoch})`
+    server.description = `answered (epoch ${configuration.epoch})`
     if (known !== undefined && configuration.version <= known.version) {
       this.#fruitlessAnswer(server, leader)
       return
@@ -221,7 +221,7 @@ export class ConfigurationFinder {
   // group's members, so the other config servers would reject the token too.
   #onDenied(server: Server, why: string): void {
     server.askedAt = undefined
-    server.said = why
+    server.description = why
     this.enough()
     this.#ports.onDenied(why)
   }
@@ -249,7 +249,7 @@ export class ConfigurationFinder {
     if (!this.#needed || this.#closed) return
     // This server timed out earlier, and another one is being queried now.
     if (server !== this.#servers[this.#at % this.#servers.length]) return
-    if (server.askedAt !== undefined && server.said === 'not asked yet') server.said = 'no answer'
+    if (server.askedAt !== undefined && server.description === 'not asked yet') server.description = 'no answer'
     this.#at = this.#leaderPlace(leader, server) ?? (this.#at + 1) % this.#servers.length
     const round = Math.floor(this.#fruitless++ / this.#servers.length)
     if (this.#fruitless % this.#servers.length === 0) this.#ports.onFruitless()
@@ -275,7 +275,7 @@ function serverAt(address: string): Server {
     address,
     link: undefined,
     askedAt: undefined,
-    said: reason,
+    description: reason,
     refused: undefined,
     dialFailed: false,
     full: false,

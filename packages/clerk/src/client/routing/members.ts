@@ -37,7 +37,7 @@ export interface Member {
   /** The number of consecutive failed dials. */
   failures: number
   /** The state of the link, for error messages. */
-  said: string
+  description: string
   /** Whether the last attempt to connect failed, and no link has opened since. */
   dialFailed: boolean
   cancelRedial: (() => void) | undefined
@@ -89,7 +89,7 @@ export class Members {
         arrivingAt: -Infinity,
         receivedBytes: 0,
         failures: 0,
-        said: 'not connected yet',
+        description: 'not connected yet',
         dialFailed: false,
         cancelRedial: undefined,
       }
@@ -112,7 +112,7 @@ export class Members {
     if (this.#byId.get(member.id) !== member || member.link === undefined) return
     member.dialFailed = !member.link.open
     this.#drop(member)
-    member.said = why
+    member.description = why
     this.#ports.onClose(member, undefined)
     this.#redialLater(member)
   }
@@ -123,7 +123,7 @@ export class Members {
   }
 
   describe(): string {
-    return [...this.#byId.values()].map((m) => `replica ${m.id} at ${m.address}: ${m.said}`).join('; ')
+    return [...this.#byId.values()].map((m) => `replica ${m.id} at ${m.address}: ${m.description}`).join('; ')
   }
 
   close(): void {
@@ -141,7 +141,7 @@ export class Members {
     link.onOpen = () => {
       if (member.link !== link) return
       member.failures = 0
-      member.said = 'connected'
+      member.description = 'connected'
       opened = true
       member.dialFailed = false
       member.lastContactAt = this.#ports.clock.now()
@@ -155,7 +155,7 @@ export class Members {
     link.onClose = (reason, refusal) => {
       if (member.link !== link) return
       member.link = undefined
-      member.said = reason
+      member.description = reason
       member.dialFailed = !opened
       if (this.#closed) return
       this.#redialLater(member)
