@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
-import { build } from 'esbuild'
+import { context } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const PACKAGES = ['protocol', 'mergeable', 'runtime', 'configsvc', 'replica', 'clerk', 'vkv', 'sim']
@@ -29,10 +29,11 @@ const FALLBACK_SEEDS = 300
  */
 export async function runMutants({ only = [], report = () => undefined, fallback = FALLBACK_SEEDS, real = true } = {}) {
   const scratch = await realpath(await mkdtemp(join(tmpdir(), 'coppice-mutants-')))
+  const bundler = await createBundler(scratch)
   try {
     // All mutants start from one copy, so that a concurrent build cannot affect them.
     await copyPackages(scratch)
-    const base = await bundle(scratch, new Map())
+    const base = await bundler.bundle(new Map())
     const all = await play(base, { list: true })
     const unknown = only.filter((name) => !all.some((m) => m.name === name))
     if (unknown.length > 0) throw new Error(`no such mutant: ${unknown.join(', ')}`)
@@ -43,7 +44,7 @@ export async function runMutants({ only = [], report = () => undefined, fallback
       while (waiting.length > 0) {
         const mutant = waiting.shift()
         const result =
-          mutant === undefined ? await checkReal(base, mutants) : await hunt(scratch, base, mutant, fallback)
+          mutant === undefined ? await checkReal(base, mutants) : await hunt(bundler, base, mutant, fallback)
         results.push(result)
         report(result)
       }
@@ -51,6 +52,7 @@ export async function runMutants({ only = [], report = () => undefined, fallback
     await Promise.all(Array.from({ length: WORKERS }, worker))
     return results
   } finally {
+    await bundler.dispose()
     await rm(scratch, { recursive: true, force: true })
   }
 }
@@ -67,11 +69,11 @@ async function checkReal(base, mutants) {
   return { name, rule: '', ok: true, by: `holds in ${tasks.size} scenarios`, message: '' }
 }
 
-async function hunt(scratch, base, mutant, fallback) {
+async function hunt(bundler, base, mutant, fallback) {
   const { name, rule, scenario, seeds } = mutant
   const edited = new Map()
   for (const edit of mutant.edits) {
-    const file = join(scratch, 'node_modules/@coppice', edit.file)
+    const file = join(bundler.dir, 'node_modules/@coppice', edit.file)
     const parts = (edited.get(file) ?? (await readFile(file, 'utf8'))).split(edit.find)
     if (parts.length !== 2) {
       const by = `does not apply: ${JSON.stringify(edit.find)} occurs ${parts.length - 1} times in ${edit.file}`
@@ -79,7 +81,7 @@ async function hunt(scratch, base, mutant, fallback) {
     }
     edited.set(file, parts.join(edit.replace))
   }
-  const program = await bundle(scratch, edited)
+  const program = await bundler.bundle(edited)
   try {
     let found = await play(program, { scenario, seeds })
     if (found === null) {
@@ -94,21 +96,19 @@ async function hunt(scratch, base, mutant, fallback) {
   }
 }
 
-let bundles = 0
-
 /**
- * Bundles the child program with the packages in `dir`, because Node loads one file much faster than hundreds.
- * `edited` maps paths to the text that replaces those files. Returns the path of the bundle.
+ * Bundles the child program with the packages in `dir`, because Node loads one file much faster than hundreds. All
+ * bundles come from one esbuild context, which parses only the files that differ from the previous bundle.
  */
-async function bundle(dir, edited) {
-  const outfile = join(dir, `play-${bundles++}.mjs`)
-  const setup = ({ onLoad }) => {
-    for (const [file, contents] of edited)
-      onLoad({ filter: new RegExp(`^${file.replace(/[.*+?^${}()|[\]\\]/g, '\\$&')}$`) }, () => ({ contents }))
-  }
-  await build({
+async function createBundler(dir) {
+  let edited = new Map()
+  let bundles = 0
+  let previous = Promise.resolve()
+  const setup = ({ onLoad }) =>
+    onLoad({ filter: /@coppice/ }, ({ path }) => (edited.has(path) ? { contents: edited.get(path) } : undefined))
+  const esbuild = await context({
     entryPoints: [join(dir, 'play.mjs')],
-    outfile,
+    write: false,
     bundle: true,
     format: 'esm',
     platform: 'node',
@@ -116,7 +116,15 @@ async function bundle(dir, edited) {
     logLevel: 'error',
     plugins: [{ name: 'edits', setup }],
   })
-  return outfile
+  const build = async (files) => {
+    edited = files
+    const outfile = join(dir, `play-${bundles++}.mjs`)
+    await writeFile(outfile, (await esbuild.rebuild()).outputFiles[0].contents)
+    return outfile
+  }
+  /** `files` maps paths to the text that replaces those files. Returns the path of the bundle. */
+  const bundle = (files) => (previous = previous.then(() => build(files)))
+  return { dir, bundle, dispose: () => esbuild.dispose() }
 }
 
 function describe({ scenario, seed, invariant }) {
