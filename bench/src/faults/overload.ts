@@ -10,9 +10,10 @@ const CLIENTS = 8
 const CALLERS_PER_CLIENT = 16
 const FACTOR = 10
 /** Each write checks this many keys. Writes that are cheap for the servers would overload their generator first. */
-const CHECKED_KEYS = 8_000
+const CHECKED_KEYS = 16_000
 /** A short ttl, and the default of locks and sessions. */
 const TTLS_MS = [2_000, 10_000]
+const WARM_UP_MS = 5_000
 const PEAK_MS = 3_000
 const AFTER_MS = 6_000
 /** A put is as fast as usual if it takes at most this long, or three times the healthy 99th percentile. */
@@ -34,7 +35,7 @@ export async function measureOverload(atEnd: AtEnd, dir: string, seconds: number
   const dbs = await Promise.all(Array.from({ length: CLIENTS }, () => connect(cluster.url, { timeout: TIMEOUT_MS })))
   atEnd(async () => void (await Promise.all(dbs.map((db) => db.close()))))
   const write = await expensiveWrite(dbs[0]!)
-  await closedLoop(dbs, write, PEAK_MS / 3)
+  await closedLoop(dbs, write, WARM_UP_MS)
   const peak = await closedLoop(dbs, write, PEAK_MS)
 
   const epoch = await cluster.epoch()
