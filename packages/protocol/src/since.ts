@@ -91,8 +91,8 @@ const NEWS: Readonly<Record<number, News>> = {
   },
   9: {
     // An older config leader judges members by the fixed failure timeout alone.
-    // It also waits for the whole duration of a lease that its holder has shortened.
-    // It answers every report at once, and an idle replica then reports on its own timer.
+    // That leader also waits for the whole duration of a lease that its holder has shortened.
+    // That leader answers every report at once, and an idle replica then reports on its own timer.
     report: without('timing', 'leaseMs', 'knownVersion'),
     heartbeat: unknown,
     // An older replica is judged by its disk alone.

@@ -43,15 +43,16 @@ test('a log line has no key twice, and its id is that of the process', () => {
   }
 })
 
-test('logger_troubleIsAWarning_andLevelsFilter', () => {
+test('events that need attention are warnings, and the level filters the others', () => {
   const lines: string[] = []
   const logger = createLogger({ id: 'r1', role: 'replica', level: 'warn', write: (line) => lines.push(line) })
   logger.event('sealed', {})
   logger.event('diskLow', {})
-  expect(lines.map((line) => (JSON.parse(line) as { event: string }).event)).toEqual(['diskLow'])
+  logger.event('historyLost', {})
+  expect(lines.map((line) => (JSON.parse(line) as { event: string }).event)).toEqual(['diskLow', 'historyLost'])
 })
 
-test('firstSignal_stopsInOrder_secondEndsAtOnce', async () => {
+test('the first signal starts an orderly stop, and the second exits at once', async () => {
   const codes: number[] = []
   let finish = () => {}
   let onBothPrinted = () => {}

@@ -13,7 +13,7 @@ function setUp() {
   const witness = new TokenWitness(() => clock.now)
   witness.is(HASH, 'good')
   const ask = (): void => witness.onMessage(7, HASH, question)
-  const answer = (message: Message) => (): void => witness.said('r1', 7, HASH, message)
+  const answer = (message: Message) => (): void => witness.onSent('r1', 7, HASH, message)
   return { clock, witness, ask, answer }
 }
 

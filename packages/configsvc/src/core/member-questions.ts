@@ -102,7 +102,7 @@ export class MemberQuestions {
 
   #answer(ended: readonly Waiting[], answer: AccessAnswer | undefined): void {
     this.#waiting -= ended.length
-    for (const { onAnswer: told } of ended) told(answer)
+    for (const { onAnswer } of ended) onAnswer(answer)
   }
 
   #askNext(subject: Subject): void {

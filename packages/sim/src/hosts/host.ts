@@ -336,7 +336,7 @@ export abstract class Host implements LinkServer {
   #reply(connection: ConnectionId, message: Message): void {
     this.replying(message)
     const link = this.connections.get(connection)
-    if (link?.caller?.kind === 'token') this.around.tokens.said(this.id, connection, link.caller.hash, message)
+    if (link?.caller?.kind === 'token') this.around.tokens.onSent(this.id, connection, link.caller.hash, message)
     link?.reply(message)
   }
 

@@ -19,14 +19,14 @@ import type {
 } from '@coppice/replica'
 import { KvMachine } from '@coppice/vkv/core'
 import { OperationCount, TWO_VERSIONS, versionBelow } from './operation-count.js'
-import { Endings, type Told } from '../oracle/expiry.js'
+import { Endings, type PublishedChange } from '../oracle/expiry.js'
 
 export interface ApplyWitness {
   applied(index: Index, operation: string): void
   /** Called when a query was answered with these bytes. The answer depends on the log entry at index `version`. */
   answered(answer: string, version: Index): void
   /** The state machine emitted a change. */
-  changed(change: Told): void
+  changed(change: PublishedChange): void
 }
 
 export class WitnessedMachine implements StateMachine {
@@ -47,7 +47,7 @@ export class WitnessedMachine implements StateMachine {
    * entries.
    */
   #endings: Endings | undefined
-  readonly #published: Told[] = []
+  readonly #published: PublishedChange[] = []
   #changes: ChangeSink | undefined
   readonly #sink: ChangeSink
 

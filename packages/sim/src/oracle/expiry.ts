@@ -40,7 +40,7 @@ interface Ending {
 }
 
 /** One change that the state machine emitted. */
-export interface Told {
+export interface PublishedChange {
   readonly stream: number
   readonly kind: number
   readonly topic: string
@@ -71,7 +71,7 @@ export class Endings {
     start: number,
     end: number,
     reply: Uint8Array,
-    published: readonly Told[],
+    published: readonly PublishedChange[],
   ): void {
     const op = this.#op
     const known = op.parse(b, start, end) === undefined
@@ -158,7 +158,7 @@ export class Endings {
    * Checks the expiries after the state machine has received a tick with the log's time. `published` lists the changes that
    * the state machine emitted.
    */
-  ticked(index: Index, elapsedMs: Millis, published: readonly Told[]): void {
+  ticked(index: Index, elapsedMs: Millis, published: readonly PublishedChange[]): void {
     const now = Math.floor(elapsedMs)
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
     const sessions = [...this.#sessions].filter(([, session]) => session.expiry <= now).map(([id]) => id)
@@ -178,7 +178,12 @@ export class Endings {
     })
   }
 
-  #ends(index: Index, keys: readonly string[], sessions: readonly Index[], published: readonly Told[]): void {
+  #ends(
+    index: Index,
+    keys: readonly string[],
+    sessions: readonly Index[],
+    published: readonly PublishedChange[],
+  ): void {
     const expected = new Set(keys)
     for (const [key, { session }] of this.#keys) if (sessions.includes(session)) expected.add(key)
     const expired = published.filter((t) => t.stream === STREAM_KEYS && t.kind === CHANGE_EXPIRE).map((t) => t.topic)

@@ -19,7 +19,7 @@ import type { ReplicaStore } from '../hosts/replica-store.js'
 import { check } from '../kernel/violation.js'
 import { Acceptors } from './acceptors.js'
 import { Commits } from './commits.js'
-import type { Told } from './expiry.js'
+import type { PublishedChange } from './expiry.js'
 import { Journals } from './journals.js'
 import { Ledger } from './ledger.js'
 import { LogTimes } from './log-times.js'
@@ -43,7 +43,7 @@ export class Oracle {
    * Called for every change that a state machine emits, committed or not. Each replica of the newest epoch that applies
    * the change causes one call.
    */
-  onChange: ((change: Told) => void) | undefined
+  onChange: ((change: PublishedChange) => void) | undefined
   /** The simulated replicas. The cluster sets this field. */
   replicas: readonly ReplicaHost[] = []
   readonly #durableEpoch = new Map<string, number>()
@@ -118,7 +118,7 @@ export class Oracle {
    * Called when a replica of `epoch` has applied a change. Changes from older epochs are ignored, because a deposed
    * primary still applies its own entries although they are never committed.
    */
-  changed(change: Told, epoch: Epoch): void {
+  changed(change: PublishedChange, epoch: Epoch): void {
     if (epoch >= this.registers.epoch) this.onChange?.(change)
   }
 

@@ -53,7 +53,7 @@ export class TokenWitness {
    * Called when a server sends a reply or a notification to a client whose token has this hash. Checks that the server
    * accepted or rejected the token correctly.
    */
-  said(server: NodeId, connection: ConnectionId, hash: string, message: Message): void {
+  onSent(server: NodeId, connection: ConnectionId, hash: string, message: Message): void {
     const secret = this.#secretByHash.get(hash)
     if (secret === undefined || revealsNothing(message)) return
     const names = namesIn(message)

@@ -7,7 +7,7 @@ import type { Scenario } from './scenarios.js'
 /** In these scenarios, only the number of entries makes a snapshot due. A quarter of it justifies an early snapshot. */
 const EVERY_ENTRIES = 40
 const PLAN = { snapshotEveryEntries: EVERY_ENTRIES, snapshotEveryBytes: 24_000, minLogBytesKept: 0, healMs: 14_000 }
-/** So many puts justify an early snapshot, but no regular one. */
+/** This number of puts is enough for a snapshot at a stop or when idle, but not for a regular one. */
 const SOME_PUTS = EVERY_ENTRIES / 2
 
 function snapshotIndexOf({ store }: ReplicaHost): number {

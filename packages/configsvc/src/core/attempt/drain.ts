@@ -53,8 +53,8 @@ export function* drain(
       everyMs: REPEAT_MS,
       pending: () => {
         // Resend the message even to servers that have answered, because a drain expires unless it is renewed.
-        const unsaid = whom.filter((id) => env.now > begunAt || !drained.has(id))
-        return [...unsaid.map((id) => [id, message] as const), ...learners.map((id) => [id, learn] as const)]
+        const toNotify = whom.filter((id) => env.now > begunAt || !drained.has(id))
+        return [...toNotify.map((id) => [id, message] as const), ...learners.map((id) => [id, learn] as const)]
       },
       onMessage: (from, reply) => {
         if (reply.kind === 'drained' && reply.epoch === r) drained.add(from)

@@ -38,7 +38,7 @@ export function fullMembers(s: ConfigState, detector: Detector): readonly (reado
 export function handOverFromFull(s: ConfigState, detector: Detector, able: readonly NodeId[]): Cure | undefined {
   const [primary, ...backups] = s.members
   const why = primary === undefined ? undefined : spaceShortage(detector, primary)
-  const to = backups.filter((id) => able.includes(id) && isRoomy(detector, id)).sort(byFreeSpace(detector))[0]
+  const to = backups.filter((id) => able.includes(id) && hasFreeSpace(detector, id)).sort(byFreeSpace(detector))[0]
   if (why === undefined || to === undefined) return undefined
   return { next: [to, ...s.members.filter((id) => id !== to)], detail: `${primary} ${why}: ${to} leads` }
 }
@@ -48,11 +48,11 @@ export function handOverFromFull(s: ConfigState, detector: Detector, able: reado
  * lists the healthy spares, best first.
  */
 export function replaceFull(s: ConfigState, detector: Detector, spares: readonly NodeId[]): Cure | undefined {
-  const roomy = spares.filter((id) => isRoomy(detector, id))
+  const withFreeSpace = spares.filter((id) => hasFreeSpace(detector, id))
   const reasons: string[] = []
   const next = s.members.map((id) => {
     const why = spaceShortage(detector, id)
-    const spare = why === undefined ? undefined : roomy.shift()
+    const spare = why === undefined ? undefined : withFreeSpace.shift()
     if (spare === undefined) return id
     reasons.push(`${id} ${why}: ${spare} takes its place`)
     return spare
@@ -82,13 +82,14 @@ export function groupIsFull(s: ConfigState, detector: Detector): string | undefi
   const full = fullMembers(s, detector)
   if (full.length === 0) return undefined
   const enough = s.members.length - full.length >= Math.min(minReplicas(s), s.members.length)
-  const canLead = spaceShortage(detector, s.members[0]!) === undefined || s.members.some((id) => isRoomy(detector, id))
+  const canLead =
+    spaceShortage(detector, s.members[0]!) === undefined || s.members.some((id) => hasFreeSpace(detector, id))
   if (enough && canLead) return undefined
   const reasons = full.map(([id, why]) => `${id} ${why}`).join(', ')
   return `the servers of group ${s.group} are out of space: ${reasons}. Deletes are accepted; other writes resume when there is free space`
 }
 
-function isRoomy(detector: Detector, id: NodeId): boolean {
+function hasFreeSpace(detector: Detector, id: NodeId): boolean {
   return freeSpaceAt(detector, id) >= ROOMY_FACTOR
 }
 

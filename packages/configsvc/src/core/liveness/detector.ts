@@ -70,8 +70,8 @@ export class Detector {
     this.#processes = processes
   }
 
-  get #failMs(): Millis {
-    return this.#timeout.at(this.#judge.now, this.#judge.chosen.params.failMs)
+  #updateFailMs(): Millis {
+    return this.#timeout.follow(this.#judge.now, this.#judge.chosen.params.failMs)
   }
 
   /** The recent delays of this leader and of the servers other than `id`. */
@@ -87,7 +87,7 @@ export class Detector {
   timeoutOf(id: NodeId): Millis {
     const { failMs, maxFailMs } = timeoutsOf(this.#judge.chosen)
     const most = Math.min(maxFailMs / failMs, this.hasContact(id) ? Infinity : MAX_STRETCH_WITHOUT_CONTACT)
-    return this.#failMs * stretchOf(this.latenessBeside(id), most)
+    return this.#updateFailMs() * stretchOf(this.latenessBeside(id), most)
   }
 
   #reportWithin(ms: Millis, id: NodeId): Report | undefined {
@@ -97,7 +97,7 @@ export class Detector {
 
   /** S3: the time at which the member `id` counts as frozen, or Infinity if only the ordinary timeout applies. */
   #frozenAt(id: NodeId): Millis {
-    const timeoutMs = earlyTimeoutOf(this.#judge, id, (member) => this.#reportWithin(this.#failMs, member))
+    const timeoutMs = earlyTimeoutOf(this.#judge, id, (member) => this.#reportWithin(this.#updateFailMs(), member))
     if (timeoutMs === Infinity) return Infinity
     // A process that still reports for another group is not frozen.
     const { report, reportedAt } = this.#knownById.get(id)!
@@ -169,7 +169,7 @@ export class Detector {
 
   /** The time until which a new store with this id counts as being registered, or -Infinity if there is none. */
   registeringUntil(id: NodeId): Millis {
-    return (this.#unregisteredAt.get(id) ?? -Infinity) + this.#failMs
+    return (this.#unregisteredAt.get(id) ?? -Infinity) + this.#updateFailMs()
   }
 
   /** Forgets the reports of an earlier store with this id. */
@@ -207,7 +207,7 @@ export class Detector {
   silentAt(id: NodeId): Millis {
     const goneAt = this.isGone(id) ? this.#knownById.get(id)!.goneAt! : Infinity
     // Only a member gets the benefit of the doubt. Any other server must be prompt to become one.
-    if (!this.#judge.chosen.members.includes(id)) return Math.min(this.silentSince(id) + this.#failMs, goneAt)
+    if (!this.#judge.chosen.members.includes(id)) return Math.min(this.silentSince(id) + this.#updateFailMs(), goneAt)
     return Math.min(this.silentSince(id) + this.timeoutOf(id), this.#frozenAt(id), goneAt)
   }
 
@@ -239,7 +239,7 @@ export class Detector {
     if (!this.rests(now, id)) return undefined
     const { report, reportedAt, doubtedAt } = this.#knownById.get(id)!
     if (doubtedAt !== undefined) return undefined
-    return { process: firstStoreOf(report!.server.storeId), reportedAt, failMs: this.#failMs }
+    return { process: firstStoreOf(report!.server.storeId), reportedAt, failMs: this.#updateFailMs() }
   }
 
   /** Whether the server's port refuses connections. */
@@ -318,7 +318,7 @@ export class Detector {
   }
 
   #isLongAgo(now: Millis, at: Millis): boolean {
-    return now - at >= this.#failMs / ASKED_PER_FAIL_MS
+    return now - at >= this.#updateFailMs() / ASKED_PER_FAIL_MS
   }
 
   /** The last time at which the process of a quiescent server proved its liveness. */

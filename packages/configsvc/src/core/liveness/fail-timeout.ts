@@ -8,8 +8,8 @@ export class FailTimeout {
   /** The time from which a lower timeout applies, or Infinity if none has been chosen. */
   #loweredAt: Millis = Infinity
 
-  /** Returns the timeout that applies now. `chosenMs` is the one in the group's register. */
-  at(now: Millis, chosenMs: Millis): Millis {
+  /** Follows `chosenMs`, the timeout in the group's register, and returns the timeout that applies now. */
+  follow(now: Millis, chosenMs: Millis): Millis {
     if (chosenMs >= this.#ms || now >= this.#loweredAt) {
       this.#ms = chosenMs
       this.#loweredAt = Infinity

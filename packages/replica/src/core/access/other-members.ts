@@ -65,10 +65,10 @@ export class OtherMembers implements Task {
   }
 
   tick(): void {
-    for (const [question, { onAnswer: told, until }] of this.#open) {
+    for (const [question, { onAnswer, until }] of this.#open) {
       if (until > this.#s.step.now) return
       this.#open.delete(question)
-      told(undefined)
+      onAnswer(undefined)
     }
   }
 }

@@ -29,7 +29,7 @@ export class TokenRevalidator implements Task {
   /**
    * Called when a caller presents its identity. `hasSpoken` is true if the connection has had another identity before.
    */
-  said(connection: ConnectionId, hasSpoken: boolean): void {
+  onIdentified(connection: ConnectionId, hasSpoken: boolean): void {
     if (hasSpoken) {
       this.#reads.recheck()
       this.#watches.recheckOf(connection)

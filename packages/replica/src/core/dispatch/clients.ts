@@ -31,7 +31,7 @@ export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId
     case 'credit':
       return parts.watches.onCredit(connection, m)
     case 'zone':
-      return parts.writes.said(connection, m.zone)
+      return parts.writes.onZone(connection, m.zone)
     case 'tokens':
       return parts.tokens.onTokens(connection, m)
     case 'status':

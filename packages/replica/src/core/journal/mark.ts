@@ -13,7 +13,7 @@ const FORMAT = 1
 /** @internal Consecutive whole records: the unit in which a journal is written, checked, cached and dropped. */
 export interface Block {
   readonly at: Position
-  /** It grows until the next block begins. */
+  /** The block's size in bytes, which grows until the next block begins. */
   length: number
   /** Valid once the block has been handed to the disk. */
   crc: number

@@ -1,5 +1,5 @@
-// What a replica's core asks of the journal's files (PROTOCOL 7). To the host, a journal is a sequence of bytes with an
-// id. The host executes all requests except reads in order.
+// Defines the requests of a replica's core to the journal's files (PROTOCOL 7). To the host, a journal is a sequence of
+// bytes with an id. The host executes all requests except reads in order.
 import type { Position } from './record.js'
 
 /** @internal One operation on the files of the journal `id`. */

@@ -1,5 +1,5 @@
-// What other replicas need from this replica's disk (PROTOCOL 5 D6, D8). The source of a transfer records the needs,
-// and the snapshots follow them.
+// Records which snapshots and log entries other replicas need from this replica's disk (PROTOCOL 5 D6, D8). The source
+// of a transfer records them, and the snapshot schedule respects them.
 import type { Index, Millis } from '@coppice/protocol'
 import type { Services } from '../services.js'
 

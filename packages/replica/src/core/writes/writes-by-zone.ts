@@ -28,7 +28,7 @@ export class WritesByZone {
   }
 
   /** Records the zone that this connection's clerk has declared. */
-  said(connection: ConnectionId, zone: string): void {
+  onZone(connection: ConnectionId, zone: string): void {
     const tally = this.#tallyByConnection.get(connection)
     if (tally?.zone === zone) return
     if (tally !== undefined) this.#keep(tally)
