@@ -61,6 +61,7 @@ await runTool(async (atEnd) => {
   const profiles = join(dir, 'profiles')
   mkdirSync(profiles)
   process.env[PROFILES] = profiles
+  process.env['BENCH_UNBUNDLED'] = '1'
   process.env['NODE_OPTIONS'] = `--import=${new URL('profiled-process.js', import.meta.url).href}`
   note('starting …')
   const side = await startCoppice(atEnd, { dataDir: join(dir, 'data'), replicas })

@@ -19,12 +19,12 @@ export type Part = (typeof PARTS)[number]
 /** The first matching pattern applies. */
 export const BY_PLACE: readonly (readonly [RegExp, Part])[] = [
   [/\/vkv\/dist\/core\/table\//, 'tables'],
-  [/\/vkv\/dist\/core\/past\/|\/state\/change-log/, 'changes and history'],
+  [/\/vkv\/dist\/core\/(store\/history|native\/past)\/|\/journal/, 'changes and history'],
   [/\/vkv\/dist\/core\//, 'apply'],
   [/\/vkv\/dist\/client\/|\/clerk\/dist\/|\/cli\/dist\/bench\//, 'calls'],
-  [/\/replica\/dist\/(core|shell)\/(log|disk)\//, 'log and disk'],
-  [/\/replica\/dist\/core\/(writes|dispatch|replica-node)/, 'admit and replicate'],
+  [/\/replica\/dist\/(core\/(log|disk)|shell\/store)\//, 'log and disk'],
   [/\/replica\/dist\/core\/(state|reads)\//, 'answers'],
+  [/\/replica\/dist\/core\//, 'admit and replicate'],
   [/\/runtime\/dist\/|\/protocol\/dist\/|\/node_modules\/ws\//, 'frames'],
   [/^node:/, 'Node and kernel'],
 ]

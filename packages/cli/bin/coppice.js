@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // In a clone, starts the bundled command unless a package was compiled after the bundle was made. The bundle starts
-// several times faster than the modules in dist.
+// several times faster than the modules in dist. BENCH_UNBUNDLED=1 selects the modules, so that a profile names their files.
 const { readdirSync, statSync } = require('node:fs')
 const { join } = require('node:path')
 
@@ -15,5 +15,5 @@ function isBundleCurrent() {
   return dirs.every(({ name }) => !(modified(packages, name, 'dist', '.tsbuildinfo') > madeAt))
 }
 
-if (isBundleCurrent()) require(join(bundled, 'cli', 'bin', 'coppice.js'))
+if (process.env.BENCH_UNBUNDLED !== '1' && isBundleCurrent()) require(join(bundled, 'cli', 'bin', 'coppice.js'))
 else void import('../dist/main.js')
