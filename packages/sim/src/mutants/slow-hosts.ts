@@ -121,6 +121,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     ' !== undefined',
   ),
   mutant(
+    'a short stall of the leader excuses a stalling member',
+    'S4',
+    'backup-stalls-while-the-leader-hiccups',
+    `${CORE}/group/slow-servers.js`,
+    'lateMs >= limitMs',
+    'false',
+  ),
+  mutant(
+    'an interruption clears a slow member',
+    'S4',
+    'backup-has-a-slow-link-most-of-the-time',
+    `${CORE}/group/slow-servers.js`,
+    'INTERRUPTION_FACTOR * ms',
+    'Infinity',
+  ),
+  mutant(
     'probation needs no proof',
     'S5',
     'backup-stalls',

@@ -58,6 +58,19 @@ function frozenMember(name: string, place: number, boundMs: number, isRead = fal
 export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
   sickMember('backup-stalls', 1, /stalls/, stall),
   sickMember('primary-has-a-slow-link', 0, /slow link/, slowLink),
+  sickMember('backup-stalls-while-the-leader-hiccups', 1, /stalls/, (s, host) => {
+    repeat(s, 4_000, () => s.leader.pause(60, false))
+    return stall(s, host)
+  }),
+  // No period of slowness is long enough by itself.
+  untilDone('backup-has-a-slow-link-most-of-the-time', async (s) => {
+    steady(s)
+    const writer = new SteadyWriter(s, 100)
+    const sick = s.members[1]!
+    repeat(s, 4_800, () => void s.c.kernel.after(3_200, slowLink(s, sick)))
+    check(await s.until(() => s.running(2), 15_000), 'I18', () => `${sick.id} keeps delaying the writes`)
+    writer.checkEpochs(sick.id)
+  }),
   sickMember('backup-gets-little-processor-time', 2, /waits for a processor/, (_s, { cpu }) => {
     Object.assign(cpu, { stepMs: 0.3, share: 0.022 })
     return () => cpu.heal()

@@ -12,11 +12,13 @@ import { Probation } from './probation.js'
 const COMPARE_MS = 250
 const MEASURE_MS = 500
 /**
- * How long a member must be clearly the slowest without interruption, in ms. The first period applies while writes are
- * delayed, and is longer than any single stall affects the measurements.
+ * How long a member must be clearly the slowest, in ms. The first period applies while writes are delayed, and is longer
+ * than any single stall affects the measurements.
  */
 const SLOW_FOR_MS = 4_500
 const UNFELT_SLOW_FOR_MS = 10_000
+/** Measurements fluctuate, so an interruption does not restart the period. It takes back this multiple of its length. */
+const INTERRUPTION_FACTOR = 2
 /** A delay stands out if it is this multiple of the delays that the leader and the other servers report of themselves. */
 const STANDS_OUT_FACTOR = 4
 /** A server that was removed as slow must get below this fraction of the limits, or it would be removed again. */
@@ -35,8 +37,8 @@ export class SlowServers {
   excluded: readonly SlowServer[] = []
   readonly #host: Judge & { readonly out: Outbox }
   readonly #detector: Detector
-  /** The member that is clearly the slowest now, and for how long it has been so without being busy. */
-  #suspect: { readonly id: NodeId; forMs: Millis } | undefined
+  /** The member that was last clearly the slowest, and for how long it has been so without being busy. */
+  #suspect: { readonly id: NodeId; forMs: Millis; isLogged: boolean } | undefined
   #comparedAt: Millis = -Infinity
   #measureAt: Millis = -Infinity
   #isProbing = false
@@ -54,7 +56,7 @@ export class SlowServers {
   compare(): void {
     const { now, chosen } = this.#host
     if (now < this.#comparedAt + COMPARE_MS) return
-    const sinceMs = Math.min(now - this.#comparedAt, 2 * COMPARE_MS)
+    const sinceMs = now - this.#comparedAt
     this.#comparedAt = now
     const delays = new Delays(now, chosen, this.#detector)
     const isFelt = this.#areWritesDelayed()
@@ -70,6 +72,16 @@ export class SlowServers {
     return slowMs === 0 ? Infinity : Math.max(slowMs, STANDS_OUT_FACTOR * this.#detector.latenessBeside(id))
   }
 
+  /**
+   * The lateness beside a member is a maximum, whereas its delay is a quartile. If the member's own maximum stands out,
+   * one short stall of the leader must not excuse it.
+   */
+  #limitForMember(id: NodeId): Millis {
+    const limitMs = this.#limitFor(id)
+    const { lateMs = 0 } = this.#detector.report(id)?.timing ?? {}
+    return lateMs >= limitMs ? timeoutsOf(this.#host.chosen).slowMs : limitMs
+  }
+
   #areWritesDelayed(): boolean {
     const { now, chosen } = this.#host
     if (chosen.members.length < 2) return false
@@ -80,14 +92,24 @@ export class SlowServers {
 
   #compareMembers(delays: Delays, isFelt: boolean, sinceMs: Millis): void {
     const { chosen, out } = this.#host
-    const [slow] = chosen.members.flatMap((id) => delays.slownessOf(id, this.#limitFor(id)) ?? [])
-    if (slow === undefined) return void (this.#suspect = this.member = undefined)
-    if (this.#suspect?.id !== slow.id) this.#suspect = { id: slow.id, forMs: 0 }
-    else if (this.#detector.report(slow.id)?.timing?.busy !== true) this.#suspect.forMs += sinceMs
-    const wasNamed = this.member?.id === slow.id
-    const isLasting = wasNamed || this.#suspect.forMs >= (isFelt ? SLOW_FOR_MS : UNFELT_SLOW_FOR_MS)
+    const [slow] = chosen.members.flatMap((id) => delays.slownessOf(id, this.#limitForMember(id)) ?? [])
+    if (slow === undefined) return this.#interrupt(sinceMs)
+    if (this.#suspect?.id !== slow.id) this.#suspect = { id: slow.id, forMs: 0, isLogged: false }
+    else if (this.#detector.report(slow.id)?.timing?.busy !== true)
+      this.#suspect.forMs += Math.min(sinceMs, 2 * COMPARE_MS)
+    const isLasting = this.member?.id === slow.id || this.#suspect.forMs >= (isFelt ? SLOW_FOR_MS : UNFELT_SLOW_FOR_MS)
     this.member = isLasting ? { ...slow, isFelt } : undefined
-    if (isLasting && !wasNamed) out.event('memberSuspected', { group: chosen.group, id: slow.id, why: slow.why })
+    if (!isLasting || this.#suspect.isLogged) return
+    this.#suspect.isLogged = true
+    out.event('memberSuspected', { group: chosen.group, id: slow.id, why: slow.why })
+  }
+
+  /** No member has been clearly the slowest for `ms`. */
+  #interrupt(ms: Millis): void {
+    this.member = undefined
+    if (this.#suspect === undefined) return
+    this.#suspect.forMs = Math.min(this.#suspect.forMs, SLOW_FOR_MS) - INTERRUPTION_FACTOR * ms
+    if (this.#suspect.forMs <= 0) this.#suspect = undefined
   }
 
   /** Returns the servers on probation that respond. */
