@@ -14,7 +14,10 @@ const CHECKED_KEYS = 16_000
 /** A short ttl, and the default of locks and sessions. */
 const TTLS_MS = [2_000, 10_000]
 const WARM_UP_MS = 5_000
-const PEAK_MS = 3_000
+/** The peak is measured for this long before and after the overload, because the speed of a shared host drifts. */
+const PEAK_MS = 6_000
+/** A generator that falls further behind than this many ms skips writes, and offers fewer. */
+const MAX_BEHIND_MS = 250
 const AFTER_MS = 6_000
 /** A put is as fast as usual if it takes at most this long, or three times the healthy 99th percentile. */
 const NORMAL_MS = 50
@@ -36,7 +39,7 @@ export async function measureOverload(atEnd: AtEnd, dir: string, seconds: number
   atEnd(async () => void (await Promise.all(dbs.map((db) => db.close()))))
   const write = await expensiveWrite(dbs[0]!)
   await closedLoop(dbs, write, WARM_UP_MS)
-  const peak = await closedLoop(dbs, write, PEAK_MS)
+  const peakBefore = await closedLoop(dbs, write, PEAK_MS)
 
   const epoch = await cluster.epoch()
   // The connections that cause the overload also hold the locks and the sessions.
@@ -50,15 +53,16 @@ export async function measureOverload(atEnd: AtEnd, dir: string, seconds: number
   const endPuts = load(100, (key) => dbs[0]!.kv.put(key, 'x'))
   await sleep(1_000)
   const begunAt = performance.now()
-  const { offered, goodput } = await openLoop(dbs, write, FACTOR * peak, 1_000 * seconds)
+  const { offered, goodput } = await openLoop(dbs, write, FACTOR * peakBefore, 1_000 * seconds)
   const endedAt = performance.now()
   await sleep(AFTER_MS)
   const puts = await endPuts()
   const healthy = puts.filter(({ at, ms }) => at + ms < begunAt)
   const normalMs = Math.max(NORMAL_MS, 3 * percentile(healthy, 0.99))
   const lastSlow = puts.findLast(({ ms }) => ms > normalMs)?.at ?? endedAt
+  const peakAfter = await closedLoop(dbs, write, PEAK_MS)
   return {
-    peak,
+    peak: (peakBefore + peakAfter) / 2,
     offered,
     goodput,
     epochs: (await cluster.epoch()) - epoch,
@@ -112,7 +116,7 @@ async function closedLoop(dbs: readonly Db[], write: Write, ms: number): Promise
   return (1_000 * writes) / (performance.now() - begunAt)
 }
 
-/** Starts writes at a fixed rate. A generator that falls more than 50 ms behind skips writes, and offers fewer. */
+/** Starts writes at a fixed rate. */
 async function openLoop(
   dbs: readonly Db[],
   write: Write,
@@ -128,7 +132,7 @@ async function openLoop(
   for (let last = begunAt; last - begunAt < ms;) {
     await sleep(5)
     const now = performance.now()
-    due += (Math.min(50, now - last) * perSecond) / 1_000
+    due += (Math.min(MAX_BEHIND_MS, now - last) * perSecond) / 1_000
     last = now
     for (; started < due; started++) write(dbs[started % dbs.length]!).then(count, isShed)
   }
