@@ -1,6 +1,4 @@
 // npm run bench:scaling: throughput and latency while one parameter is varied.
-import { join } from 'node:path'
-import { ROOT } from '../base/coppice.js'
 import { machine } from '../base/machine.js'
 import { namesOf, note, numberOf, numbersOf, optionsOf, runTool, tempDir, UsageError } from '../base/tool.js'
 import { AXES, AXIS_NAMES } from './axes.js'
@@ -22,7 +20,7 @@ ${POINTS}
   --keys N         likewise (default: 20000)
   --value BYTES    likewise (default: 128)
   --dir DIR        where the data go (default: the system's temporary directory)
-  --out DIR        scaling-AXIS.json, scaling-AXIS.svg, scaling-AXIS-latency.svg and scaling.md (default: docs/performance)
+  --out DIR        scaling-AXIS.json, scaling-AXIS.svg, scaling-AXIS-latency.svg and scaling.md (default: bench-results)
   -o json          the numbers
 
 Examples:
@@ -40,7 +38,7 @@ await runTool(async (atEnd) => {
     keys: '20000',
     value: '128',
     dir: '',
-    out: join(ROOT, 'docs/performance'),
+    out: 'bench-results',
     output: 'table',
   })
   const axes = namesOf('axis', given.axis, AXIS_NAMES)

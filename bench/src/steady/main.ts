@@ -1,7 +1,7 @@
 // npm run bench:steady: a long run over many keys, measured second by second.
 import { join } from 'node:path'
 import { latencyMs, MIX_NAMES } from '@coppice/cli/bench'
-import { ROOT, startCoppice } from '../base/coppice.js'
+import { startCoppice } from '../base/coppice.js'
 import { machine } from '../base/machine.js'
 import { fill, measure } from '../base/side.js'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir } from '../base/tool.js'
@@ -23,7 +23,7 @@ Usage: npm run bench:steady -- [options]
   --value BYTES    (default: 128)
   --replicas N     (default: 3)
   --dir DIR        where the data go (default: the system's temporary directory)
-  --out DIR        steady.json, steady.svg and steady-memory.svg (default: docs/performance)
+  --out DIR        steady.json, steady.svg and steady-memory.svg (default: bench-results)
   -o json          everything, second by second
 
 Examples:
@@ -42,7 +42,7 @@ await runTool(async (atEnd) => {
     value: '128',
     replicas: '3',
     dir: '',
-    out: join(ROOT, 'docs/performance'),
+    out: 'bench-results',
     output: 'table',
   })
   const [mix] = namesOf('mix', given.mix, MIX_NAMES)
