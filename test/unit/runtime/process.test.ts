@@ -4,7 +4,7 @@ import { createLogger, onShutdownSignals } from '@coppice/runtime/server'
 import { expect, test } from 'vitest'
 import { afterTurn } from '../../../packages/runtime/src/time/turn.js'
 
-test('logger_neverWritesBytes_andCutsLongText', () => {
+test('the logger never writes bytes, and cuts long text', () => {
   const lines: string[] = []
   const logger = createLogger({ id: 'r1', role: 'replica', group: 'main', write: (line) => lines.push(line) })
   logger.event('sealed', {
@@ -69,7 +69,7 @@ test('the first signal starts an orderly stop, and the second exits at once', as
   expect(codes).toEqual([130, 0])
 })
 
-test('echoOfTheSameSignal_isNotASecondOne', async () => {
+test('an immediate repetition of a signal does not count as a second signal', async () => {
   const codes: number[] = []
   let finish = () => {}
   let onPrinted = () => {}
@@ -87,7 +87,7 @@ test('echoOfTheSameSignal_isNotASecondOne', async () => {
   expect(codes).toEqual([0])
 })
 
-test('turn_closesBatchesBeforeItUncorks', async () => {
+test('the end of a turn closes batches before it uncorks the sockets', async () => {
   const order: string[] = []
   await new Promise<void>((resolve) => {
     afterTurn(() => order.push('uncork'))

@@ -17,7 +17,7 @@ function setUp() {
   return { clock, witness, ask, answer }
 }
 
-test('witness_goodToken_mustBeServed', () => {
+test('a request with a valid token must be served', () => {
   const { ask, answer } = setUp()
   ask()
   expect(answer(yes)).not.toThrow()
@@ -25,7 +25,7 @@ test('witness_goodToken_mustBeServed', () => {
   expect(answer({ ...no, why: 'scope' })).not.toThrow()
 })
 
-test('witness_askedBehindTheRevoke_mustBeRefused', () => {
+test('a request that begins after its token was revoked must be refused', () => {
   const { witness, ask, answer } = setUp()
   witness.is(HASH, 'over')
   ask()
@@ -34,7 +34,7 @@ test('witness_askedBehindTheRevoke_mustBeRefused', () => {
   expect(witness.refusals).toBe(1)
 })
 
-test('witness_askedBeforeTheRevokeReturned_mayBeEither', () => {
+test('a request that overlaps a revocation may be served or refused', () => {
   const { witness, ask, answer } = setUp()
   witness.is(HASH, 'open')
   ask()
@@ -43,7 +43,7 @@ test('witness_askedBeforeTheRevokeReturned_mayBeEither', () => {
   expect(answer(no)).not.toThrow()
 })
 
-test('witness_watcherOfARevokedToken_isToldNothingMore', () => {
+test('a watcher whose token was revoked must receive no more changes', () => {
   const { clock, witness, answer } = setUp()
   const reported = { kind: 'changes', watchId: 1 } as Message
   witness.onMessage(7, HASH, { kind: 'watch', watchId: 1 } as Message)
