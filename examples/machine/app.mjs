@@ -5,6 +5,6 @@ import { seats } from './seats.mjs'
 const who = process.argv[2] ?? 'ada'
 const db = await connect(process.env.COPPICE_URL ?? 'coppice://127.0.0.1:7101')
 const calls = db.machine(seats)
-console.log((await calls.hold({ who })) ? `a seat is held for ${who}` : `no seat for ${who}`)
-console.log(`free: ${await calls.free()}`)
+const outcome = (await calls.hold({ who })) ? `a seat is held for ${who}` : `no seat for ${who}`
+console.log(`${outcome}, free: ${await calls.free()}`)
 await db.close()

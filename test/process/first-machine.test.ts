@@ -1,7 +1,7 @@
 // Follows the tutorial from an empty directory. Only the cluster's ports differ from those of the page.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../kit/command.mjs'
 import { Dev } from '../kit/dev.mjs'
 import { ForeignProject, REPOSITORY } from './support/foreign-project.js'
@@ -39,14 +39,29 @@ const start = () => dev.start(['--machine', module])
 async function app(who: string): Promise<string> {
   const { code, out, err } = await runNode(['app.mjs', who], { cwd: project, env: { COPPICE_URL: url() } })
   expect({ code, err }).toEqual({ code: 0, err: '' })
-  return out.trim().split('\n').join(', ')
+  return out.trim()
 }
+
+const runTests = () => empty.run(['-c', `cd seats && ${commandsOf(PAGE, '--test')}`], { command: 'sh' })
+
+test.each([
+  ['calls setTimeout()', 'setTimeout(() => {}, 1)', 'hold uses setTimeout'],
+  ['counts outside the state', 'state.count = ++count', 'hold was run twice'],
+])('the tests of the tutorial fail and exit if a command %s', async (_, statement, message) => {
+  const source = readFileSync(module, 'utf8')
+  onTestFinished(() => writeFileSync(module, source))
+  writeFileSync(module, `let count = 0\n${source.replace('state.free--', `$&; ${statement}`)}`)
+  const { code, out } = await runTests()
+  expect(out).toMatch(/fail 2\b/)
+  expect(out).toContain(message)
+  expect(code).toBe(1)
+})
 
 test('the steps of the tutorial install, test, run and upgrade a machine', async () => {
   const source = readFileSync(module, 'utf8')
   expect(page).toContain(`\`\`\`js\n${source}\`\`\``)
 
-  const tested = await empty.run(['-c', `cd seats && ${commandsOf(PAGE, '--test')}`], { command: 'sh' })
+  const tested = await runTests()
   expect(tested.out).toMatch(/pass 2\b/)
   expect(tested.code).toBe(0)
 
