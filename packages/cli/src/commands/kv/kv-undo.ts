@@ -54,6 +54,8 @@ Examples:
         }
         const counts = countsOf(steps)
         if (!json) showPlan(prefix, index, steps, left)
+        if (index === 0 && counts.delete > 0)
+          note('warning: --to is before the first write to this group, so the plan deletes every key that it covers')
         if (dryRun || steps.length === 0) {
           if (json) printJson({ prefix, to: index, ...counts, done: false, left: left.map(fieldsOf) })
           return
