@@ -111,7 +111,9 @@ test('an election is reported when there is no leader', () => {
 })
 
 test('the advice for a server of coppice run is to start it on its host', () => {
-  expect(problemsOf(state(), without('c1'), 'run')[0]).toContain('coppice run, on the host of c1')
+  expect(problemsOf(state(), without('c1'), 'run')[0]).toContain(
+    'coppice run --data DIR (or its service), on the host of c1',
+  )
 })
 
 test('a dead spare is reported although the group has all its members', () => {

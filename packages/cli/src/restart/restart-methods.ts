@@ -24,7 +24,7 @@ export function restartByDev(settings: Settings): Restart {
         : `the cluster at ${settings.config!.join(',')} is not the "coppice dev" cluster in ${settings.data}`
     throw new ExitError(
       EXIT.usage,
-      `${why}: give the command that restarts a server, for example --exec 'ssh {host} systemctl restart coppice-{id}', or give the directory of a dev cluster with --data`,
+      `${why}: give the command that restarts a server, or the directory of a dev cluster with --data. For hosts of "coppice run", name their replicas: coppice restart r1 r2 r3 --data DIR --exec 'ssh {host} sudo systemctl restart coppice'`,
     )
   }
   if (!isRunning(cluster.dev))

@@ -90,7 +90,7 @@ export function bringBack(
   const id = ids.length === 1 && isName(ids[0]!) ? ids[0]! : 'ID'
   const how =
     context.by === 'run'
-      ? `coppice run, on the host of ${ids.join(', ')}`
+      ? `coppice run --data DIR (or its service), on the host of ${ids.join(', ')}`
       : `coppice server ${kind} --id ${id} …, with its previous data directory`
   return together(...cures, manually(`${start}: ${how}`))
 }
