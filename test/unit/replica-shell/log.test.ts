@@ -96,14 +96,13 @@ test('record_withAHole_stopsTheStoreAndWritesNothingOfItsEffect', async () => {
   expect(await t.indexes()).toEqual([1])
 })
 
-test('cutPrefix_insideARecord_keepsThatRecord', async () => {
+test('a compaction point inside a record keeps that record', async () => {
   const dir = freshDir()
   let t = await openStore(dir)
   for (let i = 1; i <= 30; i += 3) void t.write(recordOf(i, 3))
-  await t.write({
-    kind: 'snapshotCommit',
-    header: { snapshotId: 's', index: 31, lineage: [], chunks: 0, totalBytes: 0, digest: '' },
-  })
+  // Snapshots and compaction use the bulk lane, which does not wait for log records.
+  await t.store.drained()
+  await t.write({ kind: 'snapshotCommit', header: headerOf('s', 31, []) })
   await t.write({ kind: 'cutPrefix', below: 12 })
   expect((await t.indexes())[0]).toBe(10)
   t = await reopen(t, dir)

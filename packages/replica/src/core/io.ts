@@ -151,7 +151,10 @@ export type DiskWrite =
   | { readonly kind: 'meta'; readonly meta: ReplicaMeta }
   /** Drop all records at or above `from` (a record boundary). */
   | { readonly kind: 'cutSuffix'; readonly from: Index }
-  /** Drop records that lie wholly below `below`. */
+  /**
+   * Drop records that lie wholly below `below`. The log must already be durable up to `below`, because this write does
+   * not wait for earlier records (disk-lanes.ts).
+   */
   | { readonly kind: 'cutPrefix'; readonly below: Index }
   /**
    * Starts copying the snapshot `origin` from another replica. Its chunks are stored under the name `snapshotId`, and

@@ -1,6 +1,6 @@
 // The durable content of one replica store, which the oracle observes. A write that breaks the contract of io.ts is
 // reported as a violation of the invariant `disk`.
-import { InvariantError } from '@coppice/protocol'
+import { assert, InvariantError } from '@coppice/protocol'
 import type { Index } from '@coppice/protocol'
 import { formatMeta, JournalContent, StoreContent } from '@coppice/replica'
 import type { DiskWrite, JournalExtent, ReplicaMeta, SnapshotHeader, StoredRecord } from '@coppice/replica'
@@ -57,6 +57,7 @@ export class ReplicaStore extends StoreContent {
 
   override apply(write: DiskWrite): void {
     try {
+      if (write.kind === 'cutPrefix') assert(write.below <= this.end, 'only durable records are compacted')
       super.apply(write)
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error
