@@ -146,6 +146,12 @@ export const SLOWEST_BYTES_PER_MS = (4 * MiB) / 1_000
  * @internal
  */
 export const LOADED_BYTES_PER_MS = (16 * MiB) / 1_000
+/**
+ * A learner is close enough to join if it completes a catch-up round within this many ms. The value allows for a few
+ * retransmissions and for the delay of its progress report.
+ * @internal
+ */
+export const SHORT_ROUND_MS = 300
 
 /**
  * The maximum number of operations that a primary has in flight (admitted but not yet committed). Further operations

@@ -1,6 +1,6 @@
 // The tuning values of the config server's core, with their reasons. The values that an operator can change are in the
 // group's register instead.
-import { assert, TYPICAL_MS } from '@coppice/protocol'
+import { assert, SHORT_ROUND_MS, TYPICAL_MS } from '@coppice/protocol'
 
 // ---- Failure detection (PROTOCOL 2.8)
 
@@ -47,11 +47,6 @@ export const ENTER_MS = 20
 export const LARGEST_RECORD_MS = 2_000
 /** The interval between `learn` messages, whose answers report progress, in ms. */
 export const LEARN_REPEAT_MS = 100
-/**
- * A learner is close enough to join if it completes a catch-up round (see prepare.ts) within this many ms. The value
- * allows for a few retransmissions and for the delay of the learner's progress report.
- */
-export const SHORT_ROUND_MS = 300
 /**
  * A learner is considered unable to catch up further after this many consecutive catch-up rounds that are no shorter
  * than its best round.

@@ -104,6 +104,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     '',
   ),
   mutant(
+    'a slow member stays until a spare has copied the state',
+    'S4',
+    'member-becomes-slow-while-a-spare-learns',
+    `${CORE}/group/interruption.js`,
+    ' ?? moreUrgent(situation(), plan)',
+    '',
+  ),
+  mutant(
+    'a learner is ready after a round of any length',
+    'R6',
+    'spare-learns-over-a-thin-link',
+    'replica/dist/core/parts/epochs/learn.js',
+    'if (isClose)',
+    'if (true)',
+  ),
+  mutant(
     'a member of the next epoch names the old primary',
     'S3',
     'client-reaches-the-next-primary-before-its-activation',

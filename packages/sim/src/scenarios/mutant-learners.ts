@@ -4,6 +4,7 @@ import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
+import { stall, SteadyWriter, untilDone } from './slow-kit.js'
 
 export const LEARN_SCENARIOS: readonly Scenario[] = [
   // A spare starts to copy the state, and its source dies before sending the first byte. The spare must still join,
@@ -103,7 +104,44 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1, healMs: 12_000, snapshotEveryBytes: 6_000, minLogBytesKept: 0 },
   ),
+  // The first round takes seconds, so its end is far behind the log. ENTER must not copy the rest with writes paused.
+  untilDone(
+    'spare-learns-over-a-thin-link',
+    async (s) => {
+      const { writer, spare } = await beginSlowCopy(s, 3_000)
+      const from = s.c.kernel.now
+      check(await s.until(() => s.members.includes(spare), 30_000), 'I10', () => 'the spare never joins')
+      await s.sleep(1_000)
+      writer.checkLongest(from, 1_000)
+    },
+    { spares: 1 },
+  ),
+  untilDone(
+    'member-becomes-slow-while-a-spare-learns',
+    async (s) => {
+      const { writer } = await beginSlowCopy(s, 10_000)
+      const sick = s.members[1]!
+      stall(s, sick)
+      check(await s.until(() => !s.members.includes(sick), 8_000), 'I18', () => `${sick.id} waits for the copy`)
+      await writer.checkHealthy()
+    },
+    { wanted: 5, spares: 1 },
+  ),
 ]
+
+/** Kills a backup under steady writes. The spare that replaces it needs about `copyMs` for the log so far. */
+async function beginSlowCopy(s: Script, copyMs: number): Promise<{ writer: SteadyWriter; spare: ReplicaHost }> {
+  const bytesPerMs = 10
+  const spare = s.c.replicas.find((r) => !s.members.includes(r))!
+  s.c.network.bytesPerMsByHost.set(spare.id, bytesPerMs)
+  await s.client('bulk').put('x', undefined, copyMs * bytesPerMs)
+  const writer = new SteadyWriter(s, 100, 400)
+  s.crash(s.members.at(-1)!)
+  let isCopying = false
+  s.onMessage((from, _to, { kind }) => (isCopying ||= from === spare.id && kind === 'fetchLog'))
+  await s.until(() => isCopying)
+  return { writer, spare }
+}
 
 /**
  * Starts to add a spare, and kills the spare when its disk has all chunks of a snapshot's state except the last.

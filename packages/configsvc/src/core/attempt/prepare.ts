@@ -4,7 +4,7 @@
 // A learner reports when it has caught up completely, but under steady writes that happens only by chance. Learning is
 // therefore also measured in rounds. In each round, the learner fetches the entries up to the commit index at the start
 // of the round (Raft, section 4.2.1). A learner that completes a round quickly is close enough to join.
-import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
+import { LOADED_BYTES_PER_MS, SHORT_ROUND_MS } from '@coppice/protocol'
 import type { CatchUp, ConfigState, ConfigToReplica, Epoch, Index, Millis, NodeId } from '@coppice/protocol'
 import {
   LEARNER_SILENCE_FACTOR,
@@ -12,7 +12,6 @@ import {
   LEARN_REPEAT_MS,
   LONGER_ROUNDS,
   MAX_ROUND_FACTOR,
-  SHORT_ROUND_MS,
 } from '../tuning.js'
 import { spaceShortage } from '../liveness/detector.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'

@@ -43,7 +43,7 @@ import type { AdminRequest } from './operators.js'
 import { Pauses } from '../liveness/pauses.js'
 import type { MeasuredPauses } from '../liveness/pauses.js'
 import { nextPlan } from './planner.js'
-import type { Planned } from './plan.js'
+import type { Planned, Situation } from './plan.js'
 import type { Processes, Voucher } from '../liveness/processes.js'
 import { SlowServers } from './slow-servers.js'
 import type { Outbox } from '../outbox.js'
@@ -400,12 +400,9 @@ export class GroupController {
 
   // ---- attempts
 
-  /** Begins an attempt if one is needed and possible. */
-  #maybeBegin(): void {
+  #situation(): Situation {
     const { now, chosen } = this.#host
-    if (this.#running !== undefined || now < this.#retryAt) return
-    this.#planAgainAt = Infinity
-    const planned = nextPlan({
+    return {
       now,
       chosen,
       detector: this.detector,
@@ -417,7 +414,15 @@ export class GroupController {
       slow: this.#slow,
       tooFewSince: this.#tooFewSince,
       enoughSince: this.#enoughSince,
-    })
+    }
+  }
+
+  /** Begins an attempt if one is needed and possible. */
+  #maybeBegin(): void {
+    const { now, chosen } = this.#host
+    if (this.#running !== undefined || now < this.#retryAt) return
+    this.#planAgainAt = Infinity
+    const planned = nextPlan(this.#situation())
     this.note = planned.note
     this.#noteTooFew(planned)
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
@@ -552,7 +557,7 @@ export class GroupController {
       detector,
       leases,
       pauses,
-      interrupted: interruptionOf(plan, detector, this.#operators, this.#slow),
+      interrupted: interruptionOf(plan, () => this.#situation()),
       lostData,
       stage,
       out: host.out,

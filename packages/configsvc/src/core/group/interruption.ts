@@ -2,18 +2,13 @@
 import { timeoutsOf } from '@coppice/protocol'
 import type { AttemptEnv, AttemptPlan } from '../attempt/attempt.js'
 import { delayOf } from '../liveness/delays.js'
-import type { Detector } from '../liveness/detector.js'
-import type { Operators } from './operators.js'
-import type { SlowServers } from './slow-servers.js'
+import type { Situation } from './plan.js'
+import { moreUrgent } from './planner.js'
 import { failoverTrigger, fewestAfterFailover, leavers, membersLeft, membersWithout, type Trigger } from './triggers.js'
 
 /** Must be called when the attempt begins. */
-export function interruptionOf(
-  plan: AttemptPlan,
-  detector: Detector,
-  operators: Operators,
-  slow: SlowServers,
-): AttemptEnv['interrupted'] {
+export function interruptionOf(plan: AttemptPlan, situation: () => Situation): AttemptEnv['interrupted'] {
+  const { detector, slow } = situation()
   const { judge } = detector
   const before = leavers(judge.chosen, detector, judge.now)
   // A member that starts to shut down interrupts the attempt too, because it will not wait long before it exits.
@@ -21,10 +16,10 @@ export function interruptionOf(
     const trigger = failoverTrigger(judge.chosen, detector, judge.now)
     if (plan.bySpares === true) return enoughAgain(trigger)
     if (plan.byTimeout === true) return trigger === undefined ? 'the members respond again' : undefined
-    return trigger?.detail ?? leftMeanwhile() ?? cured()
+    return trigger?.detail ?? leftMeanwhile() ?? moreUrgent(situation(), plan) ?? cured()
   }
   const enoughAgain = (trigger: Trigger | undefined): string | undefined => {
-    if (operators.head !== undefined) return 'an operator requested another change'
+    if (situation().admin !== undefined) return 'an operator requested another change'
     const left = trigger === undefined ? judge.chosen.members : membersLeft(judge.chosen, detector, trigger)
     return left.length < fewestAfterFailover(judge.chosen) ? undefined : `${left.join(', ')} are healthy again`
   }

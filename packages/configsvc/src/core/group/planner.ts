@@ -54,6 +54,16 @@ export function nextPlan(at: Situation): Planned {
 }
 
 /**
+ * S4: a copy can take minutes, and writes must not wait for a slow member until it ends. Returns the reason to abandon
+ * an automatic change that copies the state, if a cure without a copy is possible now.
+ */
+export function moreUrgent(at: Situation, running: AttemptPlan): string | undefined {
+  const copies = ({ next }: AttemptPlan): boolean => next.some((id) => !at.chosen.members.includes(id))
+  const plan = running.cause === 'restore' && copies(running) ? withoutSlow(at)?.plan : undefined
+  return plan === undefined || copies(plan) ? undefined : plan.detail
+}
+
+/**
  * Plans to use a spare in place of a member that is nearly full. If no automatic repair is possible,
  * the result has a notice for the operator.
  */

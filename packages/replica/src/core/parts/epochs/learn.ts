@@ -1,6 +1,7 @@
 // LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are paused, so that
 // ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
 // A removed member does the same as a standby (S5), but copies no snapshot, because it may be too sick ever to finish.
+import { SHORT_ROUND_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
@@ -106,7 +107,7 @@ export class Learning {
     const s = this.#s
     this.#running = true
     this.#source = source
-    this.#askedAt = s.step.now
+    const begunAt = (this.#askedAt = s.step.now)
     this.#fetch.begin({
       what: 'log',
       standby: this.#isStandby,
@@ -118,7 +119,9 @@ export class Learning {
       rebuild: false,
       done: () => {
         this.#running = false
-        this.#state = 'ready'
+        // R6: the log has grown during a long round, and ENTER would copy the rest while writes are paused.
+        const isClose = this.#fetch.bytes === 0 || s.step.now - begunAt <= SHORT_ROUND_MS
+        if (isClose) this.#state = 'ready'
         this.#count()
       },
       failed: (reason, detail) => {
