@@ -305,6 +305,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     '[]',
   ),
   mutant(
+    'user code does not excuse a late answer to ENTER',
+    'S7',
+    'machine-blocks-during-a-failover',
+    `${CORE}/attempt/enter.js`,
+    'env.detector.waitsForMachine(id)',
+    'false',
+  ),
+  mutant(
+    'user code does not excuse a late answer to SEAL',
+    'S7',
+    'machine-blocks-during-a-failover',
+    `${CORE}/attempt/reconfigure.js`,
+    'env.detector.waitsForMachine(id)',
+    'false',
+  ),
+  mutant(
     'user code does not excuse a late acknowledgement',
     'S7',
     'machines-block',

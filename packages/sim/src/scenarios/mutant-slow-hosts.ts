@@ -182,6 +182,18 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     }
     checkNoFailover(writer.history)
   }),
+  untilDone(
+    'machine-blocks-during-a-failover',
+    async (s) => {
+      const writer = new SteadyWriter(s, 250)
+      const [, blocked, dead] = s.members
+      blocked!.waitForMachine(5_000)
+      s.crash(dead!)
+      await writer.checkRecovers(10_000)
+      writer.checkEpochs(dead!.id)
+    },
+    { wanted: 5 },
+  ),
   frozenMember('backup-freezes-during-steady-writes', 1, 250),
   // The backup serves no reads, so the failover has no lease to wait for.
   untilDone(
