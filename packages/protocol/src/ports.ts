@@ -84,6 +84,8 @@ export interface ClientLink<Out, In> {
   readonly progress?: number
   /** Whether the link is open, and leads to a server in this process. Optional. */
   readonly isLocal?: boolean
+  /** True while the attempt to connect waits behind others of this process, and so says nothing about the server. */
+  readonly isQueued?: boolean
   readonly open: boolean
   /**
    * The negotiated protocol version, once the link is open. Messages and fields that were added in a later version (see

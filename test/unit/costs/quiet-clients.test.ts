@@ -101,3 +101,14 @@ test('a client stops asking for the configuration when its watch has moved to an
   await cluster.time.run(10_000)
   expect(cluster.received).toEqual([])
 })
+
+test('a client neither polls nor dials again while its own process has not begun to connect', async () => {
+  const { cluster, time, network } = await startFleet(30_000)
+  cluster.killPrimary()
+  network.queued.add('r4:1')
+  cluster.elect(['r4', 'r2'])
+  await time.run(12_000)
+  network.dials.length = cluster.received.length = 0
+  await time.run(6_000)
+  expect([network.dials, cluster.received]).toEqual([[], []])
+})

@@ -153,6 +153,10 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
     return this.#link?.isLocal ?? false
   }
 
+  get isQueued(): boolean {
+    return this.#link === undefined && this.#race.isQueued
+  }
+
   get version(): number {
     return this.#link?.version ?? NEWEST_PROTOCOL
   }

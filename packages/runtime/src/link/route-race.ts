@@ -45,6 +45,11 @@ export class RouteRace {
     this.#leaveQueue = queueDial(this.#advance)
   }
 
+  /** Whether the first route still waits for its turn. */
+  get isQueued(): boolean {
+    return !this.#isOver && this.#tried.size === 0
+  }
+
   /** Closes all connection attempts that are still in progress. A link that has already opened is not affected. */
   cancel(): void {
     this.#isOver = true

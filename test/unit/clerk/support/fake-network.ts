@@ -33,6 +33,10 @@ export class FakeLink implements ClientLink<Message, Message> {
     this.version = network.version
   }
 
+  get isQueued(): boolean {
+    return this.#network.queued.has(this.address)
+  }
+
   send(message: Message): void {
     if (this.closed) return
     if (!this.open) this.#queue.push(message)
@@ -76,6 +80,8 @@ export class FakeNetwork {
   readonly links = new Set<FakeLink>()
   /** Addresses where nothing answers, not even with a refusal. */
   readonly silent = new Set<string>()
+  /** Addresses whose attempts to connect never leave the client's process. */
+  readonly queued = new Set<string>()
   /** Hello refusals by address. */
   readonly refusals = new Map<string, string>()
   readonly dials: string[] = []
@@ -119,7 +125,7 @@ export class FakeNetwork {
     this.links.add(link)
     this.#time.clock.after(1, () => {
       const refusal = this.refusals.get(address)
-      if (this.silent.has(address)) return
+      if (this.silent.has(address) || link.isQueued) return
       if (!this.servers.has(address)) link.break('connection refused')
       else if (refusal !== undefined) link.break(`refused: ${refusal}`, refusal)
       else link.opened()

@@ -117,7 +117,9 @@ export class Members {
   /** Detects the links on which a large message is under way. Called a few times per silenceMs. */
   tick(now: Millis): void {
     for (const member of this.#byId.values()) {
-      const { receivedBytes = 0, progress = 0 } = member.link ?? {}
+      const { receivedBytes = 0, progress = 0, isQueued = false } = member.link ?? {}
+      // K2: an attempt that timed out in the queue would go to the end of the queue, again and again.
+      if (isQueued) member.lastContactAt = now
       if (receivedBytes - member.receivedBytes >= ARRIVING_BYTES || progress > member.progress) member.arrivingAt = now
       member.progress = progress
       member.receivedBytes = receivedBytes

@@ -255,6 +255,9 @@ export class Routing {
       this.#ports.onChange()
     }
     if (this.primary() !== undefined || this.#blockedUntil > 0) return
+    // K2: the primary has not been tried yet. Polling would only take the CPU time for which that attempt waits.
+    const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
+    if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#finder.enough()
     this.#missPrimary()
     if (!this.#reliesOnMembers) this.members.hurryAll()
     for (const member of this.members.all()) {
