@@ -195,8 +195,11 @@ export class Operator {
       'json',
     ]
     const file = join(site.dir, `${++this.#files}.backup`)
-    const { code, out } = await host.coppice(backUpTo(file))
-    if (code !== 0 || JSON.parse(out).caKey !== true) return false
+    const { code, out, err } = await host.coppice(backUpTo(file))
+    if (code !== 0 || JSON.parse(out).caKey !== true) {
+      this.log.push(`  no backup with the CA's key: ${err.trim()}`)
+      return false
+    }
     await this.#interrupt(host, 'backup', backUpTo(file), killAt)
     expect(await host.coppice(['backup', 'verify', file, '--identity', site.identity])).toMatchObject({ code: 0 })
     this.#file = file

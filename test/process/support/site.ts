@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { Authority } from '@coppice/authority'
 import { Credentials } from '@coppice/runtime'
 import { readMachine } from '@coppice/server/internal/host'
 import { expect } from 'vitest'
@@ -67,6 +68,11 @@ export class Site {
       const { processes = [] } = await this.#statusOn(this.running[0]!)
       return processes.filter(({ role }) => ['leader', 'configsvc', 'primary', 'backup'].includes(role)).length === 6
     })
+    // A config server receives the CA's key only after it has been added.
+    for (const { dataDir } of this.running) {
+      const dir = join(dataDir, readMachine(dataDir)!.configServer.id)
+      await until("the CA's key on each host", async () => (await Authority.open(dir)).ready, SETTLE_MS)
+    }
   }
 
   async remove(): Promise<void> {
