@@ -4,6 +4,7 @@
 //   --part loads                 the servers' CPU time and the latency under each of five light loads
 //   --part restarts              leases of 10 s through a rolling restart and a killed primary. Exits with 1 if Coppice
 //                                loses a lease or an event, or begins an epoch that no fault explains.
+//   --pause 5                    the seconds from a member's return to the next fault
 //   --part history               300 resumed watches, 24 lists of an old revision, and a watched delete. Only over gRPC.
 //   --tls on                     TLS for clients. Coppice then also checks a token and encrypts between its servers.
 //   --clients 1000  --runs 1  --warm-up 8  --seconds 6  --loads idle,renewals,puts,gets,fan-out
@@ -30,6 +31,7 @@ await runTool(async (atEnd) => {
     runs: '1',
     'warm-up': '8',
     seconds: '6',
+    pause: '5',
     loads: Object.keys(LOADS).join(),
   })
   const [part] = namesOf('part', options.part, Object.keys(PARTS))
@@ -42,6 +44,7 @@ await runTool(async (atEnd) => {
     runs: numberOf('runs', options.runs),
     warmUp: numberOf('warm-up', options['warm-up'], 0),
     seconds: numberOf('seconds', options.seconds),
+    pause: numberOf('pause', options.pause),
     loads: namesOf('loads', options.loads, Object.keys(LOADS)),
   }
   const start = async (name) => {

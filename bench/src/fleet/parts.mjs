@@ -6,7 +6,6 @@ import { usageOf } from '../../dist/idle/usage.js'
 
 /** Longer than a lease, so that a lease that is no longer renewed has expired. */
 const LAST_WAIT_MS = 12_000
-const BETWEEN_FAULTS_MS = 5_000
 const CHANGE_EVERY_MS = 5_000
 
 const calls = (name, rate) => (fleet, seconds) => fleet.all('call', name, rate / fleet.processes, seconds)
@@ -40,7 +39,7 @@ export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
   return results
 }
 
-export async function measureRestarts(system, fleet, { clients, warmUp, seconds }) {
+export async function measureRestarts(system, fleet, { clients, warmUp, seconds, pause }) {
   await LOADS.idle(fleet, warmUp)
   const percent = await cpuPercent(system, () => LOADS.idle(fleet, seconds))
   const { pssMiB } = usageOf(system.pids())
@@ -53,7 +52,7 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds 
   for (const member of [0, 1, 2, 'primary']) {
     note(member === 'primary' ? 'killing the primary' : `restarting member ${member + 1}`)
     explained += await (member === 'primary' ? system.killPrimary() : system.restart(member))
-    await sleep(BETWEEN_FAULTS_MS)
+    await sleep(1_000 * pause)
     note(`${(await fleet.publisher('countKeys')) - 1} leases are left`)
   }
   faultsEnded.abort()

@@ -63,7 +63,7 @@ async function verdictOfNode(input: Buffer): Promise<Verdict> {
 
 /** Newer versions of nghttp2 close the connection for some malformed requests. The core resets only their streams. */
 const { isClosed: closesOnMalformed } = await verdictOfNode(request(1, [...FULL, ['te', 'a']], END_STREAM))
-/** They also ignore all PRIORITY frames. */
+/** Newer versions of nghttp2 also ignore all PRIORITY frames. */
 const { isClosed: checksPriority } = await verdictOfNode(frame(PRIORITY, 0, 0, u32(1), [1]))
 
 // Names with invalid characters are left out: Node drops such a header, where RFC 9113 rejects the request.
