@@ -309,7 +309,7 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S7',
     'machine-blocks-during-a-failover',
     `${CORE}/attempt/enter.js`,
-    'env.detector.waitsForMachine(id)',
+    'env.detector.isBrieflyBlocked(id)',
     'false',
   ),
   mutant(
@@ -317,8 +317,16 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S7',
     'machine-blocks-during-a-failover',
     `${CORE}/attempt/reconfigure.js`,
-    'env.detector.waitsForMachine(id)',
+    'env.detector.isBrieflyBlocked(id)',
     'false',
+  ),
+  mutant(
+    'a failover waits for a machine that hangs',
+    'S7',
+    'machine-hangs-during-a-failover',
+    `${CORE}/liveness/detector.js`,
+    'timeoutsOf(chosen).maxFailMs',
+    'Infinity',
   ),
   mutant(
     'user code does not excuse a late acknowledgement',

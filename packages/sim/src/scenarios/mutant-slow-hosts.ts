@@ -187,10 +187,22 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const writer = new SteadyWriter(s, 250)
       const [, blocked, dead] = s.members
-      blocked!.waitForMachine(5_000)
+      blocked!.waitForMachine(3_500)
       s.crash(dead!)
       await writer.checkRecovers(10_000)
       writer.checkEpochs(dead!.id)
+    },
+    { wanted: 5 },
+  ),
+  untilDone(
+    'machine-hangs-during-a-failover',
+    async (s) => {
+      const writer = new SteadyWriter(s, 250)
+      const from = s.c.kernel.now
+      s.members[1]!.waitForMachine(9_000)
+      s.crash(s.members[2]!)
+      await s.sleep(9_000)
+      writer.checkLongest(from, 7_000)
     },
     { wanted: 5 },
   ),

@@ -3,7 +3,7 @@
 // names that target, and the next attempt leaves it out.
 import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
-import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, MAX_EXCUSED_MS, REPEAT_MS } from '../tuning.js'
+import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, REPEAT_MS } from '../tuning.js'
 import { abandoned, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptResult, Step } from './attempt.js'
 
@@ -68,7 +68,7 @@ export function* enter(
         // because it is rebuilding its state.
         if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'does not respond']
         // S7: a core that waits for user code cannot answer, but its server still reports.
-        if (!entered(t) && env.detector.waitsForMachine(id) && env.now - begunAt < MAX_EXCUSED_MS)
+        if (!entered(t) && env.detector.isBrieflyBlocked(id))
           t.progressAt = t.answeredAt = Math.max(t.answeredAt, env.detector.silentSince(id))
         t.progressAt = Math.max(t.progressAt, env.detector.progressAt(id))
         return [id, problem(env.now, t, patience, Math.min(stretch, MAX_ENTER_STRETCH) * env.detector.timeoutOf(id))]
