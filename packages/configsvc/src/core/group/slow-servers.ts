@@ -44,6 +44,9 @@ export class SlowServers {
     const slowMs = timeoutsOf(chosen).slowMs || Infinity
     const { timing, idle, rests } = detector.freshReport(now, members[0]!) ?? {}
     this.isFelt = (idle ?? rests) !== true && (timing?.commits?.worstMs ?? 0) >= slowMs
+    // S4: a thin link prolongs a reconfiguration, during which nothing is measured. That is no end of its saturation.
+    const isPaused = joining.length > 0 && commitWaits(detector).length === 0
+    if (isPaused && now - this.#saturation.seenAt < RECENT_MS) this.#saturation.seenAt = now
     this.servers = [...this.#slowMembers(), ...this.probation.watched.flatMap((each) => this.#observe(each))]
     const standbys = this.probation.watched.filter(({ id }) => detector.alive(now, id) && !joining.includes(id))
     const source = entryOf(chosen, members[0]!)
