@@ -1,7 +1,14 @@
-// Mutants of the rules for moved and copied stores (PROTOCOL M1 to M6, P5).
+// Mutants of the rules for moved and copied stores (PROTOCOL M1 to M7, P5).
 import type { MutantDefinition } from './mutant.js'
 
 export const COPY_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'a ping round lets a rolled-back member serve reads',
+    rule: 'M7',
+    edits: [{ file: 'replica/dist/core/parts/reads/ping.js', find: '!isLogComplete', replace: 'false' }],
+    scenario: 'rolled-back-member-is-asked-for-a-key',
+    seeds: 1,
+  },
   {
     name: 'a second process with one store gets a link',
     rule: 'M1',

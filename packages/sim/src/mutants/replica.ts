@@ -157,6 +157,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     name: 'ping in an epoch that never ran',
     rule: 'PROTOCOL 2.7, 4',
     edits: [
+      { file: `${CORE}/parts/reads/ping.js`, find: '!isLogComplete', replace: 'false' },
       {
         file: `${CORE}/parts/reads/ping.js`,
         find: 's.role.activated && !s.role.sealed && !s.role.reloading;',

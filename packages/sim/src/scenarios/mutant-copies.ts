@@ -1,4 +1,4 @@
-// Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M6, P5).
+// Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M7, P5).
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigHost } from '../hosts/config-host.js'
 import type { Host } from '../hosts/host.js'
@@ -129,6 +129,18 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
     s.lose((from, _to, m) => from === witness.id && (m.kind === 'promise' || m.kind === 'preVote'))
     copies.startInstead(copy)
     await nextEpoch(s)
+  }),
+
+  withCopies('rolled-back-member-is-asked-for-a-key', async (s, copies) => {
+    const client = s.client('writer')
+    await client.puts('x', 2)
+    await s.sleep(300)
+    const backup = s.members[1]!
+    const copy = copies.take(backup, { address: backup.address })
+    await client.puts('x', 2)
+    copies.startInstead(copy)
+    await s.until(() => copy.view?.activated === true)
+    expect((await s.reader(copy).read('unwritten', 200)) === undefined, 'a member that lacks writes serves no read')
   }),
 
   withCopies('outdated-copy-moves-while-its-witness-is-silent', async (s, copies) => {

@@ -37,8 +37,8 @@ export class EpochState {
   /** All entries below this index are committed (R3, C1, C2). It never decreases. */
   readonly commitIndex: Index
   /**
-   * Whether the primary has accepted this replica's log. This is false after a restart, and the replica serves no reads
-   * under a lease until it is true again (PROTOCOL 3).
+   * Whether the primary has accepted this replica's log. This is false after a restart, and the replica serves no
+   * linearizable reads until it is true again (M7).
    */
   readonly acceptedByPrimary: boolean = false
   /** Whether the data on disk no longer matches the state in memory, so that only a new core may continue. */

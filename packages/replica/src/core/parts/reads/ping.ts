@@ -9,8 +9,8 @@ import { READS } from '../../tuning.js'
 type Needs = Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 
 /**
- * `confirmed`: all members were unsealed after the round began. `refused`: a member is sealed. `timeout`: a member did
- * not answer.
+ * `confirmed`: all members were unsealed after the round began. `refused`: a member is sealed, or this replica's log
+ * may be incomplete. `timeout`: a member did not answer.
  */
 export type PingOutcome = 'confirmed' | 'refused' | 'timeout'
 /** A callback that waits for a round. */
@@ -96,6 +96,9 @@ export class Ping implements Task {
   }
 
   #end(outcome: PingOutcome): void {
+    // M7: a round says nothing about this replica's own log, which may come from an old copy of its disk.
+    const isLogComplete = this.#s.role.acceptedByPrimary || this.#s.role.leading
+    if (outcome === 'confirmed' && !isLogComplete) outcome = 'refused'
     const waiting = this.#running!
     this.#running = undefined
     this.#deadline = Infinity

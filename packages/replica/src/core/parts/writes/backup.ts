@@ -197,7 +197,7 @@ export class Backup {
     const s = this.#s
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.role.meta.epoch && !s.role.acceptedByPrimary) {
       // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. The
-      // replica serves no reads under a lease, and will be replaced.
+      // replica serves no linearizable reads, and will be replaced.
       if (!this.#alarmed) s.step.event('dataLossSuspected', { commitIndex, nextIndex: s.log.nextIndex })
       this.#alarmed = true
       return
