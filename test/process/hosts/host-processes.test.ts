@@ -1,6 +1,6 @@
 // The two processes of a host, and what happens when one of them or its config server fails.
 import { once } from 'node:events'
-import { copyFileSync, readFileSync, renameSync } from 'node:fs'
+import { readFileSync, renameSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
@@ -42,8 +42,10 @@ test('a killed replica is started again, while the config server keeps running',
 test('a config server that halts is started again in a process of its own, while the replica keeps running', async () => {
   const replica = pidOf('r1')
   const file = join(host.dataDir, 'c1', 'register', 'data.mdb')
-  copyFileSync(file, `${file}.copy`)
-  renameSync(`${file}.copy`, file)
+  // The same file returns, because a copy would lack whatever the server writes before it halts, and be refused.
+  renameSync(file, `${file}.aside`)
+  await until('the halt of c1', () => host.err.includes('c1 died'), 60_000)
+  renameSync(`${file}.aside`, file)
   await until('the second start of c1', () => startsOf('c1') === 2, 60_000)
   expect(host.err).toMatch(/c1 died \(.*data\.mdb was deleted or replaced.*\) and is started again/)
   expect(await host.coppice(['affinity', 'auto', '--timeout', '60s'])).toMatchObject({ code: 0 })
