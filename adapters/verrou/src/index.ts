@@ -1,9 +1,13 @@
 // @coppice/verrou: a lock store for Verrou. A Verrou lock expires by its time to live, and another process can take it
 // over by naming its owner. It is therefore a key whose value is the owner, and not one of the KV store's own locks.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { openOrUse, type DbOptions, type DbSource, type Kv } from '@coppice/vkv'
 import { hasExpired, requireLibrary, storedKey, storedTtl } from '@coppice/vkv/adapter'
 import { E_LOCK_NOT_OWNED } from '@verrou/core'
 import type { LockStore } from '@verrou/core/types'
+
+/** The KV store removes an expired key up to this many ms late. */
+const TICK_MS = 10
 
 /** The options of the store, in addition to those of `connect`. */
 export interface CoppiceStoreOptions extends DbOptions {
@@ -45,8 +49,15 @@ export class CoppiceStore implements LockStore {
     await this.#kv.delete(this.#key(key))
   }
 
+  /** Waits for the expiry of a lock whose ttl is about to end, because Verrou expects a lock never to outlast its ttl. */
   async exists(key: string): Promise<boolean> {
-    return this.#kv.has(this.#key(key))
+    let entry = await this.#kv.getEntry(this.#key(key))
+    const version = entry?.version
+    while (entry?.ttlMs !== undefined && entry.ttlMs <= TICK_MS && entry.version === version) {
+      await sleep(TICK_MS)
+      entry = await this.#kv.getEntry(this.#key(key))
+    }
+    return entry !== undefined
   }
 
   async extend(key: string, owner: string, duration: number): Promise<void> {

@@ -1,4 +1,5 @@
 // Verrou's own suite for stores. That suite is written for japa, so this file provides the parts of japa that it uses.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { connect } from '@coppice/vkv'
 import { registerStoreTestSuite } from '@verrou/core/test_suite'
 import { Verrou } from '@verrou/core'
@@ -29,6 +30,15 @@ describe('@verrou/core/test_suite', () => {
 })
 
 describe('@coppice/verrou', () => {
+  test('a lock does not exist once its ttl has passed, even if another lock has just expired', async () => {
+    const store = storeOf()
+    for (let round = 0; round < 20; round++) {
+      await Promise.all([store.save(`earlier${round}`, 'ada', 27), store.save(`lock${round}`, 'ada', 30)])
+      await sleep(30)
+      expect(await store.exists(`lock${round}`)).toBe(false)
+    }
+  })
+
   test('many processes hold the lock one at a time, with growing tokens', async () => {
     const others = await Promise.all([1, 2, 3].map(() => connect()))
     let inside = 0
