@@ -187,6 +187,11 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const writer = new SteadyWriter(s, 250)
       const [, blocked, dead] = s.members
+      // Earlier calls must not use up the excuse.
+      for (let call = 0; call < 10; call++) {
+        blocked!.waitForMachine(300)
+        await s.sleep(500)
+      }
       blocked!.waitForMachine(3_500)
       s.crash(dead!)
       await writer.checkRecovers(10_000)

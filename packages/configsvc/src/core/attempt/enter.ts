@@ -1,7 +1,7 @@
 // ENTER (PROTOCOL 2.4): every target (a member of the new epoch) makes its log end exactly at `start`, makes the new
 // epoch durable and acknowledges. All targets must succeed. If a target fails, or would delay a failover, the result
 // names that target, and the next attempt leaves it out.
-import { LOADED_BYTES_PER_MS } from '@coppice/protocol'
+import { LOADED_BYTES_PER_MS, timeoutsOf } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, REPEAT_MS } from '../tuning.js'
 import { abandoned, repeatUntil } from './attempt.js'
@@ -49,6 +49,8 @@ export function* enter(
 ): Step<Entered | (AttemptResult & { kind: 'abandoned' })> {
   const r: Epoch = message.epoch
   const begunAt = env.now
+  // Reads wait for ENTER too, so user code is only a short excuse.
+  const excusedUntil = begunAt + timeoutsOf(env.detector.judge.chosen).maxFailMs
   const targets = new Map<NodeId, Target>()
   for (const { id } of message.members) {
     // A target may truncate uncommitted entries that the source does not have. If this attempt then fails, the
@@ -68,7 +70,7 @@ export function* enter(
         // because it is rebuilding its state.
         if (t.reply === undefined && env.detector.silent(env.now, id)) return [id, 'does not respond']
         // S7: a core that waits for user code cannot answer, but its server still reports.
-        if (!entered(t) && env.detector.isBrieflyBlocked(id))
+        if (!entered(t) && env.detector.waitsForMachine(id) && env.now < excusedUntil)
           t.progressAt = t.answeredAt = Math.max(t.answeredAt, env.detector.silentSince(id))
         t.progressAt = Math.max(t.progressAt, env.detector.progressAt(id))
         return [id, problem(env.now, t, patience, Math.min(stretch, MAX_ENTER_STRETCH) * env.detector.timeoutOf(id))]

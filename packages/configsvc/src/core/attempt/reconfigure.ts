@@ -157,8 +157,8 @@ function* sealPrevious(
   const unfit = plan.next.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))
   // If the failover can succeed without a member that did not answer SEAL, that member is left out even though it is
-  // not known to be dead. The member can rejoin later. S7: one that briefly waits for user code keeps its place.
-  const present = able.filter((id) => sealed.fit.includes(id) || env.detector.isBrieflyBlocked(id))
+  // not known to be dead. The member can rejoin later. S7: one that waits for user code keeps its place.
+  const present = able.filter((id) => sealed.fit.includes(id) || env.detector.waitsForMachine(id))
   const targets = plan.cause === 'failover' && present.length >= plan.least ? present : able
   // A server that has lost its store or its data can return only as a new member.
   if (targets.length < plan.least) return abandoned(`${unfit.join(', ')} has lost data`, unfit)

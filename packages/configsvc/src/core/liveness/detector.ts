@@ -1,5 +1,5 @@
 // Records what the config leader hears from the servers of one group (PROTOCOL 2). `verdictOf` draws the conclusions.
-import { firstStoreOf, shortageOf, timeoutsOf, TYPICAL_MS } from '@coppice/protocol'
+import { firstStoreOf, shortageOf, TYPICAL_MS } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
 import { ASKED_PER_FAIL_MS } from '../tuning.js'
 import type { Evidence, Judge } from './evidence.js'
@@ -20,8 +20,6 @@ interface Known {
   /** The last times at which another replica saw a transfer with the server progress, and its core waited for user code. */
   progressAt: Millis
   blockedAt: Millis
-  /** The start of the latest series of such waits. */
-  blockedSince: Millis
   /**
    * The time since which this quiescent server has had to prove its own liveness, because another member became active.
    * The server's next message resets the field to undefined. While the field is undefined, any heartbeat from the
@@ -82,15 +80,7 @@ export class Detector implements Evidence {
   }
 
   onMachineWaits(now: Millis, id: NodeId): void {
-    const known = this.#known(id)
-    if (now - known.blockedAt >= this.failMs) known.blockedSince = now
-    known.blockedAt = now
-  }
-
-  /** S7: whether user code excuses a missing answer to SEAL or ENTER. Reads wait for these too, so the limit is short. */
-  isBrieflyBlocked(id: NodeId): boolean {
-    const { now, chosen } = this.judge
-    return this.waitsForMachine(id) && now - this.#known(id).blockedSince < timeoutsOf(chosen).maxFailMs
+    this.#known(id).blockedAt = now
   }
 
   /** Whether user code has held up the server so recently that typical measurements still show it (S7). */
@@ -343,7 +333,6 @@ export class Detector implements Evidence {
         reportedAt: -Infinity,
         progressAt: -Infinity,
         blockedAt: -Infinity,
-        blockedSince: -Infinity,
         doubtedAt: undefined,
         askedAt: -Infinity,
         lostData: false,
