@@ -15,3 +15,7 @@ test.each(Array.from({ length: rounds(1, 300) }, (_, i) => 1 + i * PER_TEST))(
 test('copies of stores that are then wiped, retired or replaced break no invariant', async () => {
   for (let seed = 1; seed <= rounds(3, 10); seed++) await runCleanSeed(seed, { copies: true, copiesLoseStores: true })
 })
+
+test('a group whose spares are too old for its state machine survives the rollback of a member', async () => {
+  await runCleanSeed(1499, { copies: true })
+})

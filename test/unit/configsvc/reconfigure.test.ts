@@ -218,6 +218,23 @@ describe('failover', () => {
     expect(net.main!.start).toBeGreaterThanOrEqual(net.committed)
   })
 
+  it('one of two members that has lost entries is rebuilt from the other', () => {
+    const net = running({ replicas: 3 })
+    net.crash('r1')
+    net.untilActive(['r2', 'r3'], 4_000)
+    for (let i = 0; i < 5; i++) expect(net.write()).toBe(true)
+    net.runFor(500)
+    const { committed } = net
+    const { epoch } = net.main!
+    net.crash('r3')
+    net.replicas.get('r3')!.next = 2
+    net.restart('r3')
+    net.runUntil(() => net.main!.epoch > epoch, 10_000, 'a new epoch')
+    expect(net.eventsNamed('tooFewServers').at(-1)!['note']).toContain('until r3, which has lost data, has copied')
+    expect(net.main!.members).toEqual(['r2', 'r3'])
+    expect(net.main!.start).toBeGreaterThanOrEqual(committed)
+  })
+
   it('a member that reports a stuck fsync is replaced', () => {
     const net = running()
     net.replicas.get('r1')!.trouble = { kind: 'fsync', sinceMs: 1_100, waitingFor: ['r1'] }

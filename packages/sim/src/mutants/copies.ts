@@ -1,4 +1,4 @@
-// Mutants of the rules for moved and copied stores (PROTOCOL M1 to M7, P5).
+// Mutants of the rules for moved and copied stores (PROTOCOL M1 to M8, P5).
 import type { MutantDefinition } from './mutant.js'
 
 export const COPY_MUTANTS: readonly MutantDefinition[] = [
@@ -7,6 +7,40 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
     rule: 'M7',
     edits: [{ file: 'replica/dist/core/parts/reads/ping.js', find: '!isLogComplete', replace: 'false' }],
     scenario: 'rolled-back-member-is-asked-for-a-key',
+    seeds: 1,
+  },
+  {
+    name: 'a member that lacks an acknowledged but uncommitted entry serves reads',
+    rule: 'M7',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/writes/backup.js',
+        find: 'acknowledgedAtMost <= s.log.nextIndex',
+        replace: 'true',
+      },
+    ],
+    scenario: 'member-is-rolled-back-before-a-commit',
+    seeds: 1,
+  },
+  {
+    name: 'a member that has lost data does not count as a spare',
+    rule: 'M8',
+    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'isOneMissing &&', replace: 'false &&' }],
+    scenario: 'member-without-a-spare-loses-entries',
+    seeds: 1,
+  },
+  {
+    name: 'a member is rebuilt while another is absent',
+    rule: 'M8',
+    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'isOneMissing &&', replace: '' }],
+    scenario: 'two-members-are-rolled-back-while-the-third-is-down',
+    seeds: 1,
+  },
+  {
+    name: 'SEAL excludes the member that is to be rebuilt',
+    rule: 'M8',
+    edits: [{ file: 'configsvc/dist/core/attempt/reconfigure.js', find: 'id !== plan.rebuilds', replace: 'true' }],
+    scenario: 'member-without-a-spare-loses-an-epoch',
     seeds: 1,
   },
   {

@@ -30,7 +30,10 @@ export class LogTimes {
    * For each replica: the newest epoch in which the replica took part, the incarnation of its process, and the true
    * time since which it has taken part.
    */
-  readonly #partOf = new Map<NodeId, { readonly incarnation: number; readonly epoch: Epoch; readonly since: Millis }>()
+  readonly #partOf = new Map<
+    ReplicaHost,
+    { readonly incarnation: number; readonly epoch: Epoch; readonly since: Millis }
+  >()
   /** For each replica: the newest epoch from whose primary it has received entries. */
   readonly #followed = new Map<NodeId, Epoch>()
   #newest: Epoch = 0
@@ -73,15 +76,15 @@ export class LogTimes {
       this.#newest = epoch
     }
     if (sealedFor <= epoch && view.nextIndex > start) this.#followed.set(host.id, epoch)
-    const part = this.#partOf.get(host.id)
+    const part = this.#partOf.get(host)
     if (part?.epoch === epoch && part.incarnation === incarnation) return
-    this.#partOf.set(host.id, { incarnation, epoch, since: trueTime(host) })
+    this.#partOf.set(host, { incarnation, epoch, since: trueTime(host) })
   }
 
   #begins(host: ReplicaHost, epoch: Epoch, start: Index, elapsedMs: Millis, drift: number): void {
     const wrote = host.view!.epochAt(start - 1)
     const last = this.#stampedByEpoch.get(wrote)?.findLast((record) => record.firstIndex < start)
-    const part = this.#partOf.get(host.id)
+    const part = this.#partOf.get(host)
     if (last === undefined || this.stoodStill) return
     const passed = trueTime(host) - last.at
     const counted = elapsedMs - last.elapsedMs

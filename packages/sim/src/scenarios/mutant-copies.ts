@@ -1,4 +1,4 @@
-// Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M7, P5).
+// Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M8, P5).
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ConfigHost } from '../hosts/config-host.js'
 import type { Host } from '../hosts/host.js'
@@ -141,6 +141,55 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
     copies.startInstead(copy)
     await s.until(() => copy.view?.activated === true)
     expect((await s.reader(copy).read('unwritten', 200)) === undefined, 'a member that lacks writes serves no read')
+  }),
+
+  // The primary counts the lost acknowledgement, so it can commit the write at any moment.
+  withCopies('member-is-rolled-back-before-a-commit', async (s, copies) => {
+    const client = s.client('writer')
+    await client.puts('x', 2)
+    await s.sleep(300)
+    const [, backup, late] = s.members as Three<ReplicaHost>
+    const copy = copies.take(backup, { address: backup.address })
+    const deliver = s.lose((from, _to, { kind }) => kind === 'seal' || (from === late.id && kind === 'appendAck'))
+    void client.put('x')
+    await s.sleep(30)
+    copies.startInstead(copy)
+    await s.until(() => copy.view?.activated === true)
+    await s.sleep(300)
+    expect((await s.reader(copy).read('x', 200)) === undefined, 'a member that lacks writes serves no read')
+    deliver()
+  }),
+
+  ...[false, true].map((isEpochLost) =>
+    withCopies(`member-without-a-spare-loses-${isEpochLost ? 'an-epoch' : 'entries'}`, async (s, copies) => {
+      const client = s.client('writer')
+      const [survivor, outdated] = s.members as Three<ReplicaHost>
+      s.crash(...s.c.replicas.filter((host) => host !== survivor && host !== outdated))
+      await s.until(() => s.running(2))
+      const copy = copies.take(outdated, { address: outdated.address })
+      if (isEpochLost) await nextEpoch(s)
+      await client.puts('x', 3)
+      await s.sleep(300)
+      copies.startInstead(copy)
+      expect((await client.put('y', DECIDED_MS)) === 'ok', 'the group continues without an operator')
+      expect(typeof (await s.reader(copy).read('x', 1_000)) === 'string', 'the member has the lost writes again')
+    }),
+  ),
+
+  // The new config leader can see only the loss of a whole epoch.
+  withCopies('two-members-are-rolled-back-while-the-third-is-down', async (s, copies) => {
+    const [intact, second, third] = s.members as Three<ReplicaHost>
+    const older = copies.take(third, { address: third.address })
+    await nextEpoch(s)
+    const newer = copies.take(second, { address: second.address })
+    await s.client('writer').puts('x', 3)
+    const { epoch } = s.c.oracle.registers
+    s.crash(s.leader, ...s.c.replicas.filter((host) => host !== second && host !== third))
+    for (const copy of [older, newer]) copies.startInstead(copy)
+    await s.sleep(DECIDED_MS)
+    expect(s.c.oracle.registers.epoch === epoch, 'the group waits for its intact member')
+    intact.start()
+    await s.sleep(3_000)
   }),
 
   withCopies('outdated-copy-moves-while-its-witness-is-silent', async (s, copies) => {

@@ -13,7 +13,7 @@ import {
   LONGER_ROUNDS,
   MAX_ROUND_FACTOR,
 } from '../tuning.js'
-import { spaceShortage } from '../liveness/detector.js'
+import { machineMismatch, spaceShortage } from '../liveness/detector.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import { HistoryHandover } from './history-handover.js'
@@ -62,21 +62,11 @@ export function* prepare(
   r: Epoch,
   tag: string,
 ): Step<Prepared | (AttemptResult & { kind: 'abandoned' })> {
+  // Check the new members now, because a failure at ENTER would pause the group needlessly.
   for (const id of plan.next) {
-    const full = prev.members.includes(id) ? undefined : spaceShortage(env.detector, id)
-    if (full !== undefined) return abandoned(`server ${id} ${full}`, [id])
-  }
-  // D1: a different state machine would give different results for the same operations. Check this now, because a
-  // failure at ENTER would pause the group needlessly.
-  const digest = prev.members.map((id) => env.detector.report(id)?.digest).find((d) => d !== undefined)
-  for (const id of plan.next) {
-    const report = env.detector.report(id)
-    if (digest === undefined || report === undefined || prev.members.includes(id)) continue
-    // The learner's state may still use an older version of the state machine. Replaying the log will switch that state
-    // to the group's version.
-    const has = report.versions ?? [report.digest]
-    if (has.includes(digest)) continue
-    return abandoned(`server ${id} runs state machine ${has.join(', ')}, but the group runs ${digest}`, [id])
+    if (prev.members.includes(id)) continue
+    const problem = spaceShortage(env.detector, id) ?? machineMismatch(env.detector, prev.members, id)
+    if (problem !== undefined) return abandoned(`server ${id} ${problem}`, [id])
   }
   const begunAt = env.now
   const learners = new Map<NodeId, Learner>()

@@ -152,15 +152,16 @@ function* sealPrevious(
 ): Step<Beginning | (AttemptResult & { kind: 'abandoned' })> {
   env.stage('seal', { epoch: r, prev: prev.epoch, members: prev.members })
   const byDrain = drained === undefined ? undefined : sealedByDrain(env, prev, drained)
-  const sealed = byDrain ?? (yield* seal(env, prev, r, plan.next, plan.least))
+  const intact = plan.next.filter((id) => id !== plan.rebuilds)
+  const sealed = byDrain ?? (yield* seal(env, prev, r, intact, plan.least))
   if (sealed.kind === 'abandoned') return sealed
-  const unfit = plan.next.filter((id) => sealed.unfit.includes(id))
+  const unfit = intact.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))
   // If the failover can succeed without a member that did not answer SEAL, that member is left out even though it is
   // not known to be dead. The member can rejoin later. S7: one that waits for user code keeps its place.
   const present = able.filter((id) => sealed.fit.includes(id) || env.detector.waitsForMachine(id))
   const targets = plan.cause === 'failover' && present.length >= plan.least ? present : able
-  // A server that has lost its store or its data can return only as a new member.
+  // A server that has lost its store or its data needs a copy of the state, which this plan does not allow for.
   if (targets.length < plan.least) return abandoned(`${unfit.join(', ')} has lost data`, unfit)
   const next = plan.cause === 'failover' ? failoverOrder(prev, targets, sealed.fit) : targets
   const { answer, shippers, time } = sealed

@@ -6,12 +6,12 @@ import type { AttemptPlan } from '../attempt/attempt.js'
 import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cures.js'
 import type { Cure } from './cures.js'
 import { SLOWER_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
-import { spaceShortage, type Detector } from '../liveness/detector.js'
+import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
 import { backupsByWait, delayOf } from '../liveness/delays.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { partlyOldNote, tooFewNote, tooOldNote } from './stopped-notes.js'
+import { partlyOldNote, rebuildNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
   failoverTrigger,
@@ -212,8 +212,10 @@ function failover(at: Situation, trigger: Trigger): Planned {
   if (next.length < least) {
     const tooOld = tooOldNote(chosen, detector)
     if (tooOld !== undefined) return { ...NOTHING, tooFew: true, note: tooOld }
-    const note = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, next, least, trigger)
-    return { ...bySpares(at, trigger, next, least), tooFew: true, note }
+    const planned = bySpares(at, trigger, next, least)
+    const remedy = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, detector, next, least, trigger)
+    const note = rebuildNote(chosen, planned.plan) ?? remedy
+    return { ...planned, tooFew: true, note }
   }
   // After a shortage of members, the leader waits briefly so that several returning members can join in the same epoch.
   const waitUntil = at.enoughSince === undefined ? undefined : at.enoughSince + chosen.params.failMs / 2
@@ -235,9 +237,14 @@ function failover(at: Situation, trigger: Trigger): Planned {
  */
 function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
-  const healthy = healthyServers(chosen, detector, now).filter((id) => !chosen.members.includes(id))
+  const usable = healthyServers(chosen, detector, now).filter((id) => machineMismatch(detector, left, id) === undefined)
+  const healthy = usable.filter((id) => !chosen.members.includes(id))
+  // M8: the last resort is to rebuild a member that has lost data. All other members must be present, because an absent
+  // one may be the only one that was not rolled back too.
+  const isOneMissing = left.length === chosen.members.length - 1
+  const rebuilds = usable.filter((id) => isOneMissing && chosen.members.includes(id) && detector.lostData(now, id))
   // A server that may be slow is better than a group that stands still.
-  const spares = [...trusted(at, healthy), ...healthy.filter((id) => at.probation.until(id) === Infinity)]
+  const spares = [...trusted(at, healthy), ...healthy.filter((id) => at.probation.until(id) === Infinity), ...rebuilds]
   if (left.length === 0 || left.length + spares.length < least) return NOTHING
   const waitUntil = (at.tooFewSince ?? now) + SPARE_AFTER_FACTOR * chosen.params.failMs
   const ready = healthy.filter((id) => spares.includes(id) && detector.report(id)!.epoch > 0)
@@ -251,6 +258,7 @@ function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly No
     least,
     planned: false,
     bySpares: true,
+    rebuilds: rebuilds.find((id) => next.includes(id)),
     removes,
     wanted: chosen.wanted,
   })

@@ -1,6 +1,7 @@
 // Notices for the operator of a group that cannot continue automatically. Each gives the reason and a remedy.
 import { groupOptionOf, type ConfigState, type Millis, type NodeId } from '@coppice/protocol'
-import type { Detector } from '../liveness/detector.js'
+import type { AttemptPlan } from '../attempt/attempt.js'
+import { machineMismatch, type Detector } from '../liveness/detector.js'
 import type { Trigger } from './triggers.js'
 
 /**
@@ -43,12 +44,30 @@ export function partlyOldNote(
   )
 }
 
-export function tooFewNote(chosen: ConfigState, able: readonly NodeId[], least: number, trigger: Trigger): string {
+export function tooFewNote(
+  chosen: ConfigState,
+  detector: Detector,
+  able: readonly NodeId[],
+  least: number,
+  trigger: Trigger,
+): string {
   const gone = chosen.members.filter((id) => !able.includes(id))
+  const mismatches = chosen.servers.flatMap(({ id }) => {
+    const why = machineMismatch(detector, able, id)
+    return why === undefined ? [] : [`${id} ${why}`]
+  })
+  // One example keeps the remedy within the length of a status note.
+  const reasons = [trigger.detail, ...mismatches.slice(0, 1)].join('; ')
   const have =
     able.length === 0 ? 'no member is healthy' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} healthy`
   return (
-    `group ${chosen.group} is stopped: ${have}, but ${least} of its members are needed (${trigger.detail}). ` +
+    `group ${chosen.group} is stopped: ${have}, but ${least} of its members are needed (${reasons}). ` +
     `Start ${gone.join(', ')} again, or continue with the remaining members: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
   )
+}
+
+/** M8: returns the notice for a group that needs no operator, because its outdated member is being rebuilt. */
+export function rebuildNote({ group }: ConfigState, plan: AttemptPlan | undefined): string | undefined {
+  if (plan?.rebuilds === undefined) return undefined
+  return `group ${group} is stopped until ${plan.rebuilds}, which has lost data, has copied the state from ${plan.next[0]}`
 }

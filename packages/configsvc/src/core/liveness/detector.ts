@@ -249,7 +249,7 @@ export class Detector implements Evidence {
     return this.report(id, this.failMs) ?? this.report(id, this.rests(now, id) ? Infinity : this.timeoutOf(id))
   }
 
-  /** R4: records that the server has lost data. The server cannot be a member until it has rejoined. */
+  /** R4: records that the server has lost data. It must copy the state to be a member again. */
   markLost(id: NodeId): void {
     this.#known(id).lostData = true
   }
@@ -354,4 +354,14 @@ export class Detector implements Evidence {
 export function spaceShortage(detector: Detector, id: NodeId): string | undefined {
   const report = detector.report(id)
   return report === undefined ? undefined : shortageOf(report)
+}
+
+/** D1: why a server cannot join `members`, if it lacks the version of the state machine that they run. */
+export function machineMismatch(detector: Detector, members: readonly NodeId[], id: NodeId): string | undefined {
+  const digest = members.map((member) => detector.report(member)?.digest).find((d) => d !== undefined)
+  const report = detector.report(id)
+  if (digest === undefined || report === undefined) return undefined
+  // The server's state may still use an older version. Replaying the log switches that state to the group's version.
+  const has = report.versions ?? [report.digest]
+  return has.includes(digest) ? undefined : `runs state machine ${has.join(', ')}, but the group runs ${digest}`
 }

@@ -108,7 +108,7 @@ export class Backup {
         reason: 'a record overlaps the end of the log',
       })
     }
-    if (s.role.activated) this.#follow(m.commitIndex)
+    if (s.role.activated) this.#follow(m.commitIndex, m.prevIndex)
   }
 
   onCommit(from: Sender, m: CommitMessage): void {
@@ -119,7 +119,7 @@ export class Backup {
       s.time.clock.receive(m.epoch, m.time.elapsedMs, s.step.now, s.role.params.drift)
       s.time.trueTime.receive(m.time.earliestMs, s.step.now, s.role.params.drift)
     }
-    this.#follow(m.commitIndex)
+    this.#follow(m.commitIndex, m.nextIndex)
     // Send an acknowledgement if the primary has entries that this backup lacks, or if the primary may not know how far
     // this backup's log is durable.
     if (m.nextIndex > s.log.nextIndex || m.commitIndex < s.disk.durableIndex) this.#ackDue = true
@@ -192,8 +192,11 @@ export class Backup {
     }
   }
 
-  /** C1: the commit index follows the primary's, up to the end of this log. */
-  #follow(commitIndex: Index): void {
+  /**
+   * C1: the commit index follows the primary's, up to the end of this log. `acknowledgedAtMost` is an upper bound on the
+   * durable index that the primary has recorded for this backup, to which it sends only unacknowledged records.
+   */
+  #follow(commitIndex: Index, acknowledgedAtMost: Index): void {
     const s = this.#s
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.role.meta.epoch && !s.role.acceptedByPrimary) {
       // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. The
@@ -202,7 +205,8 @@ export class Backup {
       this.#alarmed = true
       return
     }
-    s.role.markAcceptedByPrimary()
+    // M7: an entry that an earlier process acknowledged can be committed at any moment, without this one.
+    if (acknowledgedAtMost <= s.log.nextIndex) s.role.markAcceptedByPrimary()
     s.role.commitUpTo(Math.min(commitIndex, s.log.nextIndex))
   }
 }
