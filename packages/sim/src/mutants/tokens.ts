@@ -52,6 +52,21 @@ export const TOKEN_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
+    name: 'replica notifies whomever its own log allows',
+    rule: 'PROTOCOL 10, other servers',
+    edits: [
+      {
+        file: `${CORE}/parts/access/questions.js`,
+        find: 'notify(connection, message) {',
+        replace: `notify(connection, message) {
+        if (this.#s.access.permitOf(connection).refusal === undefined)
+            return this.#s.step.reply(connection, message);`,
+      },
+    ],
+    scenario: 'revoked-token-waits-for-the-next-epoch',
+    seeds: 1,
+  },
+  {
     name: 'config server remembers what it was told of a token',
     rule: 'PROTOCOL 10, other servers',
     edits: [

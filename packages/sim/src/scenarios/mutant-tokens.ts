@@ -1,5 +1,6 @@
 // Directed scenarios about access tokens. Tokens are revoked while some servers cannot learn of the revocation, and the
 // tokens' holders keep sending requests to every server.
+import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ClerkId, ClientToReplica, Message, RegisteredMessage, RepliesMessage } from '@coppice/protocol'
 import { encodePut } from '@coppice/vkv/core'
 import {
@@ -31,6 +32,23 @@ export const TOKEN_SCENARIOS: readonly Scenario[] = [
     for (const name of island) s.cut(name, others)
     check(await s.until(() => s.running(2), 4_000), 'I10', () => 'nobody goes on without the member')
     await s.w.tokens.end(owner, life)
+    await s.sleep(TRIED_MS)
+    life.forgotten = true
+  }),
+  // A member is cut off and replaced, and its log still has the token. The token's holder asks it for the next epoch's
+  // configuration, which arrives when the partition ends.
+  scripted('revoked-token-waits-for-the-next-epoch', async (s) => {
+    const owner = s.w.tokens.owner('owner')
+    const life = (await s.w.tokens.begin(owner))!
+    await s.sleep(300)
+    const removed = s.members[2]!
+    s.cut(removed.id, s.c.names)
+    check(await s.until(() => s.running(2), 4_000), 'I10', () => 'nobody goes on without the member')
+    await s.w.tokens.end(owner, life)
+    const link = s.c.newClient('searcher', { kind: 'token', hash: life.hash }).dial(removed.address)
+    link.send({ kind: 'getConfig', requestId: 0, group: DEFAULT_GROUP })
+    await s.sleep(50)
+    s.join(removed.id, s.c.names)
     await s.sleep(TRIED_MS)
     life.forgotten = true
   }),

@@ -11,6 +11,7 @@ import { Learning } from './epochs/learn.js'
 import { Leaving } from './epochs/leaving.js'
 import { Membership } from './epochs/membership.js'
 import { Sealing } from './epochs/seal.js'
+import { SearchingClerks } from './epochs/searching-clerks.js'
 import { Backfill } from './history/backfill.js'
 import { BlockFetcher } from './history/block-fetcher.js'
 import { JournalUpkeep } from './history/upkeep.js'
@@ -55,7 +56,9 @@ export function createParts(s: Services) {
   const inbox = new Inbox(s, proposer, primary, reads)
   const snapshots = new Snapshots(s, replication)
   const sealing = new Sealing(s, replication, backup, reads, lease, snapshots)
-  const membership = new Membership(s, primary, backup, lease, sealing, pending)
+  const questions = new Questions(s, lease, reads.ping)
+  const searching = new SearchingClerks(s, questions)
+  const membership = new Membership(s, primary, backup, lease, sealing, pending, searching)
   const fetch = new Fetch(s, snapshots)
   const install = new Install(s, fetch, sealing, membership, backup, lease)
   const timing = new Timing(s, replication, backup)
@@ -64,7 +67,6 @@ export function createParts(s: Services) {
   const upkeep = new ClerkUpkeep(s, proposer)
   const versionSwitch = new VersionSwitch(s, proposer)
   const watches = new Watches(s, lease, reporter, reads.ping)
-  const questions = new Questions(s, lease, reads.ping)
   const blocks = new BlockFetcher(s)
   const drain = new Drain(s, inbox, replication, sealing)
   // The hooks of the parts are called in this order.
@@ -97,9 +99,10 @@ export function createParts(s: Services) {
     backup,
     sealing,
     membership,
+    searching,
     install,
     learning: new Learning(s, fetch, membership, install, timing),
-    announcement: new Announcement(s, membership, upkeep),
+    announcement: new Announcement(s, membership, upkeep, questions),
     source: new TransferSource(s),
     timing,
     alarms: new SpaceAlarms(s),

@@ -15,8 +15,7 @@ type ControlRequest = Extract<ClientToReplica, { kind: 'status' | 'getConfig' | 
 
 export function onControlRequest(s: Needs, parts: Parts, connection: ConnectionId, m: ControlRequest): void {
   // Only a clerk asks without a request id, and accepts a configuration at any time.
-  if (m.kind === 'getConfig' && m.requestId === 0 && m.group === s.role.meta.group)
-    parts.membership.notifyOfNextEpoch(connection)
+  if (m.kind === 'getConfig' && m.requestId === 0 && m.group === s.role.meta.group) parts.searching.onAsked(connection)
   const unsure = (): void => refuseRequest(s, connection, m)
   parts.questions.onControl(connection, m.requestId, () => answerRequest(s, parts, connection, m), unsure)
 }

@@ -2,12 +2,13 @@
 // replica, and questions from servers that cannot check a token themselves (config servers and other replicas). As for
 // a read, the replica must first confirm that its epoch is current, either with a lease that is valid after the request
 // arrived or by pinging the other members.
-import type { ConfigToReplica, ConnectionId, Index, NodeId, Scope } from '@coppice/protocol'
+import type { ConfigToReplica, ConnectionId, Index, NodeId, ReplicaToClient, Scope } from '@coppice/protocol'
 import type { Lease } from '../lease.js'
 import type { Ping } from '../reads/ping.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { OtherMembers } from './other-members.js'
+import { FREE } from '../../state/tokens/permit.js'
 import type { Permit } from '../../state/tokens/permit.js'
 import { ACCESS } from '../../tuning.js'
 
@@ -41,20 +42,20 @@ export class Questions implements Task {
    * can decide. An unauthorized caller is sent the reason for the denial.
    */
   onControl(connection: ConnectionId, requestId: number, served: () => void, unsure: () => void): void {
-    const s = this.#s
-    const caller = s.access.callers.of(connection)
-    if (caller?.kind !== 'token') return served()
-    if (this.#judged >= ACCESS.maxJudged) return unsure()
-    this.#judged++
-    const onJudged = (judged: Judged | undefined): void => {
-      this.#judged--
+    this.#authorize(connection, (judged) => {
       if (judged === undefined) unsure()
       else if (judged.refusal === undefined) served()
-      else s.step.reply(connection, { kind: 'denied', requestId, ...judged.refusal })
-    }
-    this.#judge(caller.hash, null, (judged) => {
-      if (judged !== undefined) onJudged(judged)
-      else this.members.ask(caller.hash, null, onJudged)
+      else this.#s.step.reply(connection, { kind: 'denied', requestId, ...judged.refusal })
+    })
+  }
+
+  /**
+   * Sends a message that answers no request, if the client is authorized. This replica's log alone cannot decide that,
+   * because it may lack a revocation.
+   */
+  notify(connection: ConnectionId, message: ReplicaToClient): void {
+    this.#authorize(connection, (judged) => {
+      if (judged !== undefined && judged.refusal === undefined) this.#s.step.reply(connection, message)
     })
   }
 
@@ -83,6 +84,22 @@ export class Questions implements Task {
       if (running && each.dep > commitIndex) this.#waiting.push(each)
       else each.again()
     }
+  }
+
+  /** Checks a connection's token, here or at the other members. The verdict is undefined if no replica can decide. */
+  #authorize(connection: ConnectionId, then: (judged: Judged | undefined) => void): void {
+    const caller = this.#s.access.callers.of(connection)
+    if (caller?.kind !== 'token') return then(FREE)
+    if (this.#judged >= ACCESS.maxJudged) return then(undefined)
+    this.#judged++
+    const onJudged = (judged: Judged | undefined): void => {
+      this.#judged--
+      then(judged)
+    }
+    this.#judge(caller.hash, null, (judged) => {
+      if (judged !== undefined) onJudged(judged)
+      else this.members.ask(caller.hash, null, onJudged)
+    })
   }
 
   /** Checks a token and passes the verdict to `then`. The verdict is undefined if this replica cannot decide. */

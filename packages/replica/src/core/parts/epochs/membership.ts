@@ -1,17 +1,17 @@
 // Tracks the configuration and derives this replica's role from it (PROTOCOL 2.6, 2.7). The configuration shows either
 // that the replica's epoch is active, or that a newer epoch has replaced it.
 import { assert } from '@coppice/protocol'
-import type { ConfigServerEntry, Configuration, ConnectionId, Millis, NodeId } from '@coppice/protocol'
+import type { ConfigServerEntry, Configuration, NodeId } from '@coppice/protocol'
 import type { Backup } from '../writes/backup.js'
 import type { Lease } from '../lease.js'
 import type { PendingReplies } from '../writes/pending-replies.js'
 import type { Primary } from '../writes/primary.js'
 import { movedMessage } from '../writes/replies.js'
 import type { Sealing } from './seal.js'
+import type { SearchingClerks } from './searching-clerks.js'
 import type { Services } from '../../services/services.js'
-import { SEARCHES } from '../../tuning.js'
 
-type Needs = Pick<Services, 'access' | 'counts' | 'disk' | 'options' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<Services, 'counts' | 'disk' | 'options' | 'recovered' | 'role' | 'step'>
 
 export class Membership {
   readonly #s: Needs
@@ -20,17 +20,25 @@ export class Membership {
   readonly #lease: Lease
   readonly #sealing: Sealing
   readonly #pending: PendingReplies
+  readonly #searching: SearchingClerks
   readonly #addresses = new Map<NodeId, string>()
-  /** The time at which each clerk has last asked for the configuration in this epoch, oldest first. */
-  readonly #searching = new Map<ConnectionId, Millis>()
 
-  constructor(s: Needs, primary: Primary, backup: Backup, lease: Lease, sealing: Sealing, pending: PendingReplies) {
+  constructor(
+    s: Needs,
+    primary: Primary,
+    backup: Backup,
+    lease: Lease,
+    sealing: Sealing,
+    pending: PendingReplies,
+    searching: SearchingClerks,
+  ) {
     this.#s = s
     this.#primary = primary
     this.#backup = backup
     this.#lease = lease
     this.#sealing = sealing
     this.#pending = pending
+    this.#searching = searching
   }
 
   /**
@@ -49,22 +57,7 @@ export class Membership {
     this.#keep(configuration)
     if (configuration.epoch > s.role.meta.epoch) this.retire()
     if (configuration.epoch === s.role.meta.epoch) this.#maybeActivate(configuration)
-    if (!isNewEpoch) return
-    for (const [connection, at] of this.#searching)
-      if (s.step.now - at < SEARCHES.forMs && s.access.permitOf(connection).refusal === undefined)
-        s.step.reply(connection, { kind: 'config', requestId: 0, leader: '', configuration })
-    this.#searching.clear()
-  }
-
-  /** Sends a clerk the configuration of the next epoch when it arrives, which is sooner than the clerk would ask again. */
-  notifyOfNextEpoch(connection: ConnectionId): void {
-    this.#searching.delete(connection)
-    this.#searching.set(connection, this.#s.step.now)
-    if (this.#searching.size > SEARCHES.max) this.#searching.delete(this.#searching.keys().next().value!)
-  }
-
-  clientGone(connection: ConnectionId): void {
-    this.#searching.delete(connection)
+    if (isNewEpoch) this.#searching.onNewEpoch(configuration)
   }
 
   /** Passes a server's address to the driver if it has changed. */

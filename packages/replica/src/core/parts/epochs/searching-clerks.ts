@@ -1,0 +1,37 @@
+// Sends the next epoch's configuration to the clerks that have just asked for one (PROTOCOL S3). It then arrives sooner
+// than they would ask again.
+import type { Configuration, ConnectionId, Millis } from '@coppice/protocol'
+import type { Questions } from '../access/questions.js'
+import type { Services } from '../../services/services.js'
+import { SEARCHES } from '../../tuning.js'
+
+type Needs = Pick<Services, 'step'>
+
+export class SearchingClerks {
+  readonly #s: Needs
+  readonly #questions: Questions
+  /** The time at which each clerk has last asked for the configuration in this epoch, oldest first. */
+  readonly #askedAt = new Map<ConnectionId, Millis>()
+
+  constructor(s: Needs, questions: Questions) {
+    this.#s = s
+    this.#questions = questions
+  }
+
+  onAsked(connection: ConnectionId): void {
+    this.#askedAt.delete(connection)
+    this.#askedAt.set(connection, this.#s.step.now)
+    if (this.#askedAt.size > SEARCHES.max) this.#askedAt.delete(this.#askedAt.keys().next().value!)
+  }
+
+  onNewEpoch(configuration: Configuration): void {
+    for (const [connection, at] of this.#askedAt)
+      if (this.#s.step.now - at < SEARCHES.forMs)
+        this.#questions.notify(connection, { kind: 'config', requestId: 0, leader: '', configuration })
+    this.#askedAt.clear()
+  }
+
+  clientGone(connection: ConnectionId): void {
+    this.#askedAt.delete(connection)
+  }
+}
