@@ -1,6 +1,6 @@
-// A host in unfriendly surroundings: a preloaded module that prints, and a disk without inodes.
+// A host in unfriendly surroundings: a preloaded module that prints, and a disk without inodes or blocks.
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -63,6 +63,30 @@ test.runIf(canMount)(
     await until('write', () => db.kv.put('key', 'again'))
   },
 )
+
+test.runIf(canMount)('a host whose options and state machine are unchanged starts on a full disk', async () => {
+  const host = new Host([])
+  const dir = mkdtempSync(join(tmpdir(), 'coppice-machine-'))
+  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=400m,mode=700', 'none', host.dataDir])
+  onTestFinished(async () => {
+    await host.crash()
+    execFileSync('umount', ['-l', host.dataDir])
+    await host.remove()
+    rmSync(dir, { recursive: true })
+  })
+  symlinkSync(fileURLToPath(new URL('../../../node_modules', import.meta.url)), join(dir, 'node_modules'))
+  writeFileSync(
+    join(dir, 'app.mjs'),
+    `import { command, defineMachine } from '@coppice/machine'
+    export default defineMachine({ name: 'app', version: 1, initial: () => ({ n: 0 }), commands: { add: command((s) => ++s.n) } })`,
+  )
+  const flags = ['--listen', await freeAddress(), '--machine', join(dir, 'app.mjs'), '-o', 'json']
+  await host.start(['init', ...flags])
+  await host.stop()
+  expect(() => writeFileSync(join(host.dataDir, 'other'), Buffer.alloc(420e6))).toThrow('ENOSPC')
+
+  expect(JSON.parse(await host.start(['run', ...flags]))).toEqual({ running: ['c1', 'r1'] })
+})
 
 test('status says that its view may be old when it reaches no config leader', async () => {
   const cluster = await Cluster.start({ configServers: 3, replicas: 1, wanted: 1 })

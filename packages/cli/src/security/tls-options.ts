@@ -32,5 +32,6 @@ export async function checkTlsSettings({ tlsSan, holdVersion }: Settings, comman
 /** Stores the flag --tls-min-version in the host's description. A value from the environment is read at every start. */
 export function withTlsVersion(host: Machine, command: Command): Machine {
   const { tlsMinVersion } = command.opts<{ tlsMinVersion?: string }>()
-  return tlsMinVersion === undefined ? host : { ...host, tlsMinVersion: tlsMinVersion === '1.2' ? '1.2' : undefined }
+  const stored = tlsMinVersion === '1.2' ? '1.2' : undefined
+  return tlsMinVersion === undefined || stored === host.tlsMinVersion ? host : { ...host, tlsMinVersion: stored }
 }

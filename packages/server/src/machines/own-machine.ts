@@ -17,10 +17,11 @@ import {
 } from '@coppice/machine'
 import type { MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
+import { noSpaceCodeOf } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { bundlesIn, isArchive, readArchive, storeCode } from './archive.js'
 import { compile, digestOf, withCompiler, type Bundle } from './bundle/compile.js'
-import { changesSince, hasRenamedCode, storeBundle } from './bundle/stored.js'
+import { changesSince, findStoredBundle, hasRenamedCode, storeBundle } from './bundle/stored.js'
 import { reloadOnSave } from './reload.js'
 
 /** The module that was compiled last, with its source map. The machine's process loads it whenever it starts. */
@@ -129,8 +130,8 @@ async function loadNewest(
   const bundle = await compile(file, temporary, isReplaceable || !hasRenamedCode(directory))
   // With source maps, stack traces name the files and lines of the user's source code.
   process.setSourceMapsEnabled(true)
-  writeFileSync(temporary, `${bundle.code}\n${bundle.sourceMap}`)
   try {
+    writeFileSync(temporary, `${bundle.code}\n${bundle.sourceMap}`)
     const found = await inspect(temporary)
     const { name, version } = found
     const stored = join(directory, `${name}-${version}.mjs`)
@@ -139,6 +140,11 @@ async function loadNewest(
     const path = join(directory, RUNNING)
     if (inspect !== loadHere) renameSync(temporary, path)
     return { found, path, ownFiles: bundle.ownFiles }
+  } catch (error) {
+    // A restart must work on a full disk. The stored bundle lacks only the source map.
+    const path = noSpaceCodeOf(error) === undefined ? undefined : findStoredBundle(directory, bundle)
+    if (path === undefined) throw error
+    return { found: await inspect(path), path }
   } finally {
     rmSync(temporary, { force: true })
   }

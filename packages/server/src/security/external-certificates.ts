@@ -18,7 +18,10 @@ export function recordExternalCertificates(dataDir: string, paths: z.infer<typeo
   if (paths === undefined) return rmSync(file, { force: true })
   makeDirectory(join(dataDir, 'tls'))
   const absolute = { ca: resolve(paths.ca), cert: resolve(paths.cert), key: resolve(paths.key) }
-  writeFileSync(`${file}.new`, `${JSON.stringify(absolute, undefined, 2)}\n`)
+  const text = `${JSON.stringify(absolute, undefined, 2)}\n`
+  // A restart must work on a full disk.
+  if (existsSync(file) && readFileSync(file, 'utf8') === text) return
+  writeFileSync(`${file}.new`, text)
   renameSync(`${file}.new`, file)
 }
 

@@ -1,5 +1,6 @@
 // coppice run: starts the servers of a host that `init` or `join` has set up.
 import { resolve } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { FencedError, readMachine, runHost, withDirectory, writeMachine } from '@coppice/server/internal/host'
 import type { MachineServer } from '@coppice/server/internal/host'
@@ -62,7 +63,8 @@ Examples:
         whenReady,
       }
       await withDirectory(dataDir, 'coppice run', () => {
-        if (machine !== known) writeMachine(dataDir, machine)
+        // A unit file may repeat its options at every start, also when the disk is full.
+        if (!isDeepStrictEqual(machine, known)) writeMachine(dataDir, machine)
         return runHost(dataDir, machine, { ...options, commandFile: COMMAND_FILE })
       }).catch(async (error: unknown) => {
         // Each start repeats the report, but systemd does not restart a fenced host. The directory is unlocked by now.

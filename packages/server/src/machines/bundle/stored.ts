@@ -37,8 +37,16 @@ const manifestFileOf = (file: string): string => file.replace(/\.mjs$/, '.json')
 
 /** Whether an earlier release has stored a bundle, whose commands may have seen the names that esbuild gave to classes. */
 export function hasRenamedCode(directory: string): boolean {
-  const bundles = readdirSync(directory).filter((name) => /-\d+\.mjs$/.test(name))
-  return bundles.some((name) => !readFileSync(join(directory, name)).includes('\nvar __name = '))
+  return bundleFilesIn(directory).some((file) => !readFileSync(file).includes('\nvar __name = '))
+}
+
+/** The path of the stored bundle that has exactly this code, if there is one. */
+export function findStoredBundle(directory: string, { code }: Bundle): string | undefined {
+  return bundleFilesIn(directory).find((file) => readFileSync(file, 'utf8') === code)
+}
+
+function bundleFilesIn(directory: string): string[] {
+  return readdirSync(directory).flatMap((name) => (/-\d+\.mjs$/.test(name) ? [join(directory, name)] : []))
 }
 
 export function storeBundle(file: string, { code, ownFiles, sources, dependencies }: Bundle): void {
