@@ -98,3 +98,26 @@ test("a command that supervises a user's program is not stopped by a full socket
   onTestFinished(() => void child.kill('SIGKILL'))
   expect(await once(child, 'exit')).toEqual([0, null])
 })
+
+test("a slow reader does not set the pace of a machine's process, and learns how many lines were dropped", async () => {
+  const program = `import('./packages/machine/dist/shell/isolation/output.js').then(({ writeOutputSynchronously }) => {
+    writeOutputSynchronously(() => undefined)
+    for (let n = 0; n < ${4 * LINES}; n++) console.error('x'.repeat(500))
+    process.on('message', () => setTimeout(() => (console.error('last'), process.disconnect()), 500)).send('printed')
+  })`
+  const child = spawn(process.execPath, ['-e', program], { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  let text = ''
+  const stderr = child.stderr!.setEncoding('utf8')
+  const reading = setInterval(() => (text += stderr.read(10_000) ?? ''), 10)
+  await once(child, 'message')
+  clearInterval(reading)
+  stderr.on('data', (data) => (text += data)).resume()
+  child.send('resume')
+  await once(child, 'close')
+  const lines = text.trim().split('\n')
+  expect(lines.pop()).toBe('last')
+  const gaps = lines.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line).lines as number)
+  expect(gaps.length).toBeGreaterThan(0)
+  expect(gaps.reduce((sum, each) => sum + each, lines.length - gaps.length)).toBe(4 * LINES)
+})
