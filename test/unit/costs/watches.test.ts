@@ -229,3 +229,38 @@ test('a gateway resumes more ranges than one client may watch, each at its own r
   // The doctor would take the gateway for a client that leaks watches.
   expect(m.watches.mostOfOne).toBe(0)
 })
+
+/** Reads a page of `a/` as a client's Range does, and checks its count. The keys are a/100000 and the following ones. */
+function readCountedPage(m: WatchedMachine, revision: number, first: number, keys: number): void {
+  const range = { ...below('a'), key: bytes(`a/${100_000 + first}`), revision, limit: 1, countOnly: true }
+  for (;;) {
+    const query = etcd.encodeEtcdRequest({ kind: etcd.QUERY_ETCD_PAGE, range })
+    const { status, body } = etcd.decodeEtcdReply(m.readOnce(query))
+    if (status !== etcd.EtcdStatus.INDEXING)
+      return expect(etcd.readStepResult(body, etcd.RESULT_RANGE).count).toBe(keys - first)
+  }
+}
+
+test.each([
+  ['has come from the first key', 0],
+  ['has begun in the middle', 20_000],
+])('two readers of one range at one revision search the history once each, if the leading one %s', (_, begin) => {
+  const m = new WatchedMachine()
+  times(40, (t) => m.txn(...times(1_000, (i) => put(`a/${100_000 + 1_000 * t + i}`))))
+  const revision = m.log.length
+  times(100, () => m.txn(...times(50, (i) => put(`a/${100_000 + 800 * i}`))))
+  const read = (first: number): void => readCountedPage(m, revision, first, 40_000)
+  for (let first = begin; first <= 20_000; first += 500) read(first)
+  const once = m.reads
+  for (let page = 0; page < 15; page++) [500 * page, 20_500 + 1_000 * page, 21_000 + 1_000 * page].forEach(read)
+  expect(once).toBeGreaterThan(50)
+  expect(m.reads).toBeLessThan(2.1 * once)
+})
+
+test('a list of the past that has ended leaves its place to the next one', () => {
+  const { m, prefixes, revision } = withLists(600)
+  times(3, () => m.txn(...prefixes.map((prefix) => put(`${prefix}/0`))))
+  m.snapshot()
+  m.crash()
+  expect(prefixes.reduce((pauses, prefix) => pauses + listTogether(m, [prefix], revision), 0)).toBe(0)
+})

@@ -1,6 +1,6 @@
 // The keys as the etcd API showed them at an earlier revision: the current keys that have not changed since, overlaid
 // with the states that a search of the journal has found.
-import type { Index } from '@coppice/protocol'
+import { firstWhere, type Index } from '@coppice/protocol'
 import { readMeta } from '../store/etcd-state.js'
 import { KeyState } from '../store/history/key-state.js'
 import type { RangeSearch } from '../store/history/range-search.js'
@@ -15,6 +15,8 @@ import { countKeys, currentView, keyValueOf, scanOverlaid, scanTable, type Overr
 
 /** A search that began this many keys before a page is not worth reusing, because they would have to be counted. */
 const MAX_KEYS_BEFORE_PAGE = 16_384
+/** A count is kept about this often, for the readers that follow the first one through a range. */
+const KEYS_BETWEEN_COUNTS = 1_024
 
 /** The keys of a span at an earlier revision. It is valid until the next change or search. */
 export interface PastView {
@@ -24,15 +26,23 @@ export interface PastView {
   readonly cutAt: Uint8Array | undefined
   /** Counts the keys of the whole span. */
   count(): number
+  /** Says that the reader needs no further page. */
+  end?(): void
 }
 
 const state = new KeyState()
 
 /**
  * Returns the keys as they were right after entry `index`, which the history must reach. Returns undefined if the query
- * must be repeated.
+ * must be repeated. `count` may be called only if `isCounted` is true.
  */
-export function pastView(store: KeyStore, searches: Searches, span: Span, index: Index): PastView | undefined {
+export function pastView(
+  store: KeyStore,
+  searches: Searches,
+  span: Span,
+  index: Index,
+  isCounted: boolean,
+): PastView | undefined {
   const { start } = span
   if (span.single) {
     const found = isReserved(start, 0, start.length) ? null : searches.stateAt(start, index, state)
@@ -41,17 +51,17 @@ export function pastView(store: KeyStore, searches: Searches, span: Span, index:
     const parts: SpanScan[] = kv === undefined ? [] : [{ scan: (visit) => void visit(kv) }]
     return { parts, cutAt: undefined, count: () => parts.length }
   }
-  let search = searches.rangeAt(index, span, false)
-  if (search?.isUnchanged === true)
-    return { parts: currentParts(store, span), cutAt: undefined, count: () => currentView(store, span).count() }
-  if (search !== undefined && keysBefore(store, search, start) > MAX_KEYS_BEFORE_PAGE) {
-    searches.forget(search)
-    search = searches.rangeAt(index, span, false)
-  }
-  if (search === undefined) return undefined
+  const suits = (kept: RangeSearch): boolean =>
+    !isCounted || kept.isUnchanged || keysBefore(store, kept, start) <= MAX_KEYS_BEFORE_PAGE
+  const search = searches.rangeAt(index, span, false, suits)
+  // The range may have changed since the previous page. The repeated query then begins a search of its own.
+  if (search === undefined || !suits(search)) return undefined
+  const end = (): void => searches.end(search)
+  if (search.isUnchanged)
+    return { parts: currentParts(store, span), cutAt: undefined, count: () => currentView(store, span).count(), end }
   const cutAt = search.window === search.bounds ? undefined : search.window.end
   const parts = pastParts(store, search, { ...span, end: cutAt ?? span.end })
-  return { parts, cutAt, count: () => countFrom(store, search, start) }
+  return { parts, cutAt, count: () => countFrom(store, search, start), end }
 }
 
 /** Returns a previous state of a key as the etcd API shows it. */
@@ -94,27 +104,31 @@ function scanOf(store: KeyStore, search: RangeSearch, span: Span): SpanScan['sca
   }
 }
 
-/** Returns the first key of the latest count that does not lie after `start`. */
-function countedStart({ counted, bounds }: RangeSearch, start: Uint8Array): Uint8Array {
-  return counted !== undefined && compareKeys(counted.start, start) <= 0 ? counted.start : bounds.start
+/** Returns the position in `counts` of the last count that does not begin after `start`, or -1. */
+function countBefore({ counts }: RangeSearch, start: Uint8Array): number {
+  return firstWhere(counts, (count) => compareKeys(count.start, start) > 0) - 1
 }
 
 /** Returns the number of keys that `countFrom` would visit. */
 function keysBefore({ keys }: KeyStore, search: RangeSearch, start: Uint8Array): number {
-  const from = countedStart(search, start)
+  const from = (search.counts[countBefore(search, start)] ?? search.bounds).start
   return compareKeys(from, start) === 0 ? 0 : countKeys(keys, from, start) + countKeys(search.keys, from, start)
 }
 
 /** The number of keys at an earlier revision never changes, so each page subtracts the keys of the one before it. */
 function countFrom(store: KeyStore, search: RangeSearch, start: Uint8Array): number {
-  const from = countedStart(search, start)
-  let keys =
-    from === search.counted?.start
-      ? search.counted.keys
-      : currentView(store, { ...search.bounds, single: false }).count() + search.surplus
-  if (compareKeys(from, start) < 0)
-    keys -= countUpTo(store.keys, from, start, search.at) + countUpTo(search.keys, from, start, Infinity)
-  search.counted = { start: start.slice(), keys }
+  const { counts, bounds } = search
+  if (counts.length === 0)
+    counts.push({
+      start: bounds.start,
+      keys: currentView(store, { ...bounds, single: false }).count() + search.surplus,
+    })
+  const place = countBefore(search, start)
+  const { start: from, keys: keysFrom } = counts[place]!
+  if (compareKeys(from, start) === 0) return keysFrom
+  const keys = keysFrom - countUpTo(store.keys, from, start, search.at) - countUpTo(search.keys, from, start, Infinity)
+  const isClose = place > 0 && counts[place - 1]!.keys - keys <= KEYS_BETWEEN_COUNTS
+  counts.splice(isClose ? place : place + 1, isClose ? 1 : 0, { start: start.slice(), keys })
   return keys
 }
 

@@ -94,13 +94,17 @@ function* writePage(range: RangeRequest, store: KeyStore, now: Millis, out: Writ
   if (revision < oldestRevision(store)) return EtcdStatus.COMPACTED
   const isPast = revision < etcd.revision
   const span = spanOf(range)
-  const past = isPast ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset) : undefined
+  const past = isPast
+    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
+    : undefined
   if (isPast && past === undefined) return EtcdStatus.INDEXING
   const page = { ...range, sortOrder: 0, sortTarget: 0, limit: Math.min(range.limit || Infinity, MAX_PAGE_KEYS) }
   out.u53(revision)
   const { more, overflows } = yield* select(past?.parts ?? currentParts(store, span), page, MAX_ETCD_READ_BYTES, out)
   const cutAt = more || overflows ? undefined : past?.cutAt
-  out.u8(more || overflows || cutAt !== undefined ? 1 : 0)
+  const isLast = !more && !overflows && cutAt === undefined
+  if (isLast && !range.countOnly) past?.end?.()
+  out.u8(isLast ? 0 : 1)
   if (!range.countOnly) out.u53(0)
   else out.u53((past ?? currentView(store, span)).count())
   // The filters may have left this page empty, so its last key would not say where the next one begins.

@@ -115,7 +115,7 @@ export class TxnEvaluation {
     const index = range.revision - etcd.offset
     // The journal may have dropped blocks while this job was paused.
     if (isPast && index < store.history.oldest) return EtcdStatus.COMPACTED
-    const past = isPast ? pastView(store, store.searches.beginQuery(this.#now), span, index) : undefined
+    const past = isPast ? pastView(store, store.searches.beginQuery(this.#now), span, index, true) : undefined
     // The gateway reads the range in pages, which can wait for the search.
     if (isPast && (past === undefined || past.cutAt !== undefined)) return this.#deferRange(range.revision)
     const seesDraft = range.revision === 0 && draft?.mayHaveChanged(span) === true
@@ -130,6 +130,7 @@ export class TxnEvaluation {
       if (draft === undefined && ++this.#overflows === 2) this.#maxLength = Math.min(this.#maxLength, start + 65_536)
       return seesDraft ? EtcdStatus.REPLY_TOO_LARGE : this.#deferRange(range.revision || etcd.revision)
     }
+    if (selection?.more !== true) past?.end?.()
     out.u8(selection?.more === true ? 1 : 0)
     out.u53((past ?? viewOf(span)).count())
     return EtcdStatus.OK

@@ -54,10 +54,12 @@ export class PageWriter {
     table.writeKey(handle, this.out)
   }
 
-  end(): void {
+  /** Returns whether this is the last page. */
+  end(): boolean {
     writeU32(this.out.buffer, this.#countAt, this.#count)
     this.out.u8(this.#more ? 1 : 0)
     if (this.#more && this.#table !== undefined) this.#table.writeKey(this.#handle, this.out)
+    return !this.#more
   }
 }
 

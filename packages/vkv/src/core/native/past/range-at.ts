@@ -32,7 +32,7 @@ export function writeRangeAt(store: KeyStore, range: PastRange, now: Millis, out
   const state = new KeyState()
   const page = new PageWriter(out, now, query.limit)
   let passed = 0
-  walkBoth(store.keys, range, page, (current, collected, table, handle) => {
+  walkBoth(store, range, page, (current, collected, table, handle) => {
     if (collected !== 0) search.read(collected, state)
     else if (store.keys.versionOf(current) <= search.at) readCurrent(store, current, state)
     else {
@@ -54,7 +54,7 @@ export function writeChanged(store: KeyStore, range: PastRange, now: Millis, out
   const page = new PageWriter(out, now, query.limit)
   let passed = 0
   let compared = 0
-  walkBoth(keys, range, page, (current, collected, table, handle) => {
+  walkBoth(store, range, page, (current, collected, table, handle) => {
     if (passed++ === PASSED_PER_PAGE || compared > COMPARED_BYTES) return false
     let differs = collected !== 0 || keys.versionOf(current) > search.at
     if (differs) {
@@ -85,7 +85,12 @@ function readCurrent(store: KeyStore, handle: number, into: KeyState): KeyState 
 /**
  * Visits the keys of both tables in the query's direction, as far as the search's window reaches, and ends the page.
  */
-function walkBoth(keys: Table, { query, bounds, search }: PastRange, page: PageWriter, visit: VisitKey): void {
+function walkBoth(
+  { keys, searches }: KeyStore,
+  { query, bounds, search }: PastRange,
+  page: PageWriter,
+  visit: VisitKey,
+): void {
   const { reverse } = query
   const { window } = search
   const collected: number[] = []
@@ -110,7 +115,7 @@ function walkBoth(keys: Table, { query, bounds, search }: PastRange, page: PageW
   })
   while (goesOn && next < collected.length) goesOn = visitCollected(0)
   if (isCut || !goesOn) page.cutHere()
-  page.end()
+  if (page.end()) searches.end(search)
 }
 
 function walk(table: Table, { start, end }: Bounds, reverse: boolean, visit: (handle: number) => boolean): void {

@@ -16,6 +16,8 @@ export class KeptSearches<S> {
    * never needed a second query, which costs less to repeat than to wait for.
    */
   readonly #searches = new Map<S, Millis>()
+  /** The searches whose last page has been read. They stay until their place is needed, since it may be read again. */
+  readonly #ended = new Set<S>()
   /** The tickets of the waiting readers in their order of arrival, each with the time at which it is abandoned. */
   readonly #queue = new Map<number, Millis>()
   /** The ticket of the current query, if its search has no place. */
@@ -41,15 +43,17 @@ export class KeptSearches<S> {
       return search
     }
     while (this.#searches.size >= MAX_UNUSED && this.dropUnused(now) !== undefined);
-    if (this.#hasPlaceFor(ticket, now)) this.#queue.delete(ticket)
-    else if (this.#queue.has(ticket)) return void this.#queue.set(ticket, now + ABANDONED_MS)
+    if (this.#hasPlaceFor(ticket, now)) {
+      this.#queue.delete(ticket)
+      if (this.#searches.size >= this.#limit) this.forget(this.#ended.values().next().value!)
+    } else if (this.#queue.has(ticket)) return void this.#queue.set(ticket, now + ABANDONED_MS)
     else if (this.#queue.size >= MAX_QUEUED) return undefined
     else this.#withoutPlace = ticket
     return begin()
   }
 
   #hasPlaceFor(ticket: number, now: Millis): boolean {
-    let free = this.#limit - this.#searches.size
+    let free = this.#limit - this.#searches.size + this.#ended.size
     for (const [earlier, until] of this.#queue) {
       if (earlier === ticket) break
       if (until <= now) this.#queue.delete(earlier)
@@ -65,7 +69,7 @@ export class KeptSearches<S> {
       return
     }
     const isCheap = isFinished && !this.#searches.get(search)
-    this.#searches.delete(search)
+    this.forget(search)
     this.#searches.set(search, isCheap ? 0 : now + ABANDONED_MS)
   }
 
@@ -74,14 +78,23 @@ export class KeptSearches<S> {
     this.#searches.set(search, 0)
   }
 
+  /** Offers the place of a search to readers that would otherwise wait, until the search is used again. */
+  end(search: S): void {
+    if (this.#searches.has(search)) this.#ended.add(search)
+  }
+
   forget(search: S): void {
     this.#searches.delete(search)
+    this.#ended.delete(search)
   }
 
   /** Drops and returns the oldest search that is not in use. */
   dropUnused(now: Millis, except?: S): S | undefined {
-    for (const [search, until] of this.#searches)
-      if (until <= now && search !== except && this.#searches.delete(search)) return search
+    for (const [search, until] of this.#searches) {
+      if (until > now || search === except) continue
+      this.forget(search)
+      return search
+    }
     return undefined
   }
 }

@@ -43,8 +43,8 @@ export class RangeSearch {
   isUnchanged = true
   /** The number of keys in `bounds` at that entry, minus their number now. Reserved keys do not count. */
   surplus = 0
-  /** The number of such keys at that entry from `start` on, once a reader has counted them. */
-  counted: { readonly start: Uint8Array; readonly keys: number } | undefined
+  /** The numbers of such keys at that entry from `start` on, as readers have counted them. The starts ascend. */
+  readonly counts: { readonly start: Uint8Array; readonly keys: number }[] = []
   readonly #journal: Journal
   #position: Position
 

@@ -103,14 +103,22 @@ export class Searches {
     return into
   }
 
-  /** Finds the keys of a range as of entry `at`, which the history must reach. The result is valid for this query. */
-  rangeAt(at: Index, bounds: Bounds, reverse: boolean): RangeSearch | undefined {
+  /**
+   * Finds the keys of a range as of entry `at`, which the history must reach. The result is valid for this query. A kept
+   * search is used only if it `suits` the reader.
+   */
+  rangeAt(
+    at: Index,
+    bounds: Bounds,
+    reverse: boolean,
+    suits?: (kept: RangeSearch) => boolean,
+  ): RangeSearch | undefined {
     const isAlike = (each: RangeSearch): boolean => each.at === at && each.reverse === reverse
     for (const each of this.#ranges.all) if (isAlike(each) && each.precedes(bounds)) this.#ranges.release(each)
     const search = this.#ranges.take(
       this.askedAt,
       ticketOf(reverse ? bounds.end : bounds.start, at),
-      (each) => isAlike(each) && each.covers(bounds),
+      (each) => isAlike(each) && each.covers(bounds) && suits?.(each) !== false,
       () => new RangeSearch(this.#history.journal, at, bounds, reverse),
     )
     if (search === undefined) return void (this.isQueued = true)
@@ -120,10 +128,14 @@ export class Searches {
     return isFinished && search.covers(bounds) ? search : undefined
   }
 
+  /** Notes that a reader has had the last page of its range. */
+  end(search: RangeSearch): void {
+    this.#ranges.end(search)
+  }
+
   /** Discards a search, so that the next query begins a new one. */
-  forget(search: RangeSearch | KeyChanges): void {
-    if (search instanceof RangeSearch) this.#ranges.forget(search)
-    else this.#versions.forget(search as VersionSearch)
+  forget(search: KeyChanges): void {
+    this.#versions.forget(search as VersionSearch)
   }
 
   /** Finds a page of a key's changes below the index `before`, which may be Infinity. */
