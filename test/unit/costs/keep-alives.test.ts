@@ -65,3 +65,22 @@ test('the first keep-alives of new streams join a batch that has begun', async (
   await vi.advanceTimersByTimeAsync(1)
   expect(write).toHaveBeenCalledTimes(10)
 })
+
+test('a caller that renews the leases of many streams in turn keeps a third of their TTL in reserve', async () => {
+  const keepAlives = new KeepAlives()
+  const w = new Writer()
+  w.u53(10_000)
+  const store = { write: async () => ({ status: EtcdStatus.OK, revision: 1, body: new Reader(w.buffer, 0, 8) }) }
+  const leases = Array.from({ length: 500 }, () => ({ renewer: new Renewer<bigint>(), at: Infinity }))
+  let longestMs = 0
+  const renewInTurn = async (): Promise<void> => {
+    for (const [id, lease] of [...leases.entries(), ...leases.entries()]) {
+      await keepAlives.renew(store, lease.renewer, BigInt(id))
+      longestMs = Math.max(longestMs, Date.now() - lease.at)
+      lease.at = Date.now()
+      await new Promise((resolve) => setTimeout(resolve, 2))
+    }
+  }
+  await Promise.all([renewInTurn(), vi.runAllTimersAsync()])
+  expect(longestMs).toBeLessThan(6_700)
+})

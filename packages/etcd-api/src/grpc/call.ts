@@ -88,6 +88,10 @@ export class GrpcCall implements Call {
     this.#deadline = timeout === undefined ? undefined : startDeadline(timeout, (reason) => this.#expire(reason))
   }
 
+  get connection(): object {
+    return this.#owner
+  }
+
   get from(): string {
     return this.#owner.address
   }

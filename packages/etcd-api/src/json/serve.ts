@@ -74,6 +74,10 @@ class JsonCall implements Call {
     this.atEnd(() => clearTimeout(deadline))
   }
 
+  get connection(): object {
+    return this.#http.request.socket
+  }
+
   get from(): string {
     const { remoteAddress, remotePort } = this.#http.request.socket
     return `${remoteAddress}:${remotePort}`

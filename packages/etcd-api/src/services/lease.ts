@@ -1,6 +1,6 @@
 // The Lease service. Leases expire by the log's time, so a failover neither shortens nor restarts them.
 import { randomBytes } from 'node:crypto'
-import { MAX_ETCD_TTL_S, Renewer } from '@coppice/protocol'
+import { MAX_ETCD_TTL_S } from '@coppice/protocol'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
@@ -95,7 +95,7 @@ function keepAlive(
   // Fail before a request is consumed, because the stream is served again once the etcd state is enabled.
   if (!store.enabled) throw new NotEnabled()
   const { keepAlives } = call.gateway
-  const renewer = new Renewer<bigint>()
+  const renewer = keepAlives.renewerOf(call)
   return new Promise((resolve, reject) => {
     const renewAll = async (): Promise<void> => {
       let sent = Promise.resolve()

@@ -30,6 +30,8 @@ export interface Call {
   readonly protocol: 'grpc' | 'json'
   /** The access token, or '' if the caller has none. */
   readonly token: string
+  /** The same object for all calls of one connection. */
+  readonly connection: object
   /** The caller's address. */
   readonly from: string
   /** The host and port under which the caller has reached this replica. */

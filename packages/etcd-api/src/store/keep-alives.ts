@@ -1,8 +1,9 @@
 // Submits the keep-alives of all streams at one replica in batches, so that they share a frame to the primary and a log
 // record (PROTOCOL 6, rule K1).
-import { RenewalBatch, type Renewer } from '@coppice/protocol'
+import { RenewalBatch, Renewer } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, type Revision } from '@coppice/vkv/etcd'
+import type { Call } from '../services/method.js'
 import type { Store } from './store.js'
 
 /**
@@ -10,6 +11,11 @@ import type { Store } from './store.js'
  * reconnects would end a batch.
  */
 const FIRST_WAIT_MS = 20
+/**
+ * A keep-alive never waits once this part of the TTL has passed. The waits of a caller that renews over several streams in
+ * turn add up, and would otherwise take its leases to the brink of expiry.
+ */
+const USABLE_TTL_PART = 2 / 3
 
 interface Renewal {
   readonly revision: Revision
@@ -19,7 +25,21 @@ interface Renewal {
 
 export class KeepAlives {
   readonly #batch = new RenewalBatch<{ readonly renewer: Renewer<bigint>; readonly resume: () => void }>()
+  /** The renewer of the stream that has last ended on each connection. */
+  readonly #ended = new WeakMap<object, Renewer<bigint>>()
   #timer: Timer | undefined
+
+  /**
+   * Returns the renewer for a new stream. JSON clients and many gRPC clients begin a stream for each keep-alive, so a
+   * stream continues the previous one of its connection.
+   */
+  renewerOf(call: Pick<Call, 'connection' | 'atEnd'>): Renewer<bigint> {
+    const { connection } = call
+    const renewer = this.#ended.get(connection) ?? new Renewer()
+    this.#ended.delete(connection)
+    call.atEnd(() => this.#ended.set(connection, renewer))
+    return renewer
+  }
 
   /** `renewer` belongs to the caller's stream. Resolves when the renewal is committed. */
   async renew(store: Pick<Store, 'write'>, renewer: Renewer<bigint>, id: bigint): Promise<Renewal> {
@@ -36,7 +56,7 @@ export class KeepAlives {
     })
     const { status, revision, body } = await store.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
     const ttlMs = status === EtcdStatus.OK ? body.u53() : 0
-    renewer.remember(id, now, ttlMs)
+    renewer.remember(id, now, ttlMs * USABLE_TTL_PART)
     return { revision, ttlMs }
   }
 
