@@ -192,6 +192,48 @@ test('a lock that one lease has requested twice is not released when one request
   expect(await last()).toMatchObject({ key, lease })
 })
 
+/** A lock that is held, and a lease that does not hold it. */
+async function contendedLock() {
+  const { urlOf } = await started()
+  const [r1, r2] = [urlOf('r1'), urlOf('r2')]
+  const name = b64('job')
+  const held = (await ask(`${r1}/lock/lock`, { name })).reply.key
+  const { ID: lease } = (await ask(`${r1}/lease/grant`, { TTL: 600 })).reply
+  const range = { key: b64('job/'), range_end: b64('job0'), sort_target: 'CREATE' }
+  const queue = async () => (await ask(`${r1}/kv/range`, range)).reply.kvs
+  const versions = async () => (await queue()).map(({ version }: { version: string }) => version)
+  return { r1, r2, name, held, lease, queue, versions }
+}
+
+test.each([
+  [0, 1],
+  [1, 0],
+])('overlapping lock requests of one lease leave the queue when request %i ends, and then %i', async (...order) => {
+  const { r1, r2, name, lease, versions } = await contendedLock()
+  const requests = []
+  for (const url of [r1, r2]) {
+    const caller = new AbortController()
+    const { signal } = caller
+    const response = fetch(`${url}/lock/lock`, { method: 'POST', body: JSON.stringify({ name, lease }), signal })
+    requests.push({ caller, ended: expect(response).rejects.toThrow() })
+    await expect.poll(versions).toEqual(['1', String(requests.length)])
+  }
+  for (const i of order) {
+    requests[i]!.caller.abort()
+    await requests[i]!.ended
+  }
+  await expect.poll(versions, { timeout: 10_000 }).toEqual(['1'])
+})
+
+test('a waiter whose key somebody has deleted fails as in etcd', async () => {
+  const { r1, name, held, lease, queue, versions } = await contendedLock()
+  const waiter = ask(`${r1}/lock/lock`, { name, lease })
+  await expect.poll(versions).toEqual(['1', '1'])
+  await ask(`${r1}/kv/deleterange`, { key: (await queue())[1].key })
+  await ask(`${r1}/lock/unlock`, { key: held })
+  expect((await waiter).reply.error).toBe('mutex: session is expired')
+})
+
 test('the list of leases omits native sessions', async () => {
   const { cluster, urlOf } = await started()
   const db = await cluster.connect()

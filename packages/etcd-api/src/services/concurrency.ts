@@ -1,11 +1,12 @@
 // The Lock and Election services.
-import { CompactedError, EMPTY_BYTES, whenAborted } from '@coppice/protocol'
+import { EMPTY_BYTES } from '@coppice/protocol'
 import { CompareTarget, type KeyValue, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
 import * as pb from '../schema/cluster.js'
-import { HeaderOnly, WatchResponse } from '../schema/kv.js'
-import { decodeResponse, type Decoded } from '../schema/message.js'
+import { HeaderOnly } from '../schema/kv.js'
+import type { Decoded } from '../schema/message.js'
 import { nextChange } from '../store/change-signal.js'
+import { putsOf } from '../store/key-puts.js'
 import { runStep } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import { method, withHeader, type Method } from './method.js'
@@ -101,37 +102,7 @@ async function observe(store: Store, name: Uint8Array, announce: Announce, signa
     if (kv === undefined) await nextChange(store, candidates(name), nextIndex, signal)
     else {
       await announce(kv, revision)
-      await followLeader(store, kv.key, revision + 1, announce, signal)
+      for await (const put of putsOf(store, kv.key, revision + 1, signal)) await announce(put, put.modRevision)
     }
-  }
-}
-
-/** Returns when the leader's key has been deleted, or when its changes are no longer in the history. */
-async function followLeader(store: Store, key: Uint8Array, start: Revision, announce: Announce, signal: AbortSignal) {
-  const filter = { key, rangeEnd: EMPTY_BYTES, prevKv: false, noPut: false, noDelete: false, compactedAt: 0 }
-  const { revision, nextIndex, offset } = await store.watchStart(filter)
-  let resume: (() => void) | undefined
-  const subscription = store.events.subscribe(filter, start > revision ? nextIndex : start - offset, () => resume?.())
-  const stopListening = whenAborted(signal, () => resume?.())
-  try {
-    for (;;) {
-      signal.throwIfAborted()
-      const batch = subscription.peek()
-      if (batch === undefined) await new Promise<void>((resolve) => (resume = resolve))
-      for (const entry of batch?.entries ?? []) {
-        for await (const part of subscription.partsOf(entry, signal)) {
-          for (const { type, kv } of decodeResponse(WatchResponse, part).events) {
-            if (type !== 0) return
-            await announce(kv!, kv!.modRevision)
-          }
-        }
-      }
-      if (batch !== undefined) subscription.take(batch)
-    }
-  } catch (error) {
-    if (!(error instanceof CompactedError)) throw error
-  } finally {
-    stopListening()
-    subscription.close()
   }
 }

@@ -6,6 +6,7 @@ import { CompareResult, CompareTarget, plainRange, SORT_DESCEND, SortTarget } fr
 import type { Compare, KeyRange, KeyValue, PutRequest, RangeRequest, RequestOp, Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError, hasCode } from '../errors.js'
 import { nextChange } from '../store/change-signal.js'
+import { putsOf } from '../store/key-puts.js'
 import { runStep, runTxn } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import { grantLease } from './lease.js'
@@ -22,18 +23,41 @@ export interface Place {
   readonly revision: Revision
 }
 
+interface Request {
+  readonly name: Uint8Array
+  readonly lease: bigint
+  readonly value: Uint8Array
+}
+
+/** One request's claim to a key in the queue. */
+interface Claim extends Omit<Place, 'revision'> {
+  readonly name: Uint8Array
+  /** The revision at which this request has written the key. */
+  readonly written: Revision
+}
+
 /**
  * Joins the queue and waits until this candidate is first. If the lease already has a key in the queue, that key keeps
- * its position. Every request rewrites the key. A cancelled request can therefore tell from the key's revision whether
- * a later request is still waiting on the same key.
+ * its position. Every request rewrites the key, and the last one to do so deletes it if it is canceled. An earlier
+ * request that still waits then joins again.
  */
-export async function waitForTurn(
-  store: Store,
-  { name, lease: wanted, value }: { name: Uint8Array; lease: bigint; value: Uint8Array },
-  signal: AbortSignal,
-): Promise<Place> {
+export async function waitForTurn(store: Store, request: Request, signal: AbortSignal): Promise<Place> {
   signal.throwIfAborted()
-  const lease = wanted === 0n ? (await grantLease(store, 0n, DEFAULT_TTL_S)).id : wanted
+  const lease = request.lease === 0n ? (await grantLease(store, 0n, DEFAULT_TTL_S)).id : request.lease
+  for (;;) {
+    const claim = await join(store, { ...request, lease })
+    const { key, rev, written } = claim
+    const revision = await untilFirst(store, claim, signal).catch(async (error: unknown) => {
+      await leave(store, claim)
+      throw error
+    })
+    if (revision !== undefined) return { key, lease, rev, revision }
+    if (!(await isRewritten(store, key, written, signal)))
+      throw new EtcdError(Code.UNKNOWN, 'mutex: session is expired')
+  }
+}
+
+async function join(store: Store, { name, lease, value }: Request): Promise<Claim> {
   const key = Buffer.concat([name, Buffer.from(`/${lease.toString(16)}`)])
   const { result, revision: written } = await runTxn(store, {
     compare: [revisionIs(key, CompareTarget.CREATE, 0)],
@@ -46,28 +70,52 @@ export async function waitForTurn(
   })
   const [put] = result.results
   const rev = 'kvs' in put! && put.kvs.length > 0 ? put.kvs[0]!.createRevision : written
-  try {
-    return { key, lease, rev, revision: await untilFirst(store, name, key, rev, signal) }
-  } catch (error) {
-    if (result.succeeded) await runIf(store, revisionIs(key, CompareTarget.MOD, written), deleteOf(key))
-    throw error
+  return { name, key, lease, rev, written }
+}
+
+/** Returns the revision at which the claim is first, or undefined if its key has been deleted. */
+async function untilFirst(store: Store, claim: Claim, signal: AbortSignal): Promise<Revision | undefined> {
+  for (;;) {
+    const { nextIndex } = await store.status()
+    const found = await predecessorOf(store, claim)
+    signal.throwIfAborted()
+    if (found?.kv === undefined) return found?.revision
+    await nextChange(store, plainRange(found.kv.key), nextIndex, signal)
   }
 }
 
-async function untilFirst(store: Store, name: Uint8Array, key: Uint8Array, rev: Revision, signal: AbortSignal) {
-  const order = { sortTarget: SortTarget.CREATE, sortOrder: SORT_DESCEND }
-  const earlier = { ...candidates(name), ...order, maxCreateRevision: rev - 1, limit: 1, keysOnly: true }
+/**
+ * Deletes the key, unless a later request has written it. If an earlier request has written it too, that one may hold
+ * the lock, which only a predecessor rules out.
+ */
+async function leave(store: Store, claim: Claim): Promise<void> {
+  const isLast = revisionIs(claim.key, CompareTarget.MOD, claim.written)
+  if (claim.rev === claim.written) return void (await runIf(store, isLast, deleteOf(claim.key)))
   for (;;) {
-    const { nextIndex } = await store.status()
-    const { result, revision } = await runIf(store, revisionIs(key, CompareTarget.CREATE, rev), {
-      requestRange: earlier,
-    })
-    signal.throwIfAborted()
-    const [found] = result.results
-    if (found === undefined || !('kvs' in found)) throw new EtcdError(Code.UNKNOWN, 'mutex: session is expired')
-    if (found.kvs.length === 0) return revision
-    await nextChange(store, plainRange(found.kvs[0]!.key), nextIndex, signal)
+    const { kv } = (await predecessorOf(store, claim, isLast)) ?? {}
+    if (kv === undefined) return
+    const compare = [isLast, revisionIs(kv.key, CompareTarget.CREATE, kv.createRevision)]
+    await runTxn(store, { compare, success: [deleteOf(claim.key)], failure: [] })
   }
+}
+
+/** Returns the candidate just before the claim, if there is one, or undefined if `condition` does not hold. */
+async function predecessorOf(
+  store: Store,
+  { name, key, rev }: Claim,
+  condition = revisionIs(key, CompareTarget.CREATE, rev),
+): Promise<{ kv: KeyValue | undefined; revision: Revision } | undefined> {
+  const order = { sortTarget: SortTarget.CREATE, sortOrder: SORT_DESCEND }
+  const requestRange = { ...candidates(name), ...order, maxCreateRevision: rev - 1, limit: 1, keysOnly: true }
+  const { result, revision } = await runIf(store, condition, { requestRange })
+  const [found] = result.results
+  return found !== undefined && 'kvs' in found ? { kv: found.kvs[0], revision } : undefined
+}
+
+/** Whether a key that has been deleted was written again after revision `written`. */
+async function isRewritten(store: Store, key: Uint8Array, written: Revision, signal: AbortSignal): Promise<boolean> {
+  for await (const _ of putsOf(store, key, written + 1, signal)) return true
+  return false
 }
 
 /** Returns the oldest candidate, if there is one. */
