@@ -22,6 +22,7 @@ interface Bucket {
   readonly from: Millis
   count: number
   sum: number
+  min: number
   max: number
 }
 
@@ -33,26 +34,32 @@ export class Recent {
   /** Oldest first. */
   readonly #buckets: Bucket[] = []
 
-  add(now: Millis, value: number): void {
+  /** A wait that `isComplete` has ended. One that has not says nothing about how short waits can be. */
+  add(now: Millis, value: number, isComplete = true): void {
     let last = this.#buckets.at(-1)
     if (last === undefined || now - last.from >= BUCKET_MS) {
-      this.#buckets.push((last = { from: now - (now % BUCKET_MS), count: 0, sum: 0, max: 0 }))
+      this.#buckets.push((last = { from: now - (now % BUCKET_MS), count: 0, sum: 0, min: Infinity, max: 0 }))
       while (now - this.#buckets[0]!.from >= RECENT_MS + BUCKET_MS) this.#buckets.shift()
     }
     last.count++
     last.sum += value
+    if (isComplete) last.min = Math.min(last.min, value)
     last.max = Math.max(last.max, value)
   }
 
   /**
    * Takes the greatest sample of each half second, and returns their median and the second greatest. A delay that
    * recurs thus counts even if it hits few samples, and a single one does not. Undefined if most of the period is empty.
+   * `lowMs` is the second least of the least samples, and so a delay that nearly all samples have.
    */
-  typical(now: Millis): { ms: Millis; highMs: Millis } | undefined {
-    const maxima = this.#buckets.filter(({ from }) => now - from < TYPICAL_MS).map(({ max }) => Math.round(max))
+  typical(now: Millis): { ms: Millis; lowMs: Millis; highMs: Millis } | undefined {
+    const buckets = this.#buckets.filter(({ from }) => now - from < TYPICAL_MS)
+    const maxima = buckets.map(({ max }) => Math.round(max))
     if (maxima.length < TYPICAL_MS / BUCKET_MS / 2) return undefined
     maxima.sort((a, b) => a - b)
-    return { ms: maxima[(maxima.length - 1) >> 1]!, highMs: maxima.at(-2)! }
+    const ms = maxima[(maxima.length - 1) >> 1]!
+    const minima = buckets.map(({ min }) => Math.min(ms, Math.round(min))).sort((a, b) => a - b)
+    return { ms, lowMs: minima[1]!, highMs: maxima.at(-2)! }
   }
 
   /** The number, the mean and the maximum of the samples of the last `ms`. All are 0 if there is no sample. */

@@ -132,6 +132,7 @@ const NEWS: Readonly<Record<number, News>> = {
       'timing.jitterMs',
       'timing.load',
       'timing.transfers',
+      'timing.roundTrips.lowMs',
       'timing.roundTrips.highMs',
     ),
     // An older config server does not tell a restarted one what it may have forgotten.

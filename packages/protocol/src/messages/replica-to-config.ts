@@ -55,10 +55,10 @@ const timing = z.strictObject({
   overdue: nodeIdSchema.optional(),
   /**
    * How long this replica typically waits for each server: a primary for acknowledgements, a standby for the log, and
-   * any member for probes. `highMs` is nearly the longest wait, since protocol 10.
+   * any member for probes. `lowMs` and `highMs` are nearly the shortest and the longest wait, since protocol 10.
    */
   roundTrips: z
-    .array(z.strictObject({ id: nodeIdSchema, ms, highMs: ms.optional() }))
+    .array(z.strictObject({ id: nodeIdSchema, ms, lowMs: ms.optional(), highMs: ms.optional() }))
     .max(MAX_PROBED)
     .optional(),
 })

@@ -289,6 +289,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'true',
   ),
   mutant(
+    'a zone excuses lost packets',
+    'S4',
+    'backup-in-another-zone-loses-packets',
+    `${CORE}/liveness/verdict.js`,
+    'distanceOf(e, id)',
+    'Infinity',
+  ),
+  mutant(
+    'a zone does not excuse a distance',
+    'S4',
+    'members-in-other-zones-are-far-away',
+    `${CORE}/liveness/verdict.js`,
+    'distanceOf(e, id)',
+    '0',
+  ),
+  mutant(
     'a standby does not follow the log',
     'S5',
     'member-dies-while-another-is-on-probation',

@@ -93,6 +93,33 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     c.network.packetLossByHost.set(id, 0.2)
     return () => c.network.packetLossByHost.delete(id)
   }),
+  // Every member is alone in its zone. That explains a constant delay, but no lost packets.
+  untilDone(
+    'backup-in-another-zone-loses-packets',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 100)
+      const { id } = s.members[1]!
+      s.c.network.packetLossByHost.set(id, 0.05)
+      await s.sleep(20_000)
+      check(writer.history.length === 2, 'I18', () => `${id} loses packets, and was not kept out`)
+      writer.checkEpochs(id)
+    },
+    { zoned: true },
+  ),
+  untilDone(
+    'members-in-other-zones-are-far-away',
+    async (s) => {
+      const writer = new SteadyWriter(s, 100)
+      for (const { id } of s.members.slice(0, 2)) {
+        s.c.network.delayByHost.set(id, 60)
+        await s.sleep(9_000)
+        s.c.network.delayByHost.delete(id)
+      }
+      checkNoFailover(writer.history)
+    },
+    { zoned: true },
+  ),
   sickMember('busy-backup-has-a-slow-disk', 1, /its disk/, (s, { disk }) => {
     for (const { cpu } of s.members) repeat(s, 10, () => cpu.spend(s.c.kernel.now, 3.5))
     disk.slowness = 200

@@ -38,6 +38,12 @@ export function backupsByWait(e: Evidence): NodeId[] {
   return backups.sort((a, b) => rankOf(a) - rankOf(b))
 }
 
+/** The delay that nearly all messages between `id` and the farthest member have. Lost packets do not raise it. */
+export function distanceOf(e: Evidence, id: NodeId): Millis {
+  const waits = e.judge.chosen.members.flatMap((other) => [waitOf(e, other, id), waitOf(e, id, other)])
+  return Math.max(...waits.map((wait) => wait?.lowMs ?? 0))
+}
+
 function tripTo(e: Evidence, id: NodeId): Millis | undefined {
   const { members } = e.judge.chosen
   const trips = members.flatMap((other) => {
@@ -60,8 +66,8 @@ function tripTo(e: Evidence, id: NodeId): Millis | undefined {
 }
 
 /** How long `witness` waits for `id`. */
-function waitOf(e: Evidence, witness: NodeId, id: NodeId): { ms: Millis; highMs: Millis } | undefined {
+function waitOf(e: Evidence, witness: NodeId, id: NodeId): { ms: Millis; lowMs: Millis; highMs: Millis } | undefined {
   const trip = e.freshReport(e.judge.now, witness)?.timing?.roundTrips?.find((each) => each.id === id)
   if (trip === undefined || e.waitsForMachine(witness) || e.waitsForMachine(id)) return undefined
-  return { ms: trip.ms, highMs: trip.highMs ?? trip.ms }
+  return { ms: trip.ms, lowMs: trip.lowMs ?? trip.ms, highMs: trip.highMs ?? trip.ms }
 }

@@ -3,7 +3,7 @@
 import { timeoutsOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { MARGIN, MAX_EXCUSED_MS, SLOWER_FACTOR } from '../tuning.js'
-import { delayOf } from './delays.js'
+import { delayOf, distanceOf } from './delays.js'
 import type { Evidence } from './evidence.js'
 import { deadlineOf, timeoutOf } from './timeouts.js'
 
@@ -90,7 +90,8 @@ function slow(e: Evidence, id: NodeId): Slow | undefined {
   // Load excuses only the resource that it occupies. A snapshot, like an intended distance, explains a limited delay.
   const isSaturated = cause === 'link' && load.includes(cause) && id === chosen.members[0]
   if (cause !== 'disk' && load.includes(cause) && !isSaturated) return undefined
-  const isExpected = cause === 'link' ? isAloneInZone(chosen, id) : cause === 'disk' && load.includes('disk')
+  const isFar = isAloneInZone(chosen, id) && ms < SLOWER_FACTOR * distanceOf(e, id)
+  const isExpected = cause === 'link' ? isFar : cause === 'disk' && load.includes('disk')
   if (isExpected && ms < SLOWER_FACTOR * slowMs) return undefined
   const others = chosen.members.filter((other) => other !== id).map((other) => delayOf(e, other))
   // An idle group measures nothing, and a slow standby is no better for that.

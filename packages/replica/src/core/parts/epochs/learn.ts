@@ -87,13 +87,13 @@ export class Learning {
   }
 
   onLogChunk(): void {
-    if (this.#isStandby && this.#running) this.#measure(this.#source)
+    if (this.#isStandby && this.#running) this.#timing.waited(this.#source, this.#s.step.now - this.#askedAt)
     this.#askedAt = this.#s.step.now
   }
 
   /** A standby is judged by how long it waits for the log, or for a probe if it cannot follow. */
   #measure(source: NodeId): void {
-    if (this.#running) this.#timing.waited(source, this.#s.step.now - this.#askedAt)
+    if (this.#running) this.#timing.waited(source, this.#s.step.now - this.#askedAt, false)
     else this.#timing.probe([source])
   }
 

@@ -78,9 +78,9 @@ export class Timing {
     this.#sendingAt = this.#copiedAt = this.#s.step.now
   }
 
-  /** Records that this replica has waited `ms` for `peer`. */
-  waited(peer: NodeId, ms: Millis): void {
-    this.#replication.waitsFor(peer).add(this.#s.step.now, ms)
+  /** Records that this replica has waited `ms` for `peer`, and whether the answer has arrived. */
+  waited(peer: NodeId, ms: Millis, isComplete = true): void {
+    this.#replication.waitsFor(peer).add(this.#s.step.now, ms, isComplete)
   }
 
   /** Measures the round trips to servers with which this replica exchanges nothing else. A probe carries its time. */

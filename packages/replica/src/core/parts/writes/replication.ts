@@ -271,7 +271,7 @@ export class Replication implements Task {
     for (const b of this.#backups) {
       // While another backup holds up all writes, one late answer of this one must not become its typical wait.
       const answerMs = this.oldestMs > role.params.failMs ? Math.min(b.tookMs, b.usualMs) : b.tookMs
-      this.waitsFor(b.id).add(step.now, b.durable < oldest.end ? this.oldestMs : answerMs)
+      this.waitsFor(b.id).add(step.now, b.durable < oldest.end ? this.oldestMs : answerMs, false)
     }
   }
 
