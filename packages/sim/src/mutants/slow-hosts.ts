@@ -132,8 +132,8 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S3',
     'client-follows-a-failover-at-once',
     'replica/dist/core/parts/epochs/membership.js',
-    '!isNewEpoch',
-    'true',
+    'if (isNewEpoch)',
+    'if (false)',
   ),
   mutant(
     'a record is resent within a round trip',
