@@ -24,7 +24,7 @@ export const PROBATION = { firstMs: 500, longestMs: 15_000 }
 export const SLOW_PROBATION = { firstMs: 5_000, longestMs: 600_000 }
 /** The minimum time between two handovers by one sick config leader, in ms. Its successor may be just as sick. */
 export const HANDOVER_PAUSE_MS = 60_000
-/** The longest time for which user code excuses a missing acknowledgement, or load a primary's slow link, in ms. */
+/** The longest time for which user code excuses a missing acknowledgement, or load a member's slow link, in ms. */
 export const MAX_EXCUSED_MS = 30_000
 /** The number of times per T_fail that a quiescent server is asked to report while other members are active. */
 export const ASKED_PER_FAIL_MS = 4

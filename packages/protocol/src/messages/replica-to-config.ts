@@ -223,8 +223,11 @@ const relinquished = z.strictObject({ kind: z.literal('relinquished'), group, ep
  * therefore have the same nextIndex when they are sealed.
  */
 const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index, nextIndex: index })
-/** The replica's core waits for user code, and may be unable to report (PROTOCOL 2.8, S7). Since protocol 10. */
-const machineWaits = z.strictObject({ kind: z.literal('machineWaits'), group })
+/**
+ * The replica's core waits for user code, and may be unable to report (PROTOCOL 2.8, S7). `ms` is the longest time for
+ * which that has lately held up its inputs. Since protocol 10.
+ */
+const machineWaits = z.strictObject({ kind: z.literal('machineWaits'), group, ms })
 /** @internal */
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,

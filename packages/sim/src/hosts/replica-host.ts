@@ -149,9 +149,11 @@ export class ReplicaHost extends Host {
     const { incarnation } = this
     this.pause(ms, false)
     this.#machineReturnsAt = this.pausedUntil
-    for (let after = 0; after < ms; after += MACHINE_CHECK_MS)
+    for (let after = 0; after < ms + MACHINE_CHECK_MS; after += MACHINE_CHECK_MS)
       kernel.after(after, () => {
-        for (const effect of this.incarnation === incarnation ? this.#waits.onWaited(this.clock.now(), true) : [])
+        if (this.incarnation !== incarnation) return
+        // The length of a wait is known only at the first check after its end.
+        for (const effect of this.#waits.onWaited(this.clock.now(), after < ms, after < ms ? 0 : ms))
           if (effect.kind === 'send') network.send(this, effect.to, effect.message)
       })
   }

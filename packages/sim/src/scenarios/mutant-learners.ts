@@ -127,16 +127,34 @@ export const LEARN_SCENARIOS: readonly Scenario[] = [
     },
     { wanted: 5, spares: 1 },
   ),
+  untilDone(
+    'member-becomes-slow-while-an-operator-adds-a-spare',
+    async (s) => {
+      const replace = (spare: ReplicaHost): void => s.c.requestReconfiguration([...s.members.slice(0, -1), spare])
+      const { writer, spare } = await beginSlowCopy(s, 10_000, replace)
+      const sick = s.members[1]!
+      const cure = stall(s, sick)
+      check(await s.until(() => !s.members.includes(sick), 8_000), 'I18', () => `${sick.id} waits for the copy`)
+      await writer.checkHealthy()
+      cure()
+      check(await s.until(() => s.members.includes(spare), 30_000), 'I10', () => "the operator's change was dropped")
+    },
+    { wanted: 5, spares: 1 },
+  ),
 ]
 
-/** Kills a backup under steady writes. The spare that replaces it needs about `copyMs` for the log so far. */
-async function beginSlowCopy(s: Script, copyMs: number): Promise<{ writer: SteadyWriter; spare: ReplicaHost }> {
+/** Replaces a backup under steady writes, by default by killing it. The spare needs about `copyMs` for the log so far. */
+async function beginSlowCopy(
+  s: Script,
+  copyMs: number,
+  replace = (_spare: ReplicaHost): void => s.crash(s.members.at(-1)!),
+): Promise<{ writer: SteadyWriter; spare: ReplicaHost }> {
   const bytesPerMs = 10
   const spare = s.c.replicas.find((r) => !s.members.includes(r))!
   s.c.network.bytesPerMsByHost.set(spare.id, bytesPerMs)
   await s.client('bulk').put('x', undefined, copyMs * bytesPerMs)
   const writer = new SteadyWriter(s, 100, 400)
-  s.crash(s.members.at(-1)!)
+  replace(spare)
   let isCopying = false
   s.onMessage((from, _to, { kind }) => (isCopying ||= from === spare.id && kind === 'fetchLog'))
   await s.until(() => isCopying)

@@ -209,6 +209,33 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     }
     checkNoFailover(writer.history)
   }),
+  // The members' machines are busy all the time. That explains waits of some length, but not those for a slow link.
+  sickMember('backup-with-a-busy-machine-has-a-slow-link', 1, /slow link/, (s, host) => {
+    for (const member of s.members) repeat(s, 170, () => member.waitForMachine(10))
+    return slowLink(s, host)
+  }),
+  untilDone('machine-of-a-backup-blocks-again-and-again', async (s) => {
+    const writer = new SteadyWriter(s, 100)
+    const busy = s.members[1]!
+    repeat(s, 330, () => busy.waitForMachine(250))
+    await s.sleep(10_000)
+    checkNoFailover(writer.history)
+  }),
+  // A copy of a long history occupies the backup's link, which excuses it only for a while.
+  untilDone('backup-with-a-slow-link-keeps-copying', async (s) => {
+    steady(s)
+    const writer = new SteadyWriter(s, 250)
+    const sick = s.members[1]!
+    s.onMessage((from, _to, m) => {
+      if (from === sick.id && m.kind === 'report') Object.assign(m.timing!, { load: ['link'], busy: true })
+    })
+    slowLink(s, sick)
+    await s.sleep(20_000)
+    checkNoFailover(writer.history)
+    await writer.checkRecovers(20_000)
+    await s.sleep(10_000)
+    check(writer.history.length === 2, 'I16', () => `${sick.id} was taken back while it was sick`)
+  }),
   untilDone(
     'machine-blocks-during-a-failover',
     async (s) => {

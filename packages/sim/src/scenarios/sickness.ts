@@ -46,7 +46,12 @@ export function randomSickness(seed: number): Scenario {
     endsHeard: true,
     healMs: 300_000,
   }
-  return untilDone(`sickness-${seed}`, (s) => play(s, s.c.random.fork()), plan)
+  const body = (s: Script): Promise<void> => {
+    // In every tenth run, the members' machines are busy with short calls throughout.
+    if (seed % 10 === 7) repeat(s, 430, () => s.members.forEach((member) => member.waitForMachine(1)))
+    return play(s, s.c.random.fork())
+  }
+  return untilDone(`sickness-${seed}`, body, plan)
 }
 
 async function play(s: Script, random: Prng): Promise<void> {

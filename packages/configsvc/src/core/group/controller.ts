@@ -214,7 +214,7 @@ export class GroupController {
     // requests.
     if (entry?.storeId !== from.storeId) return
     this.detector.onContact(this.#host.now, from.id)
-    if (message.kind === 'machineWaits') this.detector.onMachineWaits(this.#host.now, from.id)
+    if (message.kind === 'machineWaits') this.detector.onMachineWaits(this.#host.now, from.id, message.ms)
     if (this.#running !== undefined && this.#running.until !== undefined)
       this.#resume({ kind: 'message', from: from.id, message })
     this.#maybeBegin()

@@ -16,7 +16,7 @@ export function interruptionOf(plan: AttemptPlan, situation: () => Situation): A
     const trigger = failoverTrigger(judge.chosen, detector, judge.now)
     if (plan.bySpares === true) return enoughAgain(trigger)
     if (plan.byTimeout === true) return trigger === undefined ? 'the members respond again' : undefined
-    return trigger?.detail ?? leftMeanwhile() ?? moreUrgent(situation(), plan) ?? cured()
+    return trigger?.detail ?? leftMeanwhile() ?? moreUrgent(situation(), plan)?.plan?.detail ?? cured()
   }
   const enoughAgain = (trigger: Trigger | undefined): string | undefined => {
     if (situation().admin !== undefined) return 'an operator requested another change'

@@ -41,7 +41,10 @@ export function nextPlan(at: Situation): Planned {
   if (leave !== undefined) return leave
   const handover = handOverFromFull(chosen, at.detector, trusted(at, chosen.members))
   if (handover !== undefined) return cure(at, handover)
-  if (at.admin !== undefined) return operator(at, at.admin, true)
+  if (at.admin !== undefined) {
+    const planned = operator(at, at.admin, true)
+    return (planned.plan && moreUrgent(at, planned.plan)) ?? planned
+  }
   const sick = withoutSlow(at)
   if (sick?.plan !== undefined) return sick
   const restored = chosen.members.length < chosen.wanted ? restore(at) : replaceIll(at)
@@ -54,13 +57,13 @@ export function nextPlan(at: Situation): Planned {
 }
 
 /**
- * S4: a copy can take minutes, and writes must not wait for a slow member until it ends. Returns the reason to abandon
- * an automatic change that copies the state, if a cure without a copy is possible now.
+ * S4: a copy can take minutes, and writes must not wait for a slow member until it ends. Returns the cure that goes
+ * before a planned change that copies the state, if one without a copy is possible now.
  */
-export function moreUrgent(at: Situation, running: AttemptPlan): string | undefined {
+export function moreUrgent(at: Situation, change: AttemptPlan): Planned | undefined {
   const copies = ({ next }: AttemptPlan): boolean => next.some((id) => !at.chosen.members.includes(id))
-  const plan = running.cause === 'restore' && copies(running) ? withoutSlow(at)?.plan : undefined
-  return plan === undefined || copies(plan) ? undefined : plan.detail
+  const cured = change.planned && copies(change) ? withoutSlow(at) : undefined
+  return cured?.plan === undefined || copies(cured.plan) ? undefined : cured
 }
 
 /**

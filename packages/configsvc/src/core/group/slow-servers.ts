@@ -23,7 +23,7 @@ export class SlowServers {
   readonly #detector: Detector
   readonly #out: Outbox
   #slowSince = new Map<NodeId, Millis>()
-  #saturation = { id: '', since: 0, seenAt: -Infinity }
+  readonly #saturations = new Map<NodeId, { readonly since: Millis; seenAt: Millis }>()
   #triedAt: Millis = -Infinity
   #dueAt: Millis = -Infinity
 
@@ -46,7 +46,10 @@ export class SlowServers {
     this.isFelt = (idle ?? rests) !== true && (timing?.commits?.worstMs ?? 0) >= slowMs
     // S4: a thin link prolongs a reconfiguration, during which nothing is measured. That is no end of its saturation.
     const isPaused = joining.length > 0 && commitWaits(detector).length === 0
-    if (isPaused && now - this.#saturation.seenAt < RECENT_MS) this.#saturation.seenAt = now
+    // The measurements have gaps, for example when backups join or leave.
+    for (const [id, saturation] of this.#saturations)
+      if (now - saturation.seenAt >= RECENT_MS) this.#saturations.delete(id)
+      else if (isPaused) saturation.seenAt = now
     this.servers = [...this.#slowMembers(), ...this.probation.watched.flatMap((each) => this.#observe(each))]
     const standbys = this.probation.watched.filter(({ id }) => detector.alive(now, id) && !joining.includes(id))
     const source = entryOf(chosen, members[0]!)
@@ -68,15 +71,15 @@ export class SlowServers {
       const verdict = verdictOf(this.#detector, id)
       if (verdict.kind !== 'slow') return []
       if (verdict.isSaturated) {
-        // The measurements have gaps, for example when backups join or leave.
-        const last = this.#saturation
-        const since = last.id === id && now - last.seenAt < RECENT_MS ? last.since : now
-        this.#saturation = { id, since, seenAt: now }
-        // A handover would only prolong a single large write.
-        const isSteady = this.#detector.report(id)!.timing!.commits !== undefined
-        if (isSteady && now - since >= MAX_EXCUSED_MS && now - this.#triedAt >= SLOW_PROBATION.longestMs)
-          this.saturated = id
-        return []
+        const { since = now } = this.#saturations.get(id) ?? {}
+        this.#saturations.set(id, { since, seenAt: now })
+        if (now - since < MAX_EXCUSED_MS) return []
+        // Only a handover can show whether another member's link carries more. It would prolong a single large write.
+        if (id === chosen.members[0]) {
+          const isSteady = this.#detector.report(id)!.timing!.commits !== undefined
+          if (isSteady && now - this.#triedAt >= SLOW_PROBATION.longestMs) this.saturated = id
+          return []
+        }
       }
       // The end of a saturation starts a new period, because the measurements take some time to follow.
       const since = before.get(id) ?? now

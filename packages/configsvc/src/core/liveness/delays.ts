@@ -3,7 +3,7 @@
 import { timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { completed } from '../compat/timing.js'
-import { MARGIN } from '../tuning.js'
+import { MARGIN, SLOWER_FACTOR } from '../tuning.js'
 import type { Evidence } from './evidence.js'
 
 /** A server's typical delays by resource, where they are measured. That of its `link` includes the other two. */
@@ -17,10 +17,9 @@ interface Delay extends Readonly<Record<SlowServer['cause'], Millis | undefined>
 export function delayOf(e: Evidence, id: NodeId): Delay {
   const { diskMs, timing } = e.freshReport(e.judge.now, id) ?? {}
   const { stallMs: cpu, syncMs, load = [] } = timing === undefined ? {} : completed(timing)
-  // S7: user code delays the core's answers and its log, but not what the host measures by itself.
-  const isBlocked = e.waitsForMachine(id)
-  const disk = isBlocked || syncMs === undefined ? diskMs : Math.max(diskMs ?? 0, syncMs)
-  const link = isBlocked ? 0 : tripTo(e, id)
+  // S7: user code delays the core's log, but not what the host measures by itself.
+  const disk = e.waitsForMachine(id) || syncMs === undefined ? diskMs : Math.max(diskMs ?? 0, syncMs)
+  const link = tripTo(e, id)
   return { cpu, disk, link, ms: Math.max(cpu ?? 0, disk ?? 0, link ?? 0), load }
 }
 
@@ -65,9 +64,11 @@ function tripTo(e: Evidence, id: NodeId): Millis | undefined {
   return trips.length === 0 ? undefined : Math.min(...trips)
 }
 
-/** How long `witness` waits for `id`. */
+/** How long `witness` waits for `id`. The typical wait is without the part that user code may explain (S7). */
 function waitOf(e: Evidence, witness: NodeId, id: NodeId): { ms: Millis; lowMs: Millis; highMs: Millis } | undefined {
   const trip = e.freshReport(e.judge.now, witness)?.timing?.roundTrips?.find((each) => each.id === id)
-  if (trip === undefined || e.waitsForMachine(witness) || e.waitsForMachine(id)) return undefined
-  return { ms: trip.ms, lowMs: trip.lowMs ?? trip.ms, highMs: trip.highMs ?? trip.ms }
+  if (trip === undefined) return undefined
+  // A write passes through each core several times.
+  const ms = Math.max(0, trip.ms - SLOWER_FACTOR * Math.max(e.machineMs(witness), e.machineMs(id)))
+  return { ms, lowMs: trip.lowMs ?? trip.ms, highMs: trip.highMs ?? trip.ms }
 }

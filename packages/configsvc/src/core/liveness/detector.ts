@@ -1,5 +1,5 @@
 // Records what the config leader hears from the servers of one group (PROTOCOL 2). `verdictOf` draws the conclusions.
-import { firstStoreOf, shortageOf, TYPICAL_MS } from '@coppice/protocol'
+import { firstStoreOf, shortageOf, Recent, TYPICAL_MS } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
 import { ASKED_PER_FAIL_MS } from '../tuning.js'
 import type { Evidence, Judge } from './evidence.js'
@@ -20,6 +20,7 @@ interface Known {
   /** The last times at which another replica saw a transfer with the server progress, and its core waited for user code. */
   progressAt: Millis
   blockedAt: Millis
+  blockedMs?: Recent
   /**
    * The time since which this quiescent server has had to prove its own liveness, because another member became active.
    * The server's next message resets the field to undefined. While the field is undefined, any heartbeat from the
@@ -79,11 +80,18 @@ export class Detector implements Evidence {
     return timeoutOf(this, id)
   }
 
-  onMachineWaits(now: Millis, id: NodeId): void {
-    this.#known(id).blockedAt = now
+  onMachineWaits(now: Millis, id: NodeId, ms: Millis): void {
+    const k = this.#known(id)
+    k.blockedAt = now
+    ;(k.blockedMs ??= new Recent()).add(now, ms)
   }
 
-  /** Whether user code has held up the server so recently that typical measurements still show it (S7). */
+  /** The longest time for which user code has held up the server, in the period of typical measurements (S7). */
+  machineMs(id: NodeId): Millis {
+    return this.#knownById.get(id)?.blockedMs?.over(this.judge.now, TYPICAL_MS).max ?? 0
+  }
+
+  /** Whether user code has lately held up the server (S7). */
   waitsForMachine(id: NodeId): boolean {
     return this.judge.now - (this.#knownById.get(id)?.blockedAt ?? -Infinity) < TYPICAL_MS / 2
   }

@@ -21,5 +21,6 @@ export interface Evidence {
   processHeardAt(id: NodeId): Millis
   goneAt(id: NodeId): Millis
   waitsForMachine(id: NodeId): boolean
+  machineMs(id: NodeId): Millis
   lostData(now: Millis, id: NodeId): boolean
 }

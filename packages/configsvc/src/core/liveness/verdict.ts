@@ -17,7 +17,7 @@ interface Dead {
 }
 interface Slow extends Omit<SlowServer, 'id'> {
   readonly kind: 'slow'
-  /** The primary's own writes fill its link. Only a handover can show whether another member's link carries more. */
+  /** The server's own writes or copies occupy its link. That excuses a member for a while. */
   readonly isSaturated: boolean
 }
 type Verdict = { readonly kind: 'healthy' } | Slow | Dead
@@ -88,8 +88,8 @@ function slow(e: Evidence, id: NodeId): Slow | undefined {
   // A write passes through a process several times, and a process that stalls also sees its disk late.
   const cause = MARGIN * disk >= ms && disk > MARGIN * cpu ? 'disk' : SLOWER_FACTOR * cpu >= ms ? 'cpu' : 'link'
   // Load excuses only the resource that it occupies. A snapshot, like an intended distance, explains a limited delay.
-  const isSaturated = cause === 'link' && load.includes(cause) && id === chosen.members[0]
-  if (cause !== 'disk' && load.includes(cause) && !isSaturated) return undefined
+  const isSaturated = cause === 'link' && load.includes(cause)
+  if (cause === 'cpu' && load.includes(cause)) return undefined
   const isFar = isAloneInZone(chosen, id) && ms < SLOWER_FACTOR * distanceOf(e, id)
   const isExpected = cause === 'link' ? isFar : cause === 'disk' && load.includes('disk')
   if (isExpected && ms < SLOWER_FACTOR * slowMs) return undefined

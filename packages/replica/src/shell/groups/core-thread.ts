@@ -45,7 +45,7 @@ export class CoreThread {
     this.#member = {
       machine,
       pulsed,
-      onWaited: (isBusy) => this.#execute(this.#waits.onWaited(monotonicMs(), isBusy)),
+      onWaited: (isBusy, heldMs) => this.#execute(this.#waits.onWaited(monotonicMs(), isBusy, heldMs)),
       onFailed: (error) => options.halt(`the thread of the replica failed: ${error.stack ?? error.message}`),
     }
     this.#thread = MachineThread.for(machine)

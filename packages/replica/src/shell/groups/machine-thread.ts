@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { MessageChannel, Worker, type MessagePort } from 'node:worker_threads'
 import { clearInterval, setInterval, type Timer } from '@coppice/runtime'
-import { PID, STOPPED, WAITS, type GroupInThread } from './thread-messages.js'
+import { HELD, PID, STOPPED, WAITS, type GroupInThread } from './thread-messages.js'
 
 /** The interval at which the main thread checks whether the worker thread has waited for a machine. */
 const CHECK_MS = 150
@@ -15,7 +15,7 @@ const MAX_STOPPED_CHECKS = 20
 /** A group, as its thread's supervisor sees it. */
 export interface ThreadMember extends Pick<GroupInThread, 'machine' | 'pulsed'> {
   /** Called after each interval in which the thread has waited for a machine, even for that of another group. */
-  onWaited(isBusy: boolean): void
+  onWaited(isBusy: boolean, heldMs: number): void
   onFailed(error: Error): void
 }
 
@@ -51,7 +51,7 @@ export class MachineThread {
   /** Returns the port for the group's messages. */
   join(member: ThreadMember): MessagePort {
     const { port1, port2: port } = new MessageChannel()
-    const cells = new Int32Array(new SharedArrayBuffer(12))
+    const cells = new Int32Array(new SharedArrayBuffer(16))
     const { machine, pulsed } = member
     this.#members.set(member, { cells, waits: 0 })
     this.#worker.postMessage({ machine, pulsed, cells, port } satisfies GroupInThread, [port])
@@ -88,7 +88,8 @@ export class MachineThread {
     }
     if (pid === 0) return
     const isBusy = this.#inspect(pid)
-    for (const member of this.#members.keys()) member.onWaited(isBusy)
+    const heldMs = Math.max(...[...this.#members.values()].map(({ cells }) => Atomics.exchange(cells, HELD, 0)))
+    for (const member of this.#members.keys()) member.onWaited(isBusy, heldMs)
   }
 
   /**

@@ -1,7 +1,7 @@
 // The program of a core's thread (see core-thread.ts). It loads and drives cores, and sends their effects to the hosts.
 import { parentPort } from 'node:worker_threads'
 import type { Millis } from '@coppice/protocol'
-import { monotonicMs, nodeBytes, setTimeout, systemClock, wallMs } from '@coppice/runtime'
+import { monotonicMs, nodeBytes, setImmediate, setTimeout, systemClock, wallMs } from '@coppice/runtime'
 import { NodeDriver } from '@coppice/runtime/server'
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput } from '../../core/io.js'
@@ -11,10 +11,23 @@ import type { StateMachine } from '../../core/state/state-machine.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
 import type { AwaitProcess, MakeMachine } from '../options.js'
 import { LoadingInbox } from '../../core/parts/inbox/loading-inbox.js'
-import { detached, PID, STOPPED, WAITS, type CoreStatus, type FromThread } from './thread-messages.js'
+import { detached, HELD, PID, STOPPED, WAITS, type CoreStatus, type FromThread } from './thread-messages.js'
 import type { GroupInThread, Health, ToThread } from './thread-messages.js'
 
 const STATS_EVERY_MS = 200
+
+/** Whether this turn of the event loop has waited for a machine. The inputs of all groups then wait for its end. */
+let isHeld = false
+
+function measureTurn(cells: Int32Array): void {
+  if (isHeld) return
+  isHeld = true
+  const begunAt = monotonicMs()
+  setImmediate(() => {
+    isHeld = false
+    Atomics.store(cells, HELD, Math.max(Atomics.load(cells, HELD), Math.ceil(monotonicMs() - begunAt)))
+  })
+}
 
 class ThreadHost {
   readonly #group: GroupInThread
@@ -169,6 +182,7 @@ class ThreadHost {
     // An acknowledgement must not wait for the machine.
     this.#send()
     const { cells } = this.#group
+    measureTurn(cells)
     Atomics.store(cells, PID, pid)
     Atomics.add(cells, WAITS, 1)
     try {

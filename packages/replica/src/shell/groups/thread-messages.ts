@@ -8,11 +8,13 @@ import type { MakeMachine } from '../options.js'
 
 /**
  * The cells that both threads share for one group. WAITS counts the beginnings and the ends of waits for the machine's process, so it
- * is odd during a wait. PID is that process. STOPPED is 1 once the replica is stopping.
+ * is odd during a wait. PID is that process. STOPPED is 1 once the replica is stopping. HELD is the longest time in ms for
+ * which waits have prolonged a turn of the thread's event loop, since the host has last reset it.
  */
 export const WAITS = 0
 export const PID = 1
 export const STOPPED = 2
+export const HELD = 3
 
 /** Gives the thread another group. Null instead lets the thread end with its last group. */
 export interface GroupInThread {

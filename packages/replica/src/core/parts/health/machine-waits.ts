@@ -1,5 +1,6 @@
 // Tells the config servers that a core is waiting for user code (PROTOCOL 2.8, S7). A blocked core cannot say so, so its
 // host runs this beside it. A core that is stuck for any other reason falls silent.
+import { CURRENT_MS, Recent } from '@coppice/protocol'
 import type { GroupName, Millis, NodeId } from '@coppice/protocol'
 import type { ReplicaEffect } from '../../io.js'
 import { HEALTH } from '../../tuning.js'
@@ -7,6 +8,7 @@ import { HEALTH } from '../../tuning.js'
 /** @internal The host's view of a core that user code may block. */
 export class MachineWaits {
   readonly #configServers = new Set<NodeId>()
+  readonly #held = new Recent()
   #group: GroupName = ''
   /** Infinity while the core is quiescent and owes nobody an answer. */
   #reportedAt: Millis = Infinity
@@ -23,13 +25,19 @@ export class MachineWaits {
     this.#reportedAt = effect.message.rests === true ? Infinity : now
   }
 
-  /** Called regularly while the core waits. Waits that are short and leave the machine mostly idle are not reported. */
-  onWaited(now: Millis, isBusy: boolean): ReplicaEffect[] {
-    if (now - this.#reportedAt < (isBusy ? 0 : HEALTH.silentMs)) return []
+  /**
+   * Called regularly while the core waits. `heldMs` is the longest series of waits that has ended since the last call.
+   * Waits that are short and leave the machine mostly idle are not reported.
+   */
+  onWaited(now: Millis, isBusy: boolean, heldMs: Millis): ReplicaEffect[] {
+    const silentMs = now - this.#reportedAt
+    this.#held.add(now, Math.max(heldMs, silentMs < HEALTH.silentMs ? 0 : silentMs))
+    if (silentMs < (isBusy ? 0 : HEALTH.silentMs)) return []
+    const ms = Math.ceil(this.#held.over(now, CURRENT_MS).max)
     return [...this.#configServers].map((to) => ({
       kind: 'send',
       to,
-      message: { kind: 'machineWaits', group: this.#group },
+      message: { kind: 'machineWaits', group: this.#group, ms },
     }))
   }
 }
