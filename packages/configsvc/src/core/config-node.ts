@@ -256,7 +256,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   /** A relocated cluster has no original among its voters, so a majority of them is enough (M4). */
   #beginRecall(hasMoved: boolean): void {
     const main = this.#accepted?.value
-    if (main !== undefined) this.#recall.begin(this.#now, hasMoved && relocated(main, this.#options) === undefined)
+    if (main !== undefined)
+      this.#recall.begin(this.#now, hasMoved && relocated(main, this.#options, main) === undefined)
   }
 
   #onRecalled(from: Sender, newer: Pick<RecoveredRegister, 'promised' | 'accepted'> | undefined): void {
@@ -350,14 +351,18 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
 
   #onLearned(value: ConfigState): void {
     if (!this.#learned.learn(value)) return
-    const { configServers, servers } = usable(value, this.#options)
+    const { configServers, servers } = this.#usable(value)
     for (const s of [...configServers, ...servers]) this.#out.address(s.id, s.address)
+  }
+
+  #usable(value: ConfigState): ConfigState {
+    return usable(value, this.#options, this.#accepted?.value)
   }
 
   /** The newest chosen value of a group, as replicas and clients may see it (M4). */
   #published(group: GroupName): ConfigState | undefined {
     const value = this.#learned.of(group)
-    return value && usable(value, this.#options)
+    return value && this.#usable(value)
   }
 
   #askChosen(): void {
@@ -416,7 +421,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #start(): void {
     this.#started = true
     for (const accepted of this.#acceptor.acceptedByGroup.values()) {
-      const value = usable(accepted.value, this.#options)
+      const value = this.#usable(accepted.value)
       for (const s of value.servers) this.#out.address(s.id, s.address)
       // Connect to the other config servers in advance. If one voter exits, the leader needs this server's answer
       // immediately, and there is no time to open a connection.
@@ -478,6 +483,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       lateMs: (ms) => this.#health.lateMs(this.#now, ms),
       options: this.#options,
       out: this.#out,
+      relocated: (value) => relocated(value, this.#options, this.#accepted?.value),
       onChosen: (value) => this.#onLearned(value),
       answerReport: (to, report, reason) => this.#answerReport(to, report, reason),
     }

@@ -9,6 +9,7 @@ import type {
   ElectionParams,
   FromConfigServer,
   GroupName,
+  ListHistory,
   Millis,
   NodeId,
   Params,
@@ -62,6 +63,8 @@ export interface ConfigOptions {
    * cluster, excluding this one.
    */
   readonly peers: readonly { readonly id: NodeId; readonly address: string }[]
+  /** The entries of `peers`, or `address`, that had agreed with the store before this start (M4). */
+  readonly confirmed?: ListHistory['confirmed']
   readonly election: ElectionParams
   /**
    * The wanted number of members (`wanted`) and the timing parameters (`params`) for groups that this server creates

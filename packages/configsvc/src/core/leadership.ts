@@ -35,7 +35,6 @@ import { Proposer } from './register/proposer.js'
 import { withRestoredStart } from './register/restored-start.js'
 import { ConfirmRounds } from './register/rounds.js'
 import { refusalOfSecondGroup } from './several-groups.js'
-import { relocated } from './register/relocation.js'
 
 export interface LeadershipHost {
   /** The time at which the current step of the core began. */
@@ -43,6 +42,8 @@ export interface LeadershipHost {
   /** The longest recent delay of this server's process or disk. */
   lateMs(ms?: Millis): Millis
   readonly options: ConfigOptions
+  /** M4: the value without its addresses if they are from before a relocation, and otherwise undefined. */
+  relocated(value: ConfigState): ConfigState | undefined
   readonly out: Outbox
   /** Called when a value has been chosen in this leader's ballot. */
   onChosen(value: ConfigState): void
@@ -435,14 +436,14 @@ export class Leadership {
         host.onChosen(value)
         this.#news.add(value.group)
         // M4: the group is served only once its register has none of the former addresses.
-        if (relocated(value, host.options) !== undefined) return
+        if (host.relocated(value) !== undefined) return
         const isFirst = !this.#controllerByGroup.has(value.group)
         this.#maybeAddController(value.group)
         if (isFirst) this.#toBegin.shift()?.begin()
       },
     })
     proposer.update(
-      (value) => relocated(value, host.options),
+      (value) => host.relocated(value),
       () => {},
     )
     this.#proposerByGroup.set(first.group, proposer)

@@ -40,7 +40,7 @@ import type {
 } from './options.js'
 import { openRegisterStore } from './register-store.js'
 import type { RegisterStore } from './register-store.js'
-import { clusterFactsOf, registeredAddress, usable } from '../core/register/relocation.js'
+import { clusterFactsOf, listsToConfirm, registeredAddress, usable, type Given } from '../core/register/relocation.js'
 
 /** How long a starting server waits for its peers to report that its cluster has been replaced, in ms. */
 const SUCCESSOR_TIMEOUT_MS = 500
@@ -84,6 +84,8 @@ class ConfigHost implements LivingServer {
   #core: ConfigNode | undefined
   #driver: NodeDriver<ConfigInput, ConfigEffect> | undefined
   #check: ClusterCheck | undefined
+  /** The newest value of group `main` that is on the disk. */
+  #durableMain: ConfigState | undefined
   /** Inputs about clients that connected before the core was created. The core needs them to identify its callers. */
   readonly #early: ConfigInput[] = []
 
@@ -112,6 +114,7 @@ class ConfigHost implements LivingServer {
     const logger = lookout.hearing(options.logger)
     this.#options = { ...options, logger }
     this.store = store
+    this.#durableMain = this.#main
     this.logger = logger
     this.dataDir = options.dataDir
     store.onFailed = (reason) => this.life.halt(reason)
@@ -138,7 +141,10 @@ class ConfigHost implements LivingServer {
       address: () => this.#reached,
       clusterId: () => this.#clusterId,
       handlers: {
-        onMessage: (from, message) => this.#driver?.input({ kind: 'message', from, message }),
+        onMessage: (from, message) => {
+          this.#driver?.input({ kind: 'message', from, message })
+          this.#confirmList()
+        },
         onClient: (connection, message, version) =>
           this.#driver?.input({ kind: 'client', connection, version, message }),
         onCaller: (connection, caller) => this.#aboutClient({ kind: 'caller', connection, caller }),
@@ -165,18 +171,25 @@ class ConfigHost implements LivingServer {
   }
 
   async start(): Promise<string> {
+    this.#wire.guard?.load()
     await this.#refuseReplaced()
     this.#address = await this.#wire.listen()
     this.#reached = await this.#whereReached()
     if (this.#usableMain !== this.#main) this.#successors.onRelocated(this.#main!.configServers)
     this.#wire.guard?.start()
+    this.#confirmList()
     const core = new ConfigNode(this.#coreOptions(), this.store.recovered, systemClock.now())
     this.#core = core
     this.#driver = new NodeDriver<ConfigInput, ConfigEffect>({
       core,
       clock: systemClock,
       wire: this.#wire,
-      write: (_token, writes, durable) => this.store.write(writes, durable),
+      write: (_token, writes, durable) =>
+        this.store.write(writes, () => {
+          for (const write of writes)
+            if (write.kind === 'accepted' && write.group === DEFAULT_GROUP) this.#durableMain = write.accepted.value
+          durable()
+        }),
       other: () => this.life.left(),
       onHalt: (reason) => this.life.halt(reason),
       onEvent: (name, fields) => {
@@ -228,12 +241,17 @@ class ConfigHost implements LivingServer {
 
   /** M4: `#main` without the addresses from before a relocation. */
   get #usableMain(): ConfigState | undefined {
-    return this.#main && usable(this.#main, this.#given)
+    return this.#main && usable(this.#main, this.#given, this.#main)
   }
 
-  get #given(): Pick<ConfigOptions, 'id' | 'address' | 'peers'> {
+  #confirmList(): void {
+    this.#wire.guard?.confirm(...listsToConfirm(this.#durableMain, this.#core?.view.chosen(DEFAULT_GROUP), this.#given))
+  }
+
+  get #given(): Given {
     const { id, peers, advertise, listen } = this.#options
-    return { id, peers, address: this.#reached ?? advertise ?? peers.find((p) => p.id === id)?.address ?? listen }
+    const address = this.#reached ?? advertise ?? peers.find((p) => p.id === id)?.address ?? listen
+    return { id, peers, address, confirmed: this.#wire.guard?.confirmed }
   }
 
   #peerAddresses(): string[] {
@@ -303,6 +321,7 @@ class ConfigHost implements LivingServer {
       address: this.#reached!,
       // P6: a joining server does not take part in forming a cluster.
       peers: join === true ? peers.filter((p) => p.id !== id) : peers,
+      confirmed: this.#wire.guard?.confirmed,
       election: { ...DEFAULT_ELECTION, ...election },
       wanted,
       params: paramsOfNewGroup(params),

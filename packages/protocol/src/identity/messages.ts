@@ -37,6 +37,8 @@ export const residencesSchema = z.object({
   own: residence.extend({ storeId: text }),
   /** The other servers that have ever moved. */
   others: z.array(residence.extend({ id: text, storeId: text })),
+  /** The given config servers that have agreed with the store (M4). */
+  confirmed: z.array(z.object({ id: text, address: text })).optional(),
 })
 /** @internal The durable state of a `StoreGuard`. */
 export type Residences = z.infer<typeof residencesSchema>

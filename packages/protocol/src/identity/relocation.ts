@@ -14,19 +14,61 @@ export const UNKNOWN_HOST = 'address-unknown.invalid'
 /** @internal The address of a replica that has not reported since its cluster was relocated. */
 export const UNKNOWN_ADDRESS = `${UNKNOWN_HOST}:1`
 
-/** @internal Whether `given` has a new address for each of the `stored` config servers. */
-export function isRelocation(stored: readonly ServerAddress[], given: readonly ServerAddress[]): boolean {
-  const hasMoved = ({ id, address }: ServerAddress): boolean =>
-    (given.find((each) => each.id === id)?.address ?? address) !== address
-  return stored.length > 0 && stored.every(hasMoved)
+/** @internal What a process knows about the age of the list that it was given. */
+export interface ListHistory {
+  /** The result of `confirmedEntries`. */
+  readonly confirmed?: readonly ServerAddress[] | undefined
+  /** The stored config servers of the process's first group. The list of another group may lag behind them. */
+  readonly main?: readonly ServerAddress[] | undefined
+}
+
+const addressIn = (list: readonly ServerAddress[], id: NodeId): string | undefined =>
+  list.find((each) => each.id === id)?.address
+
+const isIn = (list: readonly ServerAddress[], { id, address }: ServerAddress): boolean =>
+  addressIn(list, id) === address
+
+function haveAllMoved(from: readonly ServerAddress[], to: readonly ServerAddress[]): boolean {
+  return from.length > 0 && from.every(({ id, address }) => (addressIn(to, id) ?? address) !== address)
+}
+
+/**
+ * The given entries that have agreed with the store at some time since they were first given. An entry that is no longer
+ * given is forgotten, so that an address of long ago can be new again.
+ * @internal
+ */
+export function confirmedEntries(
+  before: readonly ServerAddress[],
+  stored: readonly ServerAddress[],
+  given: readonly ServerAddress[],
+): ServerAddress[] {
+  const added = stored.filter((entry) => !isIn(before, entry))
+  return [...before, ...added].filter((entry) => isIn(given, entry)).map(({ id, address }) => ({ id, address }))
+}
+
+/**
+ * Whether `given` has a new address for each of the `stored` config servers. A confirmed entry that differs from the
+ * store is outdated, not new. A list that the first group has left entirely is from before a relocation.
+ * @internal
+ */
+export function isRelocation(
+  stored: readonly ServerAddress[],
+  given: readonly ServerAddress[],
+  { confirmed = [], main = [] }: ListHistory,
+): boolean {
+  if (!haveAllMoved(stored, given)) return false
+  if (haveAllMoved(stored, main)) return true
+  const isOutdated = confirmed.some((entry) => isIn(given, entry))
+  return !isOutdated && (main.length === 0 || haveAllMoved(main, given))
 }
 
 /** @internal The config servers that a replica may contact: the stored ones, followed by the given ones. */
 export function usableConfigServers(
   stored: readonly ServerAddress[] | undefined,
   given: readonly ServerAddress[],
+  history: ListHistory,
 ): readonly ServerAddress[] {
-  return stored === undefined || isRelocation(stored, given) ? given : [...stored, ...given]
+  return stored === undefined || isRelocation(stored, given, history) ? given : [...stored, ...given]
 }
 
 /** @internal A server's cluster, according to its store and its options. */
@@ -47,8 +89,9 @@ export function replicaFactsOf(
     configServers: stored = [],
   }: { readonly clusterId: string; readonly configServers?: readonly ServerAddress[] },
   given: readonly ServerAddress[],
+  history: ListHistory,
 ): ClusterFacts {
-  const configServers = usableConfigServers(stored, given)
-  const isRelocated = isRelocation(stored, given)
+  const configServers = usableConfigServers(stored, given, history)
+  const isRelocated = isRelocation(stored, given, history)
   return { configServers, voters: [], isFormed: clusterId !== '', isLeader: false, isRelocated }
 }

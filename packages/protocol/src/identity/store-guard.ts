@@ -5,7 +5,7 @@ import type { Millis } from '../ids.js'
 import { Holders, isElsewhere, type HoldersHost } from './holders.js'
 import { displaces } from './messages.js'
 import type { Inquiry, Residence, Residences, ServerProcess, Testimony } from './messages.js'
-import type { ClusterFacts, ServerAddress } from './relocation.js'
+import { confirmedEntries, type ClusterFacts, type ServerAddress } from './relocation.js'
 
 /** The interval between two inquiries at one address, in ms. */
 const INQUIRY_MS = 250
@@ -54,6 +54,7 @@ export class StoreGuard {
   readonly #self: Omit<ServerProcess, 'moves' | 'uptimeMs'>
   readonly #startedAt: Millis
   #own: Residence
+  #confirmed: readonly ServerAddress[]
   /** The store's residence while it is not this process's address. */
   #movingFrom: Residence | undefined
   /** The inquiries by address, while there are any. */
@@ -67,6 +68,7 @@ export class StoreGuard {
     this.#self = self
     this.#startedAt = host.now()
     const known = stored?.own.storeId === self.storeId && host.facts().isFormed ? stored : undefined
+    this.#confirmed = known?.confirmed ?? []
     this.holders = new Holders(host, known?.others ?? [], () => this.#store())
     this.#own = known?.own ?? { address: host.registeredAt(self) ?? self.address, moves: 0 }
     if (known === undefined) this.#store()
@@ -97,6 +99,13 @@ export class StoreGuard {
   onLinked(process: ServerProcess, isConfigServer: boolean): void {
     this.#hasTakenPart ||= isConfigServer
     this.holders.onLinked(process)
+  }
+
+  /** M4: compares the given config servers with ones that are durable and final. Stores the result if it has changed. */
+  confirm(stored: readonly ServerAddress[], given: readonly ServerAddress[]): void {
+    const before = this.#confirmed
+    this.#confirmed = confirmedEntries(before, stored, given)
+    if (JSON.stringify(this.#confirmed) !== JSON.stringify(before)) this.#store()
   }
 
   testify({ from, yieldsTo }: Inquiry): Testimony {
@@ -228,7 +237,8 @@ export class StoreGuard {
   }
 
   #store(): void {
-    this.#host.store({ own: { ...this.#own, storeId: this.#self.storeId }, others: this.holders.moved })
+    const own = { ...this.#own, storeId: this.#self.storeId }
+    this.#host.store({ own, others: this.holders.moved, confirmed: [...this.#confirmed] })
   }
 }
 

@@ -11,6 +11,7 @@ import type {
   Index,
   Lineage,
   MemoryRoom,
+  ListHistory,
   Millis,
   NodeId,
   Release,
@@ -297,6 +298,8 @@ export interface ReplicaOptions {
    * stored earlier, takes precedence.
    */
   readonly configServers: readonly { readonly id: NodeId; readonly address: string }[]
+  /** Tells an outdated `configServers` from a new one (M4). */
+  readonly listHistory?: ListHistory
   /** The desired number of members of the group. Default: the config servers' setting for a new group. */
   readonly wanted?: number
   /**

@@ -1,5 +1,5 @@
 // The options for starting a replica, and the resulting handles.
-import type { BytesPort, ClusterId, GroupName, NodeId, Release } from '@coppice/protocol'
+import type { BytesPort, ClusterId, GroupName, ListHistory, NodeId, Release } from '@coppice/protocol'
 import type { HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
 import type { Connect, Dial, Door, Transport } from '@coppice/runtime'
 import type {
@@ -194,6 +194,8 @@ export interface SharedHost {
   readonly machine: MachineView
   /** The HTTP interface of the first group, which serves the metrics of all groups and keeps the audit log. */
   readonly lookout?: Lookout | undefined
+  /** The age of the process's list of config servers (M4). */
+  readonly listHistory?: () => ListHistory
   /** Attaches a group to the connections of the process. */
   join(group: GroupOnWire<'replica'>): HostWire<'replica'>
 }

@@ -38,16 +38,22 @@ export class WireGuard {
   /** The addresses whose refusal of an inquiry has been logged. */
   readonly #refusedAt = new Set<string>()
   #guard: StoreGuard | undefined
+  #residences: Residences | undefined
 
   constructor(options: GuardOptions, wire: Wire) {
     this.#options = options
     this.#wire = wire
   }
 
-  /** Called once the server knows its address. Throws a StartupError if the guard's file is damaged. */
+  /** Called before the server uses any stored address. Throws a StartupError if the guard's file is damaged. */
+  load(): void {
+    this.#residences = this.#read()
+  }
+
+  /** Called once the server knows its address. */
   start(): void {
     const { id, storeId, incarnation, address = '' } = this.#wire.hello()
-    const guard = new StoreGuard(this.#ports(id, address), { id, storeId, incarnation, address }, this.#read())
+    const guard = new StoreGuard(this.#ports(id, address), { id, storeId, incarnation, address }, this.#residences)
     this.#guard = guard
     const explain = (): void => {
       if (this.movingFrom === undefined) return
@@ -71,6 +77,15 @@ export class WireGuard {
 
   get movingFrom(): string | undefined {
     return this.#guard?.movingFrom
+  }
+
+  /** M4: the given config servers that have agreed with the store. */
+  get confirmed(): readonly ServerAddress[] | undefined {
+    return this.#residences?.confirmed
+  }
+
+  confirm(stored: readonly ServerAddress[], given: readonly ServerAddress[]): void {
+    this.#guard?.confirm(stored, given)
   }
 
   get copies(): readonly CopiedStore[] {
@@ -173,6 +188,7 @@ export class WireGuard {
 
   /** A full disk must not keep a server from starting. The other servers record the same moves. */
   #write(residences: Residences): void {
+    this.#residences = residences
     try {
       replaceSecret(join(this.#options.dataDir, FILE), `${JSON.stringify(residences)}\n`)
     } catch (error) {

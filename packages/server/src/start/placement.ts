@@ -47,11 +47,11 @@ export class Placement {
 
   /**
    * Records this start, once the directory is locked. `found` are the given config servers with their ids. A list that
-   * only spells the `stored` addresses differently looks like a relocation, but is the same at the next start.
+   * is outdated, or only spells the `stored` addresses differently, looks like a relocation, but was given before.
    */
   onOpened(stored: readonly NamedServer[], found: readonly NamedServer[]): void {
     const given = this.#given
-    if (isRelocation(stored, found) && !this.#repeatsAddress)
+    if (isRelocation(stored, found, {}) && !this.#repeatsAddress)
       this.update({ given, mayBeClone: true, watched: undefined })
     else if (given.join() !== this.state.given.join()) this.update({ given })
   }

@@ -1,7 +1,7 @@
 // Assembles a production replica: the key-value store with the etcd API or a user-defined state machine,
 // additional groups, certificates and scheduled backups.
 import { dirname, join } from 'node:path'
-import { DEFAULT_GROUP, type Release, usableConfigServers } from '@coppice/protocol'
+import { DEFAULT_GROUP, type Release } from '@coppice/protocol'
 import type { RunningReplica } from '@coppice/replica/server'
 import { createLogger, type Logger } from '@coppice/runtime/server'
 import type { Mergeable } from '@coppice/vkv/core'
@@ -88,11 +88,17 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
     ...(zone === undefined ? {} : { zone }),
     ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
   }
-  let learned = (): typeof configServers => []
+  const parts = own === undefined ? store() : { machine: own, routes: workRoutes }
+  let usableAddresses = (): readonly string[] => []
   let clusterAtStart = ''
   const replica = await security.through((transport) =>
     startReplica({
-      ...(own === undefined ? store() : { machine: own, routes: workRoutes }),
+      ...parts,
+      // Backups use the same config servers as the replica, which may have replaced the ones on the command line.
+      routes: (read, access) => {
+        usableAddresses = access.configServers
+        return parts.routes?.(read, access) ?? new Map()
+      },
       dataDir,
       id,
       group,
@@ -109,22 +115,14 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       holdVersion: options.holdVersion,
       adoptGroups: options.adoptGroups ?? true,
       createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
-      // Also use the config servers that the data directory records, because they may have replaced the ones given on
-      // the command line.
       storage: (opened) => {
-        learned = () => opened.meta.configServers ?? []
         clusterAtStart = opened.meta.clusterId
-        placement.onOpened(learned(), configServers)
+        placement.onOpened(opened.meta.configServers ?? [], configServers)
         return opened
       },
       ...optional,
     }),
   )
-  void backups?.run(
-    replica,
-    clusterAtStart,
-    () => [...new Set(usableConfigServers(learned(), configServers).map(({ address }) => address))],
-    placement,
-  )
+  void backups?.run(replica, clusterAtStart, usableAddresses, placement)
   return replica
 }

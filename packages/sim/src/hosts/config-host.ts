@@ -1,5 +1,5 @@
 // Runs the production ConfigNode on a simulated host.
-import { ConfigNode, clusterFactsOf, registeredAddress } from '@coppice/configsvc'
+import { ConfigNode, clusterFactsOf, listsToConfirm, registeredAddress } from '@coppice/configsvc'
 import type { ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
@@ -85,7 +85,7 @@ export class ConfigHost extends Host {
   }
 
   get facts(): ClusterFacts {
-    return clusterFactsOf(this.#main, this.#options, this.view?.isLeader === true)
+    return clusterFactsOf(this.#main, this.#given, this.view?.isLeader === true)
   }
 
   override registeredAt(server: ServerStore): string | undefined {
@@ -94,6 +94,16 @@ export class ConfigHost extends Host {
 
   override onMoved(): void {
     this.input({ kind: 'moved' })
+  }
+
+  get #given(): ConfigOptions {
+    return { ...this.#options, confirmed: this.residences?.confirmed }
+  }
+
+  #confirmList(): void {
+    this.around.board
+      ?.guardOf(this)
+      ?.confirm(...listsToConfirm(this.#main, this.view?.chosen(DEFAULT_GROUP), this.#options))
   }
 
   get #main(): ConfigState | undefined {
@@ -118,7 +128,8 @@ export class ConfigHost extends Host {
 
   protected override load(): void {
     const seed = this.around.random.int(0x7fff_ffff)
-    const options = { ...this.#options, seed, newClusterId: `cluster-${this.id}-${seed}` }
+    this.#confirmList()
+    const options = { ...this.#given, seed, newClusterId: `cluster-${this.id}-${seed}` }
     this.guarded(() => {
       this.#node = new ConfigNode(options, this.#register, this.clock.now())
     })
@@ -157,6 +168,7 @@ export class ConfigHost extends Host {
   }
   protected override replying(): void {}
   protected override observed(): void {
+    this.#confirmList()
     const learned = this.view?.chosen(DEFAULT_GROUP)
     if (learned === undefined || learned === this.#learned) return
     this.#learned = learned

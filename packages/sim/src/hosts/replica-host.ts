@@ -1,7 +1,7 @@
 // Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
 // disk, reloads and health reports.
 import { NEWEST_PROTOCOL, replicaFactsOf } from '@coppice/protocol'
-import type { BytesPort, ClusterFacts, Epoch, Message, NodeId } from '@coppice/protocol'
+import type { BytesPort, ClusterFacts, Epoch, ListHistory, Message, NodeId } from '@coppice/protocol'
 import { MachineWaits, ReplicaLoader } from '@coppice/replica'
 import type {
   JournalDone,
@@ -171,7 +171,15 @@ export class ReplicaHost extends Host {
   }
 
   get facts(): ClusterFacts {
-    return replicaFactsOf(this.store.meta, this.#options.configServers)
+    return replicaFactsOf(this.store.meta, this.#options.configServers, this.#listHistory)
+  }
+
+  get #listHistory(): ListHistory {
+    return { confirmed: this.residences?.confirmed, main: this.store.meta.configServers }
+  }
+
+  #confirmList(): void {
+    this.around.board?.guardOf(this)?.confirm(this.store.meta.configServers ?? [], this.#options.configServers)
   }
 
   /** Discards the replica's record of the log's time. */
@@ -199,6 +207,7 @@ export class ReplicaHost extends Host {
   }
 
   protected override load(): void {
+    this.#confirmList()
     this.#load(undefined)
     if (this.#options.restAfterMs !== undefined) this.#speakForOthers()
   }
@@ -217,6 +226,7 @@ export class ReplicaHost extends Host {
     const isNew = this.around.hasTwoVersions && this.speaks === NEWEST_PROTOCOL
     const options: ReplicaOptions = {
       ...this.#options,
+      listHistory: this.#listHistory,
       seed: this.around.random.int(0x7fff_ffff),
       ...(this.speaks === NEWEST_PROTOCOL && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
       ...(this.speaks === NEWEST_PROTOCOL &&
@@ -328,7 +338,10 @@ export class ReplicaHost extends Host {
         for (const write of own.writes) if (write.kind === 'record') this.#oracle.proposed(this, write)
         this.#later(
           (done) => this.disk.write(own.writes, done),
-          () => this.input({ kind: 'written', token: own.token }),
+          () => {
+            if (own.writes.some(({ kind }) => kind === 'meta')) this.#confirmList()
+            this.input({ kind: 'written', token: own.token })
+          },
         )
         return
       case 'readLog':

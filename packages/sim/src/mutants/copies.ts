@@ -139,8 +139,30 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a relocated replica dials its stored config servers',
     rule: 'M4',
-    edits: [{ file: 'protocol/dist/identity/relocation.js', find: ' || isRelocation(stored, given)', replace: '' }],
+    edits: [
+      { file: 'protocol/dist/identity/relocation.js', find: ' || isRelocation(stored, given, history)', replace: '' },
+    ],
     scenario: 'all-servers-get-new-addresses',
+    seeds: 1,
+  },
+  {
+    name: 'an outdated list counts as a new one',
+    rule: 'M4',
+    edits: [{ file: 'protocol/dist/identity/relocation.js', find: '!isOutdated &&', replace: '' }],
+    scenario: 'config-servers-move-one-at-a-time',
+    seeds: 1,
+  },
+  {
+    name: 'a former list counts as an outdated one',
+    rule: 'M4',
+    edits: [
+      {
+        file: 'protocol/dist/identity/relocation.js',
+        find: '.filter((entry) => isIn(given, entry))',
+        replace: '.filter((entry) => isIn(given, entry) || before.includes(entry))',
+      },
+    ],
+    scenario: 'servers-get-a-former-list-and-restart',
     seeds: 1,
   },
   {

@@ -1,5 +1,5 @@
 // Scenarios in which copies of stores start beside or instead of their originals (PROTOCOL M1 to M8, P5).
-import { DEFAULT_GROUP } from '@coppice/protocol'
+import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import type { ConfigHost } from '../hosts/config-host.js'
 import type { Host } from '../hosts/host.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
@@ -59,6 +59,21 @@ async function outdatedCopy(s: Script, copies: Copies, isInPlace: boolean) {
   s.lose((from, to, { kind }) => from === leader.id && to === stale.id && kind === 'propose' && leader.alive)
   await nextEpoch(s)
   return { copy, witness }
+}
+
+/** Moves the config servers in turn. Each gets the current list, or its first one with a new entry for itself. */
+async function moveConfigServers(s: Script, copies: Copies, getsCurrentList: boolean) {
+  const listOf = (): ServerAddress[] => s.c.configs.map(({ id, address }) => ({ id, address }))
+  const first = listOf()
+  for (const host of s.c.configs.slice()) {
+    const moved = { id: host.id, address: `${host.id}:8000` }
+    const peers = (getsCurrentList ? listOf() : first).map((each) => (each.id === host.id ? moved : each))
+    copies.startInstead(copies.take(host, { address: moved.address, peers }))
+    const isKnown = (): boolean => s.c.configs.every((each) => each.registeredAt(host) === moved.address)
+    expect(await s.until(isKnown, DECIDED_MS), `the move of ${host.id} is registered`)
+    await s.sleep(2_000)
+  }
+  return listOf()
 }
 
 export const COPY_SCENARIOS: readonly Scenario[] = [
@@ -236,6 +251,44 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
       await s.sleep(1_000)
     }
     expect(await s.until(() => s.members.length === 3 && s.running(2), DECIDED_MS), 'the group is whole again')
+  }),
+
+  withCopies('config-servers-move-one-at-a-time', async (s, copies) => {
+    await moveConfigServers(s, copies, false)
+    const replica = s.members[2]!
+    replica.crash()
+    await s.until(() => s.running(2))
+    const dialed = new Set<string>()
+    copies.board.onDialed = (from, address) => void (from === replica && dialed.add(address))
+    replica.start()
+    expect(
+      await s.until(() => dialed.has(s.leader.address), DECIDED_MS),
+      'a replica with the first list finds the leader',
+    )
+  }),
+
+  withCopies('servers-get-a-former-list-and-restart', async (s, copies) => {
+    const first = s.c.configs.map(({ id, address }) => ({ id, address }))
+    const second = await moveConfigServers(s, copies, true)
+    for (const host of s.c.hosts.slice() as (ConfigHost | ReplicaHost)[]) {
+      copies.startInstead(copies.take(host, { address: host.address, peers: second }))
+      await s.sleep(3_000)
+    }
+    const all = [...s.c.configs, ...s.c.replicas]
+    const former = all.map(({ address }) => address)
+    s.crash(...all)
+    copies.board.onDialed = ({ name }, address) => expect(!former.includes(address), `${name} does not dial ${address}`)
+    const clones = all.map((host) =>
+      copies.take(host, { address: `${host.id}:${host.role === 'config' ? 7000 : 9000}`, peers: first }),
+    )
+    // Alone, no clone can have its list rewritten.
+    for (const clone of clones) {
+      copies.startInstead(clone)
+      await s.sleep(500)
+      clone.crash()
+    }
+    for (const clone of clones) clone.start()
+    expect((await s.client('writer').put('k', 2 * DECIDED_MS)) === 'ok', 'the clones serve')
   }),
 
   // Hosts 1 and 2 serve without host 3. Then host 1 is rolled back, and serves with host 3 while host 2 is down.

@@ -221,7 +221,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     this.#begun = true
     // The configured addresses take precedence over the stored ones, which may have changed or may belong to another
     // cluster.
-    for (const server of usableConfigServers(s.role.meta.configServers, s.options.configServers))
+    const { configServers, listHistory = {} } = s.options
+    for (const server of usableConfigServers(s.role.meta.configServers, configServers, listHistory))
       this.#parts.membership.address(server)
     const { epoch, sealedFor } = s.role.meta
     s.step.event('recovered', {

@@ -8,6 +8,8 @@ import {
   type Caller,
   type ConnectionId,
   type EventName,
+  type ListHistory,
+  type ServerAddress,
   isRelocation,
   replicaFactsOf,
   usableConfigServers,
@@ -217,14 +219,16 @@ export class ReplicaHost implements LivingServer {
 
   /** Listens, loads the core and starts it. Rejects if the port is in use or the store is corrupt. */
   async start(): Promise<string> {
+    this.#own?.wire.guard?.load()
     // Listening comes first, so that a port in use is reported immediately, and peers can see the server while it is
     // still loading.
     this.#address = await this.#wire.listen()
     const { advertise, sharedHost } = this.#options
     this.#reached = sharedHost?.reached ?? advertise ?? (await reachableAddress(this.#address, this.#configServers))
     const { configServers: stored = [] } = this.store.meta
-    if (isRelocation(stored, this.#options.configServers)) this.#own?.successors.onRelocated(stored)
+    if (isRelocation(stored, this.#options.configServers, this.#listHistory)) this.#own?.successors.onRelocated(stored)
     this.#own?.wire.guard?.start()
+    this.#confirmList(stored)
     this.#own?.successors.start()
     await this.#own?.watch.start()
     this.#refuseEnded()
@@ -237,7 +241,8 @@ export class ReplicaHost implements LivingServer {
       wire: this.#wire,
       write: (_token, writes, durable) => {
         const ours = ++this.#writes
-        this.#onDurable.set(ours, durable)
+        const list = writes.findLast((write) => write.kind === 'meta')?.meta.configServers
+        this.#onDurable.set(ours, list === undefined ? durable : () => (this.#confirmList(list), durable()))
         this.store.write(ours, writes)
       },
       other: (effect) => this.#execute(effect),
@@ -264,6 +269,7 @@ export class ReplicaHost implements LivingServer {
       reached: this.#reached!,
       machine: watch.forOthers,
       lookout: this.#lookout,
+      listHistory: () => this.#listHistory,
       join: (group) => wire.join(group),
       fenceForked: (fields) => successors.fenceForked(fields),
     }
@@ -295,7 +301,7 @@ export class ReplicaHost implements LivingServer {
           ? undefined
           : {
               dataDir,
-              facts: () => replicaFactsOf(store.meta, this.#options.configServers),
+              facts: () => replicaFactsOf(store.meta, this.#options.configServers, this.#listHistory),
               halt: (reason) => this.life.halt(reason),
             },
       role: 'replica',
@@ -309,10 +315,20 @@ export class ReplicaHost implements LivingServer {
     return { wire, successors, watch: new HostMonitor(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0)) }
   }
 
+  get #listHistory(): ListHistory {
+    const shared = this.#options.sharedHost?.listHistory?.()
+    return shared ?? { confirmed: this.#own?.wire.guard?.confirmed, main: this.store.meta.configServers }
+  }
+
+  /** M4: `stored` must be durable, or a clone that crashes now would take its new list for an outdated one. */
+  #confirmList(stored: readonly ServerAddress[]): void {
+    this.#own?.wire.guard?.confirm(stored, this.#options.configServers)
+  }
+
   /** The configured and the stored addresses of the config servers. */
   get #configServers(): string[] {
     const given = this.#options.configServers
-    const known = [...given, ...usableConfigServers(this.store.meta.configServers, given)]
+    const known = [...given, ...usableConfigServers(this.store.meta.configServers, given, this.#listHistory)]
     return [...new Set(known.map(({ address }) => address))]
   }
 
@@ -488,6 +504,7 @@ export class ReplicaHost implements LivingServer {
       holdVersion: this.#options.holdVersion,
       counts: this.#counts,
       configServers,
+      listHistory: this.#listHistory,
       pid: process.pid,
       startedAt: this.#startedAt,
       version: VERSION,
