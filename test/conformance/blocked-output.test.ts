@@ -121,3 +121,20 @@ test("a slow reader does not set the pace of a machine's process, and learns how
   expect(gaps.length).toBeGreaterThan(0)
   expect(gaps.reduce((sum, each) => sum + each, lines.length - gaps.length)).toBe(4 * LINES)
 })
+
+test.each(['is stuck', 'has gone'])(
+  'the notes of an embedded replica do not stop a program whose reader %s',
+  async (how) => {
+    // Each update fails with a note, because the directory does not exist.
+    const program = `import('./packages/server/dist/start/placement.js').then(({ Placement }) => {
+    const placement = new Placement('no-such-directory/' + 'x'.repeat(200), [])
+    void process.stderr
+    child_process.spawnSync('true', { stdio: 'inherit' })
+    for (let n = 0; n < ${LINES}; n++) placement.update({})
+  })`
+    const child = spawn(process.execPath, ['-e', program])
+    onTestFinished(() => void child.kill('SIGKILL'))
+    if (how === 'has gone') child.stderr.destroy()
+    expect(await once(child, 'exit')).toEqual([0, null])
+  },
+)

@@ -124,7 +124,7 @@ class Output {
 const outputs: { 1?: Output; 2?: Output } = {}
 const outputOf = (fd: 1 | 2): Output => (outputs[fd] ??= new Output(fd))
 
-/** Writes to stderr without ever blocking or failing. */
+/** @internal Writes to stderr without ever blocking or failing. */
 export function writeError(text: string): void {
   outputOf(2).write(Buffer.from(text))
 }

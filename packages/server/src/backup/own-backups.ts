@@ -3,7 +3,7 @@
 import type { BackupStatus } from '@coppice/lookout'
 import { clusterNameOf, DEFAULT_GROUP, type ClusterId, type NodeId } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '../base/exit.js'
-import { note } from '../base/note.js'
+import { serverNote } from '../base/server-note.js'
 import type { Placement } from '../start/placement.js'
 import { checkLocation } from './backup-file.js'
 import { BackupProcess } from './backup-process.js'
@@ -102,7 +102,7 @@ export class OwnBackups {
     const hasInherited = files.some((file) => file.content === undefined && folderOf(file) === id)
     if (isNew && hasInherited && clusterNameOf(cluster) === cluster) clusters.push('unknown')
     if (clusters.length > 0 && this.status.foreign === undefined)
-      note(
+      serverNote(
         `${location} holds backups of another cluster (${clusters.join(', ')}). If this cluster was meant to have that data, restore it; see "coppice doctor"`,
       )
     const last = lastWritten(files, id, cluster)?.atMs
@@ -112,7 +112,7 @@ export class OwnBackups {
 
   #onFailure(message: string): void {
     const { failing, failures, lastError } = this.status
-    if (!failing || message !== lastError) note(`the scheduled backup of ${this.#owner.id} failed: ${message}`)
+    if (!failing || message !== lastError) serverNote(`the scheduled backup of ${this.#owner.id} failed: ${message}`)
     const failure = { failing: true, failures: failures + 1, lastFailureAtMs: Date.now(), lastError: message }
     this.status = { ...this.status, ...failure }
   }

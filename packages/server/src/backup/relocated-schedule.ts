@@ -2,7 +2,7 @@
 // original's files, and a restore could choose its data. Only the location tells a clone from a cluster that has moved:
 // an original keeps writing there.
 import { ExitError, EXIT } from '../base/exit.js'
-import { note } from '../base/note.js'
+import { serverNote } from '../base/server-note.js'
 import type { Placement } from '../start/placement.js'
 import type { ScheduledFile } from './catalog.js'
 
@@ -32,7 +32,7 @@ export function holdAfterRelocation(
     if (watched?.dir !== dir || watched.sinceMs > now) {
       watched = { dir, sequence: last.sequence, sinceMs: now }
       placement.update({ watched })
-      note(
+      serverNote(
         `all config servers have moved, so backups pause for ${Math.round(waitMs / 1_000)} s to see whether another copy of the cluster writes to ${dir}`,
       )
     }

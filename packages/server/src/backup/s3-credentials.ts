@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type * as Providers from '@aws-sdk/credential-providers'
 import { monotonicMs } from '@coppice/runtime'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
-import { note } from '../base/note.js'
+import { serverNote } from '../base/server-note.js'
 import type { AwsSettings } from './aws-settings.js'
 import { agentFor, variable } from './http-request.js'
 
@@ -73,7 +73,7 @@ export class CredentialSource {
     if (current === undefined) return result
     const renewed = await Promise.race([result, overdue]).catch((error: unknown) => {
       if (leftMs() <= 0) throw error
-      note(`${messageOf(error)}; the previous ones are valid for ${Math.floor(leftMs() / 1_000)} more seconds`)
+      serverNote(`${messageOf(error)}; the previous ones are valid for ${Math.floor(leftMs() / 1_000)} more seconds`)
     })
     return renewed ?? (leftMs() > 0 ? current : result)
   }

@@ -3,7 +3,7 @@
 import type { AdminClient } from '@coppice/clerk'
 import { secureDial, type Credentials } from '@coppice/runtime'
 import { hasStore } from '@coppice/runtime/server'
-import { note } from '../base/note.js'
+import { serverNote } from '../base/server-note.js'
 
 /** The address of a config server, with its id if that is known. */
 export interface ConfigServerAddress {
@@ -65,7 +65,7 @@ export async function findConfigServers(
       if (performance.now() > reportAt) {
         reportAt = Infinity
         const silent = addresses.filter((_, i) => answers[i]!.status === 'rejected')
-        note(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
+        serverNote(`no config server answers at ${silent.join(', ')}; waiting for up to ${FIND_TIMEOUT_MS / 1_000} s`)
       }
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }

@@ -7,7 +7,7 @@ import { bodyOf, isRelocation } from '@coppice/protocol'
 import { replaceSecret, StartupError } from '@coppice/runtime/server'
 import * as z from 'zod'
 import { messageOf } from '../base/exit.js'
-import { note } from '../base/note.js'
+import { serverNote } from '../base/server-note.js'
 import type { ConfigServerAddress, NamedServer } from './find-config-servers.js'
 
 const schema = z.object({
@@ -62,7 +62,7 @@ export class Placement {
     try {
       replaceSecret(this.path, `${JSON.stringify(this.state)}\n`)
     } catch (error) {
-      note(`cannot store ${this.path}: ${messageOf(error)}`)
+      serverNote(`cannot store ${this.path}: ${messageOf(error)}`)
     }
   }
 }
