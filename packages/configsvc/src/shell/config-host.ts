@@ -86,6 +86,7 @@ class ConfigHost implements LivingServer {
   #check: ClusterCheck | undefined
   /** The newest value of group `main` that is on the disk. */
   #durableMain: ConfigState | undefined
+  #compared: Readonly<Record<'durable' | 'chosen', ConfigState | undefined>> | undefined
   /** Inputs about clients that connected before the core was created. The core needs them to identify its callers. */
   readonly #early: ConfigInput[] = []
 
@@ -244,8 +245,12 @@ class ConfigHost implements LivingServer {
     return this.#main && usable(this.#main, this.#given, this.#main)
   }
 
+  /** Called after every message, so it does nothing unless a value has changed. */
   #confirmList(): void {
-    this.#wire.guard?.confirm(...listsToConfirm(this.#durableMain, this.#core?.view.chosen(DEFAULT_GROUP), this.#given))
+    const [durable, chosen] = [this.#durableMain, this.#core?.view.chosen(DEFAULT_GROUP)]
+    if (this.#compared !== undefined && this.#compared.durable === durable && this.#compared.chosen === chosen) return
+    this.#compared = { durable, chosen }
+    this.#wire.guard?.confirm(...listsToConfirm(durable, chosen, this.#given))
   }
 
   get #given(): Given {
