@@ -201,6 +201,17 @@ test('a slow command and a burst of short ones run once each, with replies on th
   await group.equalStates()
 })
 
+test('a server tells the config servers for how long short commands hold up its core', async () => {
+  const printWaits = `const { stringify } = JSON
+    JSON.stringify = (it, ...rest) => (it?.kind === 'machineWaits' && console.error('held', it.ms), stringify(it, ...rest))`
+  const group = await newGroup(1)
+  const [, replica] = await group.start('--import', `data:text/javascript,${encodeURIComponent(printWaits)}`, COMMAND)
+  const { calls } = await group.callsOf()
+  const reported = () => [...replica!.stderr.matchAll(/held (\d+)/g)].map(([, ms]) => Number(ms))
+  // A duration from 350 ms on could come from the core's silence instead of from a measurement.
+  await until('a measured duration', async () => (await calls.short(), reported().some((ms) => ms >= 5 && ms < 350)))
+})
+
 test('a rolling upgrade keeps the old behavior and equal states until all members are upgraded', async () => {
   const group = await newGroup(2, module)
   await group.start(RELEASED)
