@@ -385,6 +385,14 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     "change.cause === 'restore' &&",
   ),
   mutant(
+    'a failover waits for the backoff of a planned change',
+    '2',
+    'member-dies-while-a-spare-keeps-failing',
+    `${CORE}/group/controller.js`,
+    'this.#wasPlanned = plan.planned',
+    '',
+  ),
+  mutant(
     'probation needs no proof',
     'S5',
     'backup-stalls',

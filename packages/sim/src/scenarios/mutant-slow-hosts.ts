@@ -181,6 +181,27 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     },
     { idles: true, endsHeard: true, snapshotEveryBytes: 8_000, minLogBytesKept: 8_000 },
   ),
+  // The attempts to add a spare back off. A failover must not wait for that.
+  untilDone(
+    'member-dies-while-a-spare-keeps-failing',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 50)
+      const failed = new Set<string>()
+      const mend = s.onMessage((_from, _to, m) => {
+        if (m.kind === 'learnReply') failed.add(Object.assign(m, { state: 'failed' }).attempt)
+      })
+      s.members[4]!.crash()
+      await s.until(() => failed.size === 5)
+      await s.sleep(20)
+      const from = s.c.kernel.now
+      s.members[3]!.crash()
+      await s.sleep(1_000)
+      writer.checkLongest(from, 100)
+      mend()
+    },
+    { wanted: 5, spares: 1, idles: true, endsHeard: true },
+  ),
   // One fault must not slow down the detection of the next.
   untilDone(
     'members-freeze-one-after-another',

@@ -52,7 +52,7 @@ import { register, registrationOf, refuseOtherHistory } from './registration.js'
 import { withRestoredStart } from '../register/restored-start.js'
 import { interruptionOf } from './interruption.js'
 import { figuresOf, livenessOf } from './overview.js'
-import { cannotDoWithout, leavers } from './triggers.js'
+import { cannotDoWithout, failoverTrigger, leavers } from './triggers.js'
 
 export interface ControllerHost extends Judge {
   readonly id: NodeId
@@ -107,6 +107,8 @@ export class GroupController {
    */
   #greetAt: Millis
   #failures = 0
+  /** Whether the last attempt was a planned change, and has failed. */
+  #wasPlanned = false
   #tooFewSince: Millis | undefined
   #enoughSince: Millis | undefined
   #planAgainAt: Millis = Infinity
@@ -420,7 +422,10 @@ export class GroupController {
   /** Begins an attempt if one is needed and possible. */
   #maybeBegin(): void {
     const { now, chosen } = this.#host
-    if (this.#running !== undefined || now < this.#retryAt) return
+    if (this.#running !== undefined) return
+    // The backoff of a planned change protects a running group. It must not keep a stopped one waiting.
+    if (this.#wasPlanned && failoverTrigger(chosen, this.detector, now) !== undefined) this.#endBackoff()
+    if (now < this.#retryAt) return
     this.#planAgainAt = Infinity
     const planned = nextPlan(this.#situation())
     this.note = planned.note
@@ -493,8 +498,7 @@ export class GroupController {
     if (result.kind === 'activated') {
       const { group, epoch, members, start } = result.state
       this.#affinity.activated(now, result.state)
-      this.#failures = 0
-      this.#retryAt = 0
+      this.#endBackoff()
       this.#leftOut.clear()
       this.#tooFewSince = undefined
       this.#enoughSince = undefined
@@ -522,9 +526,16 @@ export class GroupController {
     if (plan.adminId !== undefined) this.#operatorFailed(plan.adminId, result)
     // The first failure is retried at once. Repeated failures back off exponentially.
     this.#failures++
+    this.#wasPlanned = plan.planned
     const again = backoffMs(this.#failures, RETRY_MIN_MS, RETRY_MAX_MS)
     this.#retryAt = now + (this.#failures === 1 || result.overtaken ? 0 : again)
     this.#maybeBegin()
+  }
+
+  #endBackoff(): void {
+    this.#failures = 0
+    this.#retryAt = 0
+    this.#wasPlanned = false
   }
 
   #operatorFailed(adminId: string, result: AttemptResult & { kind: 'abandoned' }): void {
