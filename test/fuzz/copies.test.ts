@@ -19,3 +19,7 @@ test('copies of stores that are then wiped, retired or replaced break no invaria
 test('a group whose spares are too old for its state machine survives the rollback of a member', async () => {
   await runCleanSeed(1499, { copies: true })
 })
+
+test('a member that was rolled back under an old config leader is rebuilt after the upgrade', async () => {
+  await runCleanSeed(2243, { copies: true })
+})

@@ -81,6 +81,23 @@ export class Copies {
           kernel.at(random.between(kernel.now, plan.healMs - CALM_MS), () => this.#start(copy, hosts[index]!, nemesis))
         })
     }
+    kernel.at(plan.healMs + 2 * CALM_MS, () => this.#upgradeIfStopped())
+  }
+
+  /**
+   * M8 needs a leader of this release. The oldest wire version does not tell a leader that a rolled-back member could run
+   * the group's state machine. If that member is still missing, an operator therefore upgrades the config servers.
+   */
+  #upgradeIfStopped(): void {
+    const { configs, replicas, oracle, leader } = this.#cluster
+    const { epoch = 0, members = [] } = oracle.registers.newest ?? {}
+    const isRolledBack = ({ id, view }: ReplicaHost): boolean => members.includes(id) && (view?.meta.epoch ?? 0) < epoch
+    if (leader === undefined || leader.speaks === NEWEST_PROTOCOL || !replicas.some(isRolledBack)) return
+    for (const host of configs.filter(({ alive, speaks }) => alive && speaks !== NEWEST_PROTOCOL)) {
+      host.crash('upgrade')
+      host.speaks = NEWEST_PROTOCOL
+      host.start()
+    }
   }
 
   #start(copy: Server, original: Server, nemesis: Nemesis): void {
