@@ -17,7 +17,7 @@ import { buildAdapters } from '../../scripts/pack-adapters.mjs'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { runSuites } from './suites.mjs'
 import { TestReport } from './report.mjs'
-import { ON_NODE_24, SAMPLE_ADAPTERS, scheduleOf, testFiles } from './tiers.mjs'
+import { deferredFiles, ON_NODE_24, SAMPLE_ADAPTERS, scheduleOf, testFiles } from './tiers.mjs'
 
 const PROJECTS = ['unit', 'fuzz', 'process', 'suites']
 const args = process.argv.slice(2)
@@ -52,6 +52,9 @@ const PLANS = {
   full: { checks: [], projects: PROJECTS, tiers: ['full'], adapters: otherAdapters },
 }
 const plan = named.length > 0 ? { checks: [], projects: named, tiers: ['check', 'test', 'full'] } : PLANS[mode]
+
+const deferred = plan === PLANS.full ? deferredFiles() : []
+if (deferred.length > 0) process.stdout.write(`left to other commits: ${deferred.join(', ')}\n`)
 
 const report = new TestReport({ skipsFail: process.env.CI === 'true' })
 
@@ -102,7 +105,9 @@ async function check(what, command) {
 
 async function runFiles(project, schedule) {
   if (!plan.projects.includes(project)) return
-  const files = testFiles(project, plan.tiers).filter((file) => scheduleOf(file) === schedule)
+  const files = testFiles(project, plan.tiers).filter(
+    (file) => scheduleOf(file) === schedule && !deferred.includes(file),
+  )
   if (files.length === 0) return
   await runVitest(schedule === 'paired' ? project : `${project} (${schedule})`, project, schedule, files)
 }

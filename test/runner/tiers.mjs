@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../scripts/setup.mjs'
+import { rotated } from '../kit/seeds.mjs'
 
 /** The directories of each vitest project. */
 export const PROJECT_DIRS = { unit: ['unit', 'conformance'], fuzz: ['fuzz', 'scenario'], process: ['process'] }
@@ -46,6 +47,34 @@ const SAMPLE = [
   'process/security/closed-cluster.',
   'process/releases/released-data.',
 ]
+
+/**
+ * Long process tests, of which `npm run test:full` runs the third that the commit hash selects. With all of them, a slow host
+ * comes close to the time limit of CI. They are in order of duration, so that the thirds take equally long.
+ */
+const LONG = [
+  'packaging/installs',
+  'command/help-examples',
+  'machines/machine-limits',
+  'backups/cluster-backup',
+  'replication/config-servers',
+  'mergeable/shopping-list',
+  'packaging/packages',
+  'hosts/host-loss',
+  'hosts/helm',
+  'backups/mistaken-recovery',
+  'backups/disaster-recovery',
+  'command/lock-command',
+  'network/proxies',
+  'store/aborts',
+  'store/journal',
+].map((name) => `test/process/${name}.test.ts`)
+
+/** The files that `npm run test:full` leaves to other commits. */
+export function deferredFiles() {
+  const selected = rotated(LONG)
+  return LONG.filter((file) => !selected.includes(file))
+}
 
 /** The process tests that `npm run test:full` repeats on Node 24. */
 export const ON_NODE_24 = ['packaging/demos', 'security/closed-cluster', 'etcd/etcd-tls', 'machines/own-machine'].map(
