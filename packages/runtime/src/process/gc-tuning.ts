@@ -12,7 +12,7 @@ const GROWING_PERCENT = 300
  * @internal
  */
 export function tuneCollector(): void {
-  setFlagsFromString(`--heap-growing-percent=${GROWING_PERCENT}`)
+  setUntilExit('--heap-growing-percent', GROWING_PERCENT, 0)
 }
 
 /**
@@ -21,5 +21,11 @@ export function tuneCollector(): void {
  * @internal
  */
 export function keepYoungGenerationSmall(): void {
-  setFlagsFromString('--semi-space-growth-factor=1')
+  setUntilExit('--semi-space-growth-factor', 1, 2)
+}
+
+/** The command saves its code cache at exit, and V8 rejects a cache that was saved under other flags than a start has. */
+function setUntilExit(flag: string, value: number, defaultValue: number): void {
+  setFlagsFromString(`${flag}=${value}`)
+  process.prependOnceListener('exit', () => setFlagsFromString(`${flag}=${defaultValue}`))
 }
