@@ -26,7 +26,14 @@ export async function startFleet(atEnd, access, clients) {
   }
 }
 
+/** The last command of each process. A reply does not name its command, so a process gets one at a time. */
+const lastOf = new WeakMap()
+
 function ask(child, ...command) {
-  child.send(command)
-  return nextMessage(child)
+  const reply = Promise.resolve(lastOf.get(child)).then(() => {
+    child.send(command)
+    return nextMessage(child)
+  })
+  lastOf.set(child, reply)
+  return reply
 }
