@@ -1,6 +1,6 @@
 // A server's connections under bursts: input takes turns, large messages share a budget, and TLS handshakes are few.
 import { encodeMessage, Fragmenter, MAX_OPERATION_BYTES, Writer, type Message } from '@coppice/protocol'
-import { nodeText, secureDial, wsDialer, type Dial } from '@coppice/runtime'
+import { nodeText, Routes, secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { afterEach, expect, test } from 'vitest'
@@ -12,8 +12,8 @@ afterEach(stopAllWires)
 
 const status = (requestId: number): Message => ({ kind: 'status', requestId })
 
-async function linkTo(address: string, dial?: Dial) {
-  const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '', dial }).dial(address)
+async function linkTo(address: string, dial?: Dial, routes?: Routes) {
+  const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '', dial, routes }).dial(address)
   await new Promise<void>((resolve, reject) => {
     link.onOpen = resolve
     link.onClose = (reason) => reject(new Error(reason))
@@ -121,14 +121,14 @@ test('a large message of a client without a token waits for memory, but those of
   for (const link of [verified, waiting, stalled!]) link.close()
 })
 
-/** A proxy that counts the bytes that the server sends on each connection. */
-async function countingProxy(target: string): Promise<{ address: string; sent: number[]; close(): void }> {
+/** A proxy that counts the bytes that the server sends on each connection, and begins to forward after `delayMs`. */
+async function countingProxy(target: string, delayMs = 0): Promise<{ address: string; sent: number[]; close(): void }> {
   const [host, port] = target.split(':')
   const sent: number[] = []
   const proxy = createServer((client: Socket) => {
     const at = sent.push(0) - 1
     const server = connect(Number(port), host!).on('data', (bytes) => (sent[at]! += bytes.length))
-    client.pipe(server).pipe(client)
+    setTimeout(() => client.pipe(server).pipe(client), delayMs)
     for (const socket of [client, server]) socket.on('error', () => socket.destroy())
   })
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
@@ -167,4 +167,38 @@ test('a process makes few handshakes with one server at a time, and none for lin
   for (const socket of sockets) socket.destroy()
   await new Promise((resolve) => silent.close(resolve))
   expect(sockets.length).toBe(9)
+})
+
+test('links that wait behind the handshakes of their process neither time out nor try other routes', async () => {
+  const { server, ca } = await secureServer()
+  // With eight handshakes at a time, the last link waits for longer than the timeout of a handshake.
+  const [slow, other] = [await countingProxy(server.address, 250), await countingProxy(server.address)]
+  const dial = secureDial({ ca: ca.pem })
+  const first = Array.from({ length: 16 }, () => linkTo(slow.address, dial))
+  await Promise.race(first)
+  const later = Array.from({ length: 112 }, () => linkTo(slow.address, dial, new Routes({ entries: [other.address] })))
+  for (const link of await Promise.all([...first, ...later])) link.close()
+  expect([slow.sent.length, other.sent.length]).toEqual([128, 0])
+  for (const proxy of [slow, other]) proxy.close()
+})
+
+test('links that wait behind the handshakes with a silent address fail together', async () => {
+  const sockets: Socket[] = []
+  const silent = createServer((socket) => sockets.push(socket.on('error', () => undefined)))
+  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve))
+  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`
+  const dial = secureDial({ ca: (await TestCa.create()).pem })
+  await Promise.all(Array.from({ length: 80 }, () => expect(linkTo(address, dial)).rejects.toThrow('within 3 s')))
+  expect(sockets.length).toBeLessThan(40)
+  for (const socket of sockets) socket.destroy()
+  silent.close()
+})
+
+test('a client whose last connection was slow waits longer before it tries another route', async () => {
+  const server = await startReplicaWire('a')
+  const [first, second] = [await countingProxy(server.address, 1_000), await countingProxy(server.address, 500)]
+  const routes = new Routes({ entries: [first.address] })
+  const links = [await linkTo(first.address, undefined, routes), await linkTo(second.address, undefined, routes)]
+  expect([first.sent.length, second.sent.length]).toEqual([1, 1])
+  for (const each of [...links, first, second]) each.close()
 })

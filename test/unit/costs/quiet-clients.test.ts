@@ -112,3 +112,11 @@ test('a client neither polls nor dials again while its own process has not begun
   await time.run(6_000)
   expect([network.dials, cluster.received]).toEqual([[], []])
 })
+
+test('a new client dials no second config server while its own process has not begun to connect to the first', async () => {
+  const cluster = new FakeCluster()
+  vi.spyOn(cluster.network.queued, 'has').mockReturnValue(true)
+  cluster.newClerk()
+  await cluster.time.run(5_000)
+  expect(cluster.network.dials).toHaveLength(1)
+})

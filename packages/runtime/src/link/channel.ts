@@ -21,6 +21,8 @@ export interface Channel {
   readonly peer?: CertificateName | undefined
   /** On a dialed channel: the fingerprints of the CAs that this end trusts, if they are fixed. */
   readonly trusts?: readonly string[] | undefined
+  /** On a dialed channel: its place in the queue of this process's TLS handshakes. */
+  readonly slot?: { readonly isAdvancing: boolean }
   /** Bytes sent and not yet taken by the kernel. */
   readonly bufferedBytes: number
   /** The bytes that the socket has received, including those that TLS cannot decrypt yet. */

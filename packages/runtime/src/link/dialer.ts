@@ -154,7 +154,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   }
 
   get isQueued(): boolean {
-    return this.#link === undefined && this.#race.isQueued
+    return this.#link === undefined && (this.#held !== undefined || this.#race.isQueued)
   }
 
   get version(): number {

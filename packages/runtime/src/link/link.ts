@@ -179,6 +179,11 @@ export class Link {
     return this.#state === 'open'
   }
 
+  /** K2: whether the link waits to open in a queue that advances. No timeout counts that time. */
+  get isQueued(): boolean {
+    return this.#state === 'hello' && this.#channel.slot?.isAdvancing === true
+  }
+
   /** Whether the link is encrypted. */
   get secure(): boolean {
     return this.#channel.secure === true
@@ -282,7 +287,7 @@ export class Link {
   onBeat(elapsedMs: number): void {
     this.#uploads?.check(monotonicMs())
     const keepAlive = this.#keepAlive
-    if (this.#channel.isBehind === true) keepAlive.onReceived(false)
+    if (this.#channel.isBehind === true || this.isQueued) keepAlive.onReceived(false)
     // A handshake gets no more time by trickling in.
     keepAlive.onBeat(elapsedMs, this.#arrivals.onBeat(this.#channel.socketBytes) && this.#state !== 'hello')
     if (keepAlive.isDead) {

@@ -1,14 +1,12 @@
 // Opens a link over the first route that reaches the target. The next route is tried when the earlier ones have failed,
 // and also when they are slow, because a firewall that drops packets causes no error.
-import { clearTimeout, setImmediate, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setImmediate, setTimeout, type Timer } from '../time/timers.js'
 import { RELAY_PROTOCOL } from '../http/relay-path.js'
 import type { Dial } from './channel.js'
 import { queueDial } from './dial-queue.js'
 import type { Hello, Refusal } from './hello.js'
 import { Link, type LinkOwner } from './link.js'
 import { keyOfRoute, type Route, type Routes, type Target } from './routes.js'
-
-const STAGGER_MS = 300
 
 interface Failure {
   readonly route: Route
@@ -45,9 +43,9 @@ export class RouteRace {
     this.#leaveQueue = queueDial(this.#advance)
   }
 
-  /** Whether the first route still waits for its turn. */
+  /** Whether a route waits behind other connections of this process. */
   get isQueued(): boolean {
-    return !this.#isOver && this.#tried.size === 0
+    return !this.#isOver && (this.#tried.size === 0 || [...this.#running].some((link) => link.isQueued))
   }
 
   /** Closes all connection attempts that are still in progress. A link that has already opened is not affected. */
@@ -65,16 +63,22 @@ export class RouteRace {
     const batch = only === undefined ? routes.next(target, this.#tried) : this.#tried.size === 0 ? [only] : []
     const isFirst = this.#tried.size === 0
     for (const route of batch) this.#try(route)
-    if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#advance, STAGGER_MS) : undefined
+    if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#onSlow, routes.staggerMs) : undefined
     // Continue asynchronously, because the owner sets its callbacks only after the constructor has returned.
     else if (batch.length > 0) setImmediate(this.#advance)
     else if (isFirst) setImmediate(() => this.#fail())
     else this.#fail()
   }
 
+  readonly #onSlow = (): void => {
+    if (this.isQueued) this.#timer = setTimeout(this.#onSlow, this.#options.routes.staggerMs)
+    else this.#advance()
+  }
+
   #try(route: Route): void {
     const { target, routes, dial, owner } = this.#options
     this.#tried.add(keyOfRoute(route))
+    const beganAt = monotonicMs()
     let hasWon = false
     const attempt: LinkOwner = {
       ...owner,
@@ -84,7 +88,7 @@ export class RouteRace {
         hasWon = true
         this.#running.delete(link)
         this.cancel()
-        routes.onOpen(target, route)
+        routes.onOpen(target, route, monotonicMs() - beganAt)
         owner.onOpen(link, route)
       },
       onClose: (link, reason, refusal) => {

@@ -10,7 +10,7 @@ import type { Credentials } from '../tls/credentials.js'
 import { MAX_TRUSTED_CAS } from '../link/hello.js'
 import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
-import { withHandshakeSlot } from '../tls/handshakes.js'
+import { HandshakeSlot } from '../tls/handshakes.js'
 import { inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
 import { rememberSession, sessionFor } from '../tls/resumption.js'
 import { lookup } from '../dns/lookup.js'
@@ -60,12 +60,16 @@ export function secureDial(trust: Trust): Dial {
 function clientDial(ca: string | readonly string[]): Dial {
   const belief = beliefIn({ ca })
   const trusts = fingerprintsOf(ca)
-  const connect = (address: string, isWanted: () => boolean): Promise<Socket> =>
-    withHandshakeSlot(address, async () => {
-      if (!isWanted()) throw new Error('the connection was given up before its TLS handshake')
-      return secureSocket(address, belief, true)
-    })
-  return (address, path) => Object.assign(dialWs(address, path, connect), { trusts })
+  return (address, path) => {
+    const slot = new HandshakeSlot()
+    const channel = dialWs(address, path, (_, isWanted) =>
+      slot.run(address, async () => {
+        if (!isWanted()) throw new Error('the connection was given up before its TLS handshake')
+        return secureSocket(address, belief, true)
+      }),
+    )
+    return Object.assign(channel, { trusts, slot })
+  }
 }
 
 /** Returns the fingerprints of the trusted CAs, or undefined if there are too many to fit into the handshake. */

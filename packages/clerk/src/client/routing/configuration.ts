@@ -157,9 +157,16 @@ export class ConfigurationFinder {
       server.askedAt = now
       link.send({ kind: 'getConfig', requestId: ++this.#requestId, group: this.#ports.group })
     }
-    this.#cancel = this.#ports.clock.after(ANSWER_WAIT_MS + this.#ports.pace.pollMs, () =>
-      this.#fruitlessAnswer(server, ''),
-    )
+    this.#awaitAnswer(server)
+  }
+
+  /** K2: a server gets its whole time to answer after the link has left the queues of this process. */
+  #awaitAnswer(server: Server, wasQueued = false): void {
+    this.#cancel = this.#ports.clock.after(ANSWER_WAIT_MS + this.#ports.pace.pollMs, () => {
+      const isQueued = server.link?.isQueued === true
+      if (isQueued || wasQueued) this.#awaitAnswer(server, isQueued)
+      else this.#fruitlessAnswer(server, '')
+    })
   }
 
   #dial(server: Server): ClientLink<ClientToConfig, ConfigToClient> {
