@@ -71,8 +71,10 @@ export const noToken = (): EtcdError => invalidArgument(NO_USER, NO_TOKEN)
 export const loginFailed = (details?: string): EtcdError => invalidArgument(LOGIN_FAILED, details)
 export const noLeader = (): EtcdError =>
   new EtcdError(Code.UNAVAILABLE, 'etcdserver: no leader', 'this replica cannot reach a working group')
-export const serverStopped = (): EtcdError => new EtcdError(Code.UNAVAILABLE, 'etcdserver: server stopped')
-export const canceled = (): EtcdError => new EtcdError(Code.CANCELED, 'context canceled')
+
+// These two end thousands of streams at once, and the stack trace of a new error costs more than the rest of that.
+export const SERVER_STOPPED = new EtcdError(Code.UNAVAILABLE, 'etcdserver: server stopped')
+export const CANCELED = new EtcdError(Code.CANCELED, 'context canceled')
 
 export function hasCode(error: unknown, code: number): error is EtcdError {
   return error instanceof EtcdError && error.code === code

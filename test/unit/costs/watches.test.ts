@@ -35,6 +35,15 @@ test('a change is read once and sent once to 1,000 watchers that began at differ
   expect([...new Set(readers.map(({ batches }) => batches.at(-1)))]).toMatchObject([{ entries: [{ revision }] }])
 })
 
+test('watchers that resume together share a feed for each revision, in whatever order they arrive', async () => {
+  const { m, hub } = started()
+  times(20, () => m.txn(put('config/a')))
+  const readers = times(300, (i) => new EventReader(hub, filterOf(below('config')), 19 + (i % 3)))
+  await m.settle()
+  expect(readers.map(({ parts }) => parts.length)).toEqual(times(300, (i) => 3 - (i % 3)))
+  expect(m.counts.changes).toBe(3 + 2 + 1)
+})
+
 test.each(['grpc', 'json'] as const)('streams over %s share one encoded response', (protocol) => {
   const entries = [{ index: 5, revision: 5, bytes: 4, parts: [Uint8Array.of(90, 2, 8, 1)] }]
   const batch = { entries, isLarge: false, hasMore: false, next: 6 }

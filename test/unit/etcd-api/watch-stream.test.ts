@@ -67,3 +67,9 @@ test('a watch from a future revision waits in a feed that the replica serves, an
   const events = results.filter((each) => shown(each) === '0')
   expect(events.map(({ header }) => header.revision)).toEqual(['5', '6'])
 })
+
+test('watches that resume the same range share the reads of their start', async () => {
+  const { m, results } = await served(Array.from({ length: 200 }, () => create({ start_revision: 1 })))
+  expect(results.map(shown)).toEqual(Array.from({ length: 200 }, (_, i) => `${i} created`))
+  expect(m.counts.queries).toBeLessThan(10)
+})

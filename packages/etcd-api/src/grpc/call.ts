@@ -3,7 +3,7 @@ import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
 import { mayWrite, type TxnRequest } from '@coppice/vkv/etcd'
 import { type ServerConnection, ErrorCode, headerOf, type RequestHead } from '@coppice/runtime/server'
 import { tokenOfHeader } from '../credentials.js'
-import { canceled, Code, EtcdError, serverStopped, toEtcdError } from '../errors.js'
+import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
 import { admit, auditRefusal, maxRequestBytes, whileLeaderExists } from '../services/admission.js'
 import { startDeadline } from '../services/deadline.js'
@@ -100,7 +100,7 @@ export class GrpcCall implements Call {
     if (this.#abortController === undefined) {
       this.#abortController = new AbortController()
       if (this.#abortReason !== undefined) this.#abortController.abort(this.#abortReason)
-      else if (this.#owner.isDraining) this.#abort(serverStopped())
+      else if (this.#owner.isDraining) this.#abort(SERVER_STOPPED)
     }
     return this.#abortController.signal
   }
@@ -153,12 +153,12 @@ export class GrpcCall implements Call {
   onClosed(): void {
     this.#isClosed = true
     if (this.#phase === 'over') this.#releaseSlot()
-    else this.#abort(canceled())
+    else this.#abort(CANCELED)
   }
 
   /** A method that has asked for `signal` may wait indefinitely, so a server that stops does not wait for it. */
   onDraining(): void {
-    if (this.#abortController !== undefined) this.#abort(serverStopped())
+    if (this.#abortController !== undefined) this.#abort(SERVER_STOPPED)
   }
 
   #onAdmitted(): void {
@@ -357,7 +357,7 @@ export class GrpcCall implements Call {
     if (lastBlock === OK_TRAILERS) this.#write(undefined)
     this.#phase = 'over'
     // Whatever the method has left running, such as the reader of a stream's requests, must end too.
-    if (this.#abortController !== undefined) this.#abort(canceled())
+    if (this.#abortController !== undefined) this.#abort(CANCELED)
     if (this.#messageTimer !== undefined) clearTimeout(this.#messageTimer)
     if (this.#deadline !== undefined) clearTimeout(this.#deadline)
     if (this.#isClosed) this.#releaseSlot()

@@ -1,7 +1,7 @@
 // Reads the body of a JSON request: one object, or several in a row for a streaming method.
 import { MAX_ETCD_TXN_DEPTH } from '@coppice/protocol'
 import { jsonShapeProblem } from '@coppice/runtime/server'
-import { canceled, invalidArgument, requestTooLarge } from '../errors.js'
+import { CANCELED, invalidArgument, requestTooLarge } from '../errors.js'
 import type { IncomingMessage } from '../node-types.js'
 import { RequestBuffer } from '../request-budget.js'
 
@@ -16,7 +16,7 @@ const LONG_INTEGER = /^-?\d{16,}$/
 export function readBody(request: IncomingMessage, maxRequestBytes: number): Promise<Buffer> {
   const maxBytes = Math.ceil((maxRequestBytes * 4) / 3)
   return new Promise((resolve, reject) => {
-    if (request.destroyed) throw canceled()
+    if (request.destroyed) throw CANCELED
     const body = new RequestBuffer()
     const fail = (error: unknown): void => {
       body.release()

@@ -4,7 +4,7 @@ import { STATUS_CODES } from 'node:http'
 import type { Call as HttpCall } from '@coppice/lookout'
 import { clearTimeout } from '@coppice/runtime'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'
-import { canceled, Code, EtcdError, serverStopped, toEtcdError } from '../errors.js'
+import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
 import { hasPagedList } from '../schema/message.js'
 import { PagedList } from '../schema/paged-list.js'
@@ -91,8 +91,8 @@ class JsonCall implements Call {
     if (this.#abortController === undefined) {
       this.#abortController = new AbortController()
       this.#http.request.socket.setKeepAlive(true, KEEP_ALIVE_MS)
-      this.#http.response.once('close', () => this.abort(canceled()))
-      if (this.isCanceled || this.#abortReason !== undefined) this.abort(canceled())
+      this.#http.response.once('close', () => this.abort(CANCELED))
+      if (this.isCanceled || this.#abortReason !== undefined) this.abort(CANCELED)
     }
     return this.#abortController.signal
   }
@@ -144,7 +144,7 @@ export class JsonServer {
     })
     try {
       call = new JsonCall(this.#gateway, http)
-      if (this.#isStopping) call.abort(serverStopped())
+      if (this.#isStopping) call.abort(SERVER_STOPPED)
       const running = run(call, method, http)
       this.#running.set(call, running)
       await running
@@ -162,7 +162,7 @@ export class JsonServer {
   /** Ends the calls that would wait indefinitely, and resolves when all calls have been answered. */
   async drain(): Promise<void> {
     this.#isStopping = true
-    for (const call of this.#running.keys()) call.abort(serverStopped())
+    for (const call of this.#running.keys()) call.abort(SERVER_STOPPED)
     await Promise.allSettled(this.#running.values())
   }
 }

@@ -1,6 +1,6 @@
 // Runs a unary JSON call within the memory slots that gRPC calls take too.
 import { connectionOf } from '@coppice/runtime/server'
-import { canceled } from '../errors.js'
+import { CANCELED } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
 import { hasPagedList } from '../schema/message.js'
 import type { Call, UnaryMethod } from '../services/method.js'
@@ -31,7 +31,7 @@ export async function runWithinSlots(
   const pool = method.transaction && poolFor(method.transaction.of(request))
   // A pipelined response has no socket yet. It must not hold a slot for which a response before it could wait.
   if (pool === undefined || response.socket === null) return run()
-  if (call.isCanceled) throw canceled()
+  if (call.isCanceled) throw CANCELED
   const slot = new ResponseSlot(call, response)
   if (!slot.take(pool)) await slot.untilGranted()
   if (pool !== GETS) return run()
@@ -71,7 +71,7 @@ class ResponseSlot {
   /** Rejects if the caller leaves first, or its deadline passes. */
   async untilGranted(): Promise<void> {
     await Promise.race([this.#granted, this.#closed])
-    if (this.#call.isCanceled) throw canceled()
+    if (this.#call.isCanceled) throw CANCELED
   }
 
   release(): void {

@@ -5,7 +5,7 @@ import { monotonicMs } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, plainRange } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, Revision } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
-import { canceled, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
+import { CANCELED, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
 import { readPages } from '../store/read-range.js'
 import { checked, pause, type Store } from '../store/store.js'
 import type { Call } from './method.js'
@@ -37,7 +37,7 @@ async function readLocally(call: Call, request: EtcdRequest, mayLag: boolean): P
   const caller = callerOf(gateway.access, token)
   const deadline = monotonicMs() + CATCH_UP_TIMEOUT_MS
   for (;;) {
-    if (call.isCanceled) throw canceled()
+    if (call.isCanceled) throw CANCELED
     const answer = await gateway.readLocal(caller, encodeEtcdRequest(request))
     if ('status' in answer)
       throw answer.status === 503 ? new EtcdError(Code.UNAVAILABLE, answer.words) : permissionDenied(answer.words)

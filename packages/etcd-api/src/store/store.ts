@@ -6,8 +6,9 @@ import { monotonicMs, setTimeout } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { EventHub, FeedMemory, QUERY_ETCD_EVENTS, readEventsPage, type KeyRange } from '@coppice/vkv/etcd'
 import { OP_ETCD_KEEP_ALIVE, readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
-import { canceled, Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, timedOut } from '../errors.js'
+import { CANCELED, Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, timedOut } from '../errors.js'
 import type { LocalReads } from './local-reads.js'
+import { SharedReads } from './shared-reads.js'
 
 /**
  * The first delay, in ms, before retrying a write that was blocked by the leases of client caches. The delay doubles
@@ -64,12 +65,14 @@ export class Store {
   isServed = false
   /** The running attempts to prepare, for reads (false) and for writes (true). */
   readonly #preparing = new Map<boolean, Promise<string | undefined>>()
+  readonly #resumes: SharedReads<WatchStart>
   #recent: { readonly at: number; readonly status: Promise<Status> } | undefined
 
   constructor(clerk: ClerkLike) {
     this.clerk = clerk
     this.direct = directOf(clerk)
     this.events = new EventHub(clerk, feedMemory)
+    this.#resumes = new SharedReads(clerk.clock)
   }
 
   /**
@@ -127,11 +130,20 @@ export class Store {
     return { revision, nextIndex, floor, offset }
   }
 
+  /**
+   * Like `watchStart`, for a watch with a start revision, which misses nothing by waiting for others of the same range.
+   * They then subscribe in one turn, and so share their feeds too.
+   */
+  watchResume(range: KeyRange): Promise<WatchStart> {
+    const key = `${range.key.length} ${Buffer.concat([range.key, range.rangeEnd]).toString('latin1')}`
+    return this.#resumes.read(key, () => this.watchStart(range))
+  }
+
   /** A linearizable query. Throws unless the status is OK or `tolerated`. */
   async read(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<QueryReply> {
     const query = encodeEtcdRequest(request)
     for (;;) {
-      if (caller?.isCanceled === true) throw canceled()
+      if (caller?.isCanceled === true) throw CANCELED
       const { bytes, minIndex } = await this.clerk.readAnswer(query)
       const { status, revision, body } = decodeEtcdReply(bytes)
       const reply = { status, revision, body, nextIndex: minIndex }
@@ -151,7 +163,7 @@ export class Store {
     const options = request.kind === OP_ETCD_KEEP_ALIVE ? RENEWAL : UNORDERED
     let deadline: number | undefined
     for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
-      if (caller?.isCanceled === true) throw canceled()
+      if (caller?.isCanceled === true) throw CANCELED
       const reply = decodeEtcdReply(await this.clerk.submit(operation, options))
       if (reply.status !== EtcdStatus.BLOCKED) return checked(reply, tolerated)
       deadline ??= monotonicMs() + this.clerk.timeoutMs

@@ -134,7 +134,7 @@ export class WatchStream {
     this.#pendingBytes = 0
     this.#onTaken?.()
     const starts = await Promise.allSettled(
-      requests.map(async ({ createRequest }) => createRequest && this.#store.watchStart(createRequest)),
+      requests.map(async ({ createRequest }) => createRequest && this.#startOf(createRequest)),
     )
     let read: Promise<Status> | undefined
     const status = (): Promise<Status> => (read ??= this.#store.status())
@@ -151,6 +151,10 @@ export class WatchStream {
     } finally {
       await this.#responses.flush()
     }
+  }
+
+  #startOf(request: CreateRequest): Promise<WatchStart> {
+    return request.startRevision > 0 ? this.#store.watchResume(request) : this.#store.watchStart(request)
   }
 
   /** Returns the reason if the request is rejected. */

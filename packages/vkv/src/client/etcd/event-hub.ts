@@ -13,6 +13,9 @@ import { EventSource, type EventClerk } from './event-source.js'
 import type { FeedMemory } from './feed-memory.js'
 import { Feed, joined, type EntryEvents, type EventBatch, type FeedOwner, type FeedReader } from './feed.js'
 
+/** A fleet resumes at a few revisions, whose watchers arrive in any order. */
+const NEWEST_FEEDS = 16
+
 export class EventHub {
   readonly #clerk: EventClerk
   readonly #memory: FeedMemory
@@ -55,8 +58,8 @@ class Feeds implements FeedOwner {
   subscriptions = 0
   /** The feed into which the others merge when they have caught up. */
   #main: Feed | undefined
-  /** Watchers that resume together find each other in the newest feed. */
-  #newest: Feed | undefined
+  /** Watchers that resume together find each other in the newest feeds. */
+  #newest: Feed[] = []
 
   constructor(clerk: EventClerk, filter: EventFilter, memory: FeedMemory) {
     this.clerk = clerk
@@ -65,8 +68,11 @@ class Feeds implements FeedOwner {
   }
 
   attach(reader: FeedReader): void {
-    let feed = [this.#main, this.#newest].find((each) => each?.suits(reader.next))
-    feed ??= this.#newest = new Feed(this, reader.next)
+    let feed = [this.#main, ...this.#newest].find((each) => each?.suits(reader.next))
+    if (feed === undefined) {
+      feed = new Feed(this, reader.next)
+      this.#newest = [feed, ...this.#newest].slice(0, NEWEST_FEEDS)
+    }
     feed.add(reader)
   }
 
@@ -85,7 +91,7 @@ class Feeds implements FeedOwner {
 
   onClosed(feed: Feed): void {
     if (this.#main === feed) this.#main = undefined
-    if (this.#newest === feed) this.#newest = undefined
+    this.#newest = this.#newest.filter((each) => each !== feed)
   }
 }
 
