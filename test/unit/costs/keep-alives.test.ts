@@ -1,7 +1,9 @@
-// The batches in which an etcd gateway submits keep-alives, with a clock that the test controls.
+// The batches in which an etcd gateway submits keep-alives and sends clients away, with a clock that the test controls.
+import { Socket } from 'node:net'
 import { Reader, Renewer, Writer } from '@coppice/protocol'
 import { EtcdStatus } from '@coppice/vkv/etcd'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -83,4 +85,22 @@ test('a caller that renews the leases of many streams in turn keeps a third of t
   }
   await Promise.all([renewInTurn(), vi.runAllTimersAsync()])
   expect(longestMs).toBeLessThan(6_700)
+})
+
+test.each([
+  [50, 1],
+  [120, 3],
+  [2_000, 20],
+])('a replica that stops sends %i clients away in %i steps, within two seconds', async (clients, steps) => {
+  const server = new GrpcServer({ access: { door: () => 'open' } } as never)
+  const began = Date.now()
+  const drainedAfterMs: number[] = []
+  for (let i = 0; i < clients; i++) {
+    const socket = new Socket()
+    const drain = () => (drainedAfterMs.push(Date.now() - began), socket.emit('close'))
+    server.accept({ socket, start: () => undefined, drain } as never)
+  }
+  await Promise.all([server.drain(), vi.runAllTimersAsync()])
+  expect([drainedAfterMs.length, new Set(drainedAfterMs).size]).toEqual([clients, steps])
+  expect([drainedAfterMs[0], drainedAfterMs.at(-1)]).toEqual([0, 100 * (steps - 1)])
 })

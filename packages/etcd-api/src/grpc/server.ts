@@ -1,7 +1,15 @@
 // Serves gRPC on the connections that the replica's listener has recognized as HTTP/2.
+import { monotonicMs } from '@coppice/runtime'
 import type { Http2Connection } from '@coppice/runtime/server'
 import type { Gateway } from '../services/method.js'
+import { pause } from '../store/store.js'
 import { GrpcConnection } from './connection.js'
+
+/**
+ * A replica that stops sends its clients away in steps, and serves the others meanwhile. If all reconnected at once, their
+ * keep-alives would wait for each other's new connections. The steps take two of the three seconds of a drain at most.
+ */
+const DRAIN_STEPS = { most: 20, everyMs: 100, leastConnections: 50 }
 
 export class GrpcServer {
   readonly #gateway: Gateway
@@ -23,7 +31,12 @@ export class GrpcServer {
   /** Sends GOAWAY on every connection. Resolves when the accepted calls are answered and all connections have closed. */
   async drain(): Promise<void> {
     this.#isStopping = true
-    for (const connection of this.#connections) connection.drain()
+    const left = [...this.#connections]
+    const perStep = Math.max(DRAIN_STEPS.leastConnections, Math.ceil(left.length / DRAIN_STEPS.most))
+    for (let dueAt = monotonicMs(); left.length > 0; dueAt += DRAIN_STEPS.everyMs) {
+      if (monotonicMs() < dueAt) await pause(dueAt - monotonicMs())
+      for (const connection of left.splice(0, perStep)) if (this.#connections.has(connection)) connection.drain()
+    }
     await Promise.all([...this.#connections].map(({ closed }) => closed))
   }
 }
