@@ -1,6 +1,13 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { queueDial } from '../../../packages/runtime/src/link/dial-queue.js'
+
+const clock = vi.hoisted(() => ({ ms: 0 }))
+vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
+  ...(await original<object>()),
+  monotonicMs: () => clock.ms,
+}))
+afterEach(() => nextTurn())
 
 test('a process begins eight connections in a turn, in order, and none that was cancelled', async () => {
   const begun: number[] = []
@@ -11,4 +18,16 @@ test('a process begins eight connections in a turn, in order, and none that was 
   expect(begun).toHaveLength(16)
   await nextTurn()
   expect(begun).toEqual([...cancels.keys()].filter((i) => i !== 9))
+})
+
+test.each([
+  [500, 100],
+  [60_000, 128],
+])('after a turn of %i ms, a process begins %i connections', async (turnMs, count) => {
+  let begun = 0
+  const cancels = Array.from({ length: 1_000 }, () => queueDial(() => begun++))
+  clock.ms += turnMs
+  await nextTurn()
+  for (const cancel of cancels) cancel()
+  expect(begun).toBe(8 + count)
 })

@@ -1,29 +1,39 @@
 // Limits the connections that the clients of one process begin in one event loop turn. A process with thousands of
 // clients would otherwise dial for seconds after a failure, miss its timeouts, and then dial again.
-import { setImmediate } from '../time/timers.js'
+import { monotonicMs, setImmediate } from '../time/timers.js'
 
-const DIALS_PER_TURN = 8
+/**
+ * A turn begins one connection for each `everyMs` of the previous turn, within these bounds. A failover makes the turns
+ * long, and with a fixed number, clients would wait for their new primary until their leases had expired.
+ */
+const DIALS_PER_TURN = { least: 8, most: 128, everyMs: 5 }
 
 const waiting = new Set<() => void>()
 let begun = 0
+let turnBeganAt = 0
 
 /** Calls `dial` now or in a later turn. Returns a function that cancels a call that is still waiting. */
 export function queueDial(dial: () => void): () => void {
-  if (begun < DIALS_PER_TURN) begin(dial)
+  if (begun < DIALS_PER_TURN.least) begin(dial)
   else waiting.add(dial)
   return () => void waiting.delete(dial)
 }
 
 function begin(dial: () => void): void {
-  if (begun++ === 0) setImmediate(onNextTurn)
+  if (begun++ === 0) {
+    turnBeganAt = monotonicMs()
+    setImmediate(onNextTurn)
+  }
   dial()
 }
 
 function onNextTurn(): void {
+  const { least, most, everyMs } = DIALS_PER_TURN
+  const limit = Math.min(Math.max((monotonicMs() - turnBeganAt) / everyMs, least), most)
   begun = 0
   for (const dial of waiting) {
     waiting.delete(dial)
     begin(dial)
-    if (begun === DIALS_PER_TURN) return
+    if (begun >= limit) return
   }
 }
