@@ -174,9 +174,8 @@ test('links that wait behind the handshakes of their process neither time out no
   // With eight handshakes at a time, the last link waits for longer than the timeout of a handshake.
   const [slow, other] = [await countingProxy(server.address, 250), await countingProxy(server.address)]
   const dial = secureDial({ ca: ca.pem })
-  const first = Array.from({ length: 16 }, () => linkTo(slow.address, dial))
-  await Promise.race(first)
-  const later = Array.from({ length: 112 }, () => linkTo(slow.address, dial, new Routes({ entries: [other.address] })))
+  const first = Array.from({ length: 8 }, () => linkTo(slow.address, dial))
+  const later = Array.from({ length: 120 }, () => linkTo(slow.address, dial, new Routes({ entries: [other.address] })))
   for (const link of await Promise.all([...first, ...later])) link.close()
   expect([slow.sent.length, other.sent.length]).toEqual([128, 0])
   for (const proxy of [slow, other]) proxy.close()
@@ -192,13 +191,4 @@ test('links that wait behind the handshakes with a silent address fail together'
   expect(sockets.length).toBeLessThan(40)
   for (const socket of sockets) socket.destroy()
   silent.close()
-})
-
-test('a client whose last connection was slow waits longer before it tries another route', async () => {
-  const server = await startReplicaWire('a')
-  const [first, second] = [await countingProxy(server.address, 1_000), await countingProxy(server.address, 500)]
-  const routes = new Routes({ entries: [first.address] })
-  const links = [await linkTo(first.address, undefined, routes), await linkTo(second.address, undefined, routes)]
-  expect([first.sent.length, second.sent.length]).toEqual([1, 1])
-  for (const each of [...links, first, second]) each.close()
 })

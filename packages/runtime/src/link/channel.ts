@@ -22,7 +22,7 @@ export interface Channel {
   /** On a dialed channel: the fingerprints of the CAs that this end trusts, if they are fixed. */
   readonly trusts?: readonly string[] | undefined
   /** On a dialed channel: its place in the queue of this process's TLS handshakes. */
-  readonly slot?: { readonly isAdvancing: boolean }
+  readonly slot?: { readonly progress: number | undefined }
   /** Bytes sent and not yet taken by the kernel. */
   readonly bufferedBytes: number
   /** The bytes that the socket has received, including those that TLS cannot decrypt yet. */

@@ -93,6 +93,11 @@ export class KeepAlive {
     return this.#silentMs >= this.timeoutMs
   }
 
+  /** Whether the other end has been silent for half of its timeout. */
+  get isOverdue(): boolean {
+    return this.#silentMs >= this.timeoutMs / 2
+  }
+
   get isPingDue(): boolean {
     if (this.end === 'server' && this.#isUrgent && this.watchPingMs > PING_MS) return true
     return this.#unusedMs >= this.#intervalOf(this.end) || (this.end === 'server' && this.#owedMs >= PING_MS)

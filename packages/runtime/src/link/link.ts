@@ -134,6 +134,8 @@ export class Link {
   readonly #keepAlive = new KeepAlive()
   /** Bytes of all frames received, fragments of an unfinished message included. */
   receivedBytes = 0
+  /** The progress of the channel's handshake slot at the last beat. */
+  #slotProgress = 0
   #failure = ''
   #isRefused = false
 
@@ -181,7 +183,7 @@ export class Link {
 
   /** K2: whether the link waits to open in a queue that advances. No timeout counts that time. */
   get isQueued(): boolean {
-    return this.#state === 'hello' && this.#channel.slot?.isAdvancing === true
+    return this.#state === 'hello' && this.#channel.slot?.progress !== undefined && !this.#keepAlive.isOverdue
   }
 
   /** Whether the link is encrypted. */
@@ -287,7 +289,9 @@ export class Link {
   onBeat(elapsedMs: number): void {
     this.#uploads?.check(monotonicMs())
     const keepAlive = this.#keepAlive
-    if (this.#channel.isBehind === true || this.isQueued) keepAlive.onReceived(false)
+    const slotProgress = this.#channel.slot?.progress ?? 0
+    if (this.#channel.isBehind === true || slotProgress > this.#slotProgress) keepAlive.onReceived(false)
+    this.#slotProgress = slotProgress
     // A handshake gets no more time by trickling in.
     keepAlive.onBeat(elapsedMs, this.#arrivals.onBeat(this.#channel.socketBytes) && this.#state !== 'hello')
     if (keepAlive.isDead) {

@@ -8,6 +8,13 @@ import type { Hello, Refusal } from './hello.js'
 import { Link, type LinkOwner } from './link.js'
 import { keyOfRoute, type Route, type Routes, type Target } from './routes.js'
 
+const STAGGER_MS = 300
+/**
+ * The first route gets twice as long as the client's last connection took, up to this many ms. Servers are slow whenever a
+ * whole fleet connects, and further attempts would make them slower.
+ */
+const MAX_FIRST_STAGGER_MS = 1_000
+
 interface Failure {
   readonly route: Route
   readonly reason: string
@@ -62,8 +69,9 @@ export class RouteRace {
     const { target, routes, only } = this.#options
     const batch = only === undefined ? routes.next(target, this.#tried) : this.#tried.size === 0 ? [only] : []
     const isFirst = this.#tried.size === 0
+    const staggerMs = Math.max(STAGGER_MS, isFirst ? Math.min(2 * routes.lastOpenMs, MAX_FIRST_STAGGER_MS) : 0)
     for (const route of batch) this.#try(route)
-    if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#onSlow, routes.staggerMs) : undefined
+    if (this.#running.size > 0) this.#timer = batch.length > 0 ? setTimeout(this.#onSlow, staggerMs) : undefined
     // Continue asynchronously, because the owner sets its callbacks only after the constructor has returned.
     else if (batch.length > 0) setImmediate(this.#advance)
     else if (isFirst) setImmediate(() => this.#fail())
@@ -71,7 +79,7 @@ export class RouteRace {
   }
 
   readonly #onSlow = (): void => {
-    if (this.isQueued) this.#timer = setTimeout(this.#onSlow, this.#options.routes.staggerMs)
+    if (this.isQueued) this.#timer = setTimeout(this.#onSlow, STAGGER_MS)
     else this.#advance()
   }
 
@@ -88,12 +96,14 @@ export class RouteRace {
         hasWon = true
         this.#running.delete(link)
         this.cancel()
-        routes.onOpen(target, route, monotonicMs() - beganAt)
+        routes.lastOpenMs = monotonicMs() - beganAt
+        routes.onOpen(target, route)
         owner.onOpen(link, route)
       },
       onClose: (link, reason, refusal) => {
         if (hasWon) return owner.onClose(link, reason, refusal)
         this.#running.delete(link)
+        routes.lastOpenMs = 0
         if (this.#isOver) return
         if (refusal === undefined) routes.onUnreachable(target, route)
         this.#failures.push({ route, reason, refusal })

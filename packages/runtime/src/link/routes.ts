@@ -15,8 +15,6 @@ import type { Hello } from './hello.js'
 const DIRECT_GRACE_MS = 3_000
 /** An address from the client's URL that could not be reached is not used for indirect routes for this many ms. */
 const ENTRY_BACKOFF_MS = 1_000
-/** The bounds of `staggerMs`. The longest leaves time for further routes before a clerk gives up its attempt. */
-const STAGGER_MS = { least: 300, most: 1_000 }
 
 /** The addresses that a client knows apart from those that servers advertise. */
 export interface RoutesOptions {
@@ -62,11 +60,8 @@ export const directRoute = (address: string): Route => ({ kind: 'direct', addres
  * @internal
  */
 export class Routes {
-  /**
-   * How long a route may take before the next one is tried too: twice as long as the last connection took. Servers are
-   * slow whenever a whole fleet connects, and further attempts would make them slower.
-   */
-  staggerMs = STAGGER_MS.least
+  /** How long the client's last attempt to connect took, or 0 if it did not succeed. */
+  lastOpenMs = 0
   readonly #addressMap: ReadonlyMap<string, string>
   readonly #entriesOnly: boolean
   readonly #entries = new Map<string, Entry>()
@@ -115,8 +110,7 @@ export class Routes {
     return isTarget
   }
 
-  onOpen({ address }: Target, route: Route, tookMs: number): void {
-    this.staggerMs = Math.min(Math.max(2 * tookMs, STAGGER_MS.least), STAGGER_MS.most)
+  onOpen({ address }: Target, route: Route): void {
     if (route.kind !== 'direct') return void this.#detours.set(address, route)
     this.#direct.set(address, undefined)
     this.#detours.delete(address)

@@ -1,17 +1,15 @@
 // Limits TLS handshakes, each of which takes milliseconds of processor time. Hundreds of concurrent handshakes would
 // all finish late, after their connections have been given up.
-import { monotonicMs, setImmediate } from '../time/timers.js'
+import { setImmediate } from '../time/timers.js'
 
 /** The handshakes that this process makes with one server at a time. */
 const MAX_DIALING = 8
 /** The handshakes that a server begins in one event loop turn. */
 const ACCEPTED_PER_TURN = 4
-/** The queue for an address has stalled if no handshake has succeeded for this many ms. */
-const STALLED_MS = 1_000
 
 interface Dialing {
   running: number
-  succeededAt: number
+  successes: number
   readonly waiting: (() => void)[]
 }
 
@@ -19,25 +17,28 @@ const dialingByAddress = new Map<string, Dialing>()
 
 /** The place of one connection in the queue of this process's handshakes with an address. */
 export class HandshakeSlot {
-  /** The queue, and after this connection's handshake only the time of that. */
-  #progress: Pick<Dialing, 'succeededAt'> = { succeededAt: -Infinity }
+  /** The queue while this connection waits in it, and afterwards a copy of its count. */
+  #counted: Pick<Dialing, 'successes'> | undefined
 
-  /** Whether this connection's handshake, or one ahead of it, has just succeeded. The server is then not silent. */
-  get isAdvancing(): boolean {
-    return monotonicMs() - this.#progress.succeededAt < STALLED_MS
+  /** Grows when this connection's handshake or one ahead of it succeeds. Undefined if the connection has not had to wait. */
+  get progress(): number | undefined {
+    return this.#counted?.successes
   }
 
   /** Runs `shakeHands` once few enough handshakes with this address are running. */
   async run<T>(address: string, shakeHands: () => Promise<T>): Promise<T> {
-    const dialing = dialingByAddress.get(address) ?? { running: 0, succeededAt: -Infinity, waiting: [] }
+    const dialing = dialingByAddress.get(address) ?? { running: 0, successes: 0, waiting: [] }
     dialingByAddress.set(address, dialing)
-    this.#progress = dialing
     if (dialing.running < MAX_DIALING) dialing.running++
-    else await new Promise<void>((resolve) => dialing.waiting.push(resolve))
+    else {
+      this.#counted = dialing
+      await new Promise<void>((resolve) => dialing.waiting.push(resolve))
+      this.#counted = { successes: dialing.successes }
+    }
     try {
       const result = await shakeHands()
-      dialing.succeededAt = monotonicMs()
-      this.#progress = { succeededAt: dialing.succeededAt }
+      dialing.successes++
+      if (this.#counted !== undefined) this.#counted.successes++
       return result
     } finally {
       const next = dialing.waiting.shift()
