@@ -88,11 +88,12 @@ test('a caller that renews the leases of many streams in turn keeps a third of t
 })
 
 test.each([
-  [50, 1],
-  [120, 3],
-  [2_000, 20],
-])('a replica that stops sends %i clients away in %i steps, within two seconds', async (clients, steps) => {
-  const server = new GrpcServer({ access: { door: () => 'open' } } as never)
+  ['connected', 50, 1],
+  ['connected', 120, 3],
+  ['connected', 2_000, 20],
+  ['cut-off', 2_000, 1],
+])('a %s replica that stops sends %i clients away in %i steps', async (state, clients, steps) => {
+  const server = new GrpcServer({ access: { door: () => 'open', isCutOff: () => state === 'cut-off' } } as never)
   const began = Date.now()
   const drainedAfterMs: number[] = []
   for (let i = 0; i < clients; i++) {

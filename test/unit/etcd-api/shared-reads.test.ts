@@ -20,18 +20,18 @@ test('1,000 callers in a second share a few reads, none of which began before it
   }
   await vi.runAllTimersAsync()
   const results = await Promise.all(calls)
-  expect(results.filter(({ at, readAt }) => readAt < at || readAt > at + 102)).toEqual([])
+  expect(results.filter(({ at, readAt }) => readAt < at || readAt > at + 100)).toEqual([])
   expect(new Set(results.map(({ readAt }) => readAt)).size).toBeLessThan(15)
 })
 
-test('a caller that awaits each read before the next never waits, nor does one with another key', async () => {
+test('occasional callers do not wait, not even for a read that hangs or one with another key', async () => {
   const shared = new SharedReads<number>(clock)
-  for (let i = 0; i < 5; i++) {
-    const at = Date.now()
-    const both = Promise.all([shared.read('a', read), shared.read('b', read)])
-    await vi.advanceTimersByTimeAsync(2)
-    expect(await both).toEqual([at, at])
-  }
+  void shared.read('a', () => new Promise(() => undefined))
+  await vi.advanceTimersByTimeAsync(10)
+  const at = Date.now()
+  const both = Promise.all([shared.read('a', read), shared.read('b', read)])
+  await vi.advanceTimersByTimeAsync(2)
+  expect(await both).toEqual([at, at])
 })
 
 test('a read that fails rejects only its own callers', async () => {

@@ -16,8 +16,7 @@ const create = (fields = {}) => ({ create_request: { key: btoa('a'), ...fields }
 const shown = ({ watch_id = '0', created, canceled }: Result): string =>
   `${watch_id}${created ? ' created' : ''}${canceled ? ' canceled' : ''}`
 
-async function served(requests: readonly object[]) {
-  const m = new WatchedMachine()
+async function served(requests: readonly object[], m = new WatchedMachine(), store = new Store(m as never)) {
   const counts = { writes: 0, watchers: 0, steps: 0 }
   const results: Result[] = []
   const caller = new AbortController()
@@ -26,7 +25,7 @@ async function served(requests: readonly object[]) {
     access: { countWatchers: (change: number) => (counts.watchers += change) },
   }
   const call = { gateway, protocol: 'json', signal: caller.signal }
-  const stream = new WatchStream(call as never, new Store(m as never), async (bytes) => {
+  const stream = new WatchStream(call as never, store, async (bytes) => {
     counts.writes++
     for (const line of Buffer.from(bytes).toString().trim().split('\n')) results.push(JSON.parse(line).result)
   })
@@ -68,8 +67,11 @@ test('a watch from a future revision waits in a feed that the replica serves, an
   expect(events.map(({ header }) => header.revision)).toEqual(['5', '6'])
 })
 
-test('watches that resume the same range share the reads of their start', async () => {
-  const { m, results } = await served(Array.from({ length: 200 }, () => create({ start_revision: 1 })))
-  expect(results.map(shown)).toEqual(Array.from({ length: 200 }, (_, i) => `${i} created`))
-  expect(m.counts.queries).toBeLessThan(10)
+test('streams that resume the same range share one read and one pass over the events', async () => {
+  const m = new WatchedMachine()
+  const store = new Store(m as never)
+  const request = create({ start_revision: m.txn(put('a'), put('b')) })
+  const streams = await Promise.all(Array.from({ length: 50 }, () => served([request], m, store)))
+  for (const { results } of streams) expect(results.map(shown)).toEqual(['0 created', '0'])
+  expect(m.counts).toMatchObject({ queries: 1, changes: 1 })
 })

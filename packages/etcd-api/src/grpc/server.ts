@@ -34,7 +34,8 @@ export class GrpcServer {
     const left = [...this.#connections]
     const perStep = Math.max(DRAIN_STEPS.leastConnections, Math.ceil(left.length / DRAIN_STEPS.most))
     for (let dueAt = monotonicMs(); left.length > 0; dueAt += DRAIN_STEPS.everyMs) {
-      if (monotonicMs() < dueAt) await pause(dueAt - monotonicMs())
+      // A replica that cannot serve its clients must not keep them.
+      if (monotonicMs() < dueAt && !this.#gateway.access.isCutOff()) await pause(dueAt - monotonicMs())
       for (const connection of left.splice(0, perStep)) if (this.#connections.has(connection)) connection.drain()
     }
     await Promise.all([...this.#connections].map(({ closed }) => closed))

@@ -2,17 +2,14 @@
 // joins a read that has begun, so its result is as fresh as that of a read of its own.
 import type { Clock } from '@coppice/protocol'
 
-/**
- * While callers overlap, the next ones are collected for a time that grows with their number. A few callers hardly wait,
- * which matters because etcd's clients resume their watches one after another.
- */
-const COLLECT_MS = { perCaller: 5, most: 100 }
+/** After a read has begun, the callers of the next one are collected for a time that grows with their number. */
+const COLLECT_MS = { perCaller: 10, most: 100 }
 
 type Caller<T> = (result: Promise<T>) => void
 
 export class SharedReads<T> {
   readonly #clock: Clock
-  /** For each key with a running or a scheduled read, the callers that wait for the next one. */
+  /** For each key that was read lately, the callers that wait for the next read. */
   readonly #waiting = new Map<string, Caller<T>[]>()
 
   constructor(clock: Clock) {
@@ -30,14 +27,10 @@ export class SharedReads<T> {
   }
 
   #begin(key: string, read: () => Promise<T>): void {
-    const waiting = this.#waiting.get(key)!
-    const callers = waiting.splice(0)
+    const callers = this.#waiting.get(key)!.splice(0)
     if (callers.length === 0) return void this.#waiting.delete(key)
-    const result = read().finally(() => {
-      const count = callers.length + waiting.length
-      if (count === 1) this.#waiting.delete(key)
-      else this.#clock.after(Math.min(count * COLLECT_MS.perCaller, COLLECT_MS.most), () => this.#begin(key, read))
-    })
+    this.#clock.after(Math.min(callers.length * COLLECT_MS.perCaller, COLLECT_MS.most), () => this.#begin(key, read))
+    const result = read()
     for (const resolve of callers) resolve(result)
   }
 }

@@ -153,8 +153,10 @@ export class WatchStream {
     }
   }
 
+  /** Only a stream without watchers waits for other streams, because the wait holds up its events. */
   #startOf(request: CreateRequest): Promise<WatchStart> {
-    return request.startRevision > 0 ? this.#store.watchResume(request) : this.#store.watchStart(request)
+    const mayWait = request.startRevision > 0 && this.#watchers.size === 0
+    return mayWait ? this.#store.watchResume(request) : this.#store.watchStart(request)
   }
 
   /** Returns the reason if the request is rejected. */
