@@ -120,3 +120,19 @@ test('a new client dials no second config server while its own process has not b
   await cluster.time.run(5_000)
   expect(cluster.network.dials).toHaveLength(1)
 })
+
+test('a stall of its own process does not make a client give up a connection attempt', async () => {
+  const cluster = new FakeCluster()
+  const { time, network } = cluster
+  network.silent.add('r1:1')
+  const clerk = cluster.newClerk()
+  const call = expect(clerk.submit(bytesOf('a'), { timeoutMs: 60_000 })).rejects.toMatchObject({ code: 'CLOSED' })
+  const dials = () => network.dials.filter((address) => address === 'r1:1').length
+  await time.run(500)
+  time.now += 5_000
+  await time.run(1_500)
+  expect(dials()).toBe(1)
+  await time.run(2_000)
+  expect(dials()).toBe(2)
+  await Promise.all([clerk.close(), call])
+})

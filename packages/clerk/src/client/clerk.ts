@@ -421,11 +421,14 @@ export class Clerk implements ClerkLike {
   // The tick timer runs only while a call, a request or the start of a watch is pending.
   #maybeTick(): void {
     if (this.#cancelTick !== undefined || this.#closed) return
-    this.#cancelTick = this.clock.after(Math.max(this.#silenceMs / TICKS_PER_SILENCE, this.#pace.pollMs), () => {
+    const waitMs = Math.max(this.#silenceMs / TICKS_PER_SILENCE, this.#pace.pollMs)
+    const dueAt = this.clock.now() + waitMs
+    this.#cancelTick = this.clock.after(waitMs, () => {
       this.#cancelTick = undefined
       const idle = this.#calls.size === 0 && this.#watches.idle && this.#sessions.every((session) => session.idle)
       if (idle) return this.#routing.onIdle()
       const now = this.clock.now()
+      this.#routing.members.tick(now, Math.max(0, Math.floor(now - dueAt)))
       this.#routing.tick(now, this.#silenceMs)
       for (const session of this.#sessions) session.tick(now)
       this.#reads.tick(now)

@@ -114,12 +114,13 @@ export class Members {
     for (const member of this.#byId.values()) this.hurry(member)
   }
 
-  /** Detects the links on which a large message is under way. Called a few times per silenceMs. */
-  tick(now: Millis): void {
+  /** Detects the links on which a large message is under way. Called a few times per silenceMs, `lateMs` late. */
+  tick(now: Millis, lateMs: Millis): void {
     for (const member of this.#byId.values()) {
       const { receivedBytes = 0, progress = 0, isQueued = false } = member.link ?? {}
-      // K2: an attempt that timed out in the queue would go to the end of the queue, again and again.
+      // K2: the queues and stalls of this process do not count against an attempt, because the next would take as long.
       if (isQueued) member.lastContactAt = now
+      else if (member.link?.open === false) member.lastContactAt = Math.min(now, member.lastContactAt + lateMs)
       if (receivedBytes - member.receivedBytes >= ARRIVING_BYTES || progress > member.progress) member.arrivingAt = now
       member.progress = progress
       member.receivedBytes = receivedBytes

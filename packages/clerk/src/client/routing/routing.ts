@@ -247,7 +247,6 @@ export class Routing {
    * few times per silenceMs while calls wait.
    */
   tick(now: Millis, silenceMs: number): void {
-    this.members.tick(now)
     this.#ports.pace.onTick()
     if (now >= (this.#hint?.until ?? Infinity)) {
       // Requests that wait for the hinted member must now go to the configuration's primary.
