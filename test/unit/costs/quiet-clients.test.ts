@@ -102,7 +102,7 @@ test('a client stops asking for the configuration when its watch has moved to an
   expect(cluster.received).toEqual([])
 })
 
-test('a client neither polls nor dials again while its own process has not begun to connect', async () => {
+test('a client seldom polls and does not dial again while its own process has not begun to connect', async () => {
   const { cluster, time, network } = await startFleet(30_000)
   cluster.killPrimary()
   network.queued.add('r4:1')
@@ -110,7 +110,27 @@ test('a client neither polls nor dials again while its own process has not begun
   await time.run(12_000)
   network.dials.length = cluster.received.length = 0
   await time.run(6_000)
-  expect([network.dials, cluster.received]).toEqual([[], []])
+  expect(network.dials).toEqual([])
+  expect(cluster.received.length).toBeLessThanOrEqual(3 * CLIENTS)
+})
+
+test.each([
+  ['first', 2_500],
+  ['second', 500],
+])('a client whose %s connection to the primary is queued finds its successor within %i ms', async (which, ms) => {
+  const cluster = new FakeCluster()
+  const { time, network } = cluster
+  const clerk = cluster.newClerk()
+  if (which === 'second') await time.run(500)
+  network.queued.add('r1:1')
+  network.silent.add('r1:1')
+  cluster.killPrimary()
+  const reply = vi.fn()
+  void clerk.submit(bytesOf('a')).then(reply)
+  await time.run(1_000)
+  cluster.elect(['r2', 'r3'])
+  await time.run(ms)
+  expect(reply).toHaveBeenCalledOnce()
 })
 
 test('a new client dials no second config server while its own process has not begun to connect to the first', async () => {

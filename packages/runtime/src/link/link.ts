@@ -181,7 +181,7 @@ export class Link {
     return this.#state === 'open'
   }
 
-  /** K2: whether the link waits to open in a queue that advances. No timeout counts that time. */
+  /** K2: whether the link waits to open in a queue that is not stuck. No timeout counts that time. */
   get isQueued(): boolean {
     return this.#state === 'hello' && this.#channel.slot?.progress !== undefined && !this.#keepAlive.isOverdue
   }

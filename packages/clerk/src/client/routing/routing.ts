@@ -42,6 +42,8 @@ const ANNOUNCED_MS = 30_000
 const ANNOUNCED_DIAL_MS = 500
 /** A link that does not open within this multiple of silenceMs is dialled again. */
 const DIAL_SILENCES = 3
+/** While its first connection to a primary is queued, a clerk asks the members at this multiple of silenceMs. */
+const QUEUED_SILENCES = 2
 
 /** The error messages, by error code, for a client that the cluster served earlier but now refuses. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
@@ -91,6 +93,8 @@ export class Routing {
   #cancelBlock: (() => void) | undefined = undefined
   /** The member whose link has failed while it was taken for the primary of this epoch. */
   #lostPrimary: NodeId = ''
+  /** The time of the next question while the connection to the primary is queued. */
+  #askAt: Millis | undefined = undefined
   #refusals = 0
   #newestEpoch: Epoch = 0
   #adoptedEpoch: Epoch = 0
@@ -254,9 +258,8 @@ export class Routing {
       this.#ports.onChange()
     }
     if (this.primary() !== undefined || this.#blockedUntil > 0) return
-    // K2: the primary has not been tried yet. Polling would only take the CPU time for which that attempt waits.
     const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
-    if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#finder.enough()
+    if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#awaitQueued(now, silenceMs)
     this.#missPrimary()
     if (!this.#reliesOnMembers) this.members.hurryAll()
     for (const member of this.members.all()) {
@@ -301,6 +304,19 @@ export class Routing {
   #missPrimary(silent?: Member): void {
     if (this.#reliesOnMembers) return this.askMembers(silent)
     this.#finder.need()
+    this.askMembers()
+  }
+
+  /**
+   * K2: further connections would only lengthen the queue, and questions take the CPU time for which it waits. The
+   * primary may be replaced meanwhile, however, which is likely if its link has failed before.
+   */
+  #awaitQueued(now: Millis, silenceMs: number): void {
+    this.#finder.enough()
+    const nextAt = now + QUEUED_SILENCES * silenceMs
+    this.#askAt ??= nextAt
+    if (now < this.#askAt && this.#primaryId() !== this.#lostPrimary) return
+    this.#askAt = nextAt
     this.askMembers()
   }
 
