@@ -1,5 +1,6 @@
 // One Watch stream of the gateway, over the watches of a replica.
-import { expect, test } from 'vitest'
+import { PassThrough } from 'node:stream'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { WatchRequest } from '../../../packages/etcd-api/src/schema/kv.js'
 import { Store } from '../../../packages/etcd-api/src/store/store.js'
 import { WatchStream } from '../../../packages/etcd-api/src/watch/watch-stream.js'
@@ -12,11 +13,17 @@ interface Result {
   readonly canceled?: true
 }
 
+vi.mock('@coppice/runtime', async (original) => ({ ...(await original<object>()), monotonicMs: () => Date.now() }))
+
 const create = (fields = {}) => ({ create_request: { key: btoa('a'), ...fields } })
 const shown = ({ watch_id = '0', created, canceled }: Result): string =>
   `${watch_id}${created ? ' created' : ''}${canceled ? ' canceled' : ''}`
 
-async function served(requests: readonly object[], m = new WatchedMachine(), store = new Store(m as never)) {
+async function served(
+  requests: Iterable<object> | AsyncIterable<object>,
+  m = new WatchedMachine(),
+  store = new Store(m as never),
+) {
   const counts = { writes: 0, watchers: 0, steps: 0 }
   const results: Result[] = []
   const caller = new AbortController()
@@ -30,7 +37,7 @@ async function served(requests: readonly object[], m = new WatchedMachine(), sto
     for (const line of Buffer.from(bytes).toString().trim().split('\n')) results.push(JSON.parse(line).result)
   })
   async function* decoded() {
-    for (const request of requests) yield WatchRequest.parseJson(request)
+    for await (const request of requests) yield WatchRequest.parseJson(request)
   }
   const running = stream.run(decoded())
   while (await m.step()) counts.steps++
@@ -74,4 +81,24 @@ test('streams that resume the same range share one read and one pass over the ev
   const streams = await Promise.all(Array.from({ length: 50 }, () => served([request], m, store)))
   for (const { results } of streams) expect(results.map(shown)).toEqual(['0 created', '0'])
   expect(m.counts).toMatchObject({ queries: 1, changes: 1 })
+})
+
+test.each([
+  [999, 1],
+  [1_000, 50],
+])('50 streams that resume a second watch after %i ms make %i reads', async (ms, reads) => {
+  vi.setSystemTime(0)
+  onTestFinished(() => void vi.useRealTimers())
+  const m = new WatchedMachine()
+  const store = new Store(m as never)
+  const start_revision = m.txn(put('a'), put('b'))
+  const inputs = Array.from({ length: 50 }, () => new PassThrough({ objectMode: true }))
+  for (const input of inputs) input.write(create({ start_revision }))
+  const streams = await Promise.all(inputs.map((input) => served(input, m, store)))
+  vi.setSystemTime(ms)
+  m.counts.queries = 0
+  for (const input of inputs) input.write(create({ key: btoa('b'), start_revision }))
+  while (await m.step());
+  for (const { results } of streams) expect(results.map(shown)).toEqual(['0 created', '0', '1 created', '1'])
+  expect(m.counts.queries).toBe(reads)
 })

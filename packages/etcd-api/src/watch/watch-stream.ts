@@ -2,7 +2,7 @@
 // notification for revision R is sent after all events up to R, and it is sent before any event with a revision above
 // R.
 import { CompactedError, type Index } from '@coppice/protocol'
-import { clearInterval, setInterval, type Timer } from '@coppice/runtime'
+import { clearInterval, monotonicMs, setInterval, type Timer } from '@coppice/runtime'
 import {
   compareKeys,
   spanOf,
@@ -32,6 +32,8 @@ const PROGRESS_INTERVAL_MS = 5_000
 /** A stream reads ahead up to this many requests, or bytes of their keys. They share a round trip and a write. */
 const MAX_PENDING_REQUESTS = 256
 const MAX_PENDING_BYTES = 64 * 1024
+/** etcd's clients resume their watches one after another. A stream counts as new for this long after its first, in ms. */
+const NEW_STREAM_MS = 1_000
 
 interface Watcher {
   readonly id: bigint
@@ -61,6 +63,7 @@ export class WatchStream {
   /** Resumes the reader of requests. */
   #onTaken: (() => void) | undefined
   #nextId = 0n
+  #firstWatchAt: number | undefined
   /** Counts the calls of `#wake`. */
   #wakes = 0
   #timer: Timer | undefined
@@ -153,9 +156,11 @@ export class WatchStream {
     }
   }
 
-  /** Only a stream without watchers waits for other streams, because the wait holds up its events. */
+  /** Only a new stream waits for other streams, because the wait holds up its events. */
   #startOf(request: CreateRequest): Promise<WatchStart> {
-    const mayWait = request.startRevision > 0 && this.#watchers.size === 0
+    const now = monotonicMs()
+    this.#firstWatchAt ??= now
+    const mayWait = request.startRevision > 0 && now - this.#firstWatchAt < NEW_STREAM_MS
     return mayWait ? this.#store.watchResume(request) : this.#store.watchStart(request)
   }
 
