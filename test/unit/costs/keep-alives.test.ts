@@ -91,9 +91,13 @@ test.each([
   ['connected', 50, 1],
   ['connected', 120, 3],
   ['connected', 2_000, 20],
+  ['partly connected', 2_000, 20],
   ['cut-off', 2_000, 1],
 ])('a %s replica that stops sends %i clients away in %i steps', async (state, clients, steps) => {
-  const server = new GrpcServer({ access: { door: () => 'open', isCutOff: () => state === 'cut-off' } } as never)
+  const server = new GrpcServer({
+    access: { door: () => 'open', isCutOff: () => state !== 'connected' },
+    leader: { isReachable: async () => state !== 'cut-off' },
+  } as never)
   const began = Date.now()
   const drainedAfterMs: number[] = []
   for (let i = 0; i < clients; i++) {

@@ -34,10 +34,15 @@ export class GrpcServer {
     const left = [...this.#connections]
     const perStep = Math.max(DRAIN_STEPS.leastConnections, Math.ceil(left.length / DRAIN_STEPS.most))
     for (let dueAt = monotonicMs(); left.length > 0; dueAt += DRAIN_STEPS.everyMs) {
-      // A replica that cannot serve its clients must not keep them.
-      if (monotonicMs() < dueAt && !this.#gateway.access.isCutOff()) await pause(dueAt - monotonicMs())
+      if (monotonicMs() < dueAt && (await this.#canServe())) await pause(Math.max(0, dueAt - monotonicMs()))
       for (const connection of left.splice(0, perStep)) if (this.#connections.has(connection)) connection.drain()
     }
     await Promise.all([...this.#connections].map(({ closed }) => closed))
+  }
+
+  /** A replica that cannot serve its clients must not keep them. Lost links alone prove nothing, since some are unused. */
+  async #canServe(): Promise<boolean> {
+    const { access, leader } = this.#gateway
+    return !access.isCutOff() || leader.isReachable()
   }
 }
