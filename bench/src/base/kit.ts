@@ -37,7 +37,7 @@ interface Kit {
       readonly addresses: string[]
       members(): Promise<ServerProcess[]>
       whole(): Promise<number>
-      view(): Promise<{ state: { epoch: number } }>
+      view(): Promise<{ state: { epoch: number; history: { epoch: number; detail: string }[] } }>
       stop(): Promise<void>
     }>
   }

@@ -48,13 +48,15 @@ export async function measureSeries(atEnd: AtEnd, options: SeriesOptions): Promi
       await sleep(1_000 * seconds)
       const victim = (await cluster.members())[fault.startsWith('primary') ? 0 : 1]!
       const isKill = fault.endsWith('killed')
+      const before = (await cluster.view()).state.epoch
       const from = performance.now()
       if (isKill) await victim.kill()
       else victim.signal('SIGSTOP')
       await db.kv.put('resumed', VALUE, { timeout: '60s' })
       const to = performance.now()
       outages.push({ fault, from, to })
-      note(`run ${run}, ${fault} (${victim.id}): ${whole(to - from)} ms`)
+      const reason = (await cluster.view()).state.history.find(({ epoch }) => epoch > before)?.detail
+      note(`run ${run}, ${fault} (${victim.id}): ${whole(to - from)} ms (${reason ?? 'no new epoch'})`)
       // Starting a process blocks this one, so the replies to the other puts must arrive first.
       await sleep(100)
       if (isKill) await victim.start()
