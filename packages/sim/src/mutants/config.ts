@@ -115,6 +115,13 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     seeds: 3,
   },
   {
+    name: 'a restarted survivor does not wait',
+    rule: 'PROTOCOL 2.3',
+    edits: [{ file: `${CORE}/attempt/seal.js`, find: 'answers.size >= least', replace: 'true' }],
+    scenario: 'one-member-and-a-spare-return-from-an-outage',
+    seeds: 3,
+  },
+  {
     // This mutant treats the value reported in the Paxos promises as already chosen. The set of config servers can then
     // change before a majority has accepted that value in the new ballot.
     name: 'config servers change before the recommit',

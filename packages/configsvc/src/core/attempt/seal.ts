@@ -103,7 +103,10 @@ export function* seal(
     return abandoned(`no member of epoch ${prev.epoch} could be sealed (${reasons.join('; ') || 'no answer'})`)
   }
   if (!canDetermineTime(answers, needed))
-    return abandoned(`only ${source} has restarted so far; more members of epoch ${prev.epoch} are needed`)
+    return abandoned(
+      `only ${[...answers.keys()].join(', ')} restarted so far; start more members of epoch ${prev.epoch}, ` +
+        'or remove the lost ones with "coppice host remove"',
+    )
   const answer = answers.get(source)!
   const shippers = fit
     .filter((id) => order(answers.get(id)!, answer) === 0)
@@ -113,8 +116,8 @@ export function* seal(
 
 /**
  * Whether the answers suffice to estimate the log's time. After an outage of all members, the first member to return
- * cannot determine the length of the outage alone (vouched-time.ts). The leader therefore waits for `least` answers,
- * which costs nothing because that many members must enter anyway.
+ * cannot determine the length of the outage alone (vouched-time.ts). The leader therefore waits for `least` answers.
+ * Spares do not end that wait, because the one member might have been rolled back without anybody noticing.
  */
 function canDetermineTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): boolean {
   const wasAway = ({ time }: SealReply): boolean => time !== undefined && time.keptMs > time.sureMs
