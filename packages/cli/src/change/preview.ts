@@ -3,7 +3,7 @@
 import type { AdminClient } from '@coppice/clerk'
 import { minReplicasOf } from '@coppice/lookout/words'
 import { groupOptionOf, type ConfigState, type NodeId, type ProcessStatus } from '@coppice/protocol'
-import { askServer, type Answer } from '@coppice/server/internal/base'
+import { askNamedServer, type Answer } from '@coppice/server/internal/base'
 import { bytesText } from '../base/output.js'
 import { toleratedFailures } from './member-list.js'
 
@@ -40,7 +40,7 @@ export async function askReplicas(
 ): Promise<ReadonlyMap<NodeId, Answer>> {
   const asked = ids.map(async (id): Promise<[NodeId, Answer]> => {
     const { address } = state.servers.find((server) => server.id === id)!
-    return [id, await askServer(admin, 'replica', address)]
+    return [id, await askNamedServer(admin, 'replica', { id, address })]
   })
   return new Map(await Promise.all(asked))
 }

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_GROUP, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
-import { askServer, ExitError, EXIT } from '@coppice/server/internal/base'
+import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'
 import { withAdmin } from '../base/context.js'
@@ -103,9 +103,7 @@ async function lostAmong(admin: AdminClient, named: readonly Role[], roles: read
   )
   const lost = await Promise.all(
     candidates.map(async (role) => {
-      const answer = await askServer(admin, role.kind, role.address)
-      // Compare the ids too, because a new server may have taken over the address of a lost one.
-      if ('silence' in answer || answer.id !== role.id) return [role.id]
+      if ('silence' in (await askNamedServer(admin, role.kind, role))) return [role.id]
       if (named.includes(role))
         throw new ExitError(EXIT.conditionNotMet, `${role.id} is still running at ${role.address}: stop it first`)
       return []

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
 import { findCondition, type ProcessStatus } from '@coppice/protocol'
-import { askServer } from '@coppice/server/internal/base'
+import { askNamedServer } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsNow, KnowsOneGroup } from '../groups/ask-groups.js'
@@ -32,7 +32,8 @@ async function problemOf(admin: AdminClient, deadline: number): Promise<string |
   for (; ; await pause(POLL_MS)) {
     const { members, servers } = (await admin.getGroup()).state
     const statusOf = async (id: string): Promise<ProcessStatus | undefined> => {
-      const answer = await askServer(admin, 'replica', servers.find((each) => each.id === id)!.address)
+      const server = servers.find((each) => each.id === id)!
+      const answer = await askNamedServer(admin, 'replica', server)
       return 'silence' in answer ? undefined : answer
     }
     const all = await Promise.all(members.map(statusOf))

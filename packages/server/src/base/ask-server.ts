@@ -21,3 +21,13 @@ export function askServer(
 ): Promise<Answer> {
   return admin.status(address, kind, { timeout }).catch((error: unknown) => ({ silence: messageOf(error) }))
 }
+
+/** Asks a server whose id is known. A new server may have taken over the address of a lost one, which is then silent. */
+export async function askNamedServer(
+  admin: AdminClient,
+  kind: 'config' | 'replica',
+  { id, address }: { readonly id: string; readonly address: string },
+): Promise<Answer> {
+  const answer = await askServer(admin, kind, address)
+  return 'silence' in answer || answer.id === id ? answer : { silence: `the address of ${id} leads to ${answer.id}` }
+}

@@ -2,7 +2,7 @@
 // config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import type { NodeId } from '@coppice/protocol'
-import { askServer } from '../base/ask-server.js'
+import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { needsConfigServer, nextStep, SURVIVING } from './growth.js'
@@ -98,8 +98,8 @@ export class HostReconciler {
   async #whereIs({ id, address }: MachineServer): Promise<MachineServer> {
     const before = this.#machine.configServers.find((each) => each.id === id)
     if (before === undefined || before.address === address) return { id, address }
-    const answer = await askServer(this.#admin, 'config', address)
-    return 'silence' in answer || answer.id !== id ? before : { id, address }
+    const answer = await askNamedServer(this.#admin, 'config', { id, address })
+    return 'silence' in answer ? before : { id, address }
   }
 
   async #configServerAsNeeded(needed: boolean): Promise<void> {
@@ -121,7 +121,7 @@ export class HostReconciler {
     if (this.#machine.settled) return []
     const answers = await Promise.all(
       state.servers.map(async ({ id, address }) => {
-        return 'silence' in (await askServer(this.#admin, 'replica', address)) ? [] : [id]
+        return 'silence' in (await askNamedServer(this.#admin, 'replica', { id, address })) ? [] : [id]
       }),
     )
     return answers.flat()
