@@ -99,6 +99,7 @@ export class Operator {
     const site = this.#site
     await site.settle()
     for (const host of [...site.hosts.values(), ...site.displaced.keys()]) if (!host.isRunning) await site.retire(host)
+    this.log.push(`  the cluster has ${site.running.length} of ${SLOTS.length} hosts`)
     await this.#noteCluster(site.running[0]!)
     const keys = await site.keys()
     const elsewhere = site.acknowledged.filter((key) => !keys.includes(key))

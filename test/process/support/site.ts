@@ -101,6 +101,18 @@ export class Site {
     return host
   }
 
+  /** Removes the servers of deleted hosts from the cluster, as the runbook for a lost host says. */
+  async #removeLost(): Promise<void> {
+    const host = this.running[0]!
+    const machines = this.running.map(({ dataDir }) => readMachine(dataDir)!)
+    const present = machines.flatMap(({ replica, configServer }) => [replica.id, configServer.id])
+    const { processes = [] } = await this.#statusOn(host)
+    const lost = processes.map(({ id }) => id).filter((id) => !present.includes(id))
+    if (lost.length === 0) return
+    const { code, err } = await host.coppice(['host', 'remove', ...lost, '--timeout', '60s'])
+    expect(code, err).toBe(0)
+  }
+
   async invite(host: Host): Promise<string> {
     return (await host.coppice(['invite'])).out.trim()
   }
@@ -113,7 +125,7 @@ export class Site {
     return [...this.hosts.values()].filter((host) => host.isRunning)
   }
 
-  async #statusOn(host: Host): Promise<{ processes?: { role: string }[] }> {
+  async #statusOn(host: Host): Promise<{ processes?: { id: string; role: string }[] }> {
     return JSON.parse((await host.coppice(['status', '-o', 'json'])).out || '{}')
   }
 
@@ -200,7 +212,10 @@ export class Site {
       const isWritten = await this.write()
       const hosts = this.running
       const ids = new Set(await Promise.all(hosts.map((host) => this.clusterOf(host))))
-      return isWritten && ids.size === 1 && !ids.has(undefined) && hosts.every((host) => host.isRunning)
+      const isSingle = ids.size === 1 && !ids.has(undefined) && hosts.every((host) => host.isRunning)
+      // A successor begins with one host. Two are left if the cluster has outlived a restore at the third one's address.
+      if (isSingle && hosts.length === 2 && this.displaced.size > 0) await this.#removeLost()
+      return isWritten && isSingle
     })
   }
 
