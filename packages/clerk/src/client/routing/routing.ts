@@ -411,6 +411,7 @@ export class Routing {
 
   #onOpen(member: Member): void {
     this.#refusedBy = undefined
+    if (this.isPrimary(member)) this.#askAt = undefined
     this.#sendZone(member)
     if (this.isPrimary(member) && this.#newestEpoch <= (this.configuration?.epoch ?? 0)) this.#finder.enough()
     this.#ports.onChange()
