@@ -43,7 +43,8 @@ export class TestReport {
         else if (status === 'failed') this.fail(`${file}: ${fullName}`, failureMessages?.[0])
         else this.skip(`${file}: ${fullName}`)
       }
-      if (fileStatus === 'failed' && this.failed === failedBefore)
+      // The tests after a failed hook are only skipped, and the reason is in the file's message.
+      if (fileStatus === 'failed' && (message || this.failed === failedBefore))
         this.fail(`${file}: an error outside of its tests`, message)
     }
     if (!ok && this.failed === before[1]) this.fail(`${stage}: an error outside of any test`)

@@ -38,3 +38,9 @@ test('the summary lists the 20 slowest files, the slowest first', () => {
   const seconds = report.summary().match(/\d+(?=\.0 s)/g)!
   expect(seconds.map(Number)).toEqual(Array.from({ length: 20 }, (_, i) => 29 - i))
 })
+
+test('the summary gives the error of a hook whose tests were skipped', () => {
+  const report = new TestReport({ skipsFail: true })
+  report.add('unit', { files: [{ ...file('a', 1, ['skipped'], 'failed'), message: 'Hook timed out' }], ok: false })
+  expect(report.summary()).toContain('an error outside of its tests\n    Hook timed out\n')
+})
