@@ -4,7 +4,7 @@ import { cpSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { manifestOf } from '../../../scripts/package/entries.mjs'
-import { ForeignProject, REPOSITORY, type RunInProject } from './foreign-project.js'
+import { ForeignProject, HUNG_INSTALL_MS, REPOSITORY, type RunInProject } from './foreign-project.js'
 import { madeOnce } from './made-once.js'
 
 /** The time limit of a test or hook that builds or installs. It may have to wait for another worker's build. */
@@ -60,6 +60,8 @@ export async function runScript(project: ForeignProject, script: string, env: Ru
   const npm = { npm_config_prefer_offline: 'true', npm_config_audit: 'false', npm_config_update_notifier: 'false' }
   // With -e alone, the shell would ignore a failure before `&&`.
   const strict = script.replaceAll(' && ', '\n')
-  const ran = await project.run(['-ec', strict], { command: 'sh', env: { ...npm, ...env }, ms: INSTALL_MS })
+  // An install from a git URL builds the package, which takes minutes.
+  const hungMs = /npm install (?!.*git\+)/.test(script) ? HUNG_INSTALL_MS : undefined
+  const ran = await project.run(['-ec', strict], { command: 'sh', env: { ...npm, ...env }, ms: INSTALL_MS, hungMs })
   expect(ran.code, `${script}\n${ran.out}${ran.err.slice(-4000)}`).toBe(0)
 }
