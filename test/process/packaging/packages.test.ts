@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
-import { ForeignProject, REPOSITORY as root } from '../support/foreign-project.js'
+import { ForeignProject, HUNG_INSTALL_MS, REPOSITORY as root } from '../support/foreign-project.js'
 import { INSTALL_MS, packed } from '../support/tarball.js'
 
 const project = new ForeignProject()
@@ -26,7 +26,7 @@ beforeAll(async () => {
   project.write('package.json', '{}')
   const tarballs = readdirSync(join(project.dir, 'tarballs')).map((file) => `./tarballs/${file}`)
   // Without any script: lmdb comes with prebuilt binaries, nothing is compiled.
-  await project.npm(['install', '--ignore-scripts', '--prefer-offline', ...tarballs], INSTALL_MS)
+  await project.npm(['install', '--ignore-scripts', '--prefer-offline', ...tarballs], INSTALL_MS, HUNG_INSTALL_MS)
   packages = readdirSync(installed).map(
     (name) => JSON.parse(readFileSync(join(installed, name, 'package.json'), 'utf8')) as Manifest,
   )

@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib'
 import { buildSync } from 'esbuild'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, type TestContext } from 'vitest'
 import { freeAddress, isSoak } from '../../kit/index.mjs'
-import { ForeignProject } from '../support/foreign-project.js'
+import { ForeignProject, HUNG_INSTALL_MS } from '../support/foreign-project.js'
 import { Host } from '../support/host.js'
 import { nodeOf, toolOf } from '../support/runtimes.js'
 import { INSTALL_MS, packed } from '../support/tarball.js'
@@ -51,7 +51,11 @@ beforeAll(async () => {
   const built = await project.run([script, project.dir], { ms: INSTALL_MS })
   expect(built.code, built.err).toBe(0)
   project.write('package.json', '{}')
-  await project.npm(['install', '--prefer-offline', `coppice@file:${/^.*\.tgz/.exec(built.out)![0]}`], INSTALL_MS)
+  await project.npm(
+    ['install', '--prefer-offline', `coppice@file:${/^.*\.tgz/.exec(built.out)![0]}`],
+    INSTALL_MS,
+    HUNG_INSTALL_MS,
+  )
   project.write('client.mjs', CLIENT)
 }, INSTALL_MS)
 afterAll(() => project.remove())

@@ -1,5 +1,5 @@
 // A project of somebody who never saw the repository, in a directory of its own.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, mkdtempSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -20,7 +20,8 @@ export interface RunInProject {
   readonly ms?: number
   /**
    * A program that still runs after this time is killed, and runs once more on the project's former files. This is for
-   * npm, which hangs in about one of a hundred installs on a busy host, even if it runs no package's script.
+   * npm, which hangs in about one of a hundred installs on a busy host, even if it runs no package's script. No server
+   * may be running in the project.
    */
   readonly hungMs?: number | undefined
 }
@@ -40,9 +41,15 @@ export class ForeignProject {
   async #runOrUndo(args: readonly string[], options: RunInProject): Promise<Ran | undefined> {
     const before = `${this.dir}.before`
     cpSync(this.dir, before, { recursive: true, verbatimSymlinks: true })
-    const child = this.#spawn(args, options, true)
+    const child = this.#spawn(args, options)
     let hasHung = false
-    const timer = setTimeout(() => (hasHung = process.kill(-child.pid!, 'SIGKILL')), options.hungMs)
+    const timer = setTimeout(() => {
+      hasHung = true
+      // The child may be a shell, whose own child has hung.
+      child.kill('SIGSTOP')
+      spawnSync('pkill', ['-KILL', '-P', String(child.pid)])
+      child.kill('SIGKILL')
+    }, options.hungMs)
     try {
       const ran = await endOf(child)
       if (!hasHung) return ran
@@ -56,22 +63,20 @@ export class ForeignProject {
     }
   }
 
-  #spawn(args: readonly string[], { command = process.execPath, env }: RunInProject, detached = false) {
+  #spawn(args: readonly string[], { command = process.execPath, env }: RunInProject) {
     // The variables that npm gives its scripts, such as this run, must not reach the npm of another project. The extra
     // CAs stay: behind a proxy that needs them, a package manager would retry every download for minutes.
     const isInherited = (name: string) => name === 'NODE_EXTRA_CA_CERTS' || !/^npm_|^NODE_/i.test(name)
     const inherited = Object.entries(withoutSettings({ downloads: true })).filter(([name]) => isInherited(name))
     return spawn(command, args, {
       cwd: this.dir,
-      detached,
       env: { ...Object.fromEntries(inherited), ...env },
       shell: command === 'npm' && process.platform === 'win32',
     })
   }
 
-  async npm(args: readonly string[], ms?: number): Promise<void> {
+  async npm(args: readonly string[], ms?: number, hungMs?: number): Promise<void> {
     const all = [...args, '--no-audit', '--no-fund', '--loglevel=error']
-    const hungMs = args[0] === 'install' ? HUNG_INSTALL_MS : undefined
     const ran = await this.run(all, { command: 'npm', hungMs, ...(ms === undefined ? {} : { ms }) })
     expect(ran, `npm ${args.join(' ')}`).toMatchObject({ code: 0 })
   }
