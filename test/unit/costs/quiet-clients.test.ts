@@ -114,6 +114,19 @@ test('a client seldom polls and does not dial again while its own process has no
   expect(cluster.received.length).toBeLessThanOrEqual(3 * CLIENTS)
 })
 
+test('a quiet client does not turn to the config servers when its connection leaves a long queue', async () => {
+  const { cluster, time, network } = await startFleet(60_000)
+  cluster.killPrimary()
+  network.queued.add('r4:1')
+  network.silent.add('r4:1')
+  cluster.elect(['r4', 'r2', 'r3'])
+  await time.run(18_000)
+  network.dials.length = 0
+  network.queued.clear()
+  await time.run(1_200)
+  expect(network.dials.filter((address) => address !== 'r4:1')).toEqual([])
+})
+
 test.each([
   ['first', 2_500],
   ['second', 500],

@@ -56,13 +56,13 @@ export class Pace {
   }
 
   /**
-   * Returns whether a question is due, and if so, counts it. The wait for the next one is counted in the clerk's ticks,
-   * so a process that is too busy to read the answer does not ask more often.
+   * Returns whether a question is due. If `isCounted`, it is one of the PATIENT_POLLS. The wait for the next one is
+   * measured in the clerk's ticks, so a process that is too busy to read the answer does not ask more often.
    */
-  takePoll(): boolean {
+  takePoll(isCounted: boolean): boolean {
     if (this.#ticksToPoll > 0) return false
     this.#ticksToPoll = TICKS_PER_ANSWER
-    this.#polls++
+    if (isCounted) this.#polls++
     return true
   }
 

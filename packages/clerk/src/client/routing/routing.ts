@@ -317,7 +317,7 @@ export class Routing {
     this.#askAt ??= nextAt
     if (now < this.#askAt && this.#primaryId() !== this.#lostPrimary) return
     this.#askAt = nextAt
-    this.askMembers()
+    this.askMembers(undefined, false)
   }
 
   /** Looks for a newer configuration. */
@@ -335,11 +335,11 @@ export class Routing {
    * Asks the members other than `except` for the configuration. They know at once if a frozen primary was replaced, and
    * they know the new config servers if all that the clerk knows have been replaced. A quiet clerk asks only one.
    */
-  askMembers(except?: Member): void {
+  askMembers(except?: Member, isCounted = true): void {
     const { random, pace, group } = this.#ports
     let asked = [...this.members.all()].filter((member) => member.link?.open === true && member.id !== except?.id)
     if (pace.quietMs > 0) {
-      if (!pace.takePoll()) return
+      if (!pace.takePoll(isCounted)) return
       // A primary that has left the group knows no later configuration.
       if (asked.length > 1) asked = asked.filter(({ id }) => id !== this.configuration?.members[0])
       asked = asked.splice(Math.floor(random() * asked.length), 1)
@@ -387,6 +387,7 @@ export class Routing {
       this.#hint = undefined
       this.#announced = undefined
       this.#lostPrimary = ''
+      this.#askAt = undefined
       this.#ports.pace.onFound()
       this.#refusals = 0
       this.#unblock()
