@@ -19,7 +19,7 @@ process.removeAllListeners('warning')
 
 const signal = AbortSignal.timeout(4_000)
 const problems = []
-// A closed cluster comes first, for its log names whoever knocks without TLS.
+// Try TLS first, because a secured server logs connections without TLS.
 for (const scheme of ['https', 'http']) {
   try {
     const answer = await fetch(`${scheme}://${address}/livez`, { signal })

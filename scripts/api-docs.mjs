@@ -20,6 +20,7 @@ const OUT = join(root, 'docs', 'api')
 // Entry points that only this repository uses.
 const OWN_ENTRIES = new Set([
   '@coppice/cli/bench',
+  '@coppice/lookout/diagnostics',
   '@coppice/lookout/words',
   '@coppice/vkv/etcd',
   '@coppice/vkv/internal',

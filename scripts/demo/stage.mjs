@@ -60,8 +60,8 @@ export class Stage {
   }
 
   async #coppice(...args) {
-    const words = [this.#command, ...args, '--timeout', '60s', '-o', 'json']
-    return JSON.parse((await promisify(execFile)(process.execPath, words, { cwd: this.#dir })).stdout)
+    const argv = [this.#command, ...args, '--timeout', '60s', '-o', 'json']
+    return JSON.parse((await promisify(execFile)(process.execPath, argv, { cwd: this.#dir })).stdout)
   }
 
   #spawn(name, args) {

@@ -38,17 +38,17 @@ test('a transport that becomes secure keeps its connections until authentication
   second.link.send({ kind: 'status', requestId: 3 })
   expect((await server.clients.next()).message).toEqual({ kind: 'status', requestId: 3 })
 
-  credentials.setDoor('closed')
+  credentials.setAuthMode('closed')
   expect(await first.closed).toContain('TLS')
   await expect(clientOf(server.address)).rejects.toThrow('TLS')
 })
 
 test('a server that crashed between storing its certificate and its mode accepts TLS and plain connections', async () => {
   const dataDir = newDataDir()
-  Credentials.write(dataDir, { ...(await (await TestCa.create()).issue('one/replica/a')), door: 'open' })
+  Credentials.write(dataDir, { ...(await (await TestCa.create()).issue('one/replica/a')), authMode: 'open' })
   const server = await startReplicaWire('b')
   const logger = createLogger({ id: 'a', role: 'replica', write: () => undefined })
   const security = await ServerSecurity.open({ id: 'a', dataDir, configServers: [server], logger })
   await security.through(async () => ({ address: server.address, stopped: Promise.resolve() }))
-  expect(Credentials.open(dataDir)!.door).toBe('both')
+  expect(Credentials.open(dataDir)!.authMode).toBe('both')
 })

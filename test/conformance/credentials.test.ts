@@ -23,10 +23,10 @@ const changeOf = (credentials: Credentials): Promise<void> =>
 test('written credentials can be opened, and only their owner may read them', async () => {
   const dataDir = newDataDir()
   expect(Credentials.open(dataDir)).toBeUndefined()
-  const written = Credentials.write(dataDir, { ...(await ca.issue('one/replica/r1')), door: 'both' })
+  const written = Credentials.write(dataDir, { ...(await ca.issue('one/replica/r1')), authMode: 'both' })
   const opened = Credentials.open(dataDir)!
   expect(opened.name).toEqual({ cluster: 'one', role: 'replica', id: 'r1' })
-  expect([opened.door, opened.serial]).toEqual(['both', written.serial])
+  expect([opened.authMode, opened.serial]).toEqual(['both', written.serial])
   expect(opened.rootFingerprints).toEqual([ca.fingerprint])
   expect(opened.notAfterMs).toBeGreaterThan(opened.notBeforeMs)
   expect(statSync(join(dataDir, 'tls/server.key')).mode & 0o777).toBe(0o600)
@@ -35,7 +35,7 @@ test('written credentials can be opened, and only their owner may read them', as
 test('credentials open with a matching pair after a crash between the key and the certificate', async () => {
   const dataDir = newDataDir()
   const [old, next] = [await ca.issue('one/replica/r1'), await ca.issue('one/replica/r1')]
-  const { serial } = Credentials.write(dataDir, { ...old, door: 'closed' })
+  const { serial } = Credentials.write(dataDir, { ...old, authMode: 'closed' })
   // The new key is there beside the old one, the new certificate is not.
   const path = join(dataDir, 'tls/server.key')
   writeFileSync(path, next.key + readFileSync(path, 'utf8'))
@@ -46,7 +46,7 @@ test('credentials open with a matching pair after a crash between the key and th
 
 test('a secured server without its certificate does not admit everybody', async () => {
   const dataDir = newDataDir()
-  Credentials.write(dataDir, { ...(await ca.issue('one/replica/r1')), door: 'closed' })
+  Credentials.write(dataDir, { ...(await ca.issue('one/replica/r1')), authMode: 'closed' })
   rmSync(join(dataDir, 'tls/server.crt'))
   expect(() => Credentials.open(dataDir)).toThrow('server.crt is missing')
 })
@@ -54,7 +54,7 @@ test('a secured server without its certificate does not admit everybody', async 
 test('inconsistent credentials are refused with the reason, and nothing is written', async () => {
   const dataDir = newDataDir()
   const [own, other] = [await ca.issue('one/replica/r1'), await ca.issue('one/replica/r1')]
-  const write = (parts: object) => () => Credentials.write(dataDir, { ...own, door: 'closed', ...parts })
+  const write = (parts: object) => () => Credentials.write(dataDir, { ...own, authMode: 'closed', ...parts })
   expect(write({ key: other.key })).toThrow('server.key has no key for the certificate in')
   expect(write({ roots: 'nothing' })).toThrow('roots.crt has no certificate')
   const nameless = await ca.issue('one/replica/r1', { uris: ['https://example.org'] })
@@ -109,11 +109,11 @@ test('changed credential files are reloaded, and unusable ones are reported', as
 
 test('credentials follow an authentication mode that another process has changed', async () => {
   const dataDir = newDataDir()
-  const credentials = Credentials.write(dataDir, { ...(await ca.issue('one/replica/a')), door: 'both' })
+  const credentials = Credentials.write(dataDir, { ...(await ca.issue('one/replica/a')), authMode: 'both' })
   const changed = changeOf(credentials)
-  Credentials.open(dataDir)!.setDoor('closed')
+  Credentials.open(dataDir)!.setAuthMode('closed')
   await changed
-  expect(credentials.door).toBe('closed')
+  expect(credentials.authMode).toBe('closed')
   appendFileSync(join(dataDir, 'tls/door'), 'ajar')
   expect(() => Credentials.open(dataDir)).toThrow('door must contain "both" or "closed"')
 })

@@ -1,8 +1,10 @@
-// Names that 0.3.0 has replaced do the same as their replacements. released-surface.test.ts checks that the types exist.
+// Deprecated names do the same as their replacements. released-surface.test.ts checks that the types exist.
 import { Refusal } from '@coppice/authority'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { withEtcdApi } from '@coppice/etcd-api'
 import { sendText } from '@coppice/lookout'
+import { describeEvent, describeFinding } from '@coppice/lookout/diagnostics'
+import { wordsOfEvent, wordsOfFinding } from '@coppice/lookout/words'
 import { LeaseDeadline, Tenure } from '@coppice/protocol'
 import {
   hostReplica,
@@ -11,13 +13,14 @@ import {
   type MakeRoutes,
   type StartReplicaOptions,
 } from '@coppice/replica/server'
-import { nodeBytes, nodeText } from '@coppice/runtime'
+import { Credentials, nodeBytes, nodeText } from '@coppice/runtime'
 import { createLogger, HttpError, retryWhileOutOfFiles, withPatience } from '@coppice/runtime/server'
 import { MUTANT_SCENARIOS, MUTANT_STORIES, MUTANTS, runSeed, SCENARIOS, STORIES } from '@coppice/sim'
 import { vkvParts } from '@coppice/vkv/server'
 import { expect, test } from 'vitest'
 import { freeAddress } from '../kit/index.mjs'
 import { freshDir, onCleanup } from '../unit/replica-shell/support.js'
+import { TestCa } from './tls-kit.js'
 import { jsonOf, RawClient } from './wire-kit.js'
 
 const logger = createLogger({ id: 'r1', role: 'replica', write: () => undefined })
@@ -70,6 +73,16 @@ test('deprecated aliases equal their replacements', () => {
   expect(MUTANT_STORIES).toBe(MUTANT_SCENARIOS)
   expect(MUTANTS.map(({ story }) => story)).toEqual(MUTANTS.map(({ scenario }) => scenario))
   expect([Tenure, withPatience, Refusal]).toEqual([LeaseDeadline, retryWhileOutOfFiles, HttpError])
+  expect([wordsOfEvent, wordsOfFinding]).toEqual([describeEvent, describeFinding])
+})
+
+test('credentials accept and report the authentication mode under the deprecated name door', async () => {
+  const dataDir = freshDir()
+  const issued = await (await TestCa.create()).issue('one/replica/r1')
+  const credentials = Credentials.write(dataDir, { ...issued, door: 'both' })
+  expect([credentials.door, credentials.authMode]).toEqual(['both', 'both'])
+  credentials.setDoor('closed')
+  expect([credentials.door, Credentials.open(dataDir)!.authMode]).toEqual(['closed', 'closed'])
 })
 
 test('runSeed accepts a scenario under the deprecated name story', async () => {

@@ -83,7 +83,7 @@ test('events arrive in order, and can be waited for', async () => {
 
 test('a secured server requires a token or the certificate of a server', async () => {
   const ca = await TestCa.create()
-  const credentials = Credentials.write(join(dir, 'c3'), { ...(await ca.issue('one/config/c3')), door: 'closed' })
+  const credentials = Credentials.write(join(dir, 'c3'), { ...(await ca.issue('one/config/c3')), authMode: 'closed' })
   const address = await server('c3', { transport: secureTransport(credentials) })
   const tls = { by: secureRequest, rejectUnauthorized: false }
   expect(await get(address, '/livez', tls)).toMatchObject({ status: 200 })

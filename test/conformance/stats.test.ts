@@ -1,6 +1,6 @@
 // What servers count about themselves: calls, epochs and what these cost, and how their group stands.
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
-import type { Figures } from '@coppice/lookout'
+import type { ServerStats } from '@coppice/lookout'
 import type { ProcessStatus } from '@coppice/protocol'
 import { afterEach, expect, test } from 'vitest'
 import { until } from '../kit/index.mjs'
@@ -26,8 +26,8 @@ async function ask(cluster: EmbeddedCluster, id: string, path: string): Promise<
   return response
 }
 
-async function statsOf(cluster: EmbeddedCluster, id: string): Promise<Figures> {
-  return (await (await ask(cluster, id, '/figures')).json()) as Figures
+async function statsOf(cluster: EmbeddedCluster, id: string): Promise<ServerStats> {
+  return (await (await ask(cluster, id, '/figures')).json()) as ServerStats
 }
 
 test('a replica counts calls by operation and outcome', async () => {

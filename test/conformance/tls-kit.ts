@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'
 import { afterAll } from 'vitest'
-import { Credentials, fingerprintOf, certificatesIn, type Door } from '@coppice/runtime'
+import { Credentials, fingerprintOf, certificatesIn, type AuthMode } from '@coppice/runtime'
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 const HOUR_MS = 3_600_000
@@ -105,8 +105,8 @@ export class TestCa {
   }
 
   /** Credentials in a data directory of their own. */
-  async credentials(name: string, authMode: Door = 'closed', options?: IssueOptions): Promise<Credentials> {
-    return Credentials.write(newDataDir(), { ...(await this.issue(name, options)), door: authMode })
+  async credentials(name: string, authMode: AuthMode = 'closed', options?: IssueOptions): Promise<Credentials> {
+    return Credentials.write(newDataDir(), { ...(await this.issue(name, options)), authMode })
   }
 }
 

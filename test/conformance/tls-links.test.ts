@@ -1,4 +1,4 @@
-// Links by TLS: who is admitted, who is refused, and by which words at both ends.
+// Links by TLS: who is admitted, who is refused, and which message each end gets.
 import { secureConnect, secureDial, tokenHash, wsDialer, type Credentials, type Dial } from '@coppice/runtime'
 import { plainTransport, secureTransport, wsTransport } from '@coppice/runtime/server'
 import { afterEach, beforeAll, expect, test } from 'vitest'
@@ -154,7 +154,7 @@ test('the permissive mode admits everybody and counts what they lack, until auth
   expect(lacks).toEqual(['tls', 'token', undefined])
 
   const cut = new Promise((resolve) => (plain.link.onClose = resolve))
-  credentials.setDoor('closed')
+  credentials.setAuthMode('closed')
   expect(await cut).toBe('the cluster is secured now and accepts TLS only')
   const now = a.callers.all.slice(3).map(({ caller }) => caller)
   expect(now).toEqual([
@@ -175,7 +175,7 @@ test('a server in the permissive mode connects to and from servers without TLS',
   released.wire.send('a', commit)
   expect((await a.messages.next()).message).toEqual(commit)
   // Closed, it neither keeps that link nor makes another.
-  credentials.setDoor('closed')
+  credentials.setAuthMode('closed')
   const again = setInterval(() => a.wire.send('b', commit), 10)
   expect(await refusalIn(a).finally(() => clearInterval(again))).toContain('does not use TLS')
 })
@@ -187,7 +187,7 @@ test('enforcing authentication disconnects a server without a certificate for go
   b.wire.setAddress('a', a.address)
   b.wire.send('a', commit)
   expect((await a.messages.next()).message).toEqual(commit)
-  credentials.setDoor('closed')
+  credentials.setAuthMode('closed')
   const again = setInterval(() => b.wire.send('a', commit), 10)
   const refusals = await Promise.all([refusalIn(a), refusalIn(b)]).finally(() => clearInterval(again))
   const refusal = 'NOT_PROVED: replica b presents no certificate, and this cluster is secured'

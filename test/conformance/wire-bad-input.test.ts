@@ -1,4 +1,4 @@
-// Bad input to a server's wire: each kind is refused with words that name it, closes that
+// Bad input to a server's wire: each kind is refused with a message that names it, closes that
 // connection, and disturbs nobody else.
 import { connect } from 'node:net'
 import { MAX_FRAME_BYTES, MAX_MESSAGE_BYTES, PROTOCOL_VERSION } from '@coppice/protocol'

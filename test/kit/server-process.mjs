@@ -72,7 +72,7 @@ export class ServerProcess {
   async runToEnd() {
     const from = this.#messages.length
     this.#spawn()
-    return { ...(await within(`end of ${this.id}`, this.#ended)), words: this.#messages.slice(from) }
+    return { ...(await within(`end of ${this.id}`, this.#ended)), messages: this.#messages.slice(from) }
   }
 
   /** kill -9; resolves when it is gone. */

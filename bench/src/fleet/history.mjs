@@ -26,7 +26,7 @@ export async function measureHistory(system) {
     await sleep(5_000)
     return cpuMs() - before < 250
   }
-  const figures = {}
+  const stats = {}
   const measure = async (name, run) => {
     note(`measuring: ${name}`)
     await until('idle servers', isIdle, TIMEOUT_MS)
@@ -34,8 +34,8 @@ export async function measureHistory(system) {
     for (const pid of system.pids()) writeFileSync(`/proc/${pid}/clear_refs`, '5')
     const [before, peaks] = [cpuMs(), system.pids().map(peakMiB)]
     await run()
-    figures[`${name}, CPU ms`] = cpuMs() - before
-    figures[`${name}, growth of a server, MiB`] = Math.max(...system.pids().map((pid, i) => peakMiB(pid) - peaks[i]))
+    stats[`${name}, CPU ms`] = cpuMs() - before
+    stats[`${name}, growth of a server, MiB`] = Math.max(...system.pids().map((pid, i) => peakMiB(pid) - peaks[i]))
     for (const session of sessions.splice(1)) session.destroy()
   }
   const untilAll = (watches, isDone) => until('the watches', () => watches.every(isDone), TIMEOUT_MS)
@@ -59,7 +59,7 @@ export async function measureHistory(system) {
     await untilAll(watches, ({ events }) => events === DELETED)
   })
   sessions[0].destroy()
-  return { ...figures, 'further failovers': (await system.epochs()) - epochs }
+  return { ...stats, 'further failovers': (await system.epochs()) - epochs }
 }
 
 function peakMiB(pid) {

@@ -56,7 +56,7 @@ await runTool(async (atEnd) => {
   const results = await PARTS[part](names, start, settings)
   const rows = Object.keys(results[0][0]).map((row) => [
     row,
-    ...results.map((runs) => format(median(runs.map((figures) => figures[row])))),
+    ...results.map((runs) => format(median(runs.map((stats) => stats[row])))),
   ])
   console.log(markdownTable([part === 'history' ? part : `${settings.clients} clients`, ...names], rows))
 })
@@ -76,11 +76,11 @@ function oneByOne(measure) {
     for (let run = 0; run < settings.runs; run++) {
       for (const [i, name] of names.entries()) {
         const { system, fleet } = await start(name)
-        const figures = await measure(system, fleet, settings)
-        note(`${name}: ${JSON.stringify(figures, (_, value) => (typeof value === 'number' ? format(value) : value))}`)
-        if (name !== 'etcd' && (figures['lost leases'] || figures['wrong watches'] || figures['further failovers']))
+        const stats = await measure(system, fleet, settings)
+        note(`${name}: ${JSON.stringify(stats, (_, value) => (typeof value === 'number' ? format(value) : value))}`)
+        if (name !== 'etcd' && (stats['lost leases'] || stats['wrong watches'] || stats['further failovers']))
           process.exitCode = 1
-        results[i].push(figures)
+        results[i].push(stats)
         fleet?.stop()
         await system.close()
       }

@@ -1,4 +1,4 @@
-// The two measurements. Each returns its figures by the names of their rows.
+// The two measurements. Each returns its stats by the names of their rows.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { median } from '../../dist/base/stats.js'
 import { note } from '../../dist/base/tool.js'
@@ -28,11 +28,11 @@ export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
     await Promise.all(started.map(({ system, fleet }) => LOADS[name](fleet, system.isCompiled ? 1 : warmUp)))
     for (let run = 0; run < runs; run++) {
       for (const [i, { system, fleet }] of started.entries()) {
-        const figures = results[i][run]
+        const stats = results[i][run]
         await fleet.all('takeLatencies')
-        figures[`${name}, % of a core`] = await cpuPercent(system, () => LOADS[name](fleet, seconds))
-        if (name !== 'idle') figures[`${name}, median ms`] = median(await fleet.all('takeLatencies'))
-        if (name === loads.at(-1)) figures['memory, MiB'] = usageOf(system.pids()).pssMiB
+        stats[`${name}, % of a core`] = await cpuPercent(system, () => LOADS[name](fleet, seconds))
+        if (name !== 'idle') stats[`${name}, median ms`] = median(await fleet.all('takeLatencies'))
+        if (name === loads.at(-1)) stats['memory, MiB'] = usageOf(system.pids()).pssMiB
       }
     }
   }

@@ -101,7 +101,7 @@ async function certify(authority, id, dataDir) {
   const { key, request } = await newRequest()
   const role = id === 'c1' ? 'config' : 'replica'
   const chain = await authority.issue(request, { role, id }, ['127.0.0.1'])
-  Credentials.write(dataDir, { key, chain, roots: authority.roots, door: 'closed' })
+  Credentials.write(dataDir, { key, chain, roots: authority.roots, authMode: 'closed' })
 }
 
 async function ended(child) {

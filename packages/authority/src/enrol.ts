@@ -53,9 +53,9 @@ export async function enrol(
   }
   const ask = (address: string) => askServer(address, { ca }, '/join', question, joinedSchema)
   const answer = await askFirst(configServers, ask, TIMEOUT_MS)
-  const { cluster, roots, door } = answer
+  const { cluster, roots, door: authMode } = answer
   answer.servers.forEach(({ id, chain }, i) => {
-    Credentials.write(dataDirOf(id), { key: requests[i]!.key, chain, roots, door })
+    Credentials.write(dataDirOf(id), { key: requests[i]!.key, chain, roots, authMode })
   })
   return { cluster, ids: answer.servers.map(({ id }) => id), configServers: answer.configServers }
 }

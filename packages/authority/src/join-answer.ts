@@ -2,7 +2,7 @@
 // servers, and issues their certificates.
 import { createHash } from 'node:crypto'
 import type { ConfigState, NodeId } from '@coppice/protocol'
-import { tokenHash, type Door } from '@coppice/runtime'
+import { tokenHash, type AuthMode } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
 import type { z } from 'zod'
 import type { Authority } from './authority.js'
@@ -16,7 +16,7 @@ export async function answerJoin(
   { secret, servers }: Asked,
   authority: Authority,
   cluster: ClusterClient,
-  authMode: Door,
+  authMode: AuthMode,
 ): Promise<z.infer<typeof joinedSchema>> {
   const { state } = await cluster.getGroup()
   // Identify this use of the join secret by a hash of the request, so that a retry after a lost response is not counted

@@ -102,7 +102,7 @@ function answersOfConfigServers(
   return {
     '/join': answering(joinSchema, (asked) => {
       checkReady(authority)
-      return answerJoin(asked, authority, cluster, credentials.door)
+      return answerJoin(asked, authority, cluster, credentials.authMode)
     }),
     '/renew': answering(renewSchema, (asked) => {
       checkReady(authority)

@@ -175,6 +175,6 @@ export async function renewIdle(
   configServers: readonly string[],
 ): Promise<void> {
   const renewal = new Renewal({ credentials: idle, configServers: () => configServers, log: () => undefined })
-  if (idle.door !== running.door) idle.setDoor(running.door)
+  if (idle.authMode !== running.authMode) idle.setAuthMode(running.authMode)
   if (renewal.isDue || idle.roots !== running.roots) await renewal.renew()
 }

@@ -7,11 +7,11 @@ const box = document.querySelector('#verdict')
 const MARKS = { good: '✓', warn: '▲', bad: '✕' }
 
 export function showVerdict(look, writesPerSecond) {
-  const { kind, words } = verdictOf(look)
+  const { kind, headline } = verdictOf(look)
   if (box.className !== kind) box.className = kind
   say(box.querySelector('.mark'), MARKS[kind])
-  say(document.querySelector('#headline'), words)
-  const title = `${MARKS[kind]} ${words} – Coppice`
+  say(document.querySelector('#headline'), headline)
+  const title = `${MARKS[kind]} ${headline} – Coppice`
   if (document.title !== title) document.title = title
   list(
     document.querySelector('#problems'),
@@ -30,14 +30,15 @@ export function showVerdict(look, writesPerSecond) {
 
 function verdictOf({ members, servers, problems }) {
   const [primary] = members
-  if (primary === undefined) return { kind: 'warn', words: 'The group has not formed yet' }
+  if (primary === undefined) return { kind: 'warn', headline: 'The group has not formed yet' }
   const seen = servers.find(({ id, kind }) => kind === 'replica' && id === primary)
   if (seen === undefined || seen.silence !== null)
-    return { kind: 'bad', words: `The primary ${primary} does not answer: writes are paused` }
+    return { kind: 'bad', headline: `The primary ${primary} does not answer: writes are paused` }
   if (seen.status.role !== 'primary')
-    return { kind: 'warn', words: `${primary} is becoming the primary: writes are paused` }
-  if (problems.length > 0) return { kind: 'warn', words: `${primary} is the primary, and the cluster needs attention` }
-  return { kind: 'good', words: `Healthy: ${primary} is the primary` }
+    return { kind: 'warn', headline: `${primary} is becoming the primary: writes are paused` }
+  if (problems.length > 0)
+    return { kind: 'warn', headline: `${primary} is the primary, and the cluster needs attention` }
+  return { kind: 'good', headline: `Healthy: ${primary} is the primary` }
 }
 
 function factsOf({ atMs, epoch, epochs, members, leader, servers }, writesPerSecond) {

@@ -1,5 +1,5 @@
 // Counts epoch changes and their pauses, from the events of the config server that led them.
-import { causeSchema, Durations, type Cause, type EpochFigures, type EventName } from '@coppice/protocol'
+import { causeSchema, Durations, type Cause, type EpochStats, type EventName } from '@coppice/protocol'
 import type { LogFields } from '@coppice/runtime/server'
 
 export class EpochCounts {
@@ -16,7 +16,7 @@ export class EpochCounts {
     }
   }
 
-  get figures(): EpochFigures {
+  get stats(): EpochStats {
     const [writePauses, readPauses] = [this.#writePauses.counted, this.#readPauses.counted]
     return { changes: this.#changes, writePauses, readPauses }
   }

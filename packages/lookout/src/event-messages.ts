@@ -118,7 +118,7 @@ const TRANSFERS: Readonly<Record<string, string>> = {
  * Describes an event in a phrase that is meant to follow the server's id, such as "lost its lease". The event's group
  * is appended in parentheses.
  */
-export function wordsOfEvent({ name, fields }: LoggedEvent): string {
+export function describeEvent({ name, fields }: LoggedEvent): string {
   const { group } = fields
   return `${FORMATTERS[name](fields)}${typeof group === 'string' ? ` (group ${group})` : ''}`
 }

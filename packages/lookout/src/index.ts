@@ -6,7 +6,16 @@ export { isServer, type HttpRefusal } from './http-callers.js'
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export { actorOf } from './audit/audit-entry.js'
 export { AuditLog } from './audit/audit-log.js'
-export type { BackupStatus, Certificate, Figures, OwnFigures, ProcessFigures } from './stats.js'
+export type {
+  BackupStatus,
+  Certificate,
+  ServerStats,
+  OwnStats,
+  ProcessStats,
+  Figures,
+  OwnFigures,
+  ProcessFigures,
+} from './stats.js'
 export { HTTP2_PATH, sendJson, sendText, type Call, type Route } from './route.js'
 export type {
   Answer,

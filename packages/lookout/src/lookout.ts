@@ -18,7 +18,7 @@ import { ClientRegistry } from './audit/client-registry.js'
 import { summaryRoute, type Memory } from './cluster/summary.js'
 import { EpochCounts } from './epoch-counts.js'
 import { EventRing } from './event-ring.js'
-import { statsOf, type Figures } from './stats.js'
+import { statsOf, type ServerStats } from './stats.js'
 import { EpochTimes } from './history/epoch-times.js'
 import { Sampler } from './history/sampler.js'
 import { fileRoute } from './page/files.js'
@@ -168,13 +168,13 @@ export class Lookout {
     ])
   }
 
-  #stats(): Figures {
+  #stats(): ServerStats {
     // One backup schedule covers all groups of the process.
     const scheduled = supervisorOf(this.#first.#server)?.backups?.()?.lastSuccessAtMs
     const known = [this.#backupAtMs, supervisorOf(this.#server)?.backupAtMs?.(), scheduled].filter(
       (atMs) => atMs !== undefined,
     )
-    return statsOf(this.#server, this.#epochs.figures, known.length === 0 ? undefined : Math.max(...known))
+    return statsOf(this.#server, this.#epochs.stats, known.length === 0 ? undefined : Math.max(...known))
   }
 
   /** Records a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */

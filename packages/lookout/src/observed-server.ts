@@ -13,7 +13,7 @@ import type {
 } from '@coppice/protocol'
 import type { Connect } from '@coppice/runtime'
 import type { PeerLink, ServerRole, CallerCredentials } from '@coppice/runtime/server'
-import type { BackupStatus, Certificate, OwnFigures } from './stats.js'
+import type { BackupStatus, Certificate, OwnStats } from './stats.js'
 import type { ReplicaVitals } from './findings/inspection.js'
 import type { StartedBy } from './findings/server-summary.js'
 import type { Route } from './route.js'
@@ -73,7 +73,7 @@ export interface ObservedServer {
    */
   whyNotReady?(): Promise<string | undefined>
   /** The current statistics. */
-  figures(): OwnFigures
+  figures(): OwnStats
   /** The server's certificate; undefined without TLS. */
   certificate(): Certificate | undefined
   /** The state of the server's links to other servers. */

@@ -3,13 +3,13 @@
 import {
   DURATION_BOUNDS_MS,
   type ClusterId,
-  type ConfigFigures,
+  type ConfigStats,
   type CountedDurations,
-  type EpochFigures,
+  type EpochStats,
   type GroupName,
   type Millis,
   type NodeId,
-  type ReplicaFigures,
+  type ReplicaStats,
   type CopiedStore,
 } from '@coppice/protocol'
 import { droppedOutputLines } from '@coppice/runtime/server'
@@ -21,11 +21,11 @@ import { supervisorOf, type ObservedServer } from './observed-server.js'
  * The statistics that a server's core provides. A config server has `config`, and a replica has `replica`.
  * @internal
  */
-export interface OwnFigures {
+export interface OwnStats {
   /** The delays of the event loop. */
   readonly loopDelays: CountedDurations
-  readonly config?: ConfigFigures
-  readonly replica?: ReplicaFigures
+  readonly config?: ConfigStats
+  readonly replica?: ReplicaStats
 }
 
 /** @internal The validity period of a certificate, in ms since 1970. */
@@ -35,7 +35,7 @@ export interface Certificate {
 }
 
 /** @internal The statistics of the whole process, which may host several groups or servers. */
-export interface ProcessFigures {
+export interface ProcessStats {
   readonly upMs: Millis
   readonly cpuMs: Millis
   /** The resident memory, and the used part of the JavaScript heap. */
@@ -62,7 +62,7 @@ export interface BackupStatus {
 }
 
 /** @internal The response of `/stats`. */
-export interface Figures extends OwnFigures {
+export interface ServerStats extends OwnStats {
   readonly id: NodeId
   readonly role: ServerRole
   /** The id of the cluster; '' until the server knows it. */
@@ -73,9 +73,9 @@ export interface Figures extends OwnFigures {
   readonly atMs: Millis
   /** The upper bounds of all histogram buckets in ms; the last bucket is unbounded. */
   readonly boundsMs: readonly Millis[]
-  readonly process: ProcessFigures
+  readonly process: ProcessStats
   /** The stats of the epoch changes that this server carried out as config leader. Present only on config servers. */
-  readonly epochs?: EpochFigures
+  readonly epochs?: EpochStats
   /** The server's certificate, if it uses TLS. */
   readonly certificate?: Certificate
   /** The time of the newest backup that this server knows of, in ms since 1970. */
@@ -88,7 +88,7 @@ export interface Figures extends OwnFigures {
   readonly backups?: BackupStatus
 }
 
-export function statsOf(server: ObservedServer, epochs: EpochFigures, backupAtMs: Millis | undefined): Figures {
+export function statsOf(server: ObservedServer, epochs: EpochStats, backupAtMs: Millis | undefined): ServerStats {
   const { id, role } = server
   const { rss, heapUsed } = process.memoryUsage()
   const { user, system } = process.cpuUsage()
@@ -119,3 +119,12 @@ export function statsOf(server: ObservedServer, epochs: EpochFigures, backupAtMs
     ...(backups === undefined ? {} : { backups }),
   }
 }
+
+/** @deprecated Use `ServerStats`. */
+export type Figures = ServerStats
+
+/** @deprecated Use `OwnStats`. */
+export type OwnFigures = OwnStats
+
+/** @deprecated Use `ProcessStats`. */
+export type ProcessFigures = ProcessStats

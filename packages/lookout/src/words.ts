@@ -1,20 +1,10 @@
-// The descriptions of events and problems that the CLI and the dashboard share. This entry point is pure and loads no
-// server code.
-export type { Actor, AuditEntry } from './audit/audit-entry.js'
-export type { KnownClient, KnownClients } from './audit/client-registry.js'
-export type { TokenFingerprints } from './routes/audit.js'
-export { wordsOfEvent, type LoggedEvent, type Happened } from './event-messages.js'
-export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
-export { restartBlockersOf } from './findings/restart-blockers.js'
-export { wordsOfFinding, type Finding } from './findings/finding.js'
-export { minReplicasOf } from './findings/group-health.js'
-export type {
-  Diagnosis,
-  InspectedServer,
-  InspectedCluster,
-  Looked,
-  LookedAt,
-  Vitals,
-  ReplicaVitals,
-} from './findings/inspection.js'
-export type { ServerSummary, Seen, StartedBy } from './findings/server-summary.js'
+// The deprecated name of the entry point `diagnostics`.
+import { describeEvent, describeFinding } from './diagnostics.js'
+
+export * from './diagnostics.js'
+
+/** @deprecated Use `describeEvent`. */
+export const wordsOfEvent = describeEvent
+
+/** @deprecated Use `describeFinding`. */
+export const wordsOfFinding = describeFinding

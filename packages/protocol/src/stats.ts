@@ -11,7 +11,7 @@ export type CallKind = 'write' | 'read' | 'register'
 export type CallOutcome = 'ok' | RefusalReason
 
 /** @internal The counters and gauges of a replica. */
-export interface ReplicaFigures {
+export interface ReplicaStats {
   /** 1 if the replica believes that it is a member of the current epoch; 0 for a spare. */
   readonly isMember: 0 | 1
   /** 1 if the replica is the primary. */
@@ -67,7 +67,7 @@ export interface ReplicaFigures {
 }
 
 /** @internal The config service's stats about one group. */
-export interface GroupFigures {
+export interface GroupStats {
   readonly epoch: Epoch
   /** The number of members that the group should have. */
   readonly wanted: number
@@ -123,14 +123,14 @@ export interface Liveness {
 }
 
 /** @internal The counters and gauges of a config server. */
-export interface ConfigFigures {
+export interface ConfigStats {
   readonly isLeader: 0 | 1
   /** 1 if this server is the leader or has recently received a message from one. */
   readonly hasLeader: 0 | 1
   /** The latency of durable writes to the register. */
   readonly fsyncs: CountedDurations
   /** The stats of each group. Only the leader knows them. */
-  readonly groups: Readonly<Record<GroupName, GroupFigures>>
+  readonly groups: Readonly<Record<GroupName, GroupStats>>
   /** The names of removed groups, which are never used again. Only the config leader knows this list. */
   readonly endedGroups: readonly GroupName[]
   /** If set, the reason why no server may currently join a second group. Only the config leader sets this field. */
@@ -140,7 +140,7 @@ export interface ConfigFigures {
 }
 
 /** @internal Stats of the reconfigurations that took place while this server was the config leader. */
-export interface EpochFigures {
+export interface EpochStats {
   /** The number of epochs started, by cause. */
   readonly changes: Readonly<Record<Cause, number>>
   /**
@@ -150,3 +150,15 @@ export interface EpochFigures {
   readonly writePauses: CountedDurations
   readonly readPauses: CountedDurations
 }
+
+/** @deprecated Use `ReplicaStats`. */
+export type ReplicaFigures = ReplicaStats
+
+/** @deprecated Use `GroupStats`. */
+export type GroupFigures = GroupStats
+
+/** @deprecated Use `ConfigStats`. */
+export type ConfigFigures = ConfigStats
+
+/** @deprecated Use `EpochStats`. */
+export type EpochFigures = EpochStats

@@ -31,6 +31,7 @@ export type {
   Channel,
   ChannelOwner,
   Dial,
+  AuthState,
   Doorkeeper,
   Listener,
   OnRefused,
@@ -41,7 +42,7 @@ export type { Knock, PortState } from './websocket/probe-port.js'
 export { wsDialer, type WsDialerOptions } from './link/dialer.js'
 export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
-export { Credentials, type Door, type NewCredentials } from './tls/credentials.js'
+export { Credentials, type AuthMode, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
 export { certificateFrom } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'

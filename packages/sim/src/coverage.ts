@@ -142,7 +142,7 @@ export function coverageOf(cluster: Cluster, workload: Workload): Coverage {
     verifiedStates: workload.verifiers.compared,
     revokedTokens: workload.tokens.revoked,
     refusedTokens: oracle.tokens.refusals,
-    rests: oracle.rests,
+    rests: oracle.quiescentReports,
     suspendedClocks: cluster.clocks.reduce((sum, clock) => sum + clock.sleeps, 0),
     toldTimes: workload.times.told,
     orderedWrites: workload.order.checked,

@@ -2,7 +2,7 @@
 import { COMMANDS_PER_SEED, MAX_STATE_LENGTH } from './compare.mjs'
 import { print, randomFrom } from './values.mjs'
 
-/** V8 words a DataCloneError by the kind of proxy that it has met. */
+/** V8's message for a DataCloneError depends on the kind of proxy. */
 const failureOf = ({ name, message }) => (name === 'DataCloneError' ? name : `${name}: ${message}`)
 
 /**

@@ -7,30 +7,30 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { pause, until } from '../../kit/index.mjs'
 import type { Host } from '../support/host.js'
 import { Network } from '../support/network.js'
-import { Site, SITE_SIZE } from '../support/site.js'
+import { Deployment, DEPLOYMENT_SIZE } from '../support/deployment.js'
 
-const network = Network.create(SITE_SIZE)
+const network = Network.create(DEPLOYMENT_SIZE)
 const inNetwork = test.skipIf(network === undefined)
 const RUNBOOK = new URL('../../../docs/operating/disaster-recovery.md', import.meta.url)
 const UNIT = new URL('../../../deploy/coppice.service', import.meta.url)
 const LONG = { timeout: 400_000 }
-let site: Site
+let deployment: Deployment
 let [first, second, third] = [] as unknown as [Host, Host, Host]
 
 beforeAll(async () => {
   if (network === undefined) return
-  site = new Site(network)
-  await site.start('1h')
-  ;[first, second, third] = [...site.hosts.values()] as [Host, Host, Host]
+  deployment = new Deployment(network)
+  await deployment.start('1h')
+  ;[first, second, third] = [...deployment.hosts.values()] as [Host, Host, Host]
 }, 400_000)
 afterAll(async () => {
-  await site?.remove()
+  await deployment?.remove()
   network?.remove()
 })
 
 const untilFenced = (...hosts: Host[]) => until('fenced hosts', () => hosts.every((host) => !host.isRunning), 120_000)
 const asApplication = async (slots: number[], ...args: string[]) => {
-  const { code, out, err } = await site.asApplication([...args, '--timeout', '60s'], slots)
+  const { code, out, err } = await deployment.asApplication([...args, '--timeout', '60s'], slots)
   expect(code, err).toBe(0)
   return out
 }
@@ -41,15 +41,15 @@ inNetwork('doctor and recover say that the hosts which do not answer may be aliv
   await asApplication([1], 'kv', 'put', 'early', 'shared')
   expect(await first.coppice(['backup', 'monday.backup'])).toMatchObject({ code: 0 })
   // On a busy host, a member may have been left out for a moment.
-  await site.untilWhole()
-  site.partition(2)
+  await deployment.untilWhole()
+  deployment.partition(2)
   expect((await second.coppice(['doctor'])).out).toMatch(/may be running, and may be serving other clients/)
   await second.crash()
   await asApplication([1], 'kv', 'put', 'late', 'of the majority')
   await asApplication([3], 'kv', 'del', 'early')
   const recovered = await second.coppice(['recover', '--yes', '--no-start'])
   expect(recovered).toMatchObject({ code: 0, err: expect.stringContaining('cannot know whether those hosts are down') })
-  await site.boot(second)
+  await deployment.boot(second)
 })
 
 inNetwork('a client that sees both clusters takes the successor, and that stops the old cluster', LONG, async () => {
@@ -69,12 +69,12 @@ inNetwork(
   'under the unit file, a fenced host that is cut off reports its writes when the network heals',
   LONG,
   async () => {
-    site.setVariables(3, /^Environment=(.*)/m.exec(readFileSync(UNIT, 'utf8'))![1]!)
+    deployment.setVariables(3, /^Environment=(.*)/m.exec(readFileSync(UNIT, 'utf8'))![1]!)
     // The command prints nothing on stdout, so `start` rejects.
     void third.start(['run']).catch(() => undefined)
     await until('the message', () => third.err.includes('ends when it has told the new cluster'))
     expect(third.isRunning).toBe(true)
-    site.heal()
+    deployment.heal()
     await untilFenced(third)
     expect(await third.stop()).toBe(4)
     const stranded = { name: 'stranded-writes', cause: expect.stringMatching(/r3 .* holds 2 writes/) }
@@ -103,7 +103,7 @@ inNetwork('doctor on a fenced host reports the stranded writes too, and one comm
     }
   }
   expect((await second.coppice(['--group', 'stranded', 'kv', 'get', 'late'])).out).toBe('of the majority')
-  const into = join(site.dir, 'stranded-writes')
+  const into = join(deployment.dir, 'stranded-writes')
   const lines = readFileSync(join(into, 'main.jsonl'), 'utf8').trim().split('\n')
   expect(lines.map((line) => JSON.parse(line))).toEqual([
     { key: 'late', value: 'of the majority', version: expect.any(Number) },
@@ -112,23 +112,33 @@ inNetwork('doctor on a fenced host reports the stranded writes too, and one comm
   expect(await first.coppice(['recover', '--export', into])).toMatchObject({ code: 4 })
 
   // The same report does not raise the dismissed alert again.
-  await site.boot(first)
+  await deployment.boot(first)
   expect((await findingsOn(second)).map(({ name }) => name)).not.toContain('stranded-writes')
 })
 
 inNetwork('a restore on another host of the old cluster replaces the recovered one only by force', LONG, async () => {
-  const restore = ['init', '--listen', site.addressOf(3), '--restore', 'monday.backup', '--identity', site.identity]
-  expect(await site.emptyHost(3).coppice(restore)).toMatchObject({
+  const restore = [
+    'init',
+    '--listen',
+    deployment.addressOf(3),
+    '--restore',
+    'monday.backup',
+    '--identity',
+    deployment.identity,
+  ]
+  expect(await deployment.emptyHost(3).coppice(restore)).toMatchObject({
     code: 4,
     err: expect.stringMatching(/already been restored or recovered.*"coppice join"/),
   })
 
   // A forced restore does replace it, even with a clock that is behind. This one is killed before its servers start.
-  site.skew(3, -10 * 86_400_000)
-  const forced = site.emptyHost(3)
+  deployment.skew(3, -10 * 86_400_000)
+  const forced = deployment.emptyHost(3)
   expect(await forced.interrupt([...restore, '--force'], 'r1/FENCED')).toBe(false)
   const [restored] = noticesIn(readSuccession(join(forced.dataDir, 'c1')).notices)
-  expect(supersedes(restored!.clusterId, await until('the recovered cluster', () => site.clusterOf(second)))).toBe(true)
+  expect(
+    supersedes(restored!.clusterId, await until('the recovered cluster', () => deployment.clusterOf(second))),
+  ).toBe(true)
 })
 
 inNetwork(
@@ -137,13 +147,13 @@ inNetwork(
   async () => {
     const put = (slot: number) => asApplication([slot], 'kv', 'put', 'new', 'again', '-o', 'json').then(JSON.parse)
     const before = await put(2)
-    site.skew(1, -10 * 86_400_000)
+    deployment.skew(1, -10 * 86_400_000)
     expect(await first.coppice(['recover', '--yes'])).toMatchObject({
       code: 4,
       err: expect.stringContaining('already replaced'),
     })
     expect(await first.coppice(['recover', '--yes', '--allow-data-loss', '--no-start'])).toMatchObject({ code: 0 })
-    await site.boot(first)
+    await deployment.boot(first)
     await untilFenced(second)
     await until('the count', () =>
       /holds 2 writes that the new cluster lacks.* in groups main, stranded/.test(second.err),
@@ -168,25 +178,25 @@ inNetwork(
   'if it does not, doctor names the cluster that still runs, and its advice saves the writes',
   LONG,
   async () => {
-    site.partition(2)
+    deployment.partition(2)
     expect(await second.coppice(['recover', '--yes', '--allow-data-loss', '--no-start'])).toMatchObject({ code: 0 })
     await asApplication([1], 'kv', 'put', 'rotated', 'under the new CA')
-    site.heal()
-    await site.boot(second)
+    deployment.heal()
+    await deployment.boot(second)
     const unfenced = async () => (await findingsOn(second)).find(({ name }) => name === 'not-fenced')
     const { cause, next } = await until(
       'the finding',
       async () => (await unfenced()) ?? pause(2_000).then(() => undefined),
       180_000,
     )
-    expect(cause).toContain(site.addressOf(1))
+    expect(cause).toContain(deployment.addressOf(1))
     expect(first.isRunning).toBe(true)
 
     await first.crash()
-    rmSync(join(site.dir, 'stranded-writes'), { recursive: true })
+    rmSync(join(deployment.dir, 'stranded-writes'), { recursive: true })
     const { code, err } = await first.coppice(/coppice (.*) --data DIR/.exec(next)![1]!.split(' '))
     expect(code, err).toBe(0)
-    expect(readFileSync(join(site.dir, 'stranded-writes/main.jsonl'), 'utf8')).toContain('under the new CA')
+    expect(readFileSync(join(deployment.dir, 'stranded-writes/main.jsonl'), 'utf8')).toContain('under the new CA')
   },
 )
 
@@ -195,7 +205,9 @@ inNetwork('a stopped host that reaches no newer cluster exports all its data', L
   // A killed export leaves no file that looks complete, and can be repeated.
   const command = ['recover', '--export', 'everything']
   expect(await first.interrupt(command, 'main.jsonl.unfinished')).toBe(false)
-  expect(readdirSync(join(site.dir, 'everything'))).toEqual(['main.backup.unfinished'])
+  expect(readdirSync(join(deployment.dir, 'everything'))).toEqual(['main.backup.unfinished'])
   expect(await first.coppice(command)).toMatchObject({ code: 0 })
-  expect(readFileSync(join(site.dir, 'everything/main.jsonl'), 'utf8')).toMatch(/of the majority.*under the new CA/s)
+  expect(readFileSync(join(deployment.dir, 'everything/main.jsonl'), 'utf8')).toMatch(
+    /of the majority.*under the new CA/s,
+  )
 })

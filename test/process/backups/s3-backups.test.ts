@@ -25,14 +25,14 @@ describe.skipIf(weed === undefined)('S3', () => {
   let s3: Awaited<ReturnType<typeof startSeaweed>>
   let env: Record<string, string>
   let recipient: string
-  /** Decides the fate of each request: a status to answer, `reset`, `hang`, or undefined to pass it on. */
+  /** Decides what happens to each request: a status to answer, `reset`, `hang`, or undefined to pass it on. */
   let fault: (request: IncomingMessage) => number | 'reset' | 'hang' | undefined
 
   const proxy = createServer((incoming, response) => {
-    const fate = fault(incoming)
-    if (fate === 'hang') return
-    if (fate === 'reset') return void incoming.socket.destroy()
-    if (fate !== undefined) return void incoming.resume().once('end', () => response.writeHead(fate).end())
+    const action = fault(incoming)
+    if (action === 'hang') return
+    if (action === 'reset') return void incoming.socket.destroy()
+    if (action !== undefined) return void incoming.resume().once('end', () => response.writeHead(action).end())
     const { method, url: path, headers } = incoming
     const outgoing = request({ host: '127.0.0.1', port: s3.port, method, path, headers }, (answer) =>
       answer.pipe(response.writeHead(answer.statusCode!, answer.headers)),
@@ -67,11 +67,11 @@ describe.skipIf(weed === undefined)('S3', () => {
   })
 
   test('an encrypted backup survives transient errors, and is restored', async () => {
-    const fates = [503, 'reset'] as (number | 'reset')[]
-    fault = (incoming) => (isSecondPart(incoming) ? fates.shift() : undefined)
+    const actions = [503, 'reset'] as (number | 'reset')[]
+    fault = (incoming) => (isSecondPart(incoming) ? actions.shift() : undefined)
     const url = 's3://backups/a b+c&ü/monday (1).backup'
     expect(await dev.coppice(['backup', url, '--encrypt-to', recipient], { env })).toMatchObject({ code: 0 })
-    expect(fates).toEqual([])
+    expect(actions).toEqual([])
     expect(await dev.coppice(['backup', 'verify', url], { env })).toMatchObject({ code: 2 })
     const create = ['group', 'create', 'copy', '--restore', url, '--identity', keyFile]
     expect(await dev.coppice(create, { env })).toMatchObject({ code: 0 })

@@ -77,7 +77,7 @@ test('an address that cannot be dialed is refused, and the error names the flag'
   const refused = await new ServerProcess({ id: 'r8', kind: 'replica', address: '', dataDir }, command).runToEnd()
   expect(refused).toMatchObject({
     code: 2,
-    words: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 is a wildcard address/),
+    messages: expect.stringMatching(/--advertise: 0\.0\.0\.0:7111 is a wildcard address/),
   })
 })
 

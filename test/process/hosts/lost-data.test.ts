@@ -39,9 +39,9 @@ test('a config server that has lost its register is refused by name', async () =
   const server = cluster.configServers[0]!
   await server.kill()
   rmSync(join(server.dataDir, 'register'), { recursive: true })
-  const { code, words } = await server.runToEnd()
+  const { code, messages } = await server.runToEnd()
   expect(code).toBeGreaterThan(0)
-  expect(words).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: the file is missing`)
+  expect(messages).toContain(`${join(server.dataDir, 'register', 'data.mdb')}: the file is missing`)
 })
 
 test('a config server with an empty directory does not count towards a majority', async () => {

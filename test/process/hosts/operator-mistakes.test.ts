@@ -8,9 +8,9 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { firstDrawnSeed, isSoak, until } from '../../kit/index.mjs'
 import { Network } from '../support/network.js'
 import { Operator, STEP_KINDS, type StepKind } from '../support/operator.js'
-import { Site, SITE_SIZE } from '../support/site.js'
+import { Deployment, DEPLOYMENT_SIZE } from '../support/deployment.js'
 
-const network = Network.create(SITE_SIZE)
+const network = Network.create(DEPLOYMENT_SIZE)
 afterAll(() => network?.remove())
 
 /** A soak run takes every kind of step twice, in an order that its seed chooses. */
@@ -34,25 +34,25 @@ test.skipIf(network === undefined).each(RUNS)(
   'no sequence of mistakes loses an acknowledged write or leaves two clusters (seed %i)',
   { timeout: 300_000 + 120_000 * RUNS[0]![1].length },
   async (seed, steps) => {
-    const site = new Site(network!)
-    const operator = new Operator(site, seed)
+    const deployment = new Deployment(network!)
+    const operator = new Operator(deployment, seed)
     onTestFinished(async ({ task }) => {
       const hasFailed = task.result?.state === 'fail'
-      const outputs = [...site.hosts].map(
+      const outputs = [...deployment.hosts].map(
         ([slot, { err }]) => `host ${slot}:\n${err.replace(/^\{.*"level":"info".*\n/gm, '').slice(-2_000)}`,
       )
       if (hasFailed || isSoak)
         process.stderr.write(`seed ${seed}:\n${[...operator.log, ...(hasFailed ? outputs : [])].join('\n')}\n`)
-      await site.remove()
+      await deployment.remove()
     }, 120_000)
-    await site.start('20s')
+    await deployment.start('20s')
     await operator.begin()
-    await until('a first write', () => site.write())
-    await until("a backup that has the application's token", () => site.backedUpIn('r3').length > 0, 120_000)
+    await until('a first write', () => deployment.write())
+    await until("a backup that has the application's token", () => deployment.backedUpIn('r3').length > 0, 120_000)
     for (const kind of steps) {
-      const before = site.backedUp
+      const before = deployment.backedUp
       await operator.step(kind)
-      expect(site.backedUp).toEqual(expect.arrayContaining(before))
+      expect(deployment.backedUp).toEqual(expect.arrayContaining(before))
     }
     await operator.settleAndCheck()
   },

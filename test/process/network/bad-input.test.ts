@@ -1,4 +1,4 @@
-// Bad input to real processes: each kind gets words that name what is wrong and the right exit
+// Bad input to real processes: each kind gets a message that names what is wrong and the right exit
 // code, and a client that works meanwhile never notices.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -148,16 +148,16 @@ test('a misspelled field in the config file is named in a usage error', async ()
   expect(ran.err).toMatch(/coppice\.json.*"tiemout".*did you mean "timeout"/)
 })
 
-/** A server that is expected not to start: its exit code and words. */
-async function refusedStart(args: readonly string[]): Promise<{ code: number | null; words: string }> {
+/** A server that is expected not to start: its exit code and messages. */
+async function refusedStart(args: readonly string[]): Promise<{ code: number | null; messages: string }> {
   const server = new ServerProcess({ id: 'refused', kind: 'replica', address: '', dataDir: '' }, [
     COMMAND,
     'server',
     ...args,
   ])
   try {
-    const { code, words } = await server.runToEnd()
-    return { code, words }
+    const { code, messages } = await server.runToEnd()
+    return { code, messages }
   } finally {
     await server.kill()
   }
@@ -170,35 +170,35 @@ const replicaArgs = (id: string, listen: string, data: string, of = cluster): st
 
 test('a port that is in use is named', async () => {
   const { address } = cluster.replicas[0]!
-  const { code, words } = await refusedStart(replicaArgs('r9', address, join(cluster.dir, 'r9')))
+  const { code, messages } = await refusedStart(replicaArgs('r9', address, join(cluster.dir, 'r9')))
   const [host, port] = address.split(':')
-  expect({ code, words }).toEqual({ code: 1, words: expect.stringContaining(`port ${port} of ${host} is taken`) })
+  expect({ code, messages }).toEqual({ code: 1, messages: expect.stringContaining(`port ${port} of ${host} is taken`) })
 })
 
 test('a data directory that is in use is named with its holder', async () => {
   const { dataDir, id, pid } = cluster.replicas[0]!
-  const { code, words } = await refusedStart(replicaArgs(id, await freeAddress(), dataDir))
-  expect({ code, words }).toEqual({ code: 1, words: expect.stringContaining(dataDir) })
-  expect(words).toContain(`pid ${pid}`)
+  const { code, messages } = await refusedStart(replicaArgs(id, await freeAddress(), dataDir))
+  expect({ code, messages }).toEqual({ code: 1, messages: expect.stringContaining(dataDir) })
+  expect(messages).toContain(`pid ${pid}`)
 })
 
 test('the data directory of another server is refused by name', async () => {
-  const { code, words } = await inDirOf(async (other) =>
+  const { code, messages } = await inDirOf(async (other) =>
     refusedStart(replicaArgs('r9', await freeAddress(), other.replicas[0]!.dataDir, other)),
   )
   expect(code).toBe(1)
-  expect(words).toContain('r9')
+  expect(messages).toContain('r9')
 })
 
 test('a replica refuses the data directory of another cluster', async () => {
-  const { code, words } = await inDirOf(async (other) =>
+  const { code, messages } = await inDirOf(async (other) =>
     refusedStart(replicaArgs('r1', await freeAddress(), other.replicas[0]!.dataDir)),
   )
-  expect({ code, words }).toEqual({ code: 1, words: expect.stringMatching(/data directory .* cluster/) })
+  expect({ code, messages }).toEqual({ code: 1, messages: expect.stringMatching(/data directory .* cluster/) })
 })
 
 test('a config server refuses the data directory of another cluster', async () => {
-  const { code, words } = await inDirOf(async (other) => {
+  const { code, messages } = await inDirOf(async (other) => {
     const { dataDir } = other.configServers[0]!
     await other.configServers[0]!.stop()
     const listen = await freeAddress()
@@ -206,7 +206,7 @@ test('a config server refuses the data directory of another cluster', async () =
     const named = [`c1=${listen}`, ...peers].join(',')
     return refusedStart(['configsvc', '--id', 'c1', '--listen', listen, '--peers', named, '--data', dataDir])
   })
-  expect({ code, words }).toEqual({ code: 1, words: expect.stringMatching(/data directory .* cluster/) })
+  expect({ code, messages }).toEqual({ code: 1, messages: expect.stringMatching(/data directory .* cluster/) })
 })
 
 /** With a second, small cluster whose only replica was stopped in order. The tests share that cluster. */
@@ -225,10 +225,10 @@ test('a flipped byte in a log is reported, and the other members continue', asyn
   const backup = (await cluster.members()).at(-1)!
   await backup.kill()
   expect(flip(backup.dataDir, mark)).toBeGreaterThan(0)
-  const { code, words } = await backup.runToEnd()
+  const { code, messages } = await backup.runToEnd()
   expect(code).toBe(1)
-  expect(words).toMatch(/log record \d+ is damaged/)
-  expect(words).toContain(backup.dataDir)
+  expect(messages).toMatch(/log record \d+ is damaged/)
+  expect(messages).toContain(backup.dataDir)
   // It is replaced by the spare, and what it held is still there.
   await until('group without it', async () => !(await cluster.view()).state.members.includes(backup.id))
   await cluster.whole()

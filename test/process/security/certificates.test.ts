@@ -49,7 +49,7 @@ async function startCluster(): Promise<Server[]> {
       const { key, request } = await newRequest()
       const chain = await authority.issue(request, { role, id }, ['127.0.0.1'])
       // Clients without a token are served, too.
-      const credentials = Credentials.write(join(dir, id), { key, chain, roots: authority.roots, door: 'both' })
+      const credentials = Credentials.write(join(dir, id), { key, chain, roots: authority.roots, authMode: 'both' })
       return { id, role, address: await freeAddress(), credentials }
     }),
   )

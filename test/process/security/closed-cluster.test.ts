@@ -30,7 +30,7 @@ beforeAll(async () => {
   const peers = [{ id: 'c1', address: await freeAddress() }]
   const common = async (role: 'config' | 'replica', id: string) => {
     const dataDir = join(dir, id)
-    const credentials = Credentials.write(dataDir, { ...(await ca.issue(`one/${role}/${id}`)), door: 'closed' })
+    const credentials = Credentials.write(dataDir, { ...(await ca.issue(`one/${role}/${id}`)), authMode: 'closed' })
     return { id, dataDir, transport: secureTransport(credentials), logger: createLogger({ id, role, level: 'silent' }) }
   }
   servers.push(

@@ -95,6 +95,6 @@ test('one of the three certificate flags alone is refused by name', async () => 
   const alone = server('config', 'c3', address, ['--peers', `c3=${address}`, '--cert', join(dir, 'c1.crt')])
   expect(await alone.runToEnd()).toMatchObject({
     code: 2,
-    words: expect.stringContaining('--ca, --cert and --key must be given together'),
+    messages: expect.stringContaining('--ca, --cert and --key must be given together'),
   })
 })

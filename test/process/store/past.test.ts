@@ -6,7 +6,7 @@ import { stepFor, type UndoStep } from '../../../packages/cli/src/kv/undo-plan.j
 import { Cluster } from '../../kit/cluster.mjs'
 import { Writer } from '../support/watchers.js'
 
-const MOMENTS = 100
+const POINTS_IN_TIME = 100
 
 let cluster: Cluster
 let db: Db
@@ -50,7 +50,7 @@ test('a range at each of 100 past indexes of a busy run returns the keys of that
 
   const versions = [...writer.written.keys()].toSorted((a, b) => a - b)
   const readers = await Promise.all(Array.from({ length: 4 }, () => cluster.connect()))
-  for (let i = 0; i < MOMENTS; i++) {
+  for (let i = 0; i < POINTS_IN_TIME; i++) {
     const at = versions[Math.floor(Math.random() * versions.length)]!
     const found: string[] = []
     const range = readers[i % readers.length]!.kv.range({ prefix: 'busy/', at, pageSize: 5 })

@@ -49,7 +49,7 @@ async function record(f, slot, number, value, run) {
   } catch (error) {
     const isKnown = error.outcome === 'not-applied'
     console.log(JSON.stringify({ t: us() + 1, type: isKnown ? 'fail' : 'info', ...event }))
-    // A process with an operation of unknown fate does nothing more under its name.
+    // A process with an operation whose outcome is unknown makes no further calls under the same process id.
     if (!isKnown) lives++
   }
 }

@@ -1,11 +1,11 @@
-// An operator who takes seeded random steps on a site, most of them mistakes, and who follows every printed advice.
+// An operator who takes seeded random steps on a deployment, most of them mistakes, and follows all printed advice.
 import { join } from 'node:path'
 import { SeededRandom, supersedes } from '@coppice/protocol'
 import { expect } from 'vitest'
 import { readMachine } from '@coppice/server/internal/host'
 import { until } from '../../kit/index.mjs'
 import type { Host } from './host.js'
-import { LAB, type Site, SLOTS } from './site.js'
+import { LAB, type Deployment, SLOTS } from './deployment.js'
 
 export const STEP_KINDS = [
   'partition',
@@ -32,7 +32,7 @@ const COMMAND_STEPS = { recover: 32, restore: 28, backup: 10, rotation: 14 }
 export class Operator {
   /** The steps so far, with their outcomes. */
   readonly log: string[] = []
-  readonly #site: Site
+  readonly #deployment: Deployment
   readonly #random: SeededRandom
   /** The kinds that are left before any kind is repeated. */
   #deck: StepKind[] = []
@@ -45,66 +45,69 @@ export class Operator {
   #file: string | undefined
   #files = 0
 
-  constructor(site: Site, seed: number) {
-    this.#site = site
+  constructor(deployment: Deployment, seed: number) {
+    this.#deployment = deployment
     this.#random = new SeededRandom(seed)
   }
 
   async begin(): Promise<void> {
-    const [first] = this.#site.running
-    this.#ca = this.#site.caOf(first!)
+    const [first] = this.#deployment.running
+    this.#ca = this.#deployment.caOf(first!)
     await this.#noteCluster(first!)
   }
 
   /**
-   * Takes a step, and then lets the application write through some of the hosts. A step that the site's state does not
-   * allow is taken again after the site has been repaired, and must take effect then.
+   * Takes a step, and then lets the application write through some of the hosts. A step that the current state does not
+   * allow is taken again after the deployment has been repaired, and must take effect then.
    */
   async step(kind = this.#draw()): Promise<void> {
-    const site = this.#site
+    const deployment = this.#deployment
     const slot = this.#pick(SLOTS)
     // Drawn for every step, so that the sequence of steps does not depend on their outcomes.
     const killAt = this.#pick([undefined, this.#random.next()])
     const skewMs = this.#pick(SKEWS_MS)
     const urls = [[slot], SLOTS.filter((each) => each !== slot), SLOTS].slice(0, this.#pick([2, 2, 3]))
     const steps: Record<StepKind, () => Promise<boolean> | boolean> = {
-      partition: () => (site.partition(slot), true),
-      heal: () => (site.heal(), true),
+      partition: () => (deployment.partition(slot), true),
+      heal: () => (deployment.heal(), true),
       settle: () => this.#repair().then(() => true),
-      // The other hosts are down, and return when the site settles.
-      recover: () => this.#recover(slot, killAt, () => Promise.all(site.running.map((host) => host.crash()))),
-      'cut off and recover': () => this.#recover(slot, killAt, () => site.partition(slot)),
+      // The other hosts are down, and return when the deployment settles.
+      recover: () => this.#recover(slot, killAt, () => Promise.all(deployment.running.map((host) => host.crash()))),
+      'cut off and recover': () => this.#recover(slot, killAt, () => deployment.partition(slot)),
       restore: () => this.#restore(slot, killAt),
       backup: () => this.#backUp(slot, killAt),
       rehearsal: () => this.#experiment(this.#source()),
       'new cluster with the old environment': () => this.#experiment([]),
       'CA rotation': () => this.#rotate(slot, killAt),
-      'clock step': () => (site.skew(slot, skewMs), this.#reboot(slot)),
+      'clock step': () => (deployment.skew(slot, skewMs), this.#reboot(slot)),
       'copy beside its host': () => this.#startCopy(slot),
       'clone of all hosts': () => this.#cloneAll(),
     }
     this.log.push(`${kind} at host ${slot}`)
     if (!(await steps[kind]())) {
-      this.log.push('  not possible; the site is repaired first')
+      this.log.push('  not possible; the deployment is repaired first')
       await this.#repair()
       if (this.#source() === undefined) await this.#backUp(slot, undefined)
-      expect(await steps[kind](), `${kind} on a healthy site`).toBe(true)
+      expect(await steps[kind](), `${kind} on a healthy deployment`).toBe(true)
     }
-    const written = await Promise.all(urls.map((slots) => site.write(slots)))
+    const written = await Promise.all(urls.map((slots) => deployment.write(slots)))
     this.log.push(`  writes through ${urls.map((slots, i) => `${slots.join('+')}: ${written[i]}`).join(', ')}`)
   }
 
   /** Deletes every host that does not belong to the serving cluster, after doing what it says. */
   async settleAndCheck(): Promise<void> {
-    const site = this.#site
-    await site.settle()
-    for (const host of [...site.hosts.values(), ...site.displaced.keys()]) if (!host.isRunning) await site.retire(host)
-    this.log.push(`  the cluster has ${site.running.length} of ${SLOTS.length} hosts`)
-    await this.#noteCluster(site.running[0]!)
-    const keys = await site.keys()
-    const elsewhere = site.acknowledged.filter((key) => !keys.includes(key))
-    this.log.push(`  ${elsewhere.length} of ${site.acknowledged.length} acknowledged writes are not in the cluster`)
-    expect(elsewhere.filter((key) => !site.exported.has(key))).toEqual([])
+    const deployment = this.#deployment
+    await deployment.settle()
+    for (const host of [...deployment.hosts.values(), ...deployment.displaced.keys()])
+      if (!host.isRunning) await deployment.retire(host)
+    this.log.push(`  the cluster has ${deployment.running.length} of ${SLOTS.length} hosts`)
+    await this.#noteCluster(deployment.running[0]!)
+    const keys = await deployment.keys()
+    const elsewhere = deployment.acknowledged.filter((key) => !keys.includes(key))
+    this.log.push(
+      `  ${elsewhere.length} of ${deployment.acknowledged.length} acknowledged writes are not in the cluster`,
+    )
+    expect(elsewhere.filter((key) => !deployment.exported.has(key))).toEqual([])
     expect(keys).not.toContain('lab/1')
   }
 
@@ -126,47 +129,47 @@ export class Operator {
   }
 
   async #reboot(slot: number): Promise<boolean> {
-    const host = this.#site.hosts.get(slot)
+    const host = this.#deployment.hosts.get(slot)
     if (host?.isRunning !== true) return false
     await host.crash()
-    await this.#site.boot(host)
+    await this.#deployment.boot(host)
     return true
   }
 
   /** Gives every flag that a message asks for, except --force. */
   async #recover(slot: number, killAt: number | undefined, isolate: () => unknown): Promise<boolean> {
-    const site = this.#site
-    const host = site.hosts.get(slot)
-    if (host === undefined || site.caOf(host) !== this.#ca) return false
+    const deployment = this.#deployment
+    const host = deployment.hosts.get(slot)
+    if (host === undefined || deployment.caOf(host) !== this.#ca) return false
     await isolate()
     await host.crash()
     const args = ['recover', '--yes', '--allow-data-loss', '--no-start']
-    const before = site.recoveriesOf(host)
+    const before = deployment.recoveriesOf(host)
     await this.#interrupt(host, 'recover', args, killAt)
     // The operator first tries whether the host starts.
-    if (killAt !== undefined) await site.boot(host)
-    if (site.recoveriesOf(host) === before) {
+    if (killAt !== undefined) await deployment.boot(host)
+    if (deployment.recoveriesOf(host) === before) {
       await host.crash()
       const { code, err } = await host.coppice(args)
       if (code !== 0) this.log.push(`  refused: ${err.trim()}`)
-      await site.boot(host)
+      await deployment.boot(host)
     }
     await this.#noteCluster(host)
-    return site.recoveriesOf(host) > before
+    return deployment.recoveriesOf(host) > before
   }
 
-  /** All hosts go down, and the operator takes them for lost. They return when the site settles. */
+  /** All hosts go down, and the operator takes them for lost. They return when the deployment settles. */
   async #restore(slot: number, killAt: number | undefined): Promise<boolean> {
-    const site = this.#site
+    const deployment = this.#deployment
     const source = this.#source()
     if (source === undefined) return false
-    await Promise.all(site.running.map((host) => host.crash()))
-    const args = ['init', '--listen', site.addressOf(slot), ...source]
-    const host = site.newHost(slot)
+    await Promise.all(deployment.running.map((host) => host.crash()))
+    const args = ['init', '--listen', deployment.addressOf(slot), ...source]
+    const host = deployment.newHost(slot)
     await this.#interrupt(host, 'restore', args, killAt)
     await host.start(args).catch((error: Error) => {
       expect(error.message).toContain('start it with "coppice run"')
-      return site.boot(host)
+      return deployment.boot(host)
     })
     await this.#noteCluster(host)
     return true
@@ -174,35 +177,35 @@ export class Operator {
 
   /** The arguments that restore the newest production cluster that has a backup. */
   #source(): string[] | undefined {
-    const { location, identity, backedUp } = this.#site
+    const { location, identity, backedUp } = this.#deployment
     if (this.#hasNewCa) return this.#file === undefined ? undefined : ['--restore', this.#file, '--identity', identity]
     const cluster = newestOf(backedUp.filter((id) => this.#clusters.has(id)))
     return cluster === undefined ? undefined : ['--restore', location, '--cluster', cluster, '--identity', identity]
   }
 
   async #backUp(slot: number, killAt: number | undefined): Promise<boolean> {
-    const site = this.#site
-    const host = site.hosts.get(slot)
-    if (host?.isRunning !== true || site.caOf(host) !== this.#ca) return false
+    const deployment = this.#deployment
+    const host = deployment.hosts.get(slot)
+    if (host?.isRunning !== true || deployment.caOf(host) !== this.#ca) return false
     // A killed command must leave the previous file intact.
     const backUpTo = (file: string) => [
       'backup',
       file,
       '--encrypt-to',
-      site.recipient,
+      deployment.recipient,
       '--timeout',
       '10s',
       '-o',
       'json',
     ]
-    const file = join(site.dir, `${++this.#files}.backup`)
+    const file = join(deployment.dir, `${++this.#files}.backup`)
     const { code, out, err } = await host.coppice(backUpTo(file))
     if (code !== 0 || JSON.parse(out).caKey !== true) {
       this.log.push(`  no backup with the CA's key: ${err.trim()}`)
       return false
     }
     await this.#interrupt(host, 'backup', backUpTo(file), killAt)
-    expect(await host.coppice(['backup', 'verify', file, '--identity', site.identity])).toMatchObject({ code: 0 })
+    expect(await host.coppice(['backup', 'verify', file, '--identity', deployment.identity])).toMatchObject({ code: 0 })
     this.#file = file
     return true
   }
@@ -210,61 +213,61 @@ export class Operator {
   /** Starts a cluster on the spare host, with production's environment, and lets its schedule run. */
   async #experiment(source: string[] | undefined): Promise<boolean> {
     if (source === undefined) return false
-    const site = this.#site
-    const host = site.newHost(LAB)
-    await host.start(['init', '--listen', site.addressOf(LAB), ...source])
+    const deployment = this.#deployment
+    const host = deployment.newHost(LAB)
+    await host.start(['init', '--listen', deployment.addressOf(LAB), ...source])
     expect(await host.coppice(['kv', 'put', 'lab/1', 'test data', '--timeout', '60s'])).toMatchObject({ code: 0 })
-    const clusterId = await until('the id of the experiment', () => site.clusterOf(host))
-    await until('a backup of the experiment', () => site.backedUp.includes(clusterId), 120_000)
+    const clusterId = await until('the id of the experiment', () => deployment.clusterOf(host))
+    await until('a backup of the experiment', () => deployment.backedUp.includes(clusterId), 120_000)
     await host.remove()
-    for (const { err } of site.hosts.values()) expect(err).not.toContain(`replaced by ${clusterId}`)
+    for (const { err } of deployment.hosts.values()) expect(err).not.toContain(`replaced by ${clusterId}`)
     return true
   }
 
-  /** Copies the disks of these hosts of a repaired site to the spare host. The originals go on with newer data. */
+  /** Copies the disks of these hosts of a repaired deployment to the spare host. The originals then get newer data. */
   async #copy(slots: readonly number[]): Promise<Host[]> {
-    const site = this.#site
+    const deployment = this.#deployment
     await this.#repair()
-    const originals = slots.map((slot) => site.hosts.get(slot)!)
+    const originals = slots.map((slot) => deployment.hosts.get(slot)!)
     await until('each host to know all', () =>
       originals.every(({ dataDir }) => readMachine(dataDir)!.configServers.length === 3),
     )
     await Promise.all(originals.map((host) => host.stop()))
-    const copies = originals.map((host) => site.emptyHost(LAB, slots.length === 1).copyFrom(host))
-    await Promise.all(originals.map((host) => site.boot(host)))
-    await site.untilWhole()
-    await site.write()
+    const copies = originals.map((host) => deployment.emptyHost(LAB, slots.length === 1).copyFrom(host))
+    await Promise.all(originals.map((host) => deployment.boot(host)))
+    await deployment.untilWhole()
+    await deployment.write()
     return copies
   }
 
   async #startCopy(slot: number): Promise<boolean> {
-    const site = this.#site
+    const deployment = this.#deployment
     const copy = (await this.#copy([slot]))[0]!
-    const { code, err } = await copy.coppice(['run', '--listen', site.addressOf(LAB)])
-    expect([code, err]).toEqual([4, expect.stringContaining(`already runs at ${site.addressOf(slot)}`)])
-    expect(site.running).toHaveLength(SLOTS.length)
+    const { code, err } = await copy.coppice(['run', '--listen', deployment.addressOf(LAB)])
+    expect([code, err]).toEqual([4, expect.stringContaining(`already runs at ${deployment.addressOf(slot)}`)])
+    expect(deployment.running).toHaveLength(SLOTS.length)
     await copy.remove()
     return true
   }
 
   /** Runs a test cluster from copies of all hosts, without backups, as the message of a refused copy advises. */
   async #cloneAll(): Promise<boolean> {
-    const site = this.#site
+    const deployment = this.#deployment
     const clones = await this.#copy(SLOTS)
-    const at = (i: number): string => `${site.addressOf(LAB)}:${7201 + i}`
+    const at = (i: number): string => `${deployment.addressOf(LAB)}:${7201 + i}`
     const peers = clones.map(({ dataDir }, i) => `${readMachine(dataDir)!.configServer.id}=${at(i)}`).join()
     await Promise.all(clones.map((clone, i) => clone.start(['run', '--listen', at(i), '--peers', peers])))
     expect(await clones[0]!.coppice(['kv', 'put', 'lab/1', 'test data', '--timeout', '60s'])).toMatchObject({ code: 0 })
     await Promise.all(clones.map((clone) => clone.remove()))
-    expect(site.running).toHaveLength(SLOTS.length)
-    expect(await site.keys()).not.toContain('lab/1')
+    expect(deployment.running).toHaveLength(SLOTS.length)
+    expect(await deployment.keys()).not.toContain('lab/1')
     return true
   }
 
   async #rotate(slot: number, killAt: number | undefined): Promise<boolean> {
-    const site = this.#site
-    const host = site.hosts.get(slot)
-    if (host?.isRunning !== true || (await site.clusterOf(host)) !== newestOf([...this.#clusters])) return false
+    const deployment = this.#deployment
+    const host = deployment.hosts.get(slot)
+    if (host?.isRunning !== true || (await deployment.clusterOf(host)) !== newestOf([...this.#clusters])) return false
     const before = this.#ca
     await this.#interrupt(host, 'rotation', ['certs', 'rotate-ca'], killAt)
     let ran = await host.coppice(['certs', 'rotate-ca'])
@@ -276,19 +279,20 @@ export class Operator {
   }
 
   async #noteCluster(host: Host): Promise<void> {
-    const clusterId = host.isRunning ? await this.#site.clusterOf(host) : undefined
+    const clusterId = host.isRunning ? await this.#deployment.clusterOf(host) : undefined
     if (clusterId === undefined) return
     this.#clusters.add(clusterId)
-    const ca = this.#site.caOf(host)
+    const ca = this.#deployment.caOf(host)
     if (ca === this.#ca || clusterId !== newestOf([...this.#clusters])) return
     ;[this.#ca, this.#hasNewCa, this.#file] = [ca, true, undefined]
   }
 
   async #repair(): Promise<void> {
     await this.settleAndCheck()
-    const site = this.#site
-    for (const slot of SLOTS) if (!site.hosts.has(slot)) await site.join(slot, await site.invite(site.running[0]!))
-    await site.untilWhole()
+    const deployment = this.#deployment
+    for (const slot of SLOTS)
+      if (!deployment.hosts.has(slot)) await deployment.join(slot, await deployment.invite(deployment.running[0]!))
+    await deployment.untilWhole()
   }
 }
 

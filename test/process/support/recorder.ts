@@ -51,7 +51,7 @@ export class Recorder {
           return { type: 'ok' }
         })
       }
-      // A process with an operation of unknown fate does nothing more under its name.
+      // A process with an operation whose outcome is unknown makes no further calls under the same process id.
       if (!known) process = this.#nextProcess++
     }
   }

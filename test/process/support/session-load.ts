@@ -4,7 +4,7 @@ import type { Db } from '@coppice/vkv'
 import { pause, until } from '../../kit/index.mjs'
 import { ClientProcess, monotonicUs } from './client-process.js'
 
-/** What became of a session, by its owner's words. */
+/** What happened to a session, as its owner reported it. */
 export interface Belief {
   readonly id: number
   readonly validUs: number

@@ -21,10 +21,10 @@ test('a host with the join line gets ids and certificates', async () => {
     ['c3', 'r3'],
   ])
   expect(first.configServers).toEqual([{ id: 'c1', address: cluster.addresses[0] }])
-  const { name, door, rootFingerprints } = Credentials.open(join(dir, 'r2'))!
-  expect({ name, door, rootFingerprints }).toEqual({
+  const { name, authMode, rootFingerprints } = Credentials.open(join(dir, 'r2'))!
+  expect({ name, authMode, rootFingerprints }).toEqual({
     name: { cluster: 'shop', role: 'replica', id: 'r2' },
-    door: 'closed',
+    authMode: 'closed',
     rootFingerprints: line.ca,
   })
 })
@@ -53,10 +53,10 @@ test('a joining host is told that its secret is wrong', async () => {
 
 test('new servers adopt the authentication mode of the cluster', async () => {
   const cluster = await TestCluster.start()
-  cluster.configServers[0]!.credentials.setDoor('both')
+  cluster.configServers[0]!.credentials.setAuthMode('both')
   const dir = newDataDir()
   await enrol(cluster.line, BOTH, (id) => join(dir, id))
-  expect(Credentials.open(join(dir, 'r2'))!.door).toBe('both')
+  expect(Credentials.open(join(dir, 'r2'))!.authMode).toBe('both')
 })
 
 test.each(['lostAnswers', 'cutAnswers'] as const)('a retried enrolment counts as one use (%s)', async (how) => {

@@ -27,7 +27,7 @@ export function newDataDir(): string {
 export async function equip(authority: Authority, name: ServerName, dataDir = newDataDir()): Promise<string> {
   const { key, request } = await newRequest()
   const chain = await authority.issue(request, name, ['127.0.0.1'])
-  Credentials.write(dataDir, { key, chain, roots: authority.roots, door: 'closed' })
+  Credentials.write(dataDir, { key, chain, roots: authority.roots, authMode: 'closed' })
   return dataDir
 }
 

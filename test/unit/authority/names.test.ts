@@ -49,7 +49,7 @@ test('added names reach present and future servers, survive a CA rotation, and c
   const { credentials } = cluster.replicas[0]!
   const trusted = () => ['lb.example.test', 'a.db.test', '.test'].filter((name) => credentials.hasName(name))
   expect(trusted()).toEqual(['lb.example.test', 'a.db.test'])
-  credentials.setDoor('both')
+  credentials.setAuthMode('both')
   expect(trusted()).toEqual(['lb.example.test'])
   await change(cluster, { remove: ['*.db.test', 'fd00::a', '127.0.0.1'] })
   expect(await presented(cluster)).toEqual(['127.0.0.1 lb.example.test'])

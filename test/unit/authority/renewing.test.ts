@@ -125,9 +125,9 @@ test('a standby server follows the CA of the other server on its host', async ()
   const { replica } = await joined(cluster)
   const idle = Credentials.open(await equip(await Authority.open(dataDir), { role: 'config', id: 'c9' }))!
   const { serial } = idle
-  idle.setDoor('both')
+  idle.setAuthMode('both')
   await renewIdle(idle, replica.credentials, cluster.addresses)
-  expect(idle).toMatchObject({ serial, door: 'closed' })
+  expect(idle).toMatchObject({ serial, authMode: 'closed' })
 
   const { state } = await cluster.getGroup()
   for (const step of ['begin', 'drop-old'] as const) {

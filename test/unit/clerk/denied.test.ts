@@ -1,5 +1,5 @@
-// What a clerk makes of a closed cluster's refusals: UNAUTHORIZED with the server's words, at once,
-// whoever says so, and nothing asked again.
+// When any server of a secured cluster denies a call, the clerk fails it at once with UNAUTHORIZED and the server's
+// message, and does not retry.
 import type { Message } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { bytesOf, errorOf, FakeCluster, textOf } from './support/fake-cluster.js'

@@ -23,7 +23,7 @@ async function runSeed(seed: number): Promise<void> {
   const cluster = new FakeCluster(seed)
   const { random, time } = cluster
   const clerks = [cluster.newClerk({ maxInFlight: 20, silenceMs: 200 }), cluster.newClerk({ silenceMs: 200 })]
-  cluster.network.fate = () => {
+  cluster.network.delays = () => {
     const copies = random() < 0.05 ? 0 : random() < 0.05 ? 2 : 1
     return Array.from({ length: copies }, () => (random() < 0.9 ? 1 : 1 + random() * 60))
   }
@@ -35,10 +35,10 @@ async function runSeed(seed: number): Promise<void> {
     if (random() < 0.04) await failover(cluster)
   }
   // Everything heals.
-  cluster.network.fate = () => [1]
+  cluster.network.delays = () => [1]
   const ended = await time.until(Promise.all(all.map((each) => each.ended)), 120_000)
-  const fates = all.map(({ clerk }, i) => fateOf(clerk, ended[i]!))
-  const outcomes = await time.until(Promise.all(fates), 120_000)
+  const resolving = all.map(({ clerk }, i) => outcomeOf(clerk, ended[i]!))
+  const outcomes = await time.until(Promise.all(resolving), 120_000)
   await time.run(5_000)
   const { executed } = cluster.primaryModel
   for (const [i, { op, reply }] of ended.entries()) {
@@ -65,7 +65,7 @@ async function oneCall(cluster: FakeCluster, clerk: Clerk, op: string): Promise<
   }
 }
 
-async function fateOf(clerk: Clerk, { reply, error }: Ended): Promise<Outcome> {
+async function outcomeOf(clerk: Clerk, { reply, error }: Ended): Promise<Outcome> {
   if (reply !== undefined) return 'applied'
   if (error!.outcome === 'not-applied') return 'not-applied'
   const { outcome } = await clerk.resolve(error!, { timeoutMs: 100_000 })

@@ -58,13 +58,13 @@ test('a lost request that times out resolves to not applied and never runs', asy
   const cluster = new FakeCluster()
   const clerk = cluster.newClerk()
   await cluster.time.until(clerk.submit(bytesOf('first')))
-  cluster.network.fate = (message) => (message.kind === 'requests' ? [] : [1])
+  cluster.network.delays = (message) => (message.kind === 'requests' ? [] : [1])
   const error = await cluster.time.until(errorOf(clerk.submit(bytesOf('lost'), { timeoutMs: 200 })))
   expect(error.outcome).toBe('unknown')
   // By the Skip that follows at once, not by a repetition after silence.
   const resolution = await cluster.time.until(clerk.resolve(error), 20)
   expect(resolution).toEqual({ outcome: 'not-applied' })
-  cluster.network.fate = () => [1]
+  cluster.network.delays = () => [1]
   await cluster.time.until(clerk.submit(bytesOf('next')))
   expect(cluster.primaryModel.executed).toEqual(['first', 'next'])
   await clerk.close()

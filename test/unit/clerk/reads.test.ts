@@ -162,7 +162,7 @@ test('a read accepts an answer that takes long to arrive', async () => {
   const cluster = new FakeCluster()
   const clerk = await reading(cluster)
   // Every answer takes five seconds; asking again does not make it faster.
-  cluster.network.fate = (message) => [message.kind === 'readReplies' ? 5_000 : 1]
+  cluster.network.delays = (message) => [message.kind === 'readReplies' ? 5_000 : 1]
   const began = cluster.time.now
   await cluster.time.until(clerk.read(bytesOf('large')))
   expect(cluster.time.now - began).toBeLessThan(5_100)

@@ -117,7 +117,7 @@ test('a lost frame is resent when the next one is refused as out of order', asyn
   const cluster = new FakeCluster()
   const clerk = await connected(cluster)
   let lose = true
-  cluster.network.fate = (message) => {
+  cluster.network.delays = (message) => {
     if (message.kind !== 'requests' || !lose) return [1]
     lose = false
     return []
@@ -136,7 +136,7 @@ test('a large unordered operation delays no small one', async () => {
   const cluster = new FakeCluster()
   const clerk = await connected(cluster)
   // A transfer that takes ten seconds.
-  cluster.network.fate = (message) => [message.kind === 'requests' && message.ops.end > 1_000_000 ? 10_000 : 1]
+  cluster.network.delays = (message) => [message.kind === 'requests' && message.ops.end > 1_000_000 ? 10_000 : 1]
   const bulk = clerk.submit(new Uint8Array(4_000_000), { timeoutMs: 60_000, ordered: false })
   await cluster.time.run(100)
   const began = cluster.time.now
@@ -198,7 +198,7 @@ test('a registration is repeated with the same nonce', async () => {
   const cluster = new FakeCluster()
   const clerk = cluster.newClerk()
   let lost = 0
-  cluster.network.fate = (message) => (message.kind === 'registered' && lost++ < 1 ? [] : [1])
+  cluster.network.delays = (message) => (message.kind === 'registered' && lost++ < 1 ? [] : [1])
   await cluster.time.until(clerk.submit(bytesOf('a')))
   const nonces = new Set(cluster.receivedOf('register').map((m) => String(m.nonce)))
   expect(cluster.receivedOf('register').length).toBeGreaterThan(1)

@@ -1,5 +1,5 @@
-// The operator's client and tokens: secrets that never leave it, a change that is said again until
-// a primary has answered, and refusals in the servers' words.
+// How the admin client manages tokens: it never sends their secrets, repeats a change until a primary has answered,
+// and reports a refusal with the server's message.
 import { AdminClient } from '@coppice/clerk/core'
 import type {
   ClientToConfig,

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { dashboard } from '../../../packages/cli/src/alerts/dashboard.js'
 import { alertRules, deprecatedRules } from '../../../packages/cli/src/alerts/rules.js'
 import { rulesFile, rulesYaml } from '../../../packages/cli/src/alerts/rules-file.js'
-import type { Figures } from '../../../packages/lookout/src/stats.js'
+import type { ServerStats } from '../../../packages/lookout/src/stats.js'
 import { metricsOf } from '../../../packages/lookout/src/metrics/server-metrics.js'
 
 function stateWith(params: Partial<Params> = {}, writePauseMs: number | null = null): ConfigState {
@@ -27,7 +27,7 @@ const shared = {
 }
 const process = { upMs: 1, cpuMs: 1, memoryBytes: 1, heapBytes: 1 }
 const group = { epoch: 1, wanted: 3, serving: 3, silent: 0, spares: 0, hasPrimary: 1 } as const
-const CONFIG: Figures = {
+const CONFIG: ServerStats = {
   ...shared,
   process,
   id: 'c1',
@@ -46,7 +46,7 @@ const CONFIG: Figures = {
     readPauses: none,
   },
 }
-const REPLICA: Figures = {
+const REPLICA: ServerStats = {
   ...shared,
   process,
   id: 'r1',
@@ -94,7 +94,7 @@ test('the rules and the Grafana dashboard use only metrics that servers expose',
   const names = new Set(metrics.flatMap(({ name, type }) => (type === 'histogram' ? [`${name}_bucket`] : [name])))
   const asked = JSON.stringify([rulesFile(alertRules(stateWith())), dashboard()]).match(/\b(coppice|process)_\w+/g)!
   expect(asked.length).toBeGreaterThan(30)
-  // One stands in the words of a rule.
+  // The text of one rule names a histogram without the suffix _bucket.
   for (const name of new Set(asked)) expect([...names, 'coppice_fsync_seconds']).toContain(name)
 })
 

@@ -6,10 +6,10 @@ import {
   type SeenAuthMode,
 } from '../../../packages/server/src/security/auth-mode-findings.js'
 
-const seen = (id: string, address: string, door: SeenAuthMode['door'], lacking = 0): SeenAuthMode => ({
+const seen = (id: string, address: string, authMode: SeenAuthMode['authMode'], lacking = 0): SeenAuthMode => ({
   id,
   address,
-  door,
+  authMode,
   lacking,
 })
 
@@ -19,14 +19,19 @@ test('a loopback address does not count as reachable', () => {
 })
 
 test('only unsecured servers that other hosts can reach are reported', () => {
-  expect(authModeFindings([seen('c1', '127.0.0.1:7101', 'open'), seen('r1', '10.0.0.1:7111', 'closed')])).toEqual([])
-  const [found, ...more] = authModeFindings([seen('c1', '10.0.0.1:7101', 'open'), seen('r1', '127.0.0.1:7111', 'open')])
+  expect(authModeFindings([seen('c1', '127.0.0.1:7101', 'disabled'), seen('r1', '10.0.0.1:7111', 'strict')])).toEqual(
+    [],
+  )
+  const [found, ...more] = authModeFindings([
+    seen('c1', '10.0.0.1:7101', 'disabled'),
+    seen('r1', '127.0.0.1:7111', 'disabled'),
+  ])
   expect(found!.cause).toBe('the cluster is not secured: it is open to anyone who can reach 10.0.0.1:7101')
   expect(more).toEqual([])
 })
 
 test('servers in the transition to TLS report the clients that would be refused', () => {
-  const both = [seen('c1', '10.0.0.1:7101', 'both'), seen('r1', '10.0.0.1:7111', 'both', 2)]
+  const both = [seen('c1', '10.0.0.1:7101', 'permissive'), seen('r1', '10.0.0.1:7111', 'permissive', 2)]
   expect(authModeFindings(both)[0]!.effect).toContain('2 at r1')
   expect(authModeFindings([both[0]!])[0]!.effect).toContain('All connected clients already use TLS and a token')
 })

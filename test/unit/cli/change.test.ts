@@ -67,10 +67,10 @@ describe('membersAfter', () => {
     [{ kind: 'replace', old: 'r4', by: 'r5' }, EXIT.conditionNotMet, 'r4 is not a member'],
     [{ kind: 'replace', old: 'r1', by: 'r2' }, EXIT.conditionNotMet, 'r2 is already a member'],
     [{ kind: 'to', ids: ['r1', ''] }, EXIT.usage, 'the list contains an empty id'],
-  ])('the change %j is refused', (change, exitCode, words) => {
+  ])('the change %j is refused', (change, exitCode, reason) => {
     const { exitCode: code, message } = refusal(() => membersAfter(state(), change))
     expect(code).toBe(exitCode)
-    expect(message).toContain(words)
+    expect(message).toContain(reason)
   })
 
   test('a removal below minReplicas is refused, and the error says how to force it', () => {

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type { AdminClient } from '@coppice/clerk'
 import { DEFAULT_PARAMS, STATE_DIFFERS } from '@coppice/protocol'
-import type { ConfigState, GroupFigures, ProcessStatus } from '@coppice/protocol'
+import type { ConfigState, GroupStats, ProcessStatus } from '@coppice/protocol'
 import { ExitError } from '../../../packages/server/src/base/exit.js'
 import { KnowsOneGroup } from '../../../packages/cli/src/groups/ask-groups.js'
 import { blockersOf, type Health } from '../../../packages/cli/src/restart/readiness.js'
@@ -18,7 +18,7 @@ class FakeCluster {
   readonly began = new Map<string, number>()
   readonly changed = new Map<string, Partial<ProcessStatus> | 'silent'>()
   readonly log: string[] = []
-  readonly others = new Map<string, GroupFigures>([
+  readonly others = new Map<string, GroupStats>([
     ['orders', { epoch: 3, wanted: 3, serving: 3, silent: 0, spares: 1, hasPrimary: 1 }],
   ])
   groupStats = () => Promise.resolve(this.others)
@@ -123,8 +123,8 @@ describe('a restart', () => {
     ['member r1 is backup of epoch 6, not yet backup of epoch 7', 'r1', { epoch: 6 }],
     ['member r2: sealed for epoch 8', 'r2', { note: 'sealed for epoch 8' }],
     ['member r1 is behind the primary', 'r2', { commitIndex: 50_000, durableIndex: 50_000 }],
-  ] as const)('waits while %s', async (words, id, change) => {
-    expect(await problems((c) => c.changed.set(id, change))).toContain(words)
+  ] as const)('waits while %s', async (reason, id, change) => {
+    expect(await problems((c) => c.changed.set(id, change))).toContain(reason)
   })
   it('does not wait for diverged state, which a corrected state machine cures', async () => {
     const note = `${STATE_DIFFERS} that of r1, first by the command draw at index 7`

@@ -115,7 +115,7 @@ describe('a slow disk', () => {
     expect(net.eventsNamed('memberSuspected')).toHaveLength(1)
   })
 
-  it('a disk that is slow for moments causes no change', () => {
+  it('a disk that is briefly slow causes no change', () => {
     const net = running(4)
     for (let i = 0; i < 10; i++) {
       net.replicas.get('r2')!.diskMs = i % 2 === 0 ? 300 : 1

@@ -72,10 +72,10 @@ export class FakeReplica {
   #writesEpoch = 0
   group = 'main'
   digest = 'fake'
-  /** Whether it rests: it has said so, or does next, and then speaks only when it is asked. */
-  resting = false
-  /** Reports since it rests that no leader answered; undefined: it has not said it yet. */
-  #restUnanswered: number | undefined
+  /** Whether the replica is quiescent. Once a leader has learned that, the replica reports only when asked. */
+  quiescent = false
+  /** The number of unanswered reports since the replica became quiescent; undefined before the first one. */
+  #unansweredReports: number | undefined
   readonly #nonces = new Map<string, number>()
   #nonceCount = 0
   #incarnation = 0
@@ -136,14 +136,14 @@ export class FakeReplica {
     this.leader = ''
   }
 
-  rest(): void {
-    this.resting = true
-    this.#restUnanswered = undefined
+  quiesce(): void {
+    this.quiescent = true
+    this.#unansweredReports = undefined
   }
 
   report(): void {
-    if (this.resting && this.#restUnanswered === 0) return
-    this.#restUnanswered = (this.#restUnanswered ?? 0) + 1
+    if (this.quiescent && this.#unansweredReports === 0) return
+    this.#unansweredReports = (this.#unansweredReports ?? 0) + 1
     const known = this.leader !== '' && this.now - this.leaderAt < 400
     this.#send(known ? this.leader : undefined, {
       kind: 'report',
@@ -160,8 +160,8 @@ export class FakeReplica {
       commitIndex: this.commit,
       base: 1,
       digest: this.digest,
-      nonce: this.epoch > 0 && !this.resting ? this.#makeNonce() : '',
-      ...(this.resting ? { rests: true as const } : {}),
+      nonce: this.epoch > 0 && !this.quiescent ? this.#makeNonce() : '',
+      ...(this.quiescent ? { rests: true as const } : {}),
       ...(this.trouble === undefined ? {} : { trouble: this.trouble }),
       ...this.#reportedWrites,
       ...(this.leaving ? { leaving: true as const } : {}),
@@ -172,7 +172,7 @@ export class FakeReplica {
   }
 
   onMessage(from: NodeId, m: ConfigToReplica): void {
-    if (m.kind !== 'grant' && m.kind !== 'answer') this.resting = false
+    if (m.kind !== 'grant' && m.kind !== 'answer') this.quiescent = false
     switch (m.kind) {
       case 'grant': {
         this.#learn(m.configuration)
@@ -190,12 +190,12 @@ export class FakeReplica {
         if (m.leader === from) this.#noteLeader(from)
         else if (m.leader !== '') this.#noteLeader(m.leader)
         if (m.configuration !== null) this.#learn(m.configuration)
-        if (!this.resting || m.leader !== from) return
+        if (!this.quiescent || m.leader !== from) return
         // The leader spoke first, or is another one than was told.
-        if (this.#restUnanswered === 0 || isOther) {
-          this.#restUnanswered = undefined
+        if (this.#unansweredReports === 0 || isOther) {
+          this.#unansweredReports = undefined
           this.report()
-        } else this.#restUnanswered = 0
+        } else this.#unansweredReports = 0
         return
       }
       case 'activate':

@@ -77,10 +77,10 @@ describe('config servers of an older version', () => {
     expect(net.newestByGroup.has('other')).toBe(false)
     const why = `a server cannot join a second group while any config server runs an older version: upgrade ${old}`
     expect(refusals(net)).toContain(why)
-    expect(net.leader!.core!.figures.noSecondGroup).toBe(why)
+    expect(net.leader!.core!.stats.noSecondGroup).toBe(why)
     net.speaks.delete(old)
     net.runUntil(() => serversOf(net).length === 1, 5_000, 'r4 in group other')
-    expect(net.leader!.core!.figures.noSecondGroup).toBeUndefined()
+    expect(net.leader!.core!.stats.noSecondGroup).toBeUndefined()
   })
 
   it('a config server that is down may be older, so a second group waits for it', () => {
@@ -226,6 +226,6 @@ describe('a leader of many groups', () => {
     expect(announced[0]).toBe('main')
     expect(new Set(announced.slice(0, announced.indexOf('accepted'))).size).toBe(32)
     expect(new Set(announced)).toEqual(new Set([...names, 'main', 'accepted']))
-    expect(net.leader!.core!.figures.groups).toHaveProperty('g99')
+    expect(net.leader!.core!.stats.groups).toHaveProperty('g99')
   })
 })

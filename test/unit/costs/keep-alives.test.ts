@@ -95,7 +95,7 @@ test.each([
   ['cut-off', 2_000, 1],
 ])('a %s replica that stops sends %i clients away in %i steps', async (state, clients, steps) => {
   const server = new GrpcServer({
-    access: { door: () => 'open', isCutOff: () => state !== 'connected' },
+    access: { authMode: () => 'open', isCutOff: () => state !== 'connected' },
     leader: { isReachable: async () => state !== 'cut-off' },
   } as never)
   const began = Date.now()

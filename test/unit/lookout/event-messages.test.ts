@@ -1,12 +1,12 @@
-// Every event that a server logs has words for people.
-import { wordsOfEvent } from '@coppice/lookout/words'
+// Every event that a server logs has a readable description.
+import { describeEvent } from '@coppice/lookout/diagnostics'
 import { EVENT_NAMES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
 test.each([...EVENT_NAMES, 'warning', 'error'] as const)(
   'the event %s has a message, also without its fields',
   (name) => {
-    const message = wordsOfEvent({ name, fields: {} })
+    const message = describeEvent({ name, fields: {} })
     expect(message).toMatch(/^[a-z]/)
     expect(message).not.toMatch(/undefined|null|object/)
   },
@@ -21,5 +21,5 @@ test.each([
   ['loopStalled', { sleptMs: 12_345 }, 'stalled for 12 s'],
   ['primaryClaimed', { epoch: 2, group: 'orders' }, 'is the primary of epoch 2 (group orders)'],
 ] as const)('the event %s with %o is described in plain words', (name, fields, message) => {
-  expect(wordsOfEvent({ name, fields })).toBe(message)
+  expect(describeEvent({ name, fields })).toBe(message)
 })

@@ -1,7 +1,7 @@
 // The findings of `doctor`: each kind of problem is named with its server and its remedy, and agrees with what `status`,
 // the dashboard and `restart` report.
-import { findingsOf, problemsOf, restartBlockersOf, wordsOfFinding } from '@coppice/lookout/words'
-import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/words'
+import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/lookout/diagnostics'
+import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/diagnostics'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
 import type { ConfigState, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'
@@ -257,7 +257,7 @@ function verdicts(inspected: InspectedCluster) {
   return {
     doctor: findingsOf(inspected, 'server')
       .filter(({ isAdvice }) => isAdvice !== true)
-      .map(wordsOfFinding),
+      .map(describeFinding),
     status: problemsOf(state, seen, 'server', { liveness }),
     restart: restartBlockersOf(inspected, 'server'),
   }

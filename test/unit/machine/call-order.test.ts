@@ -38,12 +38,12 @@ const shop = defineMachine({
   },
 })
 
-/** The fate of one message of a courier, which does not hold up its later messages. */
-const fate = fc.constantFrom('heard' as const, 'heard' as const, 'heard' as const, 'done' as const, 'lost' as const)
+/** What happens to one message of a courier, which does not hold up its later messages. */
+const delivery = fc.constantFrom('heard' as const, 'heard' as const, 'heard' as const, 'done' as const, 'lost' as const)
 const step = fc.oneof(
   { weight: 4, arbitrary: fc.constant({ kind: 'buy' as const }) },
   { weight: 1, arbitrary: fc.constant({ kind: 'restart' as const }) },
-  { weight: 8, arbitrary: fc.record({ kind: fc.constant('courier' as const), who: fc.nat(2), fate }) },
+  { weight: 8, arbitrary: fc.record({ kind: fc.constant('courier' as const), who: fc.nat(2), delivery }) },
 )
 
 const valueOf = (reply: Any) => {
@@ -77,7 +77,7 @@ const callsAreDoneOnce = (change: Any = (sent: Any) => sent) =>
     }
     for (const each of steps) {
       if (each.kind === 'buy') here.do('buy', bought++)
-      else if (each.kind === 'courier') couriers[each.who] = after(couriers[each.who], each.fate)
+      else if (each.kind === 'courier') couriers[each.who] = after(couriers[each.who], each.delivery)
       else for (const { restart } of [here, there]) restart()
     }
     couriers[0] = { heard: ask }
@@ -186,7 +186,7 @@ test('malformed batches of calls and replies are refused by name', () => {
   const live = bank(nodeBytes)
   const call = encodeCall('pay', 1, 0, nodeBytes)
   const noData = new Uint8Array([9, 9])
-  for (const [name, input, words] of [
+  for (const [name, input, reason] of [
     ['$receive', undefined, '$receive is reserved for calls between groups'],
     ['$receive', { from: 'shop', calls: [] }, '$receive is reserved for calls between groups'],
     ['$receive', { from: 'shop', calls: [['one', call]] }, '$receive is reserved for calls between groups'],
@@ -207,7 +207,7 @@ test('malformed batches of calls and replies are refused by name', () => {
     ['$heard', { group: 'bank', answers: [[1, noData]] }, 'is not a call to such a machine'],
   ] as const) {
     const operation = encodeCall(name, input, 1, nodeBytes)
-    expect(live.validateOperation(operation, 0, operation.length)).toContain(words)
+    expect(live.validateOperation(operation, 0, operation.length)).toContain(reason)
   }
   expect(() => decodeReply(noData, nodeBytes)).toThrow()
 })

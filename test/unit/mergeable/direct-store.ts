@@ -15,7 +15,7 @@ export class DirectStore {
   canUpgrade = false
   /** The bytes of all requests and replies. */
   bytes = 0
-  /** Decides the fate of each call. */
+  /** Decides what happens to each call. */
   fault: () => 'lost' | 'answerLost' | undefined = () => undefined
   /** Called after each operation. */
   onApplied: () => void = () => undefined

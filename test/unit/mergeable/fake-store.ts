@@ -21,7 +21,7 @@ export class FakeStore implements MergeStore {
   index = 0
   readonly values = new Map<string, StoredValue>()
   readonly history = new Map<string, StoredValue[]>()
-  /** Named rules, as a server has them: words if they refuse. */
+  /** Named rules, as a server has them: each returns a message if it refuses. */
   readonly rules = new Map<string, (view: unknown) => string | undefined>()
   /** Every request that has arrived, in order. */
   readonly requests: { readonly edits: readonly MergeEdit[]; readonly key: string | undefined }[] = []

@@ -76,7 +76,7 @@ test('a disk that fills up loses its oldest history first, down to the share for
   }
   const whole = onDisk(s, 'b')
   expect(withFree(3 * FREE_DISK_WATERMARK_BYTES)).toBe(whole)
-  const snapshotBytes = s.c.server('b').core!.figures.logBytes
+  const snapshotBytes = s.c.server('b').core!.stats.logBytes
   const half = withFree(2 * FREE_DISK_WATERMARK_BYTES + snapshotBytes + whole / 2)
   expect(half).toBeGreaterThan(whole / 2)
   expect(half).toBeLessThanOrEqual(whole / 2 + SHARE_BYTES)

@@ -1,4 +1,4 @@
-// What a replica at rest tells its config servers (PROTOCOL 2).
+// What a quiescent replica tells its config servers (PROTOCOL 2).
 import { NEW_GROUP_PARAMS } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { Reporter } from '../../../packages/replica/src/core/parts/health/report.js'
@@ -8,7 +8,7 @@ const configServers = ['c1', 'c2', 'c3'].map((id) => ({ id }))
 const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor: 0, claim: 0 }
 
 /** A reporter of a replica in which nothing happens, and to whom it reports. */
-function atRest() {
+function quiescentReplica() {
   const recipients: string[] = []
   const shared = {
     now: 0,
@@ -46,7 +46,7 @@ function atRest() {
 }
 
 test('a replica sends nothing more once the leader has its report', () => {
-  const { toldTo, runFor, hear } = atRest()
+  const { toldTo, runFor, hear } = quiescentReplica()
   runFor(50)
   hear('c1')
   runFor(50)
@@ -57,7 +57,7 @@ test('a replica sends nothing more once the leader has its report', () => {
 })
 
 test('a new config leader that speaks first gets the report that its predecessor left unanswered', () => {
-  const { reporter, toldTo, runFor, hear } = atRest()
+  const { reporter, toldTo, runFor, hear } = quiescentReplica()
   runFor(50)
   hear('c1')
   runFor(50)

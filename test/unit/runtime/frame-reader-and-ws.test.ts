@@ -15,7 +15,7 @@ const ZERO = [0, 0, 0, 0] as const
 const WHOLE = 0x80
 const [CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG] = [0, 1, 2, 8, 9, 10]
 
-/** What one end heard, in words, and the way to give bytes to ws. */
+/** What one end received, as text, and a way to feed bytes to ws. */
 interface Received {
   readonly events: string[]
   give(bytes: Uint8Array): void

@@ -1,5 +1,5 @@
 // Fragments of big messages: every size comes out as it went in; every malformed sequence is
-// refused in words.
+// refused with a reason.
 import {
   DecodeError,
   FRAGMENT_BYTES,

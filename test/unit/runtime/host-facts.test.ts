@@ -27,8 +27,8 @@ const dir = mkdtempSync(join(tmpdir(), 'coppice-host-facts-'))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 test('a fence keeps its kind whatever its message says', () => {
-  setFence(dir, 'any words', 'restore')
-  expect([fenceKindOf(dir), fenceOf(dir)]).toEqual(['restore', `${dir} is fenced: any words`])
+  setFence(dir, 'any reason', 'restore')
+  expect([fenceKindOf(dir), fenceOf(dir)]).toEqual(['restore', `${dir} is fenced: any reason`])
   setFence(dir, 'a recovery was interrupted.')
   expect(fenceKindOf(dir)).toBe('replaced')
 })
@@ -93,9 +93,9 @@ test.each([
 })
 
 test.each([
-  ['init', 'kind: restore\nany words'],
+  ['init', 'kind: restore\nany reason'],
   ['init', 'a restore was interrupted. Run "coppice init --restore" again'],
-  ['run', 'kind: replaced\nany words'],
+  ['run', 'kind: replaced\nany reason'],
 ])('a pod calls "%s" with the fence %j', (command, fence) => {
   const pod = mkdtempSync(join(dir, 'pod-'))
   mkdirSync(join(pod, 'r1'))

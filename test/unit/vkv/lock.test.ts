@@ -183,11 +183,11 @@ test('two of many contenders never both believe that they hold the lock', async 
         holders.add(lock)
         tokens.push(lock.token)
         // Some die, some are cut off for a while, some release.
-        const fate = world.random()
-        if (fate < 0.3) clerk.crash()
-        else if (fate < 0.6) clerk.delayMs = 2_000
+        const draw = world.random()
+        if (draw < 0.3) clerk.crash()
+        else if (draw < 0.6) clerk.delayMs = 2_000
         await new Promise<void>((resolve) => void world.after(world.random() * 500, resolve))
-        if (fate >= 0.3) await failed(lock.release({ timeout: '1s' }))
+        if (draw >= 0.3) await failed(lock.release({ timeout: '1s' }))
       }
     }
     await world.run(Promise.all([contender(), contender(), contender(), contender()]))

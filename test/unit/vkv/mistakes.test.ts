@@ -1,12 +1,12 @@
 // Mistakes that a compiler would have found, made without one: each is refused before anything is
-// sent, in words that name it.
+// sent, with a message that names it.
 import { Db } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { World } from './memory-clerk.js'
 
 const WHO_KNOWS = undefined as never
 
-const MISTAKES: readonly (readonly [words: string, call: (db: Db) => unknown])[] = [
+const MISTAKES: readonly (readonly [message: string, call: (db: Db) => unknown])[] = [
   [
     'put: unknown option "tttl"; the options are signal, timeout, ttl',
     (db) => db.kv.put('k', 'v', { tttl: '1s' } as never),

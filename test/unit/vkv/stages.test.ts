@@ -200,8 +200,8 @@ describe.each(STAGES)('$name', (stage) => {
 })
 
 /**
- * They share with other calls what they wait for, or wait for news: there is no one request whose
- * fate would be unknown.
+ * Calls that share a request with other calls, or that wait for a change. They have no request of their own whose
+ * outcome could be unknown.
  */
 const SHARED: Readonly<Record<string, Call>> = {
   'cached get': (db, options) => db.cached().get('k', options),
@@ -242,7 +242,7 @@ test.each(Object.entries(WRITES).filter(([name]) => name !== 'lock'))(
       open.push(() => cluster.time.until(db.close()))
       await connected(cluster, clerk)
       if (applied) cluster.stuck = true
-      else cluster.network.fate = (message) => (message.kind === 'requests' ? [] : [1])
+      else cluster.network.delays = (message) => (message.kind === 'requests' ? [] : [1])
       const signal = new FakeSignal()
       let error: unknown
       const failed = call(db, { signal }).catch((thrown: unknown) => (error = thrown))
@@ -250,7 +250,7 @@ test.each(Object.entries(WRITES).filter(([name]) => name !== 'lock'))(
       signal.abort('enough')
       await cluster.time.until(failed)
       expect(error).toMatchObject({ code: 'ABORTED', outcome: 'unknown' })
-      cluster.network.fate = () => [1]
+      cluster.network.delays = () => [1]
       cluster.stuck = false
       const resolution = await cluster.time.until(db.resolve(error as CoppiceError))
       expect(resolution.outcome).toBe(applied ? 'applied' : 'not-applied')

@@ -133,8 +133,8 @@ export class Clerk implements ClerkLike {
       schedule,
       zone,
       silenceMs,
-      takeMoments: () => this.#sessions.map((session) => session.moments.take()),
-      releaseMoments: (moments) => moments.forEach((moment, i) => this.#sessions[i]!.moments.release(moment)),
+      takeMarkers: () => this.#sessions.map((session) => session.markers.take()),
+      releaseMarkers: (markers) => markers.forEach((marker, i) => this.#sessions[i]!.markers.release(marker)),
     })
     const begin = (call: Call, options: CallOptions | undefined): boolean => this.#begin(call, options)
     this.direct = new DirectPath({ sessions: this.#writes, reads: this.#reads, begin })

@@ -3,7 +3,7 @@
 // that write. Delivery therefore waits until the index of the client's first write after the `watch` call is known. The
 // watch starts at that index or at the replica's start index, whichever is lower.
 import type { Change, Index } from '@coppice/protocol'
-import type { Moment } from './writes/moments.js'
+import type { Marker } from './writes/markers.js'
 
 /** One message to a watcher. */
 export interface WatchBatch {
@@ -15,12 +15,12 @@ export interface WatchBatch {
 
 export class WatchStart {
   /** For each client session, its position in its sequence of requests at the time when the watch was opened. */
-  readonly moments: readonly Moment[]
+  readonly markers: readonly Marker[]
   /** The messages received from the replica so far. */
   batches: WatchBatch[] = []
 
-  constructor(moments: readonly Moment[]) {
-    this.moments = moments
+  constructor(markers: readonly Marker[]) {
+    this.markers = markers
   }
 
   /**
@@ -29,7 +29,7 @@ export class WatchStart {
    */
   get own(): Index | undefined {
     let own = Infinity
-    for (const { open, index } of this.moments) {
+    for (const { open, index } of this.markers) {
       if (open) return undefined
       own = Math.min(own, index)
     }

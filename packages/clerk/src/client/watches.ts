@@ -20,7 +20,7 @@ import { refusedCall } from './calls/failures.js'
 import type { Member, ReplicaLink } from './routing/members.js'
 import type { Pace } from './routing/pace.js'
 import { ReplicaChoice } from './routing/replica-choice.js'
-import type { Moment } from './writes/moments.js'
+import type { Marker } from './writes/markers.js'
 import type { Routing } from './routing/routing.js'
 import { type WatchBatch, WatchStart } from './watch-start.js'
 
@@ -48,8 +48,8 @@ export interface WatchesPorts {
   /** The time to wait for a reply before trying another replica, in ms. */
   readonly silenceMs: number
   /** Captures each client session's current position in its sequence of requests. */
-  readonly takeMoments: () => readonly Moment[]
-  readonly releaseMoments: (moments: readonly Moment[]) => void
+  readonly takeMarkers: () => readonly Marker[]
+  readonly releaseMarkers: (markers: readonly Marker[]) => void
 }
 
 interface OpenWatch {
@@ -135,7 +135,7 @@ export class Watches {
       filter: { ...filter, topic: copyOf(topic) },
       handler,
       windowBytes: Math.min(filter.windowBytes ?? WATCH_WINDOW_BYTES, MAX_WATCH_WINDOW_BYTES),
-      start: (filter.from ?? 0) > 0 ? undefined : new WatchStart(this.#ports.takeMoments()),
+      start: (filter.from ?? 0) > 0 ? undefined : new WatchStart(this.#ports.takeMarkers()),
       next: filter.from ?? 0,
       partial: 0,
       skip: 0,
@@ -376,7 +376,7 @@ export class Watches {
   #forgetStart(watch: OpenWatch): void {
     if (watch.start === undefined) return
     this.#held.delete(watch)
-    this.#ports.releaseMoments(watch.start.moments)
+    this.#ports.releaseMarkers(watch.start.markers)
     watch.start = undefined
   }
 

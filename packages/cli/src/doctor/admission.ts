@@ -1,6 +1,6 @@
 // Finds problems with authentication: servers that accept unauthenticated clients, and certificates that expire soon.
-import type { Finding } from '@coppice/lookout/words'
-import { authModeFindings } from '@coppice/server/internal/security'
+import type { Finding } from '@coppice/lookout/diagnostics'
+import { authModeFindings, authModeNameOf } from '@coppice/server/internal/security'
 import { wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { authModeAt } from '../security/ask-security.js'
@@ -19,12 +19,8 @@ export async function admission(settings: Settings, { servers }: View): Promise<
     Promise.all(
       answering.map(async ({ id, address, status }) => {
         const lacking = Math.max((status?.lacking ?? 0) - own, 0)
-        return {
-          id,
-          address,
-          door: await authModeAt(address, ca === undefined ? undefined : { ca }, settings),
-          lacking,
-        }
+        const mode = await authModeAt(address, ca === undefined ? undefined : { ca }, settings)
+        return { id, address, authMode: mode === null ? null : authModeNameOf(mode), lacking }
       }),
     ),
     trust === undefined ? [] : certificateFindings(servers, trust),

@@ -1,6 +1,6 @@
 // Inspects a cluster for `doctor`. In addition to what `status` collects, it asks for each server's counters and events,
 // diagnoses the servers that do not respond, and inspects the other groups and the processes on this host.
-import type { InspectedServer, InspectedCluster } from '@coppice/lookout/words'
+import type { InspectedServer, InspectedCluster } from '@coppice/lookout/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import { configAddresses } from '../base/context.js'
 import type { Settings } from '../base/settings.js'

@@ -1,6 +1,6 @@
 // Queries each server of a cluster once, on all of its status endpoints.
 import type { AdminClient } from '@coppice/clerk'
-import type { InspectedServer, Vitals } from '@coppice/lookout/words'
+import type { InspectedServer, Vitals } from '@coppice/lookout/diagnostics'
 import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
 import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpWay } from '../base/ask-http.js'

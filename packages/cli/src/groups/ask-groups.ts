@@ -1,7 +1,7 @@
 // HTTP requests about groups. The config leader knows which groups exist, and each server knows which ones it hosts.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import type { ConfigFigures, GroupFigures, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
+import type { ConfigStats, GroupStats, GroupHere, GroupName, GroupToHost } from '@coppice/protocol'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo, type HttpAnswer } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
@@ -26,7 +26,7 @@ export interface Place {
 /** The groups of a cluster. */
 export interface Groups {
   /** The existing groups, by name. */
-  readonly here: ReadonlyMap<GroupName, GroupFigures>
+  readonly here: ReadonlyMap<GroupName, GroupStats>
   /** The names of removed groups. */
   readonly ended: readonly GroupName[]
   /** The reason why servers cannot host several groups now, or undefined if they can. */
@@ -46,7 +46,7 @@ export function groupsNow(settings: Settings, withinMs: number): Promise<Groups[
 /** Like `allGroups`, but also returns the removed groups, whose names stay reserved. */
 export async function groupsEver(settings: Settings, view: GroupView): Promise<Groups> {
   const place = leaderIn(view) ?? (await withAdmin(settings, TIMEOUT_MS, nextLeader))
-  const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigFigures> }
+  const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigStats> }
   const groups = Object.entries(config?.groups ?? {})
   const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
   return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup }

@@ -1,8 +1,8 @@
 // Formats the status of a cluster's groups, one row per group.
-import type { GroupFigures, GroupName } from '@coppice/protocol'
+import type { GroupStats, GroupName } from '@coppice/protocol'
 import { table } from '../base/output.js'
 
-export function groupsTable(groups: ReadonlyMap<GroupName, GroupFigures>): string {
+export function groupsTable(groups: ReadonlyMap<GroupName, GroupStats>): string {
   const rows = [...groups].map(([name, { epoch, wanted, serving, silent, spares, hasPrimary }]) => [
     name,
     epoch,

@@ -1,6 +1,6 @@
 // Collects the state of a cluster for `status`, `doctor` and `restart`: the group in the config service, the status of
 // each server, and the config leader's view of the servers. The findings of the lookout package judge the result.
-import type { InspectedCluster, InspectedServer } from '@coppice/lookout/words'
+import type { InspectedCluster, InspectedServer } from '@coppice/lookout/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import type { HttpWay } from '../base/ask-http.js'
 import type { Settings } from '../base/settings.js'

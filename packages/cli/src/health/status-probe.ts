@@ -1,6 +1,6 @@
 // The requests with which `status` and `restart` collect a cluster's state: one for the group, and one to each server.
 import type { AdminClient } from '@coppice/clerk'
-import type { InspectedCluster, InspectedServer } from '@coppice/lookout/words'
+import type { InspectedCluster, InspectedServer } from '@coppice/lookout/diagnostics'
 import { askServer, EXIT, ExitError, exitCodeOf } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import type { Settings } from '../base/settings.js'

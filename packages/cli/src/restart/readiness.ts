@@ -1,6 +1,6 @@
 // Collects a cluster's state as `status` does, and lists what keeps a rolling restart from taking its next step.
 import type { AdminClient } from '@coppice/clerk'
-import { restartBlockersOf, type InspectedCluster, type StartedBy } from '@coppice/lookout/words'
+import { restartBlockersOf, type InspectedCluster, type StartedBy } from '@coppice/lookout/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import { messageOf } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'

@@ -1,7 +1,7 @@
 // Findings about a cluster's certificates: those that expire soon because they were not renewed, and the progress of a
 // CA rotation.
 import type { ShownCertificate } from '@coppice/authority'
-import type { Finding } from '@coppice/lookout/words'
+import type { Finding } from '@coppice/lookout/diagnostics'
 import type { Trust } from '@coppice/runtime'
 
 interface Server {

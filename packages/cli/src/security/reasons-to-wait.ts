@@ -6,7 +6,7 @@ import { isOpen } from './secure-cluster.js'
 
 /** Throws if a server runs a version without support for certificates. */
 export function refuseReleased(authModes: readonly ServerAuthMode[]): void {
-  const released = authModes.filter(({ door }) => door === 'released').map(({ id }) => id)
+  const released = authModes.filter(({ authMode }) => authMode === 'released').map(({ id }) => id)
   if (released.length === 0) return
   throw new ExitError(
     EXIT.conditionNotMet,
@@ -16,8 +16,8 @@ export function refuseReleased(authModes: readonly ServerAuthMode[]): void {
 
 /** Throws if servers or clients would be locked out. The error names the servers and counts the clients. */
 export async function refuseLosses(admin: AdminClient, authModes: readonly ServerAuthMode[]): Promise<void> {
-  const open = authModes.filter(({ door }) => isOpen(door)).map(({ id }) => id)
-  const silent = authModes.filter(({ door }) => door === 'silent').map(({ id }) => id)
+  const open = authModes.filter(({ authMode }) => isOpen(authMode)).map(({ id }) => id)
+  const silent = authModes.filter(({ authMode }) => authMode === 'silent').map(({ id }) => id)
   const lacking = await lackingAt(admin, authModes)
   const reasons = [
     ...(open.length === 0 ? [] : [`no certificate on ${open.join(', ')} (run "coppice secure" again)`]),
@@ -33,7 +33,9 @@ export async function refuseLosses(admin: AdminClient, authModes: readonly Serve
 
 async function lackingAt(admin: AdminClient, authModes: readonly ServerAuthMode[]): Promise<number> {
   const answers = await Promise.all(
-    authModes.filter(({ door }) => door !== 'silent').map(({ role, address }) => askServer(admin, role, address)),
+    authModes
+      .filter(({ authMode }) => authMode !== 'silent')
+      .map(({ role, address }) => askServer(admin, role, address)),
   )
   return answers.reduce((sum, answer) => sum + ('silence' in answer ? 0 : (answer.lacking ?? 0)), 0)
 }

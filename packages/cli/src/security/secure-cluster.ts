@@ -15,7 +15,7 @@ export interface ServerAuthMode {
   readonly id: string
   readonly address: string
   readonly role: 'config' | 'replica'
-  readonly door: ReportedAuthMode
+  readonly authMode: ReportedAuthMode
 }
 
 const POLL_MS = 100
@@ -28,13 +28,13 @@ export function authModesOf({ configServers, servers }: ConfigState): Promise<Se
     ...servers.map((server) => ({ ...server, role: 'replica' as const })),
   ]
   return Promise.all(
-    all.map(async ({ id, address, role }) => ({ id, address, role, door: await askSecurity(address) })),
+    all.map(async ({ id, address, role }) => ({ id, address, role, authMode: await askSecurity(address) })),
   )
 }
 
 /** Whether one of the unsecured config servers runs with this data directory. */
 export async function isDirectoryOfOne(dataDir: string, authModes: readonly ServerAuthMode[]): Promise<boolean> {
-  const open = authModes.filter(({ role, door }) => role === 'config' && isOpen(door))
+  const open = authModes.filter(({ role, authMode }) => role === 'config' && isOpen(authMode))
   const requests = await Promise.all(open.map(({ address }) => requestOf(address)))
   const here = requestIn(dataDir)
   return here !== undefined && requests.includes(here)
@@ -47,13 +47,13 @@ export async function certifyAll(
   onDone: (id: string) => void,
 ): Promise<void> {
   const own = certificatesIn(authority.roots).map(fingerprintOf)
-  for (const { id, address, role, door } of authModes) {
-    if (typeof door !== 'string' && door.ca.length > 0 && !door.ca.some((each) => own.includes(each)))
+  for (const { id, address, role, authMode } of authModes) {
+    if (typeof authMode !== 'string' && authMode.ca.length > 0 && !authMode.ca.some((each) => own.includes(each)))
       throw new ExitError(
         EXIT.conditionNotMet,
-        `${id} trusts another CA (${door.ca.join()}): stop that server, rename the "tls" subdirectory of its data directory, and start the server again`,
+        `${id} trusts another CA (${authMode.ca.join()}): stop that server, rename the "tls" subdirectory of its data directory, and start the server again`,
       )
-    if (!isOpen(door)) continue
+    if (!isOpen(authMode)) continue
     const chain = await authority.issue(await requestOf(address), { role, id }, [parseHostPort(address)!.host])
     await askOpen(address, '/certificate', { chain, roots: authority.roots }, securityAnswerSchema)
     await switched(id, address)
@@ -68,8 +68,8 @@ export async function closeAll(
   onDone: (id: string) => void,
 ): Promise<void> {
   const { askServer } = await import('@coppice/authority')
-  for (const { id, address, door } of authModes) {
-    if (typeof door === 'string' || door.door !== 'both') continue
+  for (const { id, address, authMode } of authModes) {
+    if (typeof authMode === 'string' || authMode.door !== 'both') continue
     await askServer(address, { credentials }, '/close', {}, securityAnswerSchema).catch((error: Error) => {
       throw new ExitError(EXIT.error, error.message)
     })

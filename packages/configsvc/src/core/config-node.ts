@@ -6,7 +6,7 @@ import type {
   Accepted,
   Ballot,
   ClientToConfig,
-  ConfigFigures,
+  ConfigStats,
   ConfigState,
   ConfigToConfig,
   ConnectionId,
@@ -94,14 +94,19 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   }
 
   /** The server's statistics, as of its last step. */
-  get figures(): ConfigFigures {
+  get stats(): ConfigStats {
     const leadership = this.#leadership
     return {
       isLeader: leadership === undefined ? 0 : 1,
       hasLeader: this.#election.leaderHint(this.#now) === '' ? 0 : 1,
       fsyncs: this.#fsyncs.durations.counted,
-      ...(leadership?.figures ?? { groups: {}, endedGroups: [] }),
+      ...(leadership?.stats ?? { groups: {}, endedGroups: [] }),
     }
+  }
+
+  /** @deprecated Use `stats`. */
+  get figures(): ConfigStats {
+    return this.stats
   }
 
   step(now: Millis, input: ConfigInput): readonly ConfigEffect[] {

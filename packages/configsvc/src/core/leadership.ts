@@ -3,7 +3,7 @@
 import { DEFAULT_GROUP, MAX_GROUPS, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
 import type {
   Ballot,
-  ConfigFigures,
+  ConfigStats,
   ConfigState,
   ConnectionId,
   GroupName,
@@ -154,11 +154,11 @@ export class Leadership {
   }
 
   /** The statistics of all groups, and the names of removed groups. */
-  get figures(): Pick<ConfigFigures, 'groups' | 'endedGroups' | 'noSecondGroup' | 'liveness'> {
+  get stats(): Pick<ConfigStats, 'groups' | 'endedGroups' | 'noSecondGroup' | 'liveness'> {
     const controllers = [...this.#controllerByGroup]
     const noSecondGroup = refusalOfSecondGroup(this.#electorate, this.#rounds, this.#proposerByGroup)
     return {
-      groups: Object.fromEntries(controllers.flatMap(([name, c]) => (c.hasEnded ? [] : [[name, c.figures]]))),
+      groups: Object.fromEntries(controllers.flatMap(([name, c]) => (c.hasEnded ? [] : [[name, c.stats]]))),
       endedGroups: controllers.flatMap(([name, c]) => (c.hasEnded ? [name] : [])),
       ...(noSecondGroup === undefined ? {} : { noSecondGroup }),
       liveness: this.#liveness,

@@ -12,7 +12,7 @@ import {
   type ClusterId,
   type ConfigState,
 } from '@coppice/protocol'
-import { Lookout, type OwnFigures } from '@coppice/lookout'
+import { Lookout, type OwnStats } from '@coppice/lookout'
 import { randomId, randomSeed, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,
@@ -98,7 +98,7 @@ class ConfigHost implements LivingServer {
       group: DEFAULT_GROUP,
       supervisor: options.supervisor ?? options.keeper,
       dataDir: options.dataDir,
-      door: () => this.#wire.door,
+      door: () => this.#wire.authMode,
       clusterId: () => this.#clusterId,
       figures: () => this.#stats(),
       certificate: () => this.#wire.certificate,
@@ -300,9 +300,9 @@ class ConfigHost implements LivingServer {
     return this.#core?.view.clusterId ?? this.store.recovered.accepted[0]?.value.clusterId ?? ''
   }
 
-  #stats(): OwnFigures {
+  #stats(): OwnStats {
     const loopDelays = this.#driver?.loopDelays.counted ?? new Durations().counted
-    return { loopDelays, ...(this.#core === undefined ? {} : { config: this.#core.figures }) }
+    return { loopDelays, ...(this.#core === undefined ? {} : { config: this.#core.stats }) }
   }
 
   #aboutClient(input: ConfigInput): void {

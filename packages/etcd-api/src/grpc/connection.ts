@@ -36,7 +36,7 @@ export class GrpcConnection implements CallOwner {
     this.closed = new Promise((resolve) => socket.once('close', () => resolve()))
     accepted.start((id, head) => this.#onCall(id, head))
     // If the certificate is refused, the connection stays anonymous, and each of its calls reports the reason.
-    if (gateway.access.door() === 'closed' && this.certificateToken !== '')
+    if (gateway.access.authMode() === 'closed' && this.certificateToken !== '')
       gateway.tokens.verify(this.certificateToken).then(
         () => this.onAuthenticated(),
         () => undefined,

@@ -14,10 +14,10 @@ export function maxRequestBytes({ token = 'required' }: Method): number {
 /** Returns undefined if the call is admitted at once. Otherwise the promise rejects if the call is refused. */
 export function admit(call: Call, { token: need = 'required' }: Method): Promise<void> | undefined {
   const { access, leader, tokens } = call.gateway
-  const isExempt = access.door() !== 'closed' || need === 'ignored' || (need === 'optional' && call.token === '')
+  const isExempt = access.authMode() !== 'closed' || need === 'ignored' || (need === 'optional' && call.token === '')
   // A method whose token is optional may not reach the replica, which would notice that the token has been revoked.
   const isVerified = !isExempt && need === 'required' && tokens.isKnown(call.token)
-  if (isVerified || access.door() !== 'closed') call.onAuthenticated()
+  if (isVerified || access.authMode() !== 'closed') call.onAuthenticated()
   const checkToken = (): Promise<void> | undefined => (isExempt || isVerified ? undefined : authenticate(call))
   if (!call.requiresLeader || leader.isConfirmed) return checkToken()
   return leader.isReachable().then((isReachable) => (isReachable ? checkToken() : Promise.reject(noLeader())))

@@ -39,7 +39,7 @@ export const clusterMethods: readonly Method[] = [
       const { access, connections } = gateway
       // Clients ask for the member list before they log in. A caller without a token gets a list with only this
       // replica, whose address the caller already knows.
-      if (access.door() === 'closed' && token === '')
+      if (access.authMode() === 'closed' && token === '')
         return { header: gateway.header(undefined, 0), members: [memberAt(access.id, authority, access)] }
       return connections.use(token, async (store) => {
         const { members = [], servers = [] } = store.clerk.configuration ?? {}
@@ -56,7 +56,7 @@ export const clusterMethods: readonly Method[] = [
     response: pb.StatusResponse,
     unary: async (call) => {
       const { access, leader } = call.gateway
-      const isSecured = access.door() === 'closed'
+      const isSecured = access.authMode() === 'closed'
       if (isSecured && call.token === '') throw noToken()
       if (!(await leader.isReachable())) return statusWithoutLeader(call)
       if (isSecured) await authenticate(call)
@@ -118,7 +118,10 @@ export const clusterMethods: readonly Method[] = [
     token: 'optional',
     request: Empty,
     response: pb.AuthStatusResponse,
-    unary: async ({ gateway }) => ({ header: gateway.header(undefined, 0), enabled: gateway.access.door() !== 'open' }),
+    unary: async ({ gateway }) => ({
+      header: gateway.header(undefined, 0),
+      enabled: gateway.access.authMode() !== 'open',
+    }),
   }),
   method({
     name: '/grpc.health.v1.Health/Check',
@@ -144,8 +147,8 @@ export const clusterMethods: readonly Method[] = [
   }),
 ]
 
-function memberAt(id: NodeId, address: string, { door }: GroupAccess): Encodable<typeof pb.Member> {
-  const urls = [`${door() === 'closed' ? 'https' : 'http'}://${address}`]
+function memberAt(id: NodeId, address: string, { authMode }: GroupAccess): Encodable<typeof pb.Member> {
+  const urls = [`${authMode() === 'closed' ? 'https' : 'http'}://${address}`]
   return { id: numericId(id), name: id, peerUrls: urls, clientUrls: urls }
 }
 
@@ -159,7 +162,7 @@ async function healthOf({ gateway }: Call): Promise<number> {
  */
 async function logIn(call: Call, token: string): Promise<Encodable<typeof pb.AuthenticateResponse>> {
   const { gateway } = call
-  if (gateway.access.door() === 'open')
+  if (gateway.access.authMode() === 'open')
     throw new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: authentication is not enabled')
   if (isCertificateToken(token)) throw loginFailed()
   await authenticate(call, token).catch((error: unknown) => {
@@ -184,7 +187,7 @@ async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<type
 async function statusWithoutLeader({ gateway, token }: Call): Promise<Encodable<typeof pb.StatusResponse>> {
   const { access, version } = gateway
   const status = { header: gateway.header(undefined, 0), version, errors: [noLeader().message] }
-  if (access.door() === 'closed') return status
+  if (access.authMode() === 'closed') return status
   const answer = await gateway.readLocal(callerOf(access, token), STATUS_QUERY)
   if ('status' in answer) return status
   const { revision, body } = decodeEtcdReply(answer)

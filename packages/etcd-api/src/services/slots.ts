@@ -45,7 +45,7 @@ export class ConnectionSlots {
   /** The call must take its slot at once, because idle callers are forgotten. */
   ofCaller({ gateway, token }: Call, pool: Pool): Slots {
     // A token that nobody has verified must not earn more memory.
-    const caller = gateway.access.door() === 'closed' ? token : ''
+    const caller = gateway.access.authMode() === 'closed' ? token : ''
     let callers = this.#byPool.get(pool)
     if (callers === undefined) this.#byPool.set(pool, (callers = new Map<string, Slots>()))
     let slots = callers.get(caller)

@@ -85,7 +85,7 @@ export class Connections {
 
   /** A cluster that is not secured ignores tokens, so all callers share one connection. */
   #keyOf(token: string): string {
-    return this.#access.door() === 'open' ? '' : token
+    return this.#access.authMode() === 'open' ? '' : token
   }
 
   #open(token: string): Connection {

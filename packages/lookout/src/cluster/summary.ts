@@ -1,9 +1,9 @@
 // The summary that each server sends to the server that hosts a dashboard. It contains everything that the dashboard
 // needs, so a poll costs one request per server.
-import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaFigures } from '@coppice/protocol'
+import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaStats } from '@coppice/protocol'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import type { EventRing } from '../event-ring.js'
-import { wordsOfEvent } from '../event-messages.js'
+import { describeEvent } from '../event-messages.js'
 import type { EpochTimes } from '../history/epoch-times.js'
 import type { Sampler } from '../history/sampler.js'
 import { sendJson, type Route } from '../route.js'
@@ -36,7 +36,7 @@ export interface Summary {
 }
 
 /** The part of a replica's statistics that the dashboard shows outside the charts. */
-export type ReplicaSummary = Pick<ReplicaFigures, 'lag' | 'watchers' | 'slowWatchers' | 'holds'>
+export type ReplicaSummary = Pick<ReplicaStats, 'lag' | 'watchers' | 'slowWatchers' | 'holds'>
 
 /**
  * The newest event that the poller has received from a server, identified by the server's process (`run`) and the
@@ -74,12 +74,12 @@ export async function summaryOf(
     row: sampler.history.last,
     standing: replica === undefined ? undefined : replicaSummaryOf(replica),
     run: events.run,
-    events: news.map((event) => ({ ...event, words: wordsOfEvent(event) })),
+    events: news.map((event) => ({ ...event, words: describeEvent(event) })),
     begun: epochs.of(who.group),
   }
 }
 
-function replicaSummaryOf({ lag, watchers, slowWatchers, holds }: ReplicaFigures): ReplicaSummary {
+function replicaSummaryOf({ lag, watchers, slowWatchers, holds }: ReplicaStats): ReplicaSummary {
   return { lag, watchers, slowWatchers, holds }
 }
 

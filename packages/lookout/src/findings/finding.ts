@@ -21,7 +21,7 @@ export interface Finding {
 }
 
 /** Formats a finding as one line of text. */
-export function wordsOfFinding({ cause, effect, next }: Pick<Finding, 'cause' | 'effect' | 'next'>): string {
+export function describeFinding({ cause, effect, next }: Pick<Finding, 'cause' | 'effect' | 'next'>): string {
   const [only = '', ...more] = [cause, effect, next].filter((part) => part !== '')
   return more.length === 0 ? only : `${[only, ...more].join('. ')}.`
 }

@@ -4,7 +4,7 @@ import { assess, assessInspected, healthFindings } from './assessment.js'
 import { backupFindings } from './backups.js'
 import { clockFindings } from './clocks.js'
 import { configRedundancyFindings } from './config-servers.js'
-import { mergedAcrossGroups, wordsOfFinding, type Finding } from './finding.js'
+import { mergedAcrossGroups, describeFinding, type Finding } from './finding.js'
 import { acceptsWrites } from './group-health.js'
 import { hostedGroupFindings } from './hosted-groups.js'
 import { linkFindings } from './links.js'
@@ -42,7 +42,7 @@ export function problemsOf(
 ): string[] {
   return healthFindings(assess(state, seen, [], by, more))
     .filter(({ isAdvice }) => isAdvice !== true)
-    .map(wordsOfFinding)
+    .map(describeFinding)
 }
 
 /** All findings of a full inspection. Problems that stop the cluster come first. */

@@ -1,7 +1,7 @@
 // The result of inspecting a cluster. Anything unknown is left out and produces no finding.
 import type {
   ConfigState,
-  GroupFigures,
+  GroupStats,
   GroupHere,
   GroupName,
   Liveness,
@@ -108,7 +108,7 @@ export interface InspectedCluster {
   /** The config leader's view; undefined when there is no leader or it could not be asked. */
   readonly liveness?: Liveness | undefined
   /** The config leader's stats of all groups, if they were requested. */
-  readonly groupStats?: ReadonlyMap<GroupName, GroupFigures> | undefined
+  readonly groupStats?: ReadonlyMap<GroupName, GroupStats> | undefined
   /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
   readonly options?: string | undefined
 }

@@ -3,7 +3,7 @@
 // waits until the servers have caught up after the previous step. Pure.
 import { conditionsOf, type ConfigState } from '@coppice/protocol'
 import { assessInspected, healthFindings } from './assessment.js'
-import { wordsOfFinding, type Finding } from './finding.js'
+import { describeFinding, type Finding } from './finding.js'
 import type { InspectedCluster, InspectedServer } from './inspection.js'
 import { misaddressed } from './names.js'
 import type { StartedBy } from './server-summary.js'
@@ -24,7 +24,7 @@ const CURED_BY_RESTART = new Set(['state-differs', 'upgrade-failed'])
 export function restartBlockersOf(cluster: InspectedCluster, by: StartedBy): string[] {
   const assessment = assessInspected(cluster, by)
   const { state, servers } = cluster
-  if (state === undefined) return healthFindings(assessment).map(wordsOfFinding)
+  if (state === undefined) return healthFindings(assessment).map(describeFinding)
   const needed = servers.filter(({ id, kind }) =>
     kind === 'config' ? state.configServers.some((each) => each.id === id) : state.members.includes(id),
   )
@@ -34,7 +34,7 @@ export function restartBlockersOf(cluster: InspectedCluster, by: StartedBy): str
     (name === 'client-cut-off' && needed.some(({ status }) => status === undefined)) ||
     (name.startsWith('slow-') && groups.some((group) => short.includes(group)))
   const findings = [...healthFindings(assessment).filter(blocks), ...misaddressed(needed)]
-  if (findings.length > 0) return findings.map(wordsOfFinding)
+  if (findings.length > 0) return findings.map(describeFinding)
   if (state.members.length === 0) return [`group ${state.group} has not formed yet`]
   return [...needed.flatMap((server) => unsettled(server, state, needed)), ...unsettledGroups(cluster)]
 }

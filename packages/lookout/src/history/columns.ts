@@ -1,12 +1,12 @@
 // The columns that are sampled from a replica every second; the dashboard refers to them by name. Counters are
 // cumulative for the process, and the dashboard computes their increase.
-import { DURATION_BOUNDS_MS, type CountedDurations, type ReplicaFigures } from '@coppice/protocol'
+import { DURATION_BOUNDS_MS, type CountedDurations, type ReplicaStats } from '@coppice/protocol'
 import type { Thinning } from './history.js'
 
 interface Column {
   readonly name: string
   readonly thinning: Thinning
-  readonly value: (now: ReplicaFigures, before: ReplicaFigures | undefined) => number
+  readonly value: (now: ReplicaStats, before: ReplicaStats | undefined) => number
 }
 
 /** The quantile of the write latency that is sampled. */
@@ -28,7 +28,7 @@ export const COLUMNS: readonly Pick<Column, 'name' | 'thinning'>[] = [
   ...STATS_COLUMNS,
 ]
 
-export function rowOf(atMs: number, now: ReplicaFigures, before: ReplicaFigures | undefined): number[] {
+export function rowOf(atMs: number, now: ReplicaStats, before: ReplicaStats | undefined): number[] {
   return [atMs, ...STATS_COLUMNS.map(({ value }) => value(now, before))]
 }
 

@@ -1,5 +1,5 @@
 // Samples a replica's statistics once a second, for the dashboard's charts.
-import type { ReplicaFigures } from '@coppice/protocol'
+import type { ReplicaStats } from '@coppice/protocol'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { ObservedServer } from '../observed-server.js'
 import { COLUMNS, rowOf } from './columns.js'
@@ -11,7 +11,7 @@ export class Sampler {
   readonly history = new History(COLUMNS.map(({ thinning }) => thinning))
   readonly #server: Pick<ObservedServer, 'figures'>
   #nextMs = 0
-  #before: ReplicaFigures | undefined
+  #before: ReplicaStats | undefined
 
   constructor(server: Pick<ObservedServer, 'figures'>) {
     this.#server = server

@@ -1,11 +1,11 @@
 // The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
-import type { ConfigFigures, EpochFigures, GroupFigures, Liveness, ServerLiveness } from '@coppice/protocol'
+import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
 import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 
 type Values = readonly (readonly [Labels, number])[]
 
-export function configMetrics({ isLeader, hasLeader, fsyncs, groups, liveness }: ConfigFigures): Metric[] {
-  const ofGroups = (name: string, help: string, read: (group: GroupFigures) => Values): Metric => {
+export function configMetrics({ isLeader, hasLeader, fsyncs, groups, liveness }: ConfigStats): Metric[] {
+  const ofGroups = (name: string, help: string, read: (group: GroupStats) => Values): Metric => {
     const values = Object.entries(groups).flatMap(([group, stats]) =>
       read(stats).map(([labels, value]) => [{ group, ...labels }, value] as const),
     )
@@ -60,7 +60,7 @@ function livenessMetrics({ configServers, groups }: Liveness): Metric[] {
   ]
 }
 
-export function epochMetrics({ changes, writePauses, readPauses }: EpochFigures): Metric[] {
+export function epochMetrics({ changes, writePauses, readPauses }: EpochStats): Metric[] {
   return [
     each(
       'counter',

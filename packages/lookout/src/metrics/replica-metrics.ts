@@ -1,8 +1,8 @@
 // The metrics of a replica in one group: its role, requests, replication lag and disk.
-import { roomOf, type ReplicaFigures } from '@coppice/protocol'
+import { roomOf, type ReplicaStats } from '@coppice/protocol'
 import { counter, each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 
-export function replicaMetrics(r: ReplicaFigures): Metric[] {
+export function replicaMetrics(r: ReplicaStats): Metric[] {
   const calls = Object.entries(r.calls).flatMap(([call, byOutcome]) =>
     Object.entries(byOutcome).map(([outcome, count]): readonly [Labels, number] => [{ call, outcome }, count]),
   )
@@ -69,7 +69,7 @@ export function replicaMetrics(r: ReplicaFigures): Metric[] {
  * The free disk space and the free memory, each divided by its watermark (the minimum that must stay free). Below 1, a
  * server rejects writes that need space.
  */
-function headroomOf({ freeDiskBytes, memory }: ReplicaFigures): Record<string, number> {
+function headroomOf({ freeDiskBytes, memory }: ReplicaStats): Record<string, number> {
   const disk = roomOf({ freeDiskBytes })
   return memory === undefined ? { disk } : { disk, memory: roomOf({ freeDiskBytes: Infinity, memory }) }
 }

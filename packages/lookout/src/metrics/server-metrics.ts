@@ -1,6 +1,6 @@
 // The metrics of one server process, and the labels that they carry.
 import { clusterNameOf } from '@coppice/protocol'
-import type { BackupStatus, Certificate, Figures } from '../stats.js'
+import type { BackupStatus, Certificate, ServerStats } from '../stats.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
 import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
 import { replicaMetrics } from './replica-metrics.js'
@@ -9,9 +9,9 @@ import { replicaMetrics } from './replica-metrics.js'
  * Returns the metrics of a process. The first element covers the process itself and its first group, and one element
  * follows for each additional group.
  */
-export function labelledMetricsOf(first: Figures, additionalGroups: readonly Figures[]): LabelledMetrics[] {
+export function labelledMetricsOf(first: ServerStats, additionalGroups: readonly ServerStats[]): LabelledMetrics[] {
   // Take the cluster label from the first group, because an additional group learns the cluster's id later.
-  const labelsOf = ({ id, group }: Figures): Labels => ({
+  const labelsOf = ({ id, group }: ServerStats): Labels => ({
     // Use the cluster's name instead of its id. The name stays the same after restores and recoveries, so alert rules
     // and dashboards keep working.
     cluster: clusterNameOf(first.cluster),
@@ -25,7 +25,7 @@ export function labelledMetricsOf(first: Figures, additionalGroups: readonly Fig
 }
 
 /** All metrics of a server with a single group. */
-export function metricsOf(stats: Figures): Metric[] {
+export function metricsOf(stats: ServerStats): Metric[] {
   const { atMs, process, loopDelays, certificate, backups, config, epochs } = stats
   return [
     // These three have the standard names of Prometheus client libraries.
@@ -65,7 +65,7 @@ export function metricsOf(stats: Figures): Metric[] {
   ]
 }
 
-function groupMetrics({ atMs, backupAtMs, replica }: Figures): Metric[] {
+function groupMetrics({ atMs, backupAtMs, replica }: ServerStats): Metric[] {
   const age = backupAtMs === undefined ? undefined : (atMs - backupAtMs) / 1_000
   return [
     gauge('coppice_backup_age_seconds', 'Age of the newest backup file that was taken from this replica.', age),

@@ -23,10 +23,10 @@ export function actionRoute(supervisor: ServerSupervisor | undefined): Route {
       if (action === undefined) return sendText(response, `the action must be one of ${ACTIONS.join(', ')}`, 400)
       Object.assign(auditDetails, action)
       const done = await carryOut(action).then(
-        (message) => ({ words: message, status: 200 }),
-        (error: Error) => ({ words: error.message, status: 409 }),
+        (message) => ({ message, status: 200 }),
+        (error: Error) => ({ message: error.message, status: 409 }),
       )
-      sendText(response, done.words, done.status)
+      sendText(response, done.message, done.status)
     },
   }
 }

@@ -2,7 +2,7 @@
 // the process with id RUN. `&wait` waits up to 30 seconds for a new event.
 import { clearTimeout, setTimeout, wallMs } from '@coppice/runtime'
 import type { EventRing, HappenedEvent } from '../event-ring.js'
-import { wordsOfEvent } from '../event-messages.js'
+import { describeEvent } from '../event-messages.js'
 import type { ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../route.js'
 
@@ -42,7 +42,7 @@ export function eventsRoute({ id }: ObservedServer, ring: EventRing): Route {
           request.socket.once('close', end)
         })
       }
-      const events = ring.after(after, run).map((event) => ({ ...event, words: wordsOfEvent(event) }))
+      const events = ring.after(after, run).map((event) => ({ ...event, words: describeEvent(event) }))
       const body: ReportedEvents = { id, run: ring.run, nowMs: wallMs(), events }
       sendJson(response, body)
     },

@@ -1,7 +1,7 @@
 // /liveness: the config leader's view of all servers. Any server answers, by asking the leader if necessary. A client
 // that cannot reach the leader can therefore still distinguish a problem of its own network from a problem of the
 // cluster.
-import type { ConfigFigures, Liveness } from '@coppice/protocol'
+import type { ConfigStats, Liveness } from '@coppice/protocol'
 import { askHttp } from '@coppice/runtime'
 import { sendJson, sendText, type Route } from '../route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
@@ -31,7 +31,7 @@ export async function livenessOf(server: ObservedServer): Promise<Liveness | und
   const addresses = known?.filter(({ id }) => id !== server.id).map(({ address }) => address) ?? server.configServers()
   const asked = addresses.map(async (address) => {
     const { status, body } = await askHttp(address, '/stats', connect, { withinMs: TIMEOUT_MS })
-    const liveness = status === 200 ? (JSON.parse(body) as { config?: ConfigFigures }).config?.liveness : undefined
+    const liveness = status === 200 ? (JSON.parse(body) as { config?: ConfigStats }).config?.liveness : undefined
     if (liveness === undefined) throw new Error(`${address} is not the config leader`)
     return liveness
   })

@@ -1,9 +1,9 @@
 // /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
-import type { Figures } from '../stats.js'
+import type { ServerStats } from '../stats.js'
 import { labelledMetricsOf } from '../metrics/server-metrics.js'
 import type { Route } from '../route.js'
 
-export function metricsRoute(stats: () => Figures, additionalGroups: () => readonly Figures[]): Route {
+export function metricsRoute(stats: () => ServerStats, additionalGroups: () => readonly ServerStats[]): Route {
   return {
     for: 'readers',
     answer: async ({ response, url }) => {

@@ -1,7 +1,7 @@
 // /stats: the server's statistics, as JSON.
-import type { Figures } from '../stats.js'
+import type { ServerStats } from '../stats.js'
 import { sendJson, type Route } from '../route.js'
 
-export function statsRoute(stats: () => Figures): Route {
+export function statsRoute(stats: () => ServerStats): Route {
   return { for: 'readers', answer: ({ response }) => sendJson(response, stats()) }
 }

@@ -30,7 +30,7 @@ export function accountForEdits(
   const { from, to } = migration
   const changes = changesOf(from.type, ...old)
   const ignored = ignoredChanges(migration, old, changes)
-  const isHidden = (path: Path): boolean => fateOf(from.type, to.type, path) === 'hidden'
+  const isHidden = (path: Path): boolean => visibilityOf(from.type, to.type, path) === 'hidden'
   // A hidden field without an ignored change is taken back as a whole, which also restores the order of its lists.
   const converted = changesOf(from.type, ...old, isHidden)
     .filter(({ path }) => isHidden(path))
@@ -47,7 +47,7 @@ export function accountForEdits(
 /** Lists the edits that are lost when a hidden field takes the incompatible type that it has in the store. */
 export function editsLostByConversion(from: MergeType, to: MergeType, edited: Edited): readonly Superseded[] {
   return changesOf(from, ...edited)
-    .filter(({ path }) => fateOf(from, to, path) === 'lost')
+    .filter(({ path }) => visibilityOf(from, to, path) === 'lost')
     .map(supersededOf)
 }
 
@@ -73,13 +73,13 @@ function changesOf(root: MergeType, base: unknown, value: unknown, isAtomic?: (p
 }
 
 /** The effect of `convert` on the part at `path`. */
-function fateOf(from: MergeType, to: MergeType, [step, ...rest]: Path): 'visible' | 'hidden' | 'lost' {
+function visibilityOf(from: MergeType, to: MergeType, [step, ...rest]: Path): 'visible' | 'hidden' | 'lost' {
   if (step === undefined) return unionOf(from, to) === undefined ? 'lost' : 'visible'
   const [a, b] = [traitsOf(from).container!, traitsOf(to).container]
   const child = a.kind === b?.kind ? b.typeAt(step) : undefined
   if (child === undefined) return 'lost'
-  const fate = fateOf(a.typeAt(step)!, child, rest)
-  return fate === 'visible' && b!.fields?.visible.includes(step as string) === false ? 'hidden' : fate
+  const visibility = visibilityOf(a.typeAt(step)!, child, rest)
+  return visibility === 'visible' && b!.fields?.visible.includes(step as string) === false ? 'hidden' : visibility
 }
 
 /** Returns the changes without which the function would produce the same view. */

@@ -1,7 +1,7 @@
 // The options for starting a replica, and the resulting handles.
 import type { BytesPort, ClusterId, GroupName, ListHistory, NodeId, Release } from '@coppice/protocol'
 import type { HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
-import type { Connect, Dial, Door, Transport } from '@coppice/runtime'
+import type { Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
   HostedServer,
@@ -74,7 +74,9 @@ export interface GroupAccess {
   /** Returns the cluster's id, or '' until the replica knows it. */
   readonly clusterId: () => ClusterId
   /** Returns the replica's authentication mode. */
-  readonly door: () => Door
+  readonly authMode: () => AuthMode
+  /** @deprecated Use `authMode`. */
+  readonly door: () => AuthMode
   /** Returns the addresses of the currently known config servers. */
   readonly configServers: () => readonly string[]
   /** Connects to servers on behalf of a caller, whose token alone determines its permissions. */

@@ -4,7 +4,7 @@ import type { Connect } from '../http/client.js'
 import type { PortState } from '../websocket/probe-port.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import type { OnRequest } from '../http/request.js'
-import type { Credentials, Door } from '../tls/credentials.js'
+import type { Credentials, AuthMode } from '../tls/credentials.js'
 
 /** The connection that carries a link. It transmits whole frames in both directions, in order. */
 export interface Channel {
@@ -99,8 +99,8 @@ export interface Listener {
 }
 
 /** @internal A server's authentication mode and certificate, with notification of changes. */
-export interface Doorkeeper {
-  readonly door: Door
+export interface AuthState {
+  readonly door: AuthMode
   /** The validity period of the server's certificate, in ms since 1970; undefined without a certificate. */
   readonly certificate?: { readonly notBeforeMs: number; readonly notAfterMs: number } | undefined
   /**
@@ -130,7 +130,7 @@ export interface Transport {
    */
   readonly credentials?: Credentials | undefined
   /** Undefined if every client is admitted. */
-  readonly doorkeeper?: Doorkeeper | undefined
+  readonly doorkeeper?: AuthState | undefined
   /**
    * Starts to listen. Each accepted connection is passed to `onChannel`, with a description of its origin. Rejected
    * connections are reported to `onRefused`. `onRequest` handles HTTP requests, if the transport supports HTTP. Rejects
@@ -144,3 +144,6 @@ export interface Transport {
     relayTargets?: RelayTargets,
   ): Promise<Listener>
 }
+
+/** @deprecated Use `AuthState`. */
+export type Doorkeeper = AuthState

@@ -1,6 +1,6 @@
 // Derives a client's identity for the cores (PROTOCOL 10) from its credentials and the server's authentication mode.
 import type { Caller, GroupName } from '@coppice/protocol'
-import type { Door } from '../tls/credentials.js'
+import type { AuthMode } from '../tls/credentials.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import { isCertificateToken } from '../tls/certificate-token.js'
 import { tokenHash } from '../tls/token-hash.js'
@@ -20,7 +20,7 @@ export interface CallerCredentials {
 }
 
 /** @internal Identifies a caller by its credentials. */
-export function callerWho({ peer, secure, token, group }: CallerCredentials, authMode: Door): Caller {
+export function callerWho({ peer, secure, token, group }: CallerCredentials, authMode: AuthMode): Caller {
   if (authMode === 'open') return ANYBODY
   const isServer = peer !== undefined && peer.role !== 'client'
   // A certificate token stands for a client's certificate and is not a secret. It is therefore valid only when a server

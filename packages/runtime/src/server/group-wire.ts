@@ -2,11 +2,11 @@
 // other servers.
 import type { ConnectionId, Message, NodeId } from '@coppice/protocol'
 import type { CallerCredentials } from './caller.js'
-import type { Doorkeeper } from '../link/channel.js'
+import type { AuthState } from '../link/channel.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import type { GroupBinding } from './group-bindings.js'
 import type { PeerLink } from '../link/peer.js'
-import type { Door } from '../tls/credentials.js'
+import type { AuthMode } from '../tls/credentials.js'
 import { GroupEncoder } from './group-encoder.js'
 import type { HostWire, ServerRole, Visit, WireMessages } from './wire-types.js'
 
@@ -14,8 +14,8 @@ import type { HostWire, ServerRole, Visit, WireMessages } from './wire-types.js'
 export interface SharedWire {
   readonly address: string
   readonly links: readonly PeerLink[]
-  readonly door: Door
-  readonly certificate: Doorkeeper['certificate']
+  readonly authMode: AuthMode
+  readonly certificate: AuthState['certificate']
   setAddress(id: NodeId, address: string, dial?: boolean): void
   say(to: NodeId, message: Message, voice: GroupEncoder): void
 }
@@ -44,11 +44,16 @@ export class GroupWire<R extends ServerRole> implements HostWire<R> {
     return this.#shared.links
   }
 
-  get door(): Door {
-    return this.#shared.door
+  get authMode(): AuthMode {
+    return this.#shared.authMode
   }
 
-  get certificate(): Doorkeeper['certificate'] {
+  /** @deprecated Use `authMode`. */
+  get door(): AuthMode {
+    return this.authMode
+  }
+
+  get certificate(): AuthState['certificate'] {
     return this.#shared.certificate
   }
 

@@ -11,18 +11,18 @@ import { setTimeout } from '../time/timers.js'
 const AGAIN_AFTER_MS = [0, 10, 40, 100] as const
 
 export class PortProber {
-  readonly #knock: (address: string) => Promise<PortState>
+  readonly #probe: (address: string) => Promise<PortState>
   readonly #onGone: (server: ServerStore) => void
   readonly #isLinked: (id: NodeId) => boolean
   /** For each server, the address at which it accepted a connection. */
   readonly #openAt = new Map<NodeId, string>()
 
   constructor(
-    knock: (address: string) => Promise<PortState>,
+    probe: (address: string) => Promise<PortState>,
     isLinked: (id: NodeId) => boolean,
     onGone: (server: ServerStore) => void,
   ) {
-    this.#knock = knock
+    this.#probe = probe
     this.#isLinked = isLinked
     this.#onGone = onGone
   }
@@ -31,7 +31,7 @@ export class PortProber {
   async onLinked(id: NodeId, address: string | undefined): Promise<void> {
     if (address === undefined || this.#openAt.get(id) === address) return
     this.#openAt.delete(id)
-    if ((await this.#knock(address)) === 'open') this.#openAt.set(id, address)
+    if ((await this.#probe(address)) === 'open') this.#openAt.set(id, address)
   }
 
   /** Called when a link to the server has closed. */
@@ -41,7 +41,7 @@ export class PortProber {
     for (const ms of AGAIN_AFTER_MS) {
       if (ms > 0) await new Promise<void>((resolve) => void setTimeout(resolve, ms).unref())
       if (this.#isLinked(id)) return
-      if ((await this.#knock(address)) !== 'refused') continue
+      if ((await this.#probe(address)) !== 'refused') continue
       if (!this.#isLinked(id)) this.#onGone({ id, storeId })
       return
     }

@@ -18,7 +18,7 @@ import type { Link } from '../link/link.js'
 import type { Logger } from '../process/logger.js'
 import { nodeText } from '../process/node-bytes.js'
 import { clientBudget } from '../link/send-budget.js'
-import type { Door } from '../tls/credentials.js'
+import type { AuthMode } from '../tls/credentials.js'
 import { tokenHash } from '../tls/token-hash.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 import { TokenShares } from './token-shares.js'
@@ -45,10 +45,10 @@ export class ServerClients<R extends ServerRole> {
     ConnectionId,
     { readonly who: CallerCredentials; readonly onAnswer: (answer: WireMessages[R]['answer']) => void }
   >()
-  #authMode: Door
+  #authMode: AuthMode
   #nextConnection = 1
 
-  constructor(handlers: WireHandlers<R>, logger: Logger, authMode: Door) {
+  constructor(handlers: WireHandlers<R>, logger: Logger, authMode: AuthMode) {
     this.#handlers = handlers
     this.#logger = logger
     this.#authMode = authMode
@@ -156,7 +156,7 @@ export class ServerClients<R extends ServerRole> {
   }
 
   /** Applies a new authentication mode. Connections stay open, except plain ones when TLS becomes mandatory. */
-  onAuthMode(authMode: Door, tlsOnly: string): void {
+  onAuthMode(authMode: AuthMode, tlsOnly: string): void {
     this.#authMode = authMode
     if (authMode === 'closed')
       for (const link of [...this.#links.values()]) if (!link.secure) link.close(tlsOnly, CLOSE_POLICY)

@@ -12,7 +12,7 @@ import {
   UNKNOWN_ADDRESS,
 } from '@coppice/protocol'
 import type { CallerCredentials } from './caller.js'
-import type { Channel, Doorkeeper, Listener, Transport } from '../link/channel.js'
+import type { Channel, AuthState, Listener, Transport } from '../link/channel.js'
 import { CLOSE_GOING_AWAY, CLOSE_POLICY } from '../link/close-codes.js'
 import { GroupBindings, type GroupBinding } from './group-bindings.js'
 import { GroupWire } from './group-wire.js'
@@ -24,7 +24,7 @@ import { Peer, type PeerLink } from '../link/peer.js'
 import { randomId } from '../process/random.js'
 import { ServerClients } from './server-clients.js'
 import { PortProber } from './port-prober.js'
-import type { Door } from '../tls/credentials.js'
+import type { AuthMode } from '../tls/credentials.js'
 import { GroupEncoder } from './group-encoder.js'
 import type {
   GroupOnWire,
@@ -57,7 +57,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   readonly #unidentified = new Set<Link>()
   #listener: Listener | undefined
   #closed = false
-  #authMode: Door
+  #authMode: AuthMode
   readonly #unsubscribeAuthMode: (() => void) | undefined
   readonly #encoder = new GroupEncoder()
   /** Detects replica processes that have exited. */
@@ -66,8 +66,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   constructor(options: ServerWireOptions<R>) {
     this.#options = options
     this.#transport = options.transport ?? wsTransport
-    const { doorkeeper } = this.#transport
-    this.#authMode = doorkeeper?.door ?? 'open'
+    const authState = this.#transport.doorkeeper
+    this.#authMode = authState?.door ?? 'open'
     this.#first = this.#bindingOf(options)
     this.#bindings = new GroupBindings(options.role, this.#first)
     this.#prober = this.#makeProber()
@@ -81,10 +81,10 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
           for (const peer of this.#peers.values()) if ((id ?? peer.id) === peer.id) peer.unlink(COPIED, CLOSE_POLICY)
         },
       })
-    this.#unsubscribeAuthMode = doorkeeper?.onChange(() => {
-      if (doorkeeper.problem !== undefined)
-        options.logger.warn(`the new TLS credentials cannot be used: ${doorkeeper.problem}`)
-      this.#onAuthMode(doorkeeper.door)
+    this.#unsubscribeAuthMode = authState?.onChange(() => {
+      if (authState.problem !== undefined)
+        options.logger.warn(`the new TLS credentials cannot be used: ${authState.problem}`)
+      this.#onAuthMode(authState.door)
     })
   }
 
@@ -121,8 +121,8 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
         get links() {
           return wire.links
         },
-        get door() {
-          return wire.door
+        get authMode() {
+          return wire.authMode
         },
         get certificate() {
           return wire.certificate
@@ -157,12 +157,17 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   }
 
   /** The authentication mode. */
-  get door(): Door {
+  get authMode(): AuthMode {
     return this.#authMode
   }
 
+  /** @deprecated Use `authMode`. */
+  get door(): AuthMode {
+    return this.authMode
+  }
+
   /** The validity period of the server's certificate; undefined without one. */
-  get certificate(): Doorkeeper['certificate'] {
+  get certificate(): AuthState['certificate'] {
     return this.#transport.doorkeeper?.certificate
   }
 
@@ -256,10 +261,10 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   #makeProber(): PortProber | undefined {
     const { handlers } = this.#options
-    const { knock } = this.#transport
-    if (handlers.onServerGone === undefined || knock === undefined) return undefined
+    const probe = this.#transport.knock
+    if (handlers.onServerGone === undefined || probe === undefined) return undefined
     const isLinked = (id: NodeId): boolean => this.#peers.get(id)?.state.connected === true
-    return new PortProber(knock, isLinked, (server) => {
+    return new PortProber(probe, isLinked, (server) => {
       if (!this.#closed) handlers.onServerGone!(server)
     })
   }
@@ -382,7 +387,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     }
   }
 
-  #onAuthMode(authMode: Door): void {
+  #onAuthMode(authMode: AuthMode): void {
     if (authMode === this.#authMode) return
     this.#authMode = authMode
     if (authMode === 'closed') {

@@ -161,7 +161,7 @@ export class SuccessorCheck {
     const question = bodyOf(successionMessageSchema, { body: (await readBody(request, MAX_SUCCESSION_BYTES)) ?? '' })
     if (question === undefined) throw new HttpError(400, 'the request is not a succession message')
     const { credentials } = this.#options.transport
-    const isInsider = credentials?.door === 'closed' ? (asker.peer?.role ?? 'client') !== 'client' : asker.byOwnName
+    const isInsider = credentials?.authMode === 'closed' ? (asker.peer?.role ?? 'client') !== 'client' : asker.byOwnName
     if (question.dismiss === true) {
       if (!isInsider) throw new HttpError(403, 'this request requires the certificate of a server of this cluster')
       this.#options.onDismiss?.()
@@ -245,7 +245,7 @@ export class SuccessorCheck {
   /** A cluster that does not enforce authentication believes everybody. */
   #believes(signed: Signed, adjust: (own: Signers) => Signers): boolean {
     const { credentials } = this.#options.transport
-    if (credentials?.door !== 'closed') return true
+    if (credentials?.authMode !== 'closed') return true
     return isSignedBy(signed, adjust({ roots: credentials.roots, cluster: credentials.name.cluster }))
   }
 

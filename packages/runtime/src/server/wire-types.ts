@@ -20,12 +20,12 @@ import type {
 } from '@coppice/protocol'
 import type { CallerCredentials } from './caller.js'
 import type { ClientObserver, ObservedClient } from './client-observer.js'
-import type { Doorkeeper, Transport } from '../link/channel.js'
+import type { AuthState, Transport } from '../link/channel.js'
 import type { GroupAddress } from '../link/group-frames.js'
 import type { OnRequest } from '../http/request.js'
 import type { Logger } from '../process/logger.js'
 import type { PeerLink } from '../link/peer.js'
-import type { Door } from '../tls/credentials.js'
+import type { AuthMode } from '../tls/credentials.js'
 import type { SuccessorCheck } from './successor-check.js'
 import type { GuardOptions } from './wire-guard.js'
 
@@ -90,9 +90,11 @@ export interface HostWire<R extends ServerRole> {
   /** The servers to which this one is connected, or tries to connect. */
   readonly links: readonly PeerLink[]
   /** The authentication mode. */
-  readonly door: Door
+  readonly authMode: AuthMode
+  /** @deprecated Use `authMode`. */
+  readonly door: AuthMode
   /** The validity period of the server's certificate; undefined without one. */
-  readonly certificate: Doorkeeper['certificate']
+  readonly certificate: AuthState['certificate']
   close(): Promise<void>
 }
 

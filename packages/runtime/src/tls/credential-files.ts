@@ -7,26 +7,26 @@ import { makeDirectory } from '../process/make-directory.js'
 import { StartupError } from '../process/startup-error.js'
 import { readSecret, replaceSecret } from './secret-file.js'
 
-/** The contents of the files. `door` is the authentication mode, or '' if none is stored. */
+/** The contents of the files. `authMode` is '' if no authentication mode is stored. */
 export interface CredentialTexts {
   readonly key: string
   readonly chain: string
   readonly roots: string
-  readonly door: string
+  readonly authMode: string
 }
 
-/** The paths of the files. `door` is undefined if the authentication mode is not stored. */
+/** The paths of the files. `authMode` is undefined if the authentication mode is not stored. */
 export interface CredentialPaths {
   readonly key: string
   readonly chain: string
   readonly roots: string
-  readonly door: string | undefined
+  readonly authMode: string | undefined
 }
 
 /** The paths below a server's data directory. */
 export function filesBelow(dataDir: string): CredentialPaths {
   const at = (name: string): string => join(dataDir, 'tls', name)
-  return { key: at('server.key'), chain: at('server.crt'), roots: at('roots.crt'), door: at('door') }
+  return { key: at('server.key'), chain: at('server.crt'), roots: at('roots.crt'), authMode: at('door') }
 }
 
 export class CredentialFiles {
@@ -42,24 +42,24 @@ export class CredentialFiles {
 
   /** Returns undefined if the server has never had credentials. */
   read(): CredentialTexts | undefined {
-    const { key, chain, roots, door } = this.paths
-    const stated = door === undefined ? 'closed' : readSecret(door)
+    const { key, chain, roots, authMode } = this.paths
+    const stated = authMode === undefined ? 'closed' : readSecret(authMode)
     // The server has no credentials only if both the mode and the certificate are missing. A stored mode without a
     // certificate means that files were lost, and such a server must not start without authentication.
-    if (door !== undefined && stated === undefined && readSecret(chain) === undefined) return undefined
-    this.#known = { key: needed(key), chain: needed(chain), roots: needed(roots), door: (stated ?? '').trim() }
+    if (authMode !== undefined && stated === undefined && readSecret(chain) === undefined) return undefined
+    this.#known = { key: needed(key), chain: needed(chain), roots: needed(roots), authMode: (stated ?? '').trim() }
     return this.#known
   }
 
   write(texts: CredentialTexts): void {
-    const { key, chain, roots, door } = this.paths
+    const { key, chain, roots, authMode } = this.paths
     makeDirectory(join(chain, '..'))
     const writeAuthMode = (): void => {
-      if (door !== undefined) put(door, texts.door === '' ? '' : `${texts.door}\n`)
+      if (authMode !== undefined) put(authMode, texts.authMode === '' ? '' : `${texts.authMode}\n`)
     }
     // If the new authentication mode is `closed` (enforced), write the mode first, so that a crash partway through does
     // not leave authentication disabled.
-    if (texts.door === 'closed') writeAuthMode()
+    if (texts.authMode === 'closed') writeAuthMode()
     const keyBefore = readSecret(key) ?? ''
     // Keep the old key in the file next to the new key, because the old key is needed until the new certificate has
     // been written.
@@ -67,7 +67,7 @@ export class CredentialFiles {
     put(roots, texts.roots)
     put(chain, texts.chain)
     put(key, texts.key)
-    if (texts.door !== 'closed') writeAuthMode()
+    if (texts.authMode !== 'closed') writeAuthMode()
     this.#known = texts
   }
 
@@ -84,7 +84,7 @@ export class CredentialFiles {
   /** Resolves with whether the files must be checked again soon. */
   async #check(onChange: (texts: CredentialTexts) => void): Promise<boolean> {
     const before = this.#known!
-    const texts = await this.#readNow(before.door)
+    const texts = await this.#readNow(before.authMode)
     const last = this.#found
     this.#found = undefined
     // Check again if a file was unreadable, or if this process itself changed the files during the read.
@@ -106,10 +106,8 @@ export class CredentialFiles {
     const read = (path: string): Promise<string | undefined> => readFile(path, 'utf8').catch(() => undefined)
     const { paths } = this
     const [key, chain, roots] = await Promise.all([paths.key, paths.chain, paths.roots].map(read))
-    const authMode = (paths.door === undefined ? undefined : await read(paths.door))?.trim() ?? previousAuthMode
-    return key === undefined || chain === undefined || roots === undefined
-      ? undefined
-      : { key, chain, roots, door: authMode }
+    const authMode = (paths.authMode === undefined ? undefined : await read(paths.authMode))?.trim() ?? previousAuthMode
+    return key === undefined || chain === undefined || roots === undefined ? undefined : { key, chain, roots, authMode }
   }
 }
 
@@ -118,7 +116,7 @@ function put(path: string, text: string): void {
 }
 
 function isSame(a: CredentialTexts, b: CredentialTexts): boolean {
-  return a.key === b.key && a.chain === b.chain && a.roots === b.roots && a.door === b.door
+  return a.key === b.key && a.chain === b.chain && a.roots === b.roots && a.authMode === b.authMode
 }
 
 function needed(path: string): string {

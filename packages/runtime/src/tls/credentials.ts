@@ -10,9 +10,10 @@ import { certificateProblem, keyProblem, orderProblem } from './pem-problems.js'
 
 /**
  * A server's authentication mode. `open` admits everyone. `both` admits everyone, and counts the clients that `closed`
- * would refuse. `closed` requires TLS, with an access token or a server's certificate.
+ * would refuse. `closed` requires TLS, with an access token or a server's certificate. The JSON output of
+ * `coppice status` names these modes `disabled`, `permissive` and `strict`.
  */
-export type Door = 'open' | 'both' | 'closed'
+export type AuthMode = 'open' | 'both' | 'closed'
 
 /** New PEM contents for some of the files. `chain` has the server's certificate first, then its CAs. */
 export interface NewCredentials {
@@ -23,7 +24,7 @@ export interface NewCredentials {
 
 interface Loaded {
   readonly texts: CredentialTexts
-  readonly door: Door
+  readonly authMode: AuthMode
   readonly name: CertificateName
   readonly leaf: X509Certificate
   readonly serial: string
@@ -57,9 +58,20 @@ export class Credentials {
   }
 
   /** Writes credentials into a data directory, replacing any that it has. */
-  static write(dataDir: string, parts: Required<NewCredentials> & { readonly door: Door }): Credentials {
+  static write(
+    dataDir: string,
+    parts: Required<NewCredentials> &
+      (
+        | { readonly authMode: AuthMode }
+        | {
+            /** @deprecated Use `authMode`. */
+            readonly door: AuthMode
+          }
+      ),
+  ): Credentials {
+    const authMode = 'door' in parts ? parts.door : parts.authMode
     const files = new CredentialFiles(filesBelow(dataDir))
-    const texts = { ...parts, door: parts.door === 'open' ? '' : parts.door }
+    const texts = { ...parts, authMode: authMode === 'open' ? '' : authMode }
     // Unusable credentials are not written.
     load(texts, files.paths)
     files.write(texts)
@@ -71,12 +83,17 @@ export class Credentials {
    * `closed`, which enforces TLS and authentication.
    */
   static ofFiles(paths: { readonly ca: string; readonly cert: string; readonly key: string }): Credentials {
-    const files = new CredentialFiles({ roots: paths.ca, chain: paths.cert, key: paths.key, door: undefined })
+    const files = new CredentialFiles({ roots: paths.ca, chain: paths.cert, key: paths.key, authMode: undefined })
     return new Credentials(files, files.read()!)
   }
 
-  get door(): Door {
-    return this.#loaded.door
+  get authMode(): AuthMode {
+    return this.#loaded.authMode
+  }
+
+  /** @deprecated Use `authMode`. */
+  get door(): AuthMode {
+    return this.authMode
   }
 
   /** The reason why the credential files on disk could not be loaded, or undefined if they are in use. */
@@ -91,7 +108,7 @@ export class Credentials {
   /** @internal Whether the certificate is valid for a host name. */
   hasName(name: string): boolean {
     // Others may own a name below a wildcard, which is harmless only while every request needs a token.
-    const wildcards = this.door === 'closed'
+    const wildcards = this.authMode === 'closed'
     // OpenSSL takes a leading dot as a pattern.
     return /^\w/.test(name) && this.#loaded.leaf.checkHost(name, { subject: 'never', wildcards }) !== undefined
   }
@@ -153,8 +170,13 @@ export class Credentials {
     this.#write({ ...this.#loaded.texts, ...parts })
   }
 
-  setDoor(authMode: Door): void {
-    this.#write({ ...this.#loaded.texts, door: authMode === 'open' ? '' : authMode })
+  setAuthMode(authMode: AuthMode): void {
+    this.#write({ ...this.#loaded.texts, authMode: authMode === 'open' ? '' : authMode })
+  }
+
+  /** @deprecated Use `setAuthMode`. */
+  setDoor(authMode: AuthMode): void {
+    this.setAuthMode(authMode)
   }
 
   /** Calls `run` after each change. Returns a function that unsubscribes. */
@@ -208,15 +230,16 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
     throw unusable(
       `the certificate in ${paths.chain} must have exactly one URI name of the form coppice://CLUSTER/ROLE/ID`,
     )
-  if (!['', 'both', 'closed'].includes(texts.door)) throw unusable(`${paths.door} must contain "both" or "closed"`)
+  if (!['', 'both', 'closed'].includes(texts.authMode))
+    throw unusable(`${paths.authMode} must contain "both" or "closed"`)
   const ca = trustAnchors(roots)
   // Append the missing CA certificates only if an external CA issued the chain, because such a chain often lacks its
   // root. The cluster's own CA issues complete chains.
-  const cert = paths.door === undefined ? completeChain(chain, roots) : texts.chain
+  const cert = paths.authMode === undefined ? completeChain(chain, roots) : texts.chain
   const contextOptions = { key, cert, ca, minVersion: 'TLSv1.3' } as const
   return {
     texts,
-    door: texts.door === '' ? 'open' : (texts.door as Door),
+    authMode: texts.authMode === '' ? 'open' : (texts.authMode as AuthMode),
     name,
     leaf,
     serial: leaf.serialNumber.toLowerCase(),
@@ -258,3 +281,6 @@ function namingFile<T>(path: string, read: () => T): T {
 function unusable(message: string): StartupError {
   return new StartupError('CREDENTIALS_UNUSABLE', message)
 }
+
+/** @deprecated Use `AuthMode`. */
+export type Door = AuthMode

@@ -14,7 +14,7 @@ import type { TlsVersion } from '../tls/client-handshakes.js'
 import { rateLimited } from './refusal-log.js'
 import type { Server, ServerResponse, Socket } from '../process/node-types.js'
 import { accepted } from '../process/open-files.js'
-import { knockAt } from './probe-port.js'
+import { probePort } from './probe-port.js'
 import { divertHttp2 } from '../http2/preface.js'
 import { isOwnName, originRefusal } from './origin.js'
 import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
@@ -266,7 +266,7 @@ export function plainTransport(options: ListenOptions = {}): Transport {
     dial: dialWs,
     dialForCallers: dialWs,
     connect: plainConnect,
-    knock: knockAt,
+    knock: probePort,
     listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
       listenOn(address, onChannel, onRefused, options, onRequest, itself, new Relay(relayTargets)),
   }

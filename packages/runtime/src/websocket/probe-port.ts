@@ -10,7 +10,7 @@ const TIMEOUT_MS = 200
 export type PortState = 'open' | 'refused' | 'silent'
 
 /** Connects over TCP without sending anything. */
-export function knockAt(address: string): Promise<PortState> {
+export function probePort(address: string): Promise<PortState> {
   const at = parseHostPort(address)
   if (at === undefined) return Promise.resolve('silent')
   return new Promise((resolve) => {

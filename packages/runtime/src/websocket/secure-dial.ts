@@ -204,6 +204,6 @@ function beliefIn(trust: Trust): () => Belief {
   }
 }
 
-function beliefOf({ context, name, door }: Credentials): Belief {
-  return { context, cluster: name.cluster, alsoPlain: door !== 'closed' }
+function beliefOf({ context, name, authMode }: Credentials): Belief {
+  return { context, cluster: name.cluster, alsoPlain: authMode !== 'closed' }
 }

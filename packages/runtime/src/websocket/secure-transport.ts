@@ -3,7 +3,7 @@
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
-import { knockAt } from './probe-port.js'
+import { probePort } from './probe-port.js'
 import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
 import type { Credentials } from '../tls/credentials.js'
@@ -23,7 +23,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
     dial: secureDial({ credentials }),
     dialForCallers: secureDialForCallers(credentials),
     connect: (address) => secureConnect(address, { credentials }),
-    knock: knockAt,
+    knock: probePort,
     doorkeeper: credentials,
     credentials,
     listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
@@ -76,11 +76,11 @@ function entranceTo(http: Server, credentials: Credentials, minVersion: TlsVersi
   server.once('close', credentials.onChange(useNewest))
   return {
     server,
-    needsToken: () => credentials.door === 'closed',
+    needsToken: () => credentials.authMode === 'closed',
     hasName: (name) => credentials.hasName(name),
     refuse: (socket) => {
       const problem = problems.get(socket)
-      if (problem !== undefined || proofOf(socket) !== undefined || credentials.door !== 'closed') return problem
+      if (problem !== undefined || proofOf(socket) !== undefined || credentials.authMode !== 'closed') return problem
       onRefused(`${socket.remoteAddress}:${socket.remotePort}`, TLS_ONLY)
       return TLS_ONLY
     },

@@ -1,8 +1,8 @@
 // Findings about servers that do not enforce authentication. That is fine on loopback, but on a reachable address
 // anyone can use the cluster.
-import type { Finding } from '@coppice/lookout/words'
+import type { Finding } from '@coppice/lookout/diagnostics'
 import { parseHostPort } from '@coppice/protocol'
-import type { SecurityAnswer } from './messages.js'
+import type { AuthModeName } from './messages.js'
 
 type FindingText = Pick<Finding, 'cause' | 'effect' | 'next'>
 
@@ -10,7 +10,7 @@ type FindingText = Pick<Finding, 'cause' | 'effect' | 'next'>
 export interface SeenAuthMode {
   readonly id: string
   readonly address: string
-  readonly door: SecurityAnswer['door'] | null
+  readonly authMode: AuthModeName | null
   readonly lacking: number
 }
 
@@ -22,8 +22,8 @@ export function isReachable(address: string): boolean {
 
 /** Reports the servers that admit unauthenticated clients, with the remedy. */
 export function authModeFindings(servers: readonly SeenAuthMode[]): Finding[] {
-  const open = servers.filter(({ door, address }) => door === 'open' && isReachable(address))
-  const both = servers.filter(({ door }) => door === 'both')
+  const open = servers.filter(({ authMode, address }) => authMode === 'disabled' && isReachable(address))
+  const both = servers.filter(({ authMode }) => authMode === 'permissive')
   const found = [...(open.length === 0 ? [] : [openTo(open.map(({ address }) => address))]), ...halfClosed(both)]
   return found.map((each) => ({ name: 'door', ...each, isAdvice: true }))
 }

@@ -1,12 +1,12 @@
 // The transport of a server that may receive certificates while it runs. Until the certificates arrive, the server uses
 // plain connections, and those connections stay open after the switch to TLS.
-import { plainConnect, type Doorkeeper, type Listener, type Transport } from '@coppice/runtime'
+import { plainConnect, type AuthState, type Listener, type Transport } from '@coppice/runtime'
 
 type Accept = Tail<Parameters<Transport['listen']>>
 type Tail<T> = T extends [unknown, ...infer Rest] ? Rest : never
 
 export class ChangingTransport implements Transport {
-  readonly doorkeeper: Doorkeeper
+  readonly doorkeeper: AuthState
   #now: Transport
   #listener: Listener | undefined
   #accept: Accept | undefined
@@ -15,9 +15,9 @@ export class ChangingTransport implements Transport {
 
   constructor(first: Transport) {
     this.#now = first
-    const authMode = (): Doorkeeper['door'] => this.#now.doorkeeper?.door ?? 'open'
-    const certificate = (): Doorkeeper['certificate'] => this.#now.doorkeeper?.certificate
-    const problem = (): Doorkeeper['problem'] => this.#now.doorkeeper?.problem
+    const authMode = (): AuthState['door'] => this.#now.doorkeeper?.door ?? 'open'
+    const certificate = (): AuthState['certificate'] => this.#now.doorkeeper?.certificate
+    const problem = (): AuthState['problem'] => this.#now.doorkeeper?.problem
     this.doorkeeper = {
       get door() {
         return authMode()

@@ -1,6 +1,6 @@
 // Creates a cluster's CA on its first config server, and issues the certificates of that host.
 import { randomBytes } from 'node:crypto'
-import { Credentials, type Door } from '@coppice/runtime'
+import { Credentials, type AuthMode } from '@coppice/runtime'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 
 export interface FirstServer {
@@ -17,7 +17,7 @@ export interface FirstServer {
  */
 export async function certify(
   servers: readonly FirstServer[],
-  authMode: Door,
+  authMode: AuthMode,
   names: readonly string[] = [],
 ): Promise<Credentials[]> {
   const { Authority, changedNames, newRequest, storeNames } = await import('@coppice/authority')
@@ -27,7 +27,7 @@ export async function certify(
     servers.map(async ({ role, id, hosts, dataDir }) => {
       const { key, request } = await newRequest()
       const chain = await authority.issue(request, { role, id }, hosts)
-      return Credentials.write(dataDir, { key, chain, roots: authority.roots, door: authMode })
+      return Credentials.write(dataDir, { key, chain, roots: authority.roots, authMode })
     }),
   )
 }

@@ -21,10 +21,10 @@ export type SecurityAnswer = z.infer<typeof securityAnswerSchema>
 
 const AUTH_MODES = { open: 'disabled', both: 'permissive', closed: 'strict' } as const
 /** An authentication mode, as the field `authMode` names it. */
-export type AuthMode = (typeof AUTH_MODES)[SecurityAnswer['door']]
+export type AuthModeName = (typeof AUTH_MODES)[SecurityAnswer['door']]
 
-/** Translates the deprecated field `door`, which released servers and commands still use. */
-export function authModeOf(authMode: SecurityAnswer['door']): AuthMode {
+/** Returns the name of a mode in the JSON field `authMode`. The older field `door` holds the mode itself. */
+export function authModeNameOf(authMode: SecurityAnswer['door']): AuthModeName {
   return AUTH_MODES[authMode]
 }
 

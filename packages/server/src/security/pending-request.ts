@@ -38,7 +38,7 @@ export class PendingRequest {
    * Stores the issued certificate together with the private key. Throws if the certificate was issued for another key.
    */
   certified({ chain, roots }: { readonly chain: string; readonly roots: string }): Credentials {
-    const credentials = Credentials.write(this.#dataDir, { key: this.#key, chain, roots, door: 'both' })
+    const credentials = Credentials.write(this.#dataDir, { key: this.#key, chain, roots, authMode: 'both' })
     rmSync(pathIn(this.#dataDir), { force: true })
     return credentials
   }

@@ -1,7 +1,7 @@
 // The network security of one server: a transport that uses its certificates, their renewal, and changes of the
 // authentication mode at run time.
 import { finished } from 'node:stream/promises'
-import { wordsOfFinding } from '@coppice/lookout/words'
+import { describeFinding } from '@coppice/lookout/diagnostics'
 import type { KeptCertificates } from '@coppice/authority'
 import { parseHostPort } from '@coppice/protocol'
 import { Credentials, type CertificateName, type Transport } from '@coppice/runtime'
@@ -20,7 +20,7 @@ import {
 import type { z } from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
-import { authModeOf, certificateSchema, closeSchema, type AuthMode, type SecurityAnswer } from './messages.js'
+import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
 import { isReachable, openTo } from './auth-mode-findings.js'
 import { OwnCluster } from './own-cluster.js'
 import { PendingRequest } from './pending-request.js'
@@ -70,7 +70,7 @@ export class ServerSecurity {
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
     // If a certificate exists but authentication is still disabled (`open`), the server crashed after storing its first
     // certificate and before storing the new mode. Complete that change.
-    if (credentials?.door === 'open') credentials.setDoor('both')
+    if (credentials?.authMode === 'open') credentials.setAuthMode('both')
     if (credentials !== undefined) await security.#use(credentials)
     return security
   }
@@ -89,7 +89,7 @@ export class ServerSecurity {
     this.#kept?.check()
     void running.stopped.then(() => this.#close())
     if (this.#credentials === undefined && isReachable(running.address))
-      this.#options.logger.warn(wordsOfFinding(openTo([running.address])))
+      this.#options.logger.warn(describeFinding(openTo([running.address])))
     return running
   }
 
@@ -180,14 +180,19 @@ export class ServerSecurity {
   #enforce(peer: CertificateName | undefined): SecurityAnswer {
     if (peer === undefined || peer.role === 'client')
       throw new HttpError(403, 'this request requires the certificate of a server of this cluster')
-    this.#credentials?.setDoor('closed')
+    this.#credentials?.setAuthMode('closed')
     return this.#state
   }
 
-  get #state(): SecurityAnswer & { readonly authMode: AuthMode } {
-    const { door = 'open', rootFingerprints = [] } = this.#credentials ?? {}
+  get #state(): SecurityAnswer & { readonly authMode: AuthModeName } {
+    const { authMode = 'open', rootFingerprints = [] } = this.#credentials ?? {}
     const names = [...(this.#kept?.names() ?? [])]
-    const state = { id: this.#options.id, authMode: authModeOf(door), door, ca: [...rootFingerprints] }
+    const state = {
+      id: this.#options.id,
+      authMode: authModeNameOf(authMode),
+      door: authMode,
+      ca: [...rootFingerprints],
+    }
     return names.length === 0 ? state : { ...state, names }
   }
 }

@@ -19,7 +19,7 @@ import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
 import { RESTART_MUTANTS } from './restarts.js'
 import { RESTORE_MUTANTS } from './restores.js'
-import { REST_MUTANTS } from './rests.js'
+import { QUIESCENCE_MUTANTS } from './quiescence.js'
 import { SLICE_MUTANTS } from './slices.js'
 import { SLOW_HOST_MUTANTS } from './slow-hosts.js'
 import { TIME_MUTANTS } from './times.js'
@@ -57,7 +57,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TOKEN_MUTANTS,
   ...RESTART_MUTANTS,
   ...RESTORE_MUTANTS,
-  ...REST_MUTANTS,
+  ...QUIESCENCE_MUTANTS,
   ...ORDER_MUTANTS,
   ...PAXOS_MUTANTS,
   ...COPY_MUTANTS,

@@ -63,7 +63,7 @@ export class Oracle {
   undoneDrains = 0
   hashComparisons = 0
   /** The number of times that replicas reported their group as quiescent. */
-  rests = 0
+  quiescentReports = 0
   /** The number of replies to requests that had already been answered. */
   repeatedReplies = 0
 
@@ -152,7 +152,7 @@ export class Oracle {
     const { store } = host
     switch (message.kind) {
       case 'report':
-        if (message.rests === true) this.rests++
+        if (message.rests === true) this.quiescentReports++
         return
       case 'append': {
         const value = this.registers.activations.get(message.epoch)

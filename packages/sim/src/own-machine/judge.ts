@@ -135,16 +135,16 @@ export class Truth {
 
 /** Throws a Violation that names the first call with a wrong answer. `describe` describes a call. */
 export function judge(calls: readonly RecordedCall[], truth: Truth, describe: (call: RecordedCall) => string): void {
-  const moments = calls.flatMap((call) => [
+  const endpoints = calls.flatMap((call) => [
     { at: call.begun, call, isEnd: false },
     ...(call.answer === undefined ? [] : [{ at: call.ended, call, isEnd: true }]),
   ])
-  moments.sort((a, b) => a.at - b.at)
+  endpoints.sort((a, b) => a.at - b.at)
   /** The highest log index of any call that has completed so far. */
   let floor = 0
   const above = new Map<RecordedCall, Index>()
   const places = new Map<RecordedCall, Index>()
-  for (const { call, isEnd } of moments) {
+  for (const { call, isEnd } of endpoints) {
     if (!isEnd) above.set(call, floor)
     else {
       const place = placeOf(call, above.get(call)!, truth, describe)
@@ -154,7 +154,7 @@ export function judge(calls: readonly RecordedCall[], truth: Truth, describe: (c
   }
   // A call that started after another one completed must follow it in the log.
   let next = Infinity
-  for (const { call, isEnd } of moments.reverse()) {
+  for (const { call, isEnd } of endpoints.reverse()) {
     if (isEnd) {
       const place = places.get(call)!
       check(place < next, 'history', () => `${describe(call)} saw what was asked for only later, at index ${next}`)

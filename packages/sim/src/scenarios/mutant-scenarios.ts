@@ -16,7 +16,7 @@ import { READ_SCENARIOS } from './mutant-reads.js'
 import { REPLICATION_SCENARIOS } from './mutant-replication.js'
 import { RESTART_SCENARIOS } from './mutant-restarts.js'
 import { RESTORE_SCENARIOS } from './mutant-restores.js'
-import { REST_SCENARIOS } from './mutant-rests.js'
+import { QUIESCENCE_SCENARIOS } from './mutant-quiescence.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
 import { PAUSE_SCENARIOS } from './mutant-pauses.js'
 import { SLOW_HOST_SCENARIOS } from './mutant-slow-hosts.js'
@@ -68,7 +68,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...TOKEN_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...RESTORE_SCENARIOS,
-  ...REST_SCENARIOS,
+  ...QUIESCENCE_SCENARIOS,
   ...ORDER_SCENARIOS,
   ...PAXOS_SCENARIOS,
   ...COPY_SCENARIOS,

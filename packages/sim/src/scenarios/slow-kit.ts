@@ -101,7 +101,7 @@ export function steady({ c }: Script): void {
 }
 
 /**
- * Starves all servers, as on one overloaded machine: each stands still most of the time, usually for moments, and
+ * Starves all servers, as on one overloaded machine: each stands still most of the time, usually briefly, and
  * sometimes for longer than the failure timeout.
  */
 export function starveAll(s: Script): () => void {

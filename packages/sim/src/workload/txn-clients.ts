@@ -24,14 +24,14 @@ interface Change {
   readonly before: Entry | undefined
   readonly amount: number
 }
-type Fate = 'done' | 'refused' | 'never' | 'open'
+type TxnOutcome = 'done' | 'refused' | 'never' | 'open'
 
 export class TxnClients {
   readonly #tasks: ClientTasks
   #names = 0
   #tags = 0
   #open = false
-  readonly #fates = new Map<string, Fate>()
+  readonly #outcomes = new Map<string, TxnOutcome>()
   moves = 0
   refusals = 0
   reads = 0
@@ -132,11 +132,11 @@ export class TxnClients {
       return `${host.id} reads ${sum} in all, not ${TOTAL}: ${seen.join(', ')}`
     })
     for (const { key, value } of there) {
-      const fate = this.#fates.get(tagOf(value))
+      const outcome = this.#outcomes.get(tagOf(value))
       check(
-        fate !== 'refused' && fate !== 'never',
+        outcome !== 'refused' && outcome !== 'never',
         'txn',
-        () => `${key} has ${value} of a transaction that was ${fate}`,
+        () => `${key} has ${value} of a transaction that was ${outcome}`,
       )
     }
   }
@@ -159,18 +159,19 @@ export class TxnClients {
     txn.else((other) =>
       changes.reduce((branch, { key }) => branch.get(key) as never, other).put(REFUSED, tag, lifetime),
     )
-    this.#fates.set(tag, 'open')
+    this.#outcomes.set(tag, 'open')
     let done: TxnResult<readonly unknown[], readonly unknown[]>
     try {
       const timeout = host.random.chance(0.15) ? host.random.between(20, 300) : TIMEOUT_MS
       done = await txn.commit({ timeout, idempotencyKey: host.random.chance(0.3) ? tag : undefined })
     } catch (error) {
-      const fate = await this.#fateOf(db, error)
-      this.#fates.set(tag, fate)
-      for (const { change } of calls) if (fate === 'never' || fate === 'refused') history.failed(change, 'not-applied')
+      const outcome = await this.#resolveOutcome(db, error)
+      this.#outcomes.set(tag, outcome)
+      for (const { change } of calls)
+        if (outcome === 'never' || outcome === 'refused') history.failed(change, 'not-applied')
       return
     }
-    this.#fates.set(tag, done.ok ? 'done' : 'refused')
+    this.#outcomes.set(tag, done.ok ? 'done' : 'refused')
     if (done.ok) this.moves++
     else this.refusals++
     const { version } = done
@@ -186,11 +187,11 @@ export class TxnClients {
   async #checkRefused(db: Db): Promise<void> {
     try {
       const tag = await db.kv.get(REFUSED, { timeout: TIMEOUT_MS })
-      const fate = tag === undefined ? undefined : this.#fates.get(tag)
+      const outcome = tag === undefined ? undefined : this.#outcomes.get(tag)
       check(
-        fate !== 'done' && fate !== 'never',
+        outcome !== 'done' && outcome !== 'never',
         'txn',
-        () => `the other branch of ${tag}, which was ${fate}, was applied`,
+        () => `the other branch of ${tag}, which was ${outcome}, was applied`,
       )
     } catch (error) {
       outcomeOf(error)
@@ -198,10 +199,10 @@ export class TxnClients {
   }
 
   /**
-   * Determines the fate of a transaction whose commit failed. For half of the unknown outcomes, the cluster is asked;
+   * Determines the outcome of a transaction whose commit failed. For half of the unknown ones, the cluster is asked;
    * its stored reply shows which branch was taken.
    */
-  async #fateOf(db: Db, error: unknown): Promise<Fate> {
+  async #resolveOutcome(db: Db, error: unknown): Promise<TxnOutcome> {
     const outcome = outcomeOf(error)
     if (outcome === 'not-applied') return 'never'
     if (outcome === 'applied' || this.#tasks.cluster.random.chance(0.5)) return 'open'
@@ -226,10 +227,10 @@ export class TxnClients {
    * each operation ends.
    */
   checkLedger(executions: ReadonlyMap<string, number>): void {
-    for (const [tag, fate] of this.#fates) {
+    for (const [tag, outcome] of this.#outcomes) {
       const times = executions.get(tag) ?? 0
-      const right = fate === 'open' ? times <= 1 : times === (fate === 'never' ? 0 : 1)
-      check(right, 'I6', () => `the transaction ${tag} was ${fate} and executed ${times} times`)
+      const right = outcome === 'open' ? times <= 1 : times === (outcome === 'never' ? 0 : 1)
+      check(right, 'I6', () => `the transaction ${tag} was ${outcome} and executed ${times} times`)
     }
   }
 

@@ -6,7 +6,7 @@ import { nodeText } from '@coppice/runtime'
 import type { FakeTime } from './fake-time.js'
 
 /** What becomes of one message: when each copy arrives; none: it is lost. */
-export type Fate = (message: Message, toServer: boolean, address: string) => readonly number[]
+export type Delays = (message: Message, toServer: boolean, address: string) => readonly number[]
 
 /** A server as the network sees it. */
 export interface FakeServer {
@@ -85,7 +85,7 @@ export class FakeNetwork {
   /** Hello refusals by address. */
   readonly refusals = new Map<string, string>()
   readonly dials: string[] = []
-  fate: Fate = () => [1]
+  delays: Delays = () => [1]
   /** The protocol version of links that are dialed from now on. */
   version = NEWEST_PROTOCOL
   readonly #time: FakeTime
@@ -109,7 +109,7 @@ export class FakeNetwork {
     if (server === undefined) return
     // Through the codec, as on the wire: whoever reuses a buffer too early is found out.
     const bytes = encodeMessage(message, nodeText).slice()
-    for (const delay of this.fate(message, toServer, link.address)) {
+    for (const delay of this.delays(message, toServer, link.address)) {
       this.#time.clock.after(delay, () => {
         if (link.closed || this.silent.has(link.address)) return
         const arrived = decodeMessage(bytes.slice(), server.kind, nodeText)

@@ -3,7 +3,7 @@ import type { Clock, Random } from '@coppice/protocol'
 import type { Call, CallQueue } from '../calls/call.js'
 import type { Contact } from './contact.js'
 import type { RequestOutcomes } from './request-outcomes.js'
-import type { Moments } from './moments.js'
+import type { Markers } from './markers.js'
 import type { OpenCalls } from '../calls/open-calls.js'
 import type { Registration } from './registration.js'
 import type { RequestWindow } from './window.js'
@@ -40,7 +40,7 @@ export interface SessionParts {
   readonly limits: SessionLimits
   readonly queue: CallQueue
   readonly window: RequestWindow
-  readonly moments: Moments
+  readonly markers: Markers
   readonly registration: Registration
   readonly contact: Contact
 }

@@ -5,7 +5,7 @@ import type { Resolution } from '../api.js'
 import type { Call, CallOwner } from '../calls/call.js'
 import type { OpenCalls } from '../calls/open-calls.js'
 
-export const MAX_FATES = 1_024
+export const MAX_OUTCOMES = 1_024
 /** Larger replies are not kept with an outcome. */
 const MAX_KEPT_REPLY_BYTES = 4_096
 
@@ -77,12 +77,12 @@ export class RequestOutcomes implements CallOwner {
     }
     byClerk.set(clerkId, kept)
     this.#order.push([requestId, clerkId])
-    if (this.size <= MAX_FATES) return
+    if (this.size <= MAX_OUTCOMES) return
     const [oldId, oldClerk] = this.#order[this.#oldest++]!
     const old = this.#byRequestId.get(oldId)
     old?.delete(oldClerk)
     if (old?.size === 0) this.#byRequestId.delete(oldId)
-    if (this.#oldest < MAX_FATES) return
+    if (this.#oldest < MAX_OUTCOMES) return
     this.#order.splice(0, this.#oldest)
     this.#oldest = 0
   }

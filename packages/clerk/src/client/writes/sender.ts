@@ -7,7 +7,7 @@ import type { SessionParts, SessionPorts, SessionLimits } from './parts.js'
 import type { Call, CallQueue } from '../calls/call.js'
 import type { LoadShedder } from '../calls/load-shedder.js'
 import type { Contact } from './contact.js'
-import type { Moments } from './moments.js'
+import type { Markers } from './markers.js'
 import type { Registration } from './registration.js'
 import type { ReplicaLink } from '../routing/members.js'
 import type { RequestWindow } from './window.js'
@@ -32,7 +32,7 @@ export class Sender {
   readonly #limits: SessionLimits
   readonly #queue: CallQueue
   readonly #window: RequestWindow
-  readonly #moments: Moments
+  readonly #markers: Markers
   readonly #registration: Registration
   readonly #contact: Contact
   /** The link on which requests are being sent. `#cursor` is the send position on this link. */
@@ -53,13 +53,13 @@ export class Sender {
   /** Limits the requests between the first incomplete one and `#cursor`, including retransmissions (rule R9). */
   readonly #congestion: AdaptiveWindow
 
-  constructor({ ports, limits, queue, window, moments, registration, contact }: SessionParts, shedder: LoadShedder) {
+  constructor({ ports, limits, queue, window, markers, registration, contact }: SessionParts, shedder: LoadShedder) {
     this.#congestion = new AdaptiveWindow(CALL_WINDOW, shedder.targetOf)
     this.#ports = ports
     this.#limits = limits
     this.#queue = queue
     this.#window = window
-    this.#moments = moments
+    this.#markers = markers
     this.#registration = registration
     this.#contact = contact
   }
@@ -167,7 +167,7 @@ export class Sender {
     this.#skips = []
     this.#awaited = 0
     const calls = this.#window.reset()
-    this.#moments.renew()
+    this.#markers.renew()
     this.#ports.schedule()
     return calls
   }

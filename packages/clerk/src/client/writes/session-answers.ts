@@ -15,7 +15,7 @@ import type { Resolution } from '../api.js'
 import type { Member } from '../routing/members.js'
 import { copyOut } from '../calls/run-builder.js'
 import type { Contact } from './contact.js'
-import type { Moments } from './moments.js'
+import type { Markers } from './markers.js'
 import type { Registration } from './registration.js'
 import type { RequestWindow } from './window.js'
 import type { Sender } from './sender.js'
@@ -36,7 +36,7 @@ export class SessionAnswers {
   readonly #ports: SessionPorts
   readonly #queue: CallQueue
   readonly #window: RequestWindow
-  readonly #moments: Moments
+  readonly #markers: Markers
   readonly #registration: Registration
   readonly #contact: Contact
   readonly #sender: Sender
@@ -46,11 +46,11 @@ export class SessionAnswers {
   #resentAt: Millis = -Infinity
   #cancelRecheck: (() => void) | undefined = undefined
 
-  constructor({ ports, queue, window, moments, registration, contact }: SessionParts, sender: Sender) {
+  constructor({ ports, queue, window, markers, registration, contact }: SessionParts, sender: Sender) {
     this.#ports = ports
     this.#queue = queue
     this.#window = window
-    this.#moments = moments
+    this.#markers = markers
     this.#registration = registration
     this.#contact = contact
     this.#sender = sender
@@ -78,7 +78,7 @@ export class SessionAnswers {
       if (call !== undefined) this.#complete(call, status, buffer, start, at)
     }
     if (at !== end) throw new DecodeError(`a reply has ${end - at} unexpected trailing bytes`)
-    if (this.#moments.any) this.#moments.onReplies(message)
+    if (this.#markers.any) this.#markers.onReplies(message)
     this.#registration.confirm()
   }
 
@@ -178,7 +178,7 @@ export class SessionAnswers {
     const { calls, outcomes } = this.#ports
     const abandoned = call.settled
     // Reject a malformed status before any state is changed.
-    const outcome = fateOf(status)
+    const outcome = outcomeOf(status)
     this.#window.complete(call)
     if (status === REPLY_OK) {
       const reply = abandoned || call.waiters !== undefined ? copyOut(buffer, start, end) : undefined
@@ -246,7 +246,7 @@ export class SessionAnswers {
     for (let id = message.firstId; id < message.firstId + message.count; id++) {
       const call = this.#window.get(id)
       if (call === undefined) continue
-      this.#fate(call, 'unknown', 'INTERNAL', 'the cluster has already discarded the reply to this request')
+      this.#failWithOutcome(call, 'unknown', 'INTERNAL', 'the cluster has already discarded the reply to this request')
     }
   }
 
@@ -311,7 +311,7 @@ export class SessionAnswers {
     }
   }
 
-  #fate(call: Call, outcome: 'unknown', code: 'INTERNAL', why: string): void {
+  #failWithOutcome(call: Call, outcome: 'unknown', code: 'INTERNAL', why: string): void {
     const abandoned = call.settled
     this.#window.complete(call)
     const details = { outcome, epoch: this.#epoch, clerkId: this.#registration.clerkId }
@@ -337,7 +337,7 @@ function whyNoReply({ noSpace }: Call, outcome: 'applied' | 'not-applied'): [Err
   return ['UNAUTHORIZED', 'the operation was not applied: the access token expired or was revoked before it ran']
 }
 
-function fateOf(status: number): 'applied' | 'not-applied' {
+function outcomeOf(status: number): 'applied' | 'not-applied' {
   if (status === REPLY_OK || status === REPLY_FORGOTTEN) return 'applied'
   if (status === REPLY_SKIPPED) return 'not-applied'
   throw new DecodeError(`unknown reply status ${status}`)

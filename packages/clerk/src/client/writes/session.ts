@@ -16,7 +16,7 @@ import { LoadShedder } from '../calls/load-shedder.js'
 import { Contact } from './contact.js'
 import type { Member } from '../routing/members.js'
 import type { SessionLimits, SessionPorts } from './parts.js'
-import { Moments } from './moments.js'
+import { Markers } from './markers.js'
 import { Registration } from './registration.js'
 import { RequestWindow } from './window.js'
 import { Sender } from './sender.js'
@@ -27,7 +27,7 @@ export class Session implements CallOwner {
   readonly #shedder: LoadShedder
   readonly #queue = new CallQueue()
   readonly #window = new RequestWindow()
-  readonly moments = new Moments(this.#window)
+  readonly markers = new Markers(this.#window)
   readonly #registration: Registration
   readonly #contact: Contact
   readonly #sender: Sender
@@ -44,7 +44,7 @@ export class Session implements CallOwner {
       limits,
       queue: this.#queue,
       window: this.#window,
-      moments: this.moments,
+      markers: this.markers,
       registration,
       contact,
     }

@@ -1,6 +1,6 @@
 // coppice doctor: prints the problems of a cluster, their causes, and the next command to run.
 import { resolve } from 'node:path'
-import { findingsOf, type Finding } from '@coppice/lookout/words'
+import { findingsOf, type Finding } from '@coppice/lookout/diagnostics'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'

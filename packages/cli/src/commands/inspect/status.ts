@@ -1,16 +1,21 @@
 // coppice status: prints the status that each server of the cluster reports.
-import { availabilityOf, problemsOf, wordsOfFinding, type InspectedCluster } from '@coppice/lookout/words'
+import { availabilityOf, problemsOf, describeFinding, type InspectedCluster } from '@coppice/lookout/diagnostics'
 import {
   conditionsOf,
   type Affinity,
   type FullIn,
-  type GroupFigures,
+  type GroupStats,
   type MemoryRoom,
   type ProcessStatus,
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
 import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
-import { authModeFindings, authModeOf, type AuthMode, type SecurityAnswer } from '@coppice/server/internal/security'
+import {
+  authModeFindings,
+  authModeNameOf,
+  type AuthModeName,
+  type SecurityAnswer,
+} from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'
 import { askDowngrade, describeDowngrade, type Downgrade } from '../../doctor/downgrade.js'
@@ -28,7 +33,7 @@ import type { Reach } from '../../base/http-route.js'
 
 const DEFAULT_TIMEOUT_MS = 5_000
 const WATCH_MS = 1_000
-const NO_GROUPS: ReadonlyMap<string, GroupFigures> = new Map()
+const NO_GROUPS: ReadonlyMap<string, GroupStats> = new Map()
 
 /**
  * One row of the output. For a server that does not respond, the row contains only what the config service or local
@@ -55,7 +60,7 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   /** The state machine version that the server's group uses, or null if not reported. */
   readonly machine: string | null
   /** The server's authentication mode, or null if it does not respond. */
-  readonly authMode: AuthMode | null
+  readonly authMode: AuthModeName | null
   /** The deprecated form of `authMode`. */
   readonly door: SecurityAnswer['door'] | null
   /**
@@ -83,7 +88,7 @@ interface Status {
   readonly problems: readonly string[]
   readonly processes: readonly Line[]
   /** All groups of the cluster. Empty when no config server lists them. */
-  readonly groups: readonly ({ readonly group: string } & GroupFigures)[]
+  readonly groups: readonly ({ readonly group: string } & GroupStats)[]
   /** How far the cluster can be downgraded, or null if no replica reports its data formats. */
   readonly downgrade: Downgrade | null
 }
@@ -176,7 +181,7 @@ async function statusOf(
           ? problemsOf(undefined, lines.map(named), startedBy(settings), { options, isGroupUnknown })
           : [
               ...problemsOf(state, lines, startedBy(settings), { liveness, options }),
-              ...[...authModeFindings(lines), ...certificates].map(wordsOfFinding),
+              ...[...authModeFindings(lines), ...certificates].map(describeFinding),
             ],
       processes: lines,
       groups: [...groups].map(([group, stats]) => ({ group, ...stats })),
@@ -217,7 +222,7 @@ interface Answers extends AskedServer {
 
 function lineOf(server: Answers, group: string, own: Own): Line {
   const { address, kind, zone, mode, status: answer, silence = '' } = server
-  const authMode = mode === null ? null : authModeOf(mode)
+  const authMode = mode === null ? null : authModeNameOf(mode)
   if (answer === undefined) {
     const id = server.id === address ? UNKNOWN : server.id
     const unknown = {

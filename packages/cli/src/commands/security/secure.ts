@@ -68,7 +68,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   const credentials = Credentials.open(dataDir)!
   const token = await withAdmin(settings, DEFAULT_TIMEOUT_MS, firstToken)
   const url = urlOf(configAddresses(settings), credentials)
-  const silent = authModes.filter(({ door }) => door === 'silent').map(({ id }) => id)
+  const silent = authModes.filter(({ authMode }) => authMode === 'silent').map(({ id }) => id)
   if (settings.output === 'json') return printJson({ url, token: token ?? null, silent })
   if (silent.length > 0) note(`no answer from ${silent.join(', ')}; run the command again when all servers are up`)
   print(`COPPICE_URL='${url}'${token === undefined ? '' : ` COPPICE_TOKEN='${token}'`}`)
@@ -77,7 +77,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
     note(
       'This token has admin rights. For each application, create one with: coppice token create --scope read,write,lock',
     )
-  if (credentials.door === 'closed') note('The cluster is secured: it now requires TLS and a token.')
+  if (credentials.authMode === 'closed') note('The cluster is secured: it now requires TLS and a token.')
   else
     note(
       'No client is refused yet. When "coppice status" shows no connections without TLS or a token, run: coppice secure --enforce',

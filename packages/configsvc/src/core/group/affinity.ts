@@ -17,7 +17,7 @@ export interface Favoured {
 
 export class PrimaryAffinity {
   /** No handover is proposed before this time. */
-  #restUntil: Millis
+  #pausedUntil: Millis
   /** The total number of writes by zone, as reported by the current primary. Undefined before its first report. */
   #newest: Counts | undefined
   /** The time and the write totals at the start of the current part of the measurement window. */
@@ -28,7 +28,7 @@ export class PrimaryAffinity {
   /** Called when this server is elected as the leader. */
   constructor(now: Millis, chosen: ConfigState) {
     const { pauseMs, operatorMs } = chosen.params.affinity
-    this.#restUntil = now + (chosenByOperator(chosen) ? Math.max(pauseMs, operatorMs) : pauseMs)
+    this.#pausedUntil = now + (chosenByOperator(chosen) ? Math.max(pauseMs, operatorMs) : pauseMs)
   }
 
   onReport(now: Millis, { server, epoch, leading, writes }: Report, chosen: ConfigState): void {
@@ -48,7 +48,7 @@ export class PrimaryAffinity {
 
   /** The member that should become the primary, or undefined if no change is needed or it is too early to decide. */
   favoured(now: Millis, chosen: ConfigState, detector: Detector): Favoured | undefined {
-    if (chosen.params.affinity.mode === 'off' || now < this.#restUntil || this.#parts.length < AFFINITY_PARTS)
+    if (chosen.params.affinity.mode === 'off' || now < this.#pausedUntil || this.#parts.length < AFFINITY_PARTS)
       return undefined
     // A handover needs every member, so all members must be healthy.
     if (!chosen.members.every((id) => near(now, chosen, detector, id))) return undefined
@@ -87,7 +87,7 @@ export class PrimaryAffinity {
   }
 
   #rest(until: Millis): void {
-    this.#restUntil = Math.max(this.#restUntil, until)
+    this.#pausedUntil = Math.max(this.#pausedUntil, until)
   }
 
   #isFarAhead(zone: string, home: string): boolean {

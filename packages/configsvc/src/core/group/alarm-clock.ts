@@ -45,20 +45,20 @@ export class AlarmClock {
       this.#wakeAtByGroup.set(group, ofGroup)
       at = Math.min(at, ofGroup)
     }
-    return Math.min(at, this.#restUntil)
+    return Math.min(at, this.#quiescentUntil)
   }
 
   /** The groups that need a tick now. */
   awake(now: Millis): readonly GroupController[] {
     // A process may have gone silent. Wake all groups, so that each group can check its own processes.
-    if (now >= this.#restUntil) this.touchAll()
+    if (now >= this.#quiescentUntil) this.touchAll()
     const groups = [...this.#wakeAtByGroup.keys()]
     for (const group of groups) this.#wakeAtByGroup.set(group, 'looked after')
     return groups.map((group) => this.#controllerByGroup.get(group)!)
   }
 
   /** The earliest time at which a quiescent group needs attention. */
-  get #restUntil(): Millis {
+  get #quiescentUntil(): Millis {
     let until = Infinity
     for (const voucher of this.#voucherByProcess.values()) until = Math.min(until, this.#silentAt(voucher))
     return until

@@ -7,7 +7,7 @@ import type {
   Ballot,
   ConfigState,
   ConnectionId,
-  GroupFigures,
+  GroupStats,
   GroupLiveness,
   Millis,
   NodeId,
@@ -51,7 +51,7 @@ import type { Done, Mutate } from '../register/proposer.js'
 import { register, registrationOf, refuseOtherHistory } from './registration.js'
 import { withRestoredStart } from '../register/restored-start.js'
 import { interruptionOf } from './interruption.js'
-import { figuresOf, livenessOf } from './overview.js'
+import { statsOf, livenessOf } from './overview.js'
 import { cannotDoWithout, failoverTrigger, leavers } from './triggers.js'
 
 export interface ControllerHost extends Judge {
@@ -152,8 +152,8 @@ export class GroupController {
   }
 
   /** The group's statistics. */
-  get figures(): GroupFigures {
-    return figuresOf(this.detector)
+  get stats(): GroupStats {
+    return statsOf(this.detector)
   }
 
   /** The failure detector's current verdict on each registered server. */

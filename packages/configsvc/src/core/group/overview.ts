@@ -1,10 +1,10 @@
 // Describes the servers of a group for metrics, the dashboard and `coppice doctor`.
-import type { GroupFigures, GroupLiveness, NodeId } from '@coppice/protocol'
+import type { GroupStats, GroupLiveness, NodeId } from '@coppice/protocol'
 import type { Detector } from '../liveness/detector.js'
 import type { SlowServers } from './slow-servers.js'
 import { healthyServers } from './triggers.js'
 
-export function figuresOf(detector: Detector): GroupFigures {
+export function statsOf(detector: Detector): GroupStats {
   const { now, chosen } = detector.judge
   const { epoch, wanted, members, servers } = chosen
   const isAlive = (id: NodeId): boolean => detector.alive(now, id)

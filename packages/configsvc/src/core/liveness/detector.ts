@@ -136,7 +136,7 @@ export class Detector implements Evidence {
     for (const id of report.timing?.transfers ?? [])
       if (this.hasContact(id)) this.#known(id).progressAt = k.progressAt = now
     const isMember = chosen.members.includes(report.server.id)
-    if (report.rests === undefined && isMember) this.#doubtThoseAtRest(now)
+    if (report.rests === undefined && isMember) this.#doubtQuiescentMembers(now)
     // A report of an older epoch can mean that the member has lost data. It can also be a delayed report from before
     // the activation. The member therefore counts as having lost data only if such reports continue.
     const behind = report.epoch < chosen.epoch && isMember
@@ -222,7 +222,7 @@ export class Detector implements Evidence {
   }
 
   /** Whether the server is quiescent and its process is alive. */
-  rests(now: Millis, id: NodeId): boolean {
+  isQuiescent(now: Millis, id: NodeId): boolean {
     return this.#knownById.get(id)?.report?.rests === true && !this.silent(now, id)
   }
 
@@ -240,7 +240,7 @@ export class Detector implements Evidence {
    * not quiescent or must prove its own liveness.
    */
   voucherOf(now: Millis, id: NodeId): Voucher | undefined {
-    if (!this.rests(now, id)) return undefined
+    if (!this.isQuiescent(now, id)) return undefined
     const { report, reportedAt, doubtedAt } = this.#knownById.get(id)!
     if (doubtedAt !== undefined) return undefined
     return { process: firstStoreOf(report!.server.storeId), reportedAt, failMs: this.failMs }
@@ -254,7 +254,7 @@ export class Detector implements Evidence {
 
   /** The server's newest report, if it is recent enough to be trusted. */
   freshReport(now: Millis, id: NodeId): Report | undefined {
-    return this.report(id, this.failMs) ?? this.report(id, this.rests(now, id) ? Infinity : this.timeoutOf(id))
+    return this.report(id, this.failMs) ?? this.report(id, this.isQuiescent(now, id) ? Infinity : this.timeoutOf(id))
   }
 
   /** R4: records that the server has lost data. It must copy the state to be a member again. */
@@ -315,7 +315,7 @@ export class Detector implements Evidence {
    * Called when a member is active and may therefore need the quiescent members. The quiescent members must now prove
    * their own liveness, because a replica can fail while its process continues to run.
    */
-  #doubtThoseAtRest(now: Millis): void {
+  #doubtQuiescentMembers(now: Millis): void {
     for (const k of this.#knownById.values())
       if (k.report?.rests === true && this.#isLongAgo(now, k.lastContactAt)) k.doubtedAt ??= now
   }

@@ -1,7 +1,7 @@
 // The replica's core. It dispatches each input to the responsible part. After each step, it sends the replies whose
 // entries are now committed.
 import { MERGES_PROTOCOL, usableConfigServers } from '@coppice/protocol'
-import type { BytesPort, Core, Index, Millis, ReplicaFigures, ZoneWrites } from '@coppice/protocol'
+import type { BytesPort, Core, Index, Millis, ReplicaStats, ZoneWrites } from '@coppice/protocol'
 import { onClientMessage } from './dispatch/clients.js'
 import { onHealth, onProgress } from './dispatch/health.js'
 import { onServerMessage } from './dispatch/servers.js'
@@ -60,8 +60,13 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /** The replica's statistics as of its last step. */
-  get figures(): ReplicaFigures {
+  get stats(): ReplicaStats {
     return statsOf(this.#s, this.#parts)
+  }
+
+  /** @deprecated Use `stats`. */
+  get figures(): ReplicaStats {
+    return this.stats
   }
 
   /** The group's tokens, for the audit log and the dashboard. */

@@ -1,5 +1,5 @@
 // A replica's statistics and current status. Reading them changes nothing.
-import type { ReplicaFigures } from '@coppice/protocol'
+import type { ReplicaStats } from '@coppice/protocol'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
 import type { OperationNames } from '../state/state-machine.js'
@@ -9,7 +9,7 @@ type Needs = Pick<
   'counts' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
 >
 
-export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts): ReplicaFigures {
+export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts): ReplicaStats {
   const { counts, log } = s
   const leads = s.role.leading && s.role.running
   const { operations = {}, queries = {} } = s.rules.names ?? {}

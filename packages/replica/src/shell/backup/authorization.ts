@@ -9,9 +9,9 @@ import type { HostWire, CallerCredentials } from '@coppice/runtime/server'
  */
 export async function refusalOfAll(
   who: CallerCredentials,
-  wire: Pick<HostWire<'replica'>, 'door' | 'ask'>,
+  wire: Pick<HostWire<'replica'>, 'authMode' | 'ask'>,
 ): Promise<HttpRefusal | undefined> {
-  if (wire.door !== 'closed' || isServer(who)) return undefined
+  if (wire.authMode !== 'closed' || isServer(who)) return undefined
   const answer = await wire.ask(who, { kind: 'tokens', requestId: 1, change: null })
   if (answer.kind === 'denied') return { status: 403, words: answer.message }
   if (answer.kind === 'tokensAnswer' && answer.result !== null) return undefined

@@ -121,7 +121,7 @@ class StandIn implements HostedCore {
   idle!: boolean
   resting!: boolean
   wantsFinalSnapshot!: boolean
-  figures!: CoreStats['figures']
+  stats!: CoreStats['stats']
   counted!: CoreStats['counted']
   tokens!: CoreStats['tokens']
   format!: CoreStats['format']

@@ -174,8 +174,8 @@ class ThreadHost {
     if (!withStats) return { end, idle, resting, wantsFinalSnapshot, stats: undefined }
     this.#statsAt = monotonicMs()
     const tokens = Array.from(core.tokens, ({ id, hashes, scopes, prefixes }) => ({ id, hashes, scopes, prefixes }))
-    const stats = { figures: core.figures, counted: core.counted, format: core.format, tokens }
-    return { end, idle, resting, wantsFinalSnapshot, stats }
+    const coreStats = { stats: core.stats, counted: core.counted, format: core.format, tokens }
+    return { end, idle, resting, wantsFinalSnapshot, stats: coreStats }
   }
 
   readonly #wait: AwaitProcess = (pid, wait) => {

@@ -27,7 +27,7 @@ export interface GroupInThread {
 }
 
 export type Health = Extract<ReplicaInput, { kind: 'health' }>
-export type CoreStats = Pick<ReplicaNode, 'figures' | 'counted' | 'tokens' | 'format'>
+export type CoreStats = Pick<ReplicaNode, 'stats' | 'counted' | 'tokens' | 'format'>
 
 export type ToThread =
   /** Begins to load a core. The threads' clocks differ, so `uptimeMs` replaces `options.startedAt`. */

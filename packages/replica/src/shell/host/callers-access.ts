@@ -1,7 +1,7 @@
 // Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
 // runs.
 import type { Rights } from '@coppice/lookout'
-import { clearTimeout, plainConnect, setTimeout, type Channel, type Door } from '@coppice/runtime'
+import { clearTimeout, plainConnect, setTimeout, type Channel, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { HostedCore } from '../groups/core-thread.js'
 import type { GroupAccess, HostReplicaOptions } from '../options.js'
@@ -18,7 +18,7 @@ export class CallersAccess {
     { id, group, store, transport = wsTransport }: HostReplicaOptions,
     host: Pick<
       GroupAccess,
-      | 'door'
+      | 'authMode'
       | 'configServers'
       | 'whyNotReady'
       | 'backup'
@@ -37,6 +37,7 @@ export class CallersAccess {
       group,
       clusterId: () => store.meta.clusterId,
       ...host,
+      door: host.authMode,
       dialAsServer: (address) => dialSelf(address, true) ?? transport.dial(address),
       connect: transport.connect ?? plainConnect,
       dial: (address) => {
@@ -67,7 +68,11 @@ export class CallersAccess {
 }
 
 /** Finds the caller's token. The result authorizes nothing: the core decides that for each request. */
-export function rightsAmong(tokens: HostedCore['tokens'], who: CallerCredentials, authMode: Door): Rights | undefined {
+export function rightsAmong(
+  tokens: HostedCore['tokens'],
+  who: CallerCredentials,
+  authMode: AuthMode,
+): Rights | undefined {
   const caller = callerWho(who, authMode)
   if (caller.kind !== 'token') return undefined
   const token = [...tokens].find(({ hashes }) => hashes.includes(caller.hash))

@@ -14,7 +14,7 @@ import {
   replicaFactsOf,
   usableConfigServers,
 } from '@coppice/protocol'
-import { Lookout, type HttpRefusal, type OwnFigures, type ReplicaVitals } from '@coppice/lookout'
+import { Lookout, type HttpRefusal, type OwnStats, type ReplicaVitals } from '@coppice/lookout'
 import { randomSeed, setImmediate, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,
@@ -123,7 +123,7 @@ export class ReplicaHost implements LivingServer {
   constructor(options: HostReplicaOptions) {
     const { id, group, store, supervisor, routes, transport = wsTransport } = options
     const shared = {
-      door: () => this.#wire.door,
+      authMode: () => this.#wire.authMode,
       configServers: () => this.#configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials) =>
@@ -131,7 +131,7 @@ export class ReplicaHost implements LivingServer {
     }
     const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
     const visit: GroupAccess['visit'] = (who, onAnswer) => this.#wire.visit(who, onAnswer)
-    const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.door)
+    const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.authMode)
     const isMemberInContact = (): boolean => this.#core?.isMemberInContact === true
     const isCutOff = (): boolean => {
       // A server that was never dialed, such as a spare, says nothing about this replica's network.
@@ -148,6 +148,7 @@ export class ReplicaHost implements LivingServer {
         dataDir: options.dataDir,
         tokens: { all: () => this.#core?.tokens ?? [], refusalOf: (who) => this.refusalOfAll(who) },
         clusterId: () => store.meta.clusterId,
+        door: shared.authMode,
         figures: () => this.#stats(),
         certificate: () => this.#wire.certificate,
         links: () => this.#wire.links,
@@ -514,9 +515,9 @@ export class ReplicaHost implements LivingServer {
     }
   }
 
-  #stats(): OwnFigures {
+  #stats(): OwnStats {
     const loopDelays = this.#driver?.loopDelays.counted ?? new Durations().counted
-    const own = this.#core?.figures
+    const own = this.#core?.stats
     return { loopDelays, ...(own && { replica: { ...own, watchers: own.watchers + this.#access.watchers } }) }
   }
 

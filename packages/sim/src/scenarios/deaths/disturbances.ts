@@ -9,7 +9,7 @@ import { KINDS } from './kinds.js'
 import type { Kind } from './kinds.js'
 import { watchedChange } from './watched-change.js'
 import type { Change, WatchedChange } from './watched-change.js'
-import type { Fate, Passing } from './wire.js'
+import type { Delivery, Passing } from './wire.js'
 
 /** @internal A reconfiguration in which one message is not delivered normally. */
 export interface Disturbance extends WatchedChange {
@@ -29,7 +29,7 @@ const SOURCE_DIES_MS = [0, 150, 400]
 /** Creates one scenario with this disturbance for every message of every kind of reconfiguration. */
 function each(
   disturbance: string,
-  watch: (change: Change, arrow: Arrow) => (passing: Passing) => Fate,
+  watch: (change: Change, arrow: Arrow) => (passing: Passing) => Delivery,
   plan: Partial<Plan> = {},
 ): Disturbance[] {
   return KINDS.flatMap((kind) =>
@@ -50,7 +50,7 @@ function each(
  * then crashes, and the next source has a different snapshot.
  */
 function logIsCutWhileLearned(kind: Kind, ms: number): Disturbance {
-  const watch = ({ c, cast, arrows, happened }: Change): ((passing: Passing) => Fate) => {
+  const watch = ({ c, cast, arrows, happened }: Change): ((passing: Passing) => Delivery) => {
     let script = false
     for (const r of c.replicas) if (!cast.prev.includes(r.id)) r.disk.slowness = 40
     return ({ message }) => {

@@ -12,7 +12,7 @@ import type { Scenario } from '../scenario.js'
 import { Arrows } from './arrows.js'
 import type { Cast, Kind } from './kinds.js'
 import { watchWire } from './wire.js'
-import type { Fate, Passing } from './wire.js'
+import type { Delivery, Passing } from './wire.js'
 import { WriteGap } from './write-gap.js'
 
 /** The time at which the change begins. The first epoch is running by then. */
@@ -45,7 +45,7 @@ export interface WatchedChange extends Scenario {
 export function watchedChange(
   name: string,
   kind: Kind,
-  watch: (change: Change) => (passing: Passing) => Fate,
+  watch: (change: Change) => (passing: Passing) => Delivery,
   plan: Partial<Plan> = {},
 ): WatchedChange {
   let gap: WriteGap | undefined

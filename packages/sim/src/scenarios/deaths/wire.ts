@@ -14,20 +14,20 @@ export interface Passing {
   readonly message: Message
 }
 
-/** The fate of an outgoing message: it is lost, or extra copies arrive after these delays in ms. */
-export type Fate = 'lost' | { readonly againAfterMs: readonly number[] } | undefined
+/** What happens to an outgoing message: it is lost, or extra copies arrive after these delays in ms. */
+export type Delivery = 'lost' | { readonly againAfterMs: readonly number[] } | undefined
 
 /**
  * Passes every message between servers to `look`. The result of `look` can drop or duplicate a message, but only at the
  * moment `leaving`.
  */
-export function watchWire(c: Cluster, look: (passing: Passing) => Fate): void {
+export function watchWire(c: Cluster, look: (passing: Passing) => Delivery): void {
   const send = c.network.send.bind(c.network)
   c.network.send = (from: NetworkNode, to: NodeId, message: Message): void => {
-    const fate = look({ seen: 'leaving', from: from.id, to, message })
-    if (!from.alive || fate === 'lost') return
+    const delivery = look({ seen: 'leaving', from: from.id, to, message })
+    if (!from.alive || delivery === 'lost') return
     send(from, to, message)
-    for (const ms of fate?.againAfterMs ?? []) c.kernel.after(ms, () => send(from, to, message))
+    for (const ms of delivery?.againAfterMs ?? []) c.kernel.after(ms, () => send(from, to, message))
     look({ seen: 'inFlight', from: from.id, to, message })
   }
   for (const host of c.hosts) {

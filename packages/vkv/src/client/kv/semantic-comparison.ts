@@ -34,13 +34,13 @@ export interface Judgement {
 }
 
 /**
- * Reads the keys and evaluates the comparisons on the client. For each comparison, `means` has a function that compares
- * decoded values, or undefined if the bytes are to be compared.
+ * Reads the keys and evaluates the comparisons on the client. For each comparison, `equivalences` has a function that
+ * compares decoded values, or undefined if the bytes are to be compared.
  */
 export async function judge(
   clerk: ClerkLike,
   comparisons: readonly Comparison[],
-  means: readonly (Equivalence | undefined)[],
+  equivalences: readonly (Equivalence | undefined)[],
   budget: Budget,
 ): Promise<Judgement> {
   const keys = new Map(comparisons.map(({ key }) => [byteName(key), key]))
@@ -49,13 +49,15 @@ export async function judge(
   await readMany(clerk, [...keys.values()], next, (key, entry) => found.set(byteName(key), entry))
   const versionOf = (name: string): number => found.get(name)?.version ?? 0
   return {
-    failed: comparisons.findIndex((comparison, i) => !holds(comparison, found.get(byteName(comparison.key)), means[i])),
+    failed: comparisons.findIndex(
+      (comparison, i) => !holds(comparison, found.get(byteName(comparison.key)), equivalences[i]),
+    ),
     asJudged: [...keys].map(([name, key]) => ({ key, relation: VERSION_EQUAL, version: versionOf(name) })),
   }
 }
 
 /** Evaluates a comparison as the store does, except that equivalent encodings are equal. */
-function holds(comparison: Comparison, found: Found | undefined, means: Equivalence | undefined): boolean {
+function holds(comparison: Comparison, found: Found | undefined, isEquivalent: Equivalence | undefined): boolean {
   const version = found?.version ?? 0
   switch (comparison.relation) {
     case EXISTS:
@@ -71,16 +73,16 @@ function holds(comparison: Comparison, found: Found | undefined, means: Equivale
     case VERSION_ABOVE:
       return version > comparison.version
     case VALUE_EQUAL:
-      return isValue(found, comparison.value, means)
+      return isValue(found, comparison.value, isEquivalent)
     case VALUE_NOT_EQUAL:
-      return !isValue(found, comparison.value, means)
+      return !isValue(found, comparison.value, isEquivalent)
     case RANGE_UNCHANGED:
       // Treat a range comparison as true here, because the store evaluates it.
       return true
   }
 }
 
-function isValue(found: Found | undefined, value: Uint8Array, means: Equivalence | undefined): boolean {
+function isValue(found: Found | undefined, value: Uint8Array, isEquivalent: Equivalence | undefined): boolean {
   if (found === undefined) return false
-  return sameBytes(found.value, value) || means?.(found.value) === true
+  return sameBytes(found.value, value) || isEquivalent?.(found.value) === true
 }

@@ -97,7 +97,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   /** The ranges that must be unchanged. The keys in each range are counted when `commit` is called. */
   readonly #ranges: UnchangedRange[] = []
   /** For each comparison, the function that compares decoded values, or undefined if the bytes are compared. */
-  readonly #means: (Equivalence | undefined)[] = []
+  readonly #equivalences: (Equivalence | undefined)[] = []
   readonly #success: StepList
   readonly #failure: StepList
   /** Names the call in traces and timeouts. */
@@ -137,7 +137,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   /** Requires that the key has this version. Version 0 requires that the key is missing. */
   check(key: K | KeyLike, version: Index): this {
     this.#comparisons.push(this.#comparison(this.#view.key(key), 'version', version))
-    this.#means.push(undefined)
+    this.#equivalences.push(undefined)
     return this
   }
 
@@ -149,7 +149,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       if (given === undefined) continue
       const comparison = this.#comparison(bytes, name, given)
       this.#comparisons.push(comparison)
-      this.#means.push(equivalenceOf(this.#view, comparison, given))
+      this.#equivalences.push(equivalenceOf(this.#view, comparison, given))
     }
     if (this.#comparisons.length === before)
       throw invalid('txn: a condition must compare a version, a value or existence')
@@ -228,11 +228,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const other = this.#failure.steps
     if (!this.#mustJudge(options)) {
       const reply = await submit(all, this.#success.steps, other)
-      const isOpen = reply.kind === 'failure' && this.#means[reply.failed] !== undefined && !this.#failure.writes
+      const isOpen = reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined && !this.#failure.writes
       if (!isOpen) return this.#answer(reply, all, budget)
     }
     for (;;) {
-      const { failed, asJudged } = await judge(this.#clerk, this.#comparisons, this.#means, budget)
+      const { failed, asJudged } = await judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
       if (failed >= 0) {
         const reply = await submit(asJudged, other, [])
         if (reply.kind === 'failure') continue
@@ -258,7 +258,8 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   #mustJudge({ idempotencyKey }: OnceOptions): boolean {
     if (idempotencyKey !== undefined) return false
     return this.#comparisons.some(
-      ({ relation }, i) => this.#means[i] !== undefined && (relation === VALUE_NOT_EQUAL || this.#failure.writes),
+      ({ relation }, i) =>
+        this.#equivalences[i] !== undefined && (relation === VALUE_NOT_EQUAL || this.#failure.writes),
     )
   }
 

@@ -50,7 +50,7 @@ export class AbandonedLocks {
     })
   }
 
-  /** Forgets all but the newest abandoned locks. Those that were abandoned in the same entry share their fate. */
+  /** Forgets all but the newest abandoned locks. Locks abandoned in one entry are kept or forgotten together. */
   *forgetOldest(index: Index): Job {
     const table = this.#table
     const versions = new Float64Array(this.#forgettable)

@@ -1,4 +1,4 @@
-// A production site as its operator has it: three hosts in network namespaces that share one backup location, a spare
+// A production deployment: three hosts in network namespaces that share one backup location, a spare
 // host for experiments, and an application. It records every acknowledged write, and follows printed advice literally.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -17,13 +17,13 @@ import type { Network } from './network.js'
 export const SLOTS = [1, 2, 3] as const
 export const LAB = 4
 const APPLICATION = 5
-/** The number of namespaces that a site needs. */
-export const SITE_SIZE = 5
+/** The number of namespaces that a deployment needs. */
+export const DEPLOYMENT_SIZE = 5
 const SKEWED_CLOCK = fileURLToPath(new URL('skewed-clock.cjs', import.meta.url))
 const SETTLE_MS = 180_000
 
-export class Site {
-  readonly dir = mkdtempSync(join(tmpdir(), 'coppice-site-'))
+export class Deployment {
+  readonly dir = mkdtempSync(join(tmpdir(), 'coppice-prod-'))
   readonly location = join(this.dir, 'backups/')
   readonly identity = join(this.dir, 'backup.key')
   /** The host at each address. A slot is empty after its directory was deleted. */
@@ -85,7 +85,7 @@ export class Site {
     return this.#network.addressOf(slot)
   }
 
-  /** A host with an empty data directory, which the site does not know as the slot's host. */
+  /** A host with an empty data directory, which the deployment does not know as the slot's host. */
   emptyHost(slot: number, hasBackups = true): Host {
     const host = new Host(hasBackups ? this.#prefixes.get(slot)! : this.#network.on(slot))
     this.#all.push(host)
@@ -169,7 +169,7 @@ export class Site {
     return replica && Credentials.open(join(dataDir, replica))?.rootFingerprints.at(-1)
   }
 
-  /** Runs a command as a new client whose URL names these hosts, and every CA that the site has had. */
+  /** Runs a command as a new client whose URL names these hosts, and every CA that the deployment has had. */
   asApplication(args: readonly string[], slots: readonly number[] = SLOTS): Promise<Ran> {
     for (const host of this.running) this.#cas.add(this.caOf(host)!)
     const url = `coppice://${slots.map((slot) => `${this.addressOf(slot)}:7101`).join()}?ca=${[...this.#cas].join()}`

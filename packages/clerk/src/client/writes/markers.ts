@@ -1,16 +1,16 @@
-// A moment is a position in a session's sequence of requests. For each moment, the session records the index of the
-// first log entry that was created by a request after that position. A watch that starts "now" takes a moment, and must
+// A marker is a position in a session's sequence of requests. For each marker, the session records the index of the
+// first log entry that was created by a request after that position. A watch that starts "now" takes a marker, and must
 // not start after the recorded index.
 import { REPLY_SKIPPED, readU32 } from '@coppice/protocol'
 import type { Index, RepliesMessage, RequestId } from '@coppice/protocol'
 import type { RequestWindow } from './window.js'
 
-export class Moment {
+export class Marker {
   readonly #window: RequestWindow
-  /** The first request id after this moment. */
+  /** The first request id after this marker. */
   first: RequestId
   /**
-   * The lowest request id after this moment that is known to have created a log entry. `index` is the index of that
+   * The lowest request id after this marker that is known to have created a log entry. `index` is the index of that
    * entry.
    */
   executed: RequestId = Infinity
@@ -22,18 +22,18 @@ export class Moment {
     this.first = window.nextId
   }
 
-  /** Whether a request that was sent after this moment may have created an entry before `index`. */
+  /** Whether a request that was sent after this marker may have created an entry before `index`. */
   get open(): boolean {
     const { firstIncomplete, nextId } = this.#window
     return Math.max(firstIncomplete, this.first) < Math.min(this.executed, nextId)
   }
 }
 
-/** The moments that are in use. Usually there are none. */
-export class Moments {
+/** The markers that are in use. Usually there are none. */
+export class Markers {
   readonly #window: RequestWindow
-  readonly #all = new Set<Moment>()
-  #newest: Moment | undefined = undefined
+  readonly #all = new Set<Marker>()
+  #newest: Marker | undefined = undefined
 
   constructor(window: RequestWindow) {
     this.#window = window
@@ -43,23 +43,23 @@ export class Moments {
     return this.#all.size > 0
   }
 
-  /** Returns the current moment. The caller must `release` it. */
-  take(): Moment {
+  /** Returns a marker at the current position. The caller must `release` it. */
+  take(): Marker {
     const newest = this.#newest
     if (newest?.first === this.#window.nextId) {
       newest.users++
       return newest
     }
-    const moment = new Moment(this.#window)
-    this.#all.add(moment)
-    this.#newest = moment
-    return moment
+    const marker = new Marker(this.#window)
+    this.#all.add(marker)
+    this.#newest = marker
+    return marker
   }
 
-  release(moment: Moment): void {
-    if (--moment.users > 0) return
-    this.#all.delete(moment)
-    if (this.#newest === moment) this.#newest = undefined
+  release(marker: Marker): void {
+    if (--marker.users > 0) return
+    this.#all.delete(marker)
+    if (this.#newest === marker) this.#newest = undefined
   }
 
   onReplies({ firstRequestId, count, minIndex, replies }: RepliesMessage): void {
@@ -72,19 +72,19 @@ export class Moments {
       // The executed requests of one message have consecutive log indexes, and the last of these indexes is `minIndex -
       // 1`.
       const index = minIndex - (firstRequestId + count - id)
-      for (const moment of this.#all) {
-        if (id < moment.first || id >= moment.executed) continue
-        moment.executed = id
-        moment.index = Math.min(moment.index, index)
+      for (const marker of this.#all) {
+        if (id < marker.first || id >= marker.executed) continue
+        marker.executed = id
+        marker.index = Math.min(marker.index, index)
       }
     }
   }
 
   /** Called when the session is replaced and its ids restart at 1. */
   renew(): void {
-    for (const moment of this.#all) {
-      moment.first = 1
-      moment.executed = Infinity
+    for (const marker of this.#all) {
+      marker.first = 1
+      marker.executed = Infinity
     }
     this.#newest = undefined
   }

@@ -5,23 +5,23 @@ const GROUP = 'configsvc/dist/core/group'
 const REPORT = 'replica/dist/core/parts/health/report.js'
 const LIVENESS = 'configsvc/dist/core/liveness'
 
-export const REST_MUTANTS: readonly MutantDefinition[] = [
+export const QUIESCENCE_MUTANTS: readonly MutantDefinition[] = [
   {
-    name: 'a process does not speak for its groups that rest',
+    name: 'a process does not prove the liveness of its quiescent groups',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${LIVENESS}/processes.js`, find: '-Infinity : lastContactAt', replace: '-Infinity : -Infinity' }],
     scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
-    name: 'the leader leaves groups at rest whose process is silent',
+    name: 'the leader ignores quiescent groups whose process is silent',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${GROUP}/alarm-clock.js`, find: 'Math.min(until, this.#silentAt(voucher))', replace: 'Infinity' }],
     scenario: 'group-rests-and-loses-its-primary',
     seeds: 1,
   },
   {
-    name: 'a process speaks for a replica that rests beside others',
+    name: 'a process proves the liveness of a quiescent replica in an active group',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${LIVENESS}/detector.js`, find: 'k.doubtedAt ?? Infinity', replace: 'Infinity' }],
     scenario: 'primary-of-a-group-that-rests-ends-alone',

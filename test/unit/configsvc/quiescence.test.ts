@@ -8,7 +8,7 @@ const OTHERS = ['x1', 'x2', 'x3']
 
 /**
  * `main` on r1, r2, r3, and `other` on the same three processes, where it is called x1, x2, x3. `busy`: so many more
- * groups never rest.
+ * groups never quiesce.
  */
 function withOther(busy = 0): Network {
   const net = new Network({ replicas: 3 })
@@ -22,17 +22,17 @@ function withOther(busy = 0): Network {
   return net
 }
 
-function rest(net: Network, ids: readonly string[]): void {
-  for (const id of ids) net.replicas.get(id)!.rest()
+function quiesce(net: Network, ids: readonly string[]): void {
+  for (const id of ids) net.replicas.get(id)!.quiesce()
   net.runFor(3_000)
 }
 
 const other = (net: Network) => net.newestByGroup.get('other')!
 
-describe('a group at rest', () => {
+describe('a quiescent group', () => {
   it('a quiescent group is left alone', () => {
     const net = withOther()
-    rest(net, OTHERS)
+    quiesce(net, OTHERS)
     const looked = vi.spyOn(GroupController.prototype, 'onTick')
     net.runFor(2_000)
     const groups = new Set(looked.mock.contexts)
@@ -43,7 +43,7 @@ describe('a group at rest', () => {
 
   it('another member leads when the process of a quiescent primary dies', () => {
     const net = withOther()
-    rest(net, OTHERS)
+    quiesce(net, OTHERS)
     const [primary] = other(net).members
     for (const id of [primary!, primary!.replace('x', 'r')]) net.replicas.get(id)!.crash()
     net.runUntil(() => other(net).members.length === 2, 3_000, 'the failover')
@@ -53,35 +53,35 @@ describe('a group at rest', () => {
   it('a quiescent primary that fails alone is missed once another member wakes', () => {
     const net = withOther()
     const [primary, backup] = other(net).members
-    rest(net, OTHERS)
+    quiesce(net, OTHERS)
     net.replicas.get(primary!)!.crash()
     net.runFor(5_000)
     expect(other(net).epoch).toBe(1)
-    net.replicas.get(backup!)!.resting = false
+    net.replicas.get(backup!)!.quiescent = false
     net.runUntil(() => !other(net).members.includes(primary!), 3_000, 'the failover')
   })
 
   it('when one member wakes, the others are asked to report, and stay', () => {
     const net = withOther()
-    rest(net, OTHERS.slice(1))
+    quiesce(net, OTHERS.slice(1))
     net.runFor(10_000)
     expect(other(net).epoch).toBe(1)
-    expect(OTHERS.map((id) => net.replicas.get(id)!.resting)).toEqual([false, true, true])
+    expect(OTHERS.map((id) => net.replicas.get(id)!.quiescent)).toEqual([false, true, true])
   })
 
   it.each([0, 20])('a member whose process is heard again rejoins, beside %i busy groups', (busy) => {
     const net = withOther(busy)
-    rest(net, OTHERS)
+    quiesce(net, OTHERS)
     for (const id of ['r3', 'x3']) net.isolate(id)
     net.runUntil(() => other(net).members.length === 2, 5_000, 'the failover')
-    rest(net, ['x1', 'x2'])
+    quiesce(net, ['x1', 'x2'])
     net.heal()
     net.runUntil(() => other(net).members.length === 3, 10_000, 'x3 to come back')
   })
 
   it.each([0, 1, 2, 3, 4, 5])('all members stay if the first message of a new leader is lost (%i)', (moment) => {
     const net = withOther()
-    rest(net, OTHERS)
+    quiesce(net, OTHERS)
     net.runFor(37 * moment)
     const old = net.leader!.id
     let lost = 0
@@ -97,7 +97,7 @@ describe('a group at rest', () => {
     const net = withOther(busy)
     net.replicas.get('x3')!.crash()
     net.runUntil(() => other(net).members.length === 2, 5_000, 'the failover')
-    rest(net, ['x1', 'x2'])
+    quiesce(net, ['x1', 'x2'])
     net.effects.length = 0
     net.runFor(5_000)
     const sent = net.effects.filter(

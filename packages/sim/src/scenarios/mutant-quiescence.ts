@@ -17,22 +17,26 @@ const MAX_IDLE_MESSAGES = 76
 const BURST_MS = 20
 
 /** Waits until all members have reported that they are quiescent. */
-async function untilAllRest(s: Script): Promise<void> {
+async function untilAllQuiescent(s: Script): Promise<void> {
   await s.until(() => s.members.every(({ view }) => view?.resting === true))
   await s.sleep(50)
 }
 
-export const REST_SCENARIOS: readonly Scenario[] = [
+export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
   // A quiescent group sends no reports, which must not be mistaken for a failure. Then the group's primary dies, which
   // must be detected.
   scripted(
     'group-rests-and-loses-its-primary',
     async (s) => {
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       await s.sleep(2 * s.c.plan.params.failMs)
-      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a group was given up because it rests')
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a quiescent group was taken for dead')
       s.members[0]!.crash()
-      check(await s.until(() => s.running(2), 2_500), 'I10', () => 'nobody misses the primary of a group that rests')
+      check(
+        await s.until(() => s.running(2), 2_500),
+        'I10',
+        () => 'the dead primary of a quiescent group is not replaced',
+      )
     },
     { rests: true },
   ),
@@ -41,7 +45,7 @@ export const REST_SCENARIOS: readonly Scenario[] = [
   scripted(
     'primary-of-a-group-that-rests-ends-alone',
     async (s) => {
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       s.members[0]!.endAlone()
       const done = s.client('late').put('k')
       check(await s.until(() => s.running(2), 3_500), 'I10', () => 'nobody misses a primary whose process lives')
@@ -55,7 +59,7 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     'first-group-quiesces-and-loses-its-primary',
     async (s) => {
       const { failMs } = s.c.plan.params
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       await s.sleep(failMs)
       const kinds: string[] = []
       const stop = s.onMessage((_from, _to, { kind }) => kinds.push(kind))
@@ -75,7 +79,7 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     'idle-cluster-shares-one-heartbeat',
     async (s) => {
       const { failMs } = s.c.plan.params
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       await s.sleep(3 * failMs)
       let roundAt = s.c.kernel.now
       const apart: string[] = []
@@ -119,7 +123,7 @@ export const REST_SCENARIOS: readonly Scenario[] = [
         check(isKnown, 'I10', () => `an idle member does not learn of ${news}`)
         await s.sleep(2 * failMs)
       }
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       await s.sleep(3 * failMs)
       const { version } = registers.newest!
       toggleAffinity(s, s.leader)
@@ -183,7 +187,7 @@ export const REST_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const backup = s.members[1]!
       const hasLease = (): boolean => backup.view!.leaseValid(backup.clock.now())
-      await untilAllRest(s)
+      await untilAllQuiescent(s)
       // The register's last update would wake the member too.
       await s.sleep(s.c.plan.params.failMs)
       await s.until(() => !hasLease())
