@@ -12,7 +12,7 @@ const INVALID_VALUE = 'vkv/dist/client/values/invalid-value.js'
  * The modules that stay outside: the error classes, so that `instanceof` works across entry points, and the import of
  * ws, which depends on its package's manifest and on the order of evaluation.
  */
-const SHARED = ['protocol/dist/errors.js', INVALID_VALUE, 'runtime/dist/websocket/ws.js']
+const SHARED = ['protocol/dist/contracts/errors.js', INVALID_VALUE, 'runtime/dist/websocket/ws.js']
 
 /** `packages` is the directory of the packages, in which all imports between them are relative paths. */
 export async function bundleClient(packages) {
@@ -24,7 +24,10 @@ export async function bundleClient(packages) {
   const manifest = { ...manifestOf(dir), browser: { './dist/index.js': './dist/browser.js' } }
   writeIfChanged(join(dir, 'package.json'), JSON.stringify(manifest))
   const shared = join(packages, INVALID_VALUE)
-  writeIfChanged(shared, readFileSync(shared, 'utf8').replace('protocol/dist/index.js', 'protocol/dist/errors.js'))
+  writeIfChanged(
+    shared,
+    readFileSync(shared, 'utf8').replace('protocol/dist/index.js', 'protocol/dist/contracts/errors.js'),
+  )
 }
 
 async function bundle(packages, entry, platform) {
@@ -40,7 +43,7 @@ async function bundle(packages, entry, platform) {
   }
   const { outputFiles } = await require('esbuild').build({
     stdin: {
-      contents: "import './protocol/dist/dispose.js'; export * from './vkv/dist/index.js'",
+      contents: "import './protocol/dist/base/dispose.js'; export * from './vkv/dist/index.js'",
       resolveDir: packages,
     },
     absWorkingDir: packages,

@@ -45,7 +45,7 @@ test('a listener that an earlier one removes is not called', () => {
 
 test('all packages listen to abort signals through this module', () => {
   // The command's own signals have one listener each. mergeable imports no other package, and shares listeners itself.
-  const own = ['protocol/src/abort.ts', 'mergeable/src/client/store/deadline.ts', 'cli/src/', 'server/src/']
+  const own = ['protocol/src/base/abort.ts', 'mergeable/src/client/store/deadline.ts', 'cli/src/', 'server/src/']
   const others = readdirSync(PACKAGES, { recursive: true, encoding: 'utf8' }).filter((file) => {
     if (!/^[a-z]+\/src\/.*\.ts$/.test(file) || own.some((each) => file.startsWith(each))) return false
     return readFileSync(join(PACKAGES, file), 'utf8').includes(".addEventListener('abort'")

@@ -90,7 +90,7 @@ function opsOf(bytes: number, fill: number) {
   return { buffer, start: 0, end: buffer.length }
 }
 
-/** One change in the layout of protocol/src/changes.ts. */
+/** One change in the layout of protocol/src/formats/changes.ts. */
 function changesOf(bytes: number, fill: number) {
   const buffer = new Uint8Array(CHANGE_HEADER_BYTES + bytes).fill(fill)
   writeChangeHeader(buffer, 0, fill, 0, 0, 0, bytes)

@@ -283,7 +283,7 @@ test('every call of a closed client reports that it is closed', async () => {
 })
 
 test('the documented error codes are those of the source', () => {
-  const source = readFileSync(new URL('../../../packages/protocol/src/errors.ts', import.meta.url), 'utf8')
+  const source = readFileSync(new URL('../../../packages/protocol/src/contracts/errors.ts', import.meta.url), 'utf8')
   const codes = [...source.matchAll(/^ {2}\| '([A-Z_]+)'/gm)].map((match) => match[1])
   const listed = document.slice(document.indexOf('## Codes')).matchAll(/`([A-Z]+(?:_[A-Z]+)*)`/g)
   expect(codes.length).toBeGreaterThan(15)

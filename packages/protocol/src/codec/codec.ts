@@ -1,11 +1,11 @@
 // Encodes and decodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed
 // layouts. Decoded data messages are views of the received bytes.
-import { DecodeError, EMPTY_BYTES, Reader } from '../bytes.js'
+import { DecodeError, EMPTY_BYTES, Reader } from '../encoding/bytes.js'
 import type { AppendMessage, ChangesMessage } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
 import type { LogChunkMessage, SnapshotChunkMessage } from '../messages/transfer.js'
-import type { TextPort } from '../ports.js'
-import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../record.js'
+import type { TextPort } from '../contracts/ports.js'
+import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
 import {
   decodeReadReplies,
   decodeReads,

@@ -1,6 +1,6 @@
 // Control messages are JSON after the first byte. The receiver validates them with zod.
 import * as z from 'zod'
-import { DecodeError } from '../bytes.js'
+import { DecodeError } from '../encoding/bytes.js'
 import {
   clientToConfigSchema,
   clientToReplicaControlSchema,
@@ -12,7 +12,7 @@ import {
   replicaToReplicaControlSchema,
 } from '../messages/control.js'
 import type { Message } from '../messages/index.js'
-import type { TextPort } from '../ports.js'
+import type { TextPort } from '../contracts/ports.js'
 import { KIND_CONTROL } from './kinds.js'
 
 /** @internal The roles of a link's two ends, which determine the messages that are valid on it. */

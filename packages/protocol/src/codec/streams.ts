@@ -7,8 +7,8 @@
 //
 // Every other message is correct in any order: reads and control messages carry an id that their
 // answer repeats, and servers tolerate reordering among themselves.
-import { readU53 } from '../bytes.js'
-import { RUN_REQUESTS, RUN_SKIP } from '../record.js'
+import { readU53 } from '../encoding/bytes.js'
+import { RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
 import { KIND_CHANGES, KIND_ORDERED_REQUESTS, KIND_REFUSED, KIND_REPLIES, KIND_WATCH_END } from './kinds.js'
 
 /**

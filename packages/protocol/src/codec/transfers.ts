@@ -1,8 +1,8 @@
 // Encoders and decoders of the log and snapshot chunks of a state transfer (PROTOCOL 5).
-import { type Reader, Writer } from '../bytes.js'
-import type { LineageEntry } from '../lineage.js'
+import { type Reader, Writer } from '../encoding/bytes.js'
+import type { LineageEntry } from '../formats/lineage.js'
 import type { Message } from '../messages/index.js'
-import type { TextPort } from '../ports.js'
+import type { TextPort } from '../contracts/ports.js'
 import { KIND_LOG_CHUNK, KIND_SNAPSHOT_CHUNK, KIND_VERSIONED_SNAPSHOT_CHUNK } from './kinds.js'
 
 export function encodeLogChunk(message: Extract<Message, { kind: 'logChunk' }>): Uint8Array {

@@ -1,7 +1,7 @@
 // Encoders and decoders of the watch messages between clerks and replicas.
-import { DecodeError, type Reader, Writer } from '../bytes.js'
-import { checkChanges } from '../changes.js'
-import { MAX_TOPIC_BYTES, MAX_WATCH_WINDOW_BYTES } from '../limits.js'
+import { DecodeError, type Reader, Writer } from '../encoding/bytes.js'
+import { checkChanges } from '../formats/changes.js'
+import { MAX_TOPIC_BYTES, MAX_WATCH_WINDOW_BYTES } from '../cluster/limits.js'
 import type { WatchEndReason } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
 import {

@@ -1,7 +1,7 @@
 // The message texts that peers of wire versions 3 to 7 use in place of codes. Those peers search this release's
 // messages for these texts, and this release searches their messages in turn. Nothing in this file may therefore be
 // reworded. Peers of version 8 and later send and read codes. No other file may match the text of a message.
-import type { StatusCondition } from '../conditions.js'
+import type { StatusCondition } from '../monitoring/conditions.js'
 
 /**
  * The beginning of the status note of a voting config server that knows no leader.

@@ -1,6 +1,6 @@
 // For each other server, the one process with which this server exchanges messages (PROTOCOL M1).
-import type { ServerStore } from '../core.js'
-import type { Millis, NodeId, StoreId } from '../ids.js'
+import type { ServerStore } from '../contracts/core.js'
+import type { Millis, NodeId, StoreId } from '../cluster/ids.js'
 import { compareResidences, displaces } from './messages.js'
 import type { Residence, Residences, ServerProcess } from './messages.js'
 

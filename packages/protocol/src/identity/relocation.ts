@@ -1,7 +1,7 @@
 // A cluster is relocated when all its config servers are given new addresses at once (PROTOCOL M4). It may be a clone
 // whose original still runs, so none of the stored addresses may be used or passed on.
-import type { ServerStore } from '../core.js'
-import type { NodeId } from '../ids.js'
+import type { ServerStore } from '../contracts/core.js'
+import type { NodeId } from '../cluster/ids.js'
 
 /** @internal A server's id and address. */
 export interface ServerAddress {

@@ -1,7 +1,7 @@
 // Decides whether this process may take part with its store, which may be a copy (PROTOCOL M1, M2). The guard sits
 // below the cores: a process that is not admitted has no links to other servers. A restart at the same address is
 // admitted at once, and makes inquiries only if a server refuses it.
-import type { Millis } from '../ids.js'
+import type { Millis } from '../cluster/ids.js'
 import { Holders, isElsewhere, type HoldersHost } from './holders.js'
 import { displaces } from './messages.js'
 import type { Inquiry, Residence, Residences, ServerProcess, Testimony } from './messages.js'

@@ -2,8 +2,8 @@
 // changes to them. It also defines the messages by which config servers, which store no tokens, ask the members to
 // check a token.
 import * as z from 'zod'
-import type { GroupName } from '../ids.js'
-import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../limits.js'
+import type { GroupName } from '../cluster/ids.js'
+import { MAX_KEY_BYTES, MAX_TOKEN_PREFIXES } from '../cluster/limits.js'
 import { group, index, text } from './fields.js'
 
 /** The public name of a token. Only the token's owner ever sees its secret. */

@@ -1,7 +1,7 @@
 // Messages between config servers (PROTOCOL 1). One ballot spans the registers of all groups; each group has its own
 // accepted value.
 import * as z from 'zod'
-import { configServerSchema, configStateSchema } from '../config-state.js'
+import { configServerSchema, configStateSchema } from '../cluster/config-state.js'
 import { group, index, nobodyOrNode } from './fields.js'
 
 /**

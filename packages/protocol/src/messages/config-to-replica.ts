@@ -1,7 +1,7 @@
 // Messages from config servers to replicas (PROTOCOL 2, 3): leases, and the steps of a reconfiguration.
 import * as z from 'zod'
-import { configurationSchema, nodeIdSchema, serverSchema } from '../config-state.js'
-import { MAX_PROBED } from '../limits.js'
+import { configurationSchema, nodeIdSchema, serverSchema } from '../cluster/config-state.js'
+import { MAX_PROBED } from '../cluster/limits.js'
 import { askAccess } from './access.js'
 import { group, index, lineage, nobodyOrNode, tag, text } from './fields.js'
 

@@ -1,7 +1,7 @@
 // Data-plane messages, which clients, the primary and backups exchange for operations and reads (PROTOCOL 4–6). The
 // encoders are in codec/. A batch of operations travels as a byte range, and only the code that processes the
 // operations decodes it.
-import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../ids.js'
+import type { ClerkId, Epoch, Index, Millis, NodeId, RequestId } from '../cluster/ids.js'
 
 /**
  * A batch of operations in `buffer` at [start, end), in the layout count × (u32 length · operation). The batch is a

@@ -1,6 +1,6 @@
 // Fields that are shared by the control messages of several kinds of links.
 import * as z from 'zod'
-import { nodeIdSchema } from '../config-state.js'
+import { nodeIdSchema } from '../cluster/config-state.js'
 
 export const index = z.number().int().min(0)
 export const text = z.string().max(2000)

@@ -1,7 +1,7 @@
 // Messages from replicas to config servers (PROTOCOL 2, 3): reports, and replies to the steps of a reconfiguration.
 import * as z from 'zod'
-import { nodeIdSchema, serverSchema } from '../config-state.js'
-import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../limits.js'
+import { nodeIdSchema, serverSchema } from '../cluster/config-state.js'
+import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../cluster/limits.js'
 import { access } from './access.js'
 import { group, index, lineage, memory, tag, text, versions } from './fields.js'
 

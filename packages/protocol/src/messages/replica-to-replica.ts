@@ -1,7 +1,7 @@
 // Control messages between replicas: the requests of a state transfer (PROTOCOL 5), whose replies are in transfer.ts,
 // and the comparison of states (I9).
 import * as z from 'zod'
-import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../limits.js'
+import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../cluster/limits.js'
 import { access, askAccess } from './access.js'
 import { group, index, tag, versions } from './fields.js'
 

@@ -1,7 +1,7 @@
 // The replies of a state transfer (PROTOCOL 5): log records and snapshot chunks. They have a binary encoding because
 // they carry raw bytes, and they are sent as bulk messages.
-import type { Index } from '../ids.js'
-import type { Lineage } from '../lineage.js'
+import type { Index } from '../cluster/ids.js'
+import type { Lineage } from '../formats/lineage.js'
 
 /**
  * The whole records [from, next), concatenated. If `next` equals `from` and `end` is set, the source has nothing more

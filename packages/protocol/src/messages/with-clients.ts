@@ -7,10 +7,10 @@ import {
   configurationSchema,
   nodeIdSchema,
   serverSchema,
-} from '../config-state.js'
-import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../limits.js'
-import { affinitySchema } from '../params.js'
-import { timeoutsChangeSchema } from '../timeouts.js'
+} from '../cluster/config-state.js'
+import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../cluster/limits.js'
+import { affinitySchema } from '../cluster/params.js'
+import { timeoutsChangeSchema } from '../cluster/timeouts.js'
 import { denied, tokensAnswer, tokensRequest } from './access.js'
 import { fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.js'
 

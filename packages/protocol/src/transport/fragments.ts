@@ -2,8 +2,8 @@
 //
 //   first          u8 0xf3 · u32 message id · u32 total bytes of the message · bytes
 //   middle, last   u8 0xf4 or 0xf5 · u32 message id · bytes
-import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '../bytes.js'
-import { BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_MESSAGE_BYTES } from '../limits.js'
+import { DecodeError, EMPTY_BYTES, readU32, writeU32 } from '../encoding/bytes.js'
+import { BULK_WINDOW_BYTES, FRAGMENT_BYTES, MAX_MESSAGE_BYTES } from '../cluster/limits.js'
 
 const FRAME_FIRST = 0xf3
 const FRAME_MIDDLE = 0xf4

@@ -1,7 +1,7 @@
 // Decides in which order the frames of one connection are sent. Large messages are sent in fragments, one message at a
 // time and subject to the socket's backpressure. A small message normally overtakes the waiting large messages (rule
 // R6), but never a large message of its own ordered stream (rule O1).
-import { assert } from '../assert.js'
+import { assert } from '../base/assert.js'
 import { NO_STREAM, streamOf } from '../codec/streams.js'
 import { DEFAULT_FRAMING, Fragmenter, type Framing } from './fragments.js'
 

@@ -39,7 +39,7 @@ export const CACHE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'protocol/dist/lease-deadline.js',
+        file: 'protocol/dist/leases/lease-deadline.js',
         find: 'return clock.latest === undefined ? clock.now() : clock.latest();',
         replace: 'return clock.now();',
       },

@@ -3,9 +3,9 @@
 //
 //   "coppice backup 1\n" · blocks: u8 kind · u8 packing · u32 number · u32 bytes · content · u32 crc32 of all that
 //
-//   kind 1   head       JSON, protocol/src/backup.ts
+//   kind 1   head       JSON, protocol/src/formats/backup.ts
 //        2   snapshot   one chunk; the following chunks are in the following blocks
-//        3   log        complete records (protocol/src/record.ts), in order
+//        3   log        complete records (protocol/src/formats/record.ts), in order
 //        4   end        JSON; the last block
 //   packing  0: none; 1: raw deflate
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib'

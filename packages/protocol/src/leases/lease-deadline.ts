@@ -2,8 +2,8 @@
 // (PROTOCOL 3), or a client's lock, session or cached value (PROTOCOL 9). The duration counts from the moment when the
 // holder sent its request. Time is measured with the clock's upper bound, so the deadline is safe even if the host has
 // slept.
-import type { Millis } from './ids.js'
-import type { Clock } from './ports.js'
+import type { Millis } from '../cluster/ids.js'
+import type { Clock } from '../contracts/ports.js'
 
 /**
  * The safety margin that is subtracted from every lease, in ms. One millisecond covers the resolution of

@@ -1,6 +1,6 @@
 // Cluster ids across restores and recoveries (PROTOCOL P8). A cluster that is rebuilt from another one gets the id
 // NAME~STAMP. NAME is the id of the original cluster and never changes; STAMP orders the rebuilds.
-import type { ClusterId, Millis } from './ids.js'
+import type { ClusterId, Millis } from '../cluster/ids.js'
 
 const SEPARATOR = '~'
 /**

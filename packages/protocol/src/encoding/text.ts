@@ -1,6 +1,6 @@
 // Encodes strings so that different strings give different bytes. UTF-8 cannot encode an unpaired surrogate: an encoder
 // writes U+FFFD instead, which would make two names collide.
-import { CoppiceError } from './errors.js'
+import { CoppiceError } from '../contracts/errors.js'
 
 const SURROGATE = /\p{Surrogate}/u
 const SHOWN_CHARS = 64

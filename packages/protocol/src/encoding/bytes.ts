@@ -1,7 +1,7 @@
 // The binary encoding. Integers are little-endian, and a 53-bit integer takes two 32-bit words. A byte string is
 // prefixed by its length as a u32. Malformed input throws DecodeError, and the connection on which the input arrived is
 // closed.
-import { MAX_MESSAGE_BYTES } from './limits.js'
+import { MAX_MESSAGE_BYTES } from '../cluster/limits.js'
 
 /** @internal Thrown for malformed bytes. The peer that sent them is disconnected. */
 export class DecodeError extends Error {

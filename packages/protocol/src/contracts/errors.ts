@@ -1,6 +1,6 @@
 // The errors of the SDK. Every error has the fields `code`, `outcome`, `retryable`, `attempts`, `epoch`, `requestId`
 // and `cause`.
-import type { ClerkId, Epoch, Index, RequestId } from './ids.js'
+import type { ClerkId, Epoch, Index, RequestId } from '../cluster/ids.js'
 
 /**
  * Whether the operation took effect. `not-applied`: it did not and never will. `applied`: it did. `unknown`: the client

@@ -1,7 +1,7 @@
 // Limits the operations in flight to as many as complete within a target latency (PROTOCOL 5 R9). A fixed number cannot
 // do that, because the cost of an operation varies a thousandfold. Like TCP, the window times one operation per round
 // trip.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /** An operation may have to wait for up to two earlier batches, even if there is no overload. */
 const BASE_FACTOR = 2.5

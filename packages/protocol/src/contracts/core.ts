@@ -1,9 +1,9 @@
 // The contract between a pure core and its driver, which is the same in production and in the simulator. Every input is
 // a value, the time is passed as an argument, and the effects are returned as a list. A core never accesses a clock, a
 // socket or a disk.
-import type { EventName } from './events.js'
-import type { Millis, NodeId, StoreId } from './ids.js'
-import type { Caller } from './messages/access.js'
+import type { EventName } from '../monitoring/events.js'
+import type { Millis, NodeId, StoreId } from '../cluster/ids.js'
+import type { Caller } from '../messages/access.js'
 
 /** @internal Handle of one client connection, unique in its process. Never reused. */
 export type ConnectionId = number

@@ -1,8 +1,8 @@
 // Parses cluster addresses: `coppice://host:port,host:port[/group][?ca=sha256:…]`, or a list of host:port. Errors name
 // the invalid part and never repeat text that may be a secret.
 import { parseHostPort, textOfHostPort } from './address.js'
-import { CoppiceError } from './errors.js'
-import { DEFAULT_GROUP, isName, type GroupName } from './ids.js'
+import { CoppiceError } from '../contracts/errors.js'
+import { DEFAULT_GROUP, isName, type GroupName } from '../cluster/ids.js'
 import { withoutSecrets } from './secrets.js'
 
 const SCHEME = 'coppice://'

@@ -2,8 +2,8 @@
 // documents, so that a client can carry them, and so that they stay verifiable after a rotation of the CA.
 import * as z from 'zod'
 import { supersedes } from './cluster-id.js'
-import type { ClusterId, Index } from './ids.js'
-import { epochAt, GENESIS_NEXT, lastOf, type Lineage } from './lineage.js'
+import type { ClusterId, Index } from '../cluster/ids.js'
+import { epochAt, GENESIS_NEXT, lastOf, type Lineage } from '../formats/lineage.js'
 
 const index = z.number().int().min(0)
 const clusterId = z.string().min(1).max(64)

@@ -1,6 +1,6 @@
 // The I/O dependencies of portable client code (clerk, locks, cache, bank). Production provides real sockets and
 // clocks, and the simulator simulated ones.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /** Monotonic time and timers. */
 export interface Clock {

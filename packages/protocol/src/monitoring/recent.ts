@@ -1,5 +1,5 @@
 // Statistics of the last few seconds of a measurement, in constant space.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /**
  * The longest period that `Recent` covers, in ms.

@@ -1,5 +1,5 @@
 // A histogram of durations, whose size does not depend on the number of samples. Pure.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /**
  * The upper bounds of the histogram's buckets, in ms. Each bound is twice the previous bound. An extra bucket counts

@@ -1,6 +1,6 @@
 // Exponential backoff, for every retry loop of clients and servers.
-import type { Millis } from './ids.js'
-import type { Random } from './ports.js'
+import type { Millis } from '../cluster/ids.js'
+import type { Random } from '../contracts/ports.js'
 
 /** Caps the exponent of the backoff, so that the delay stays finite after any number of attempts. */
 const MAX_DOUBLINGS = 40

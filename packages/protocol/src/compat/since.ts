@@ -10,8 +10,8 @@
 // field is present.
 //
 // Cores can read the peer's version from `Sender.version`, the `version` of a client input, or `ClientLink.version`.
-import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from './limits.js'
-import type { Message } from './messages/index.js'
+import { PROTOCOL_VERSION, NEWEST_PROTOCOL } from '../cluster/limits.js'
+import type { Message } from '../messages/index.js'
 
 /**
  * Converts a message to the previous wire version. Returns the same object if the message has no new fields, and

@@ -23,8 +23,8 @@
 // Release 0.1.0 knows the kinds up to 7. A switch is written once all members support its version
 // (version-switch.ts), and determines what later records may contain: a newer kind belongs to a
 // newer log format (versions.ts), and is written only after the group has switched to that format.
-import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from './bytes.js'
-import type { ClerkId, Epoch, Index, Millis, RequestId } from './ids.js'
+import { DecodeError, type Reader, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.js'
+import type { ClerkId, Epoch, Index, Millis, RequestId } from '../cluster/ids.js'
 
 /**
  * The kind byte of a run (a section of a log record) that holds consecutive requests of one client session.

@@ -1,9 +1,9 @@
 // The stats of servers, for metrics and the status page. Labels (a cause, a member, an outcome) come from a fixed set
 // or are chosen by an operator; they never contain users' keys. Counters are never reset while the process runs.
-import type { Cause } from './config-state.js'
+import type { Cause } from '../cluster/config-state.js'
 import type { CountedDurations } from './durations.js'
-import type { Epoch, GroupName, Index, Millis, NodeId } from './ids.js'
-import type { MemoryRoom, RefusalReason } from './messages/index.js'
+import type { Epoch, GroupName, Index, Millis, NodeId } from '../cluster/ids.js'
+import type { MemoryRoom, RefusalReason } from '../messages/index.js'
 
 /** @internal The kind of a client's call to a replica. */
 export type CallKind = 'write' | 'read' | 'register'

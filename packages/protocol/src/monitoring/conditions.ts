@@ -1,5 +1,5 @@
 // The conditions that a server reports in its status: a code for programs and a message for people.
-import { conditionsInNote } from './compat/released-sentences.js'
+import { conditionsInNote } from '../compat/released-sentences.js'
 
 /** @internal The codes of this release. A later release may add more. */
 export type ConditionCode =

@@ -1,9 +1,9 @@
 // The JSON parts of a backup file. The byte layout is in replica/src/shell/backup: blocks.ts for one group, and
 // backup-file.ts for a cluster.
 import * as z from 'zod'
-import { nodeIdSchema } from './config-state.js'
-import { MAX_MEMBERS } from './limits.js'
-import { paramsSchema } from './params.js'
+import { nodeIdSchema } from '../cluster/config-state.js'
+import { MAX_MEMBERS } from '../cluster/limits.js'
+import { paramsSchema } from '../cluster/params.js'
 
 const index = z.number().int().min(0)
 const lineage = z.array(z.tuple([index, index]))

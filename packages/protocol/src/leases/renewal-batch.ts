@@ -1,6 +1,6 @@
 // Decides how long renewals wait for each other, so that they share one log record (PROTOCOL 6, rule K1). The primary
 // batches the renewals of native clients, and each etcd gateway batches its keep-alives.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /** A batch is due this long after the previous one at the latest, so renewals that are less frequent never wait. */
 const INTERVAL_MS = 100

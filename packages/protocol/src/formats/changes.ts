@@ -1,9 +1,9 @@
 // The encoding of changes, in a replica's journal and in messages to watchers. Changes are concatenated, each as
 //
 //   u32 length of what follows · u53 index · u8 stream · u8 kind · u32 length of the topic · topic · payload
-import { DecodeError, readU32, readU53, writeU32, writeU53 } from './bytes.js'
-import type { Index } from './ids.js'
-import { MAX_TOPIC_BYTES } from './limits.js'
+import { DecodeError, readU32, readU53, writeU32, writeU53 } from '../encoding/bytes.js'
+import type { Index } from '../cluster/ids.js'
+import { MAX_TOPIC_BYTES } from '../cluster/limits.js'
 
 /** @internal Bytes of a change before its topic. */
 export const CHANGE_HEADER_BYTES = 4 + 8 + 1 + 1 + 4

@@ -1,7 +1,7 @@
 // The status that a server returns when the caller's token cannot be checked (PROTOCOL 10).
-import type { ProcessStatus } from './messages/control.js'
-import { NEWEST_PROTOCOL } from './limits.js'
-import { DEFAULT_GROUP } from './ids.js'
+import type { ProcessStatus } from '../messages/control.js'
+import { NEWEST_PROTOCOL } from '../cluster/limits.js'
+import { DEFAULT_GROUP } from '../cluster/ids.js'
 
 /**
  * A status whose fields are all empty. A server that has no log also builds its own status from this object.

@@ -1,5 +1,5 @@
 // Parses durations: a number of milliseconds, or a string such as '250ms', '10 s', '1.5m', '1h', '90d' or '250'.
-import type { Millis } from './ids.js'
+import type { Millis } from '../cluster/ids.js'
 
 /** Milliseconds, or a string with a unit: '500ms', '10s', '2m', '1h', '90d'. */
 export type Duration = number | string

@@ -1,6 +1,6 @@
 // A lineage is the list of a log's epochs, each with the index of its first entry (PROTOCOL 5). The list is sorted by
 // epoch. An epoch that wrote no entries has the same start index as the next epoch.
-import type { Epoch, Index } from './ids.js'
+import type { Epoch, Index } from '../cluster/ids.js'
 
 /** @internal [epoch, start]: entries from `start` up to the next element's start were written in `epoch`. */
 export type LineageEntry = readonly [epoch: Epoch, start: Index]
