@@ -36,7 +36,8 @@ export function inferOwnFiles(bundle: string): string[] {
     .slice(1)
     .map((each) => each.path)
   const home = installedPackageOf(paths.at(-1) ?? '')?.directory
-  const roots = paths.flatMap((path) => /^(.*)protocol\/dist\/ids\.js$/.exec(path)?.[1] ?? [])
+  // The path of ids.js shows where Coppice was installed. Up to 0.5.0, that file was directly in dist.
+  const roots = paths.flatMap((path) => /^(.*)protocol\/dist\/(?:cluster\/)?ids\.js$/.exec(path)?.[1] ?? [])
   const isCoppice = (path: string): boolean =>
     roots.some((root) => path.startsWith(root) && COPPICE_PACKAGE.test(path.slice(root.length)))
   return paths.filter((path) => !isCoppice(path) && (installedPackageOf(path)?.directory ?? home) === home)
