@@ -33,11 +33,12 @@ test('a held replica offers, wants and admits only formats that the held release
 })
 
 test('a format that no earlier release has needs the current release', () => {
-  expect(releasesReading('vkv/3')).toEqual(['0.1.0', '0.2.0', '0.3.0', '0.4.0'])
-  expect(releasesReading('vkv/6 own/1 0badcafe log/4')).toEqual(['0.2.0', '0.3.0', '0.4.0'])
-  expect(releasesReading('shop-2 log/5')).toEqual(['0.3.0', '0.4.0'])
-  expect([releasesReading('vkv/8'), releasesReading('shop-2 log/6')]).toEqual([['0.4.0'], ['0.4.0']])
-  expect([releasesReading('vkv/9'), releasesReading('shop-2 log/7')]).toEqual([[], []])
+  expect(releasesReading('vkv/3')).toEqual(['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'])
+  expect(releasesReading('vkv/6 own/1 0badcafe log/4')).toEqual(['0.2.0', '0.3.0', '0.4.0', '0.5.0'])
+  expect(releasesReading('shop-2 log/5')).toEqual(['0.3.0', '0.4.0', '0.5.0'])
+  expect([releasesReading('vkv/8'), releasesReading('shop-2 log/6')]).toEqual([['0.4.0', '0.5.0'], ['0.4.0', '0.5.0']])
+  expect(releasesReading('shop-2 log/7')).toEqual(['0.5.0'])
+  expect([releasesReading('vkv/9'), releasesReading('shop-2 log/8')]).toEqual([[], []])
 })
 
 test('status judges a downgrade by the newest format of any group, and claims nothing about a silent group', () => {
@@ -49,16 +50,16 @@ test('status judges a downgrade by the newest format of any group, and claims no
     ]
     return describeDowngrade(downgradeOf(answers, groups, false))
   }
-  expect(line('vkv/3')).toBe('downgrade: possible to 0.4.0, 0.3.0, 0.2.0; held at 0.3.0 by r1')
-  expect(line('vkv/7')).toBe('downgrade: possible to 0.4.0, 0.3.0; held at 0.3.0 by r1')
-  expect(line('vkv/9')).toBe('downgrade: not possible, because 0.4.0 cannot read vkv/9 (group shop)')
+  expect(line('vkv/3')).toBe('downgrade: possible to 0.5.0, 0.4.0, 0.3.0, 0.2.0; held at 0.3.0 by r1')
+  expect(line('vkv/7')).toBe('downgrade: possible to 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1')
+  expect(line('vkv/9')).toBe('downgrade: not possible, because 0.5.0 cannot read vkv/9 (group shop)')
   expect(line('vkv/3', ['main', 'shop', 'mail'])).toMatch(/^downgrade: unknown.* mail$/)
 })
 
 test('bounds for the timeouts prevent a downgrade below 0.4.0', () => {
   const downgrade = downgradeOf([{ id: 'r1', groups: [{ group: 'main', format: 'vkv/3' }] }], ['main'], false, ['main'])
-  expect(downgrade.possibleTo).toEqual(['0.4.0'])
-  expect(describeDowngrade(downgrade)).toBe('downgrade: possible to 0.4.0')
+  expect(downgrade.possibleTo).toEqual(['0.4.0', '0.5.0'])
+  expect(describeDowngrade(downgrade)).toBe('downgrade: possible to 0.5.0, 0.4.0')
 })
 
 test('the upgrade page lists the newest formats', () => {

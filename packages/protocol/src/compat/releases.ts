@@ -8,10 +8,11 @@ const RELEASES = [
   { release: '0.2.0', vkv: 6, log: 4 },
   { release: '0.3.0', vkv: 7, log: 5 },
   { release: '0.4.0', vkv: 8, log: 6 },
+  { release: '0.5.0', vkv: 8, log: 7 },
 ] as const
 
 /** The version number of an earlier release of Coppice. */
-export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0'
+export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0'
 
 /**
  * The earlier releases, oldest first.

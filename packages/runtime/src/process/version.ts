@@ -2,4 +2,4 @@
 // unavailable in tools that compile to CommonJS.
 
 /** @internal The version of all Coppice packages. */
-export const VERSION = '0.5.0'
+export const VERSION = '0.6.0'
