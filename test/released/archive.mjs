@@ -1,13 +1,19 @@
 // Directories as one file, which needs nothing but Node to be read: gzip of JSON, paths to texts or to bytes in base64.
 import { isUtf8 } from 'node:buffer'
-import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gunzipSync, gzipSync } from 'node:zlib'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
-const COMMITS = { '0.1.0': '826efd4', '0.2.0': '7b201c16', '0.3.0': 'd2ad7268', '0.4.0': '0864f4b7' }
+const COMMITS = {
+  '0.1.0': '826efd4',
+  '0.2.0': '7b201c16',
+  '0.3.0': 'd2ad7268',
+  '0.4.0': '0864f4b7',
+  '0.5.0': 'ef16ba24',
+}
 
 /** The released versions, oldest first. Each has a directory here. */
 export const RELEASES = Object.keys(COMMITS)
@@ -52,13 +58,15 @@ export function unpackPackages(project, release = RELEASES[0]) {
   }
   const modules = join(here, '../../node_modules')
   for (const name of readdirSync(modules)) {
-    if (name !== '@coppice' && !name.startsWith('.'))
+    // The package `coppice` of a clone forwards to `@coppice/*`. Through a link, it would find today's packages.
+    if (name === 'coppice') cpSync(join(modules, name), join(installed, name), { recursive: true })
+    else if (name !== '@coppice' && !name.startsWith('.'))
       symlinkSync(join(modules, name), join(installed, name), 'junction')
   }
   return installed
 }
 
-/** `examples`, or the `data` directory that released programs wrote. */
+/** Unpacks a release's `examples`, the pages of its `manual` that have programs, or the `data` that it wrote. */
 export function unpackReleased(what, into, release = RELEASES[0]) {
   unpack(join(dirOf(release), `${what}.json.gz`), into)
 }

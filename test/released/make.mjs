@@ -2,13 +2,14 @@
 // test/released/VERSION must hold a write-data.mjs. A release's files are made once and never changed.
 //
 //   packages.json.gz   its packages as they were built, without declarations and source maps
-//   examples.json.gz   its examples
+//   examples.json.gz   its directory examples/
+//   manual.json.gz     those of its READMEs and pages of docs/ that have programs
 //   data.json.gz       a small data directory that its programs wrote (write-data.mjs)
 //   surface.json       its documented exports, commands, flags and exit codes
 //
 // The archives are JSON, because a bare machine has zlib and may have no tar.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -26,6 +27,12 @@ try {
   mkdirSync(built)
   const archive = execFileSync('git', ['archive', commit], { cwd: root, maxBuffer: 2 ** 30 })
   execFileSync('tar', ['x'], { cwd: built, input: archive })
+  pack(join(built, 'examples'), /./, join(target, 'examples.json.gz'))
+  // The code blocks of the API reference are declarations.
+  const hasProgram = (path) =>
+    /^(?!docs\/api\/).*\.md$/.test(path) && /^```(ts|js|cjs)$/m.test(readFileSync(join(built, path), 'utf8'))
+  pack(built, { test: hasProgram }, join(target, 'manual.json.gz'))
+
   const modules = join(root, 'node_modules')
   // The links to the workspaces are relative, so they lead to the release's own packages.
   cpSync(modules, join(built, 'node_modules'), {
@@ -36,7 +43,6 @@ try {
   execFileSync(process.execPath, [join(modules, 'typescript/bin/tsc'), '-b'], { cwd: built, stdio: 'inherit' })
   const wanted = /^[a-z-]+\/((bin\/)?package\.json|README\.md|bin\/[a-z]+\.js|dist\/.*\.js|page\/.*)$/
   pack(join(built, 'packages'), wanted, join(target, 'packages.json.gz'))
-  pack(join(built, 'examples'), /\.mjs$/, join(target, 'examples.json.gz'))
 
   const { buildProgram, EXIT } = await import(pathToFileURL(join(built, 'packages/cli/dist/index.js')).href)
   const documented = documentedIn(join(built, 'docs/api'))

@@ -9,16 +9,17 @@ import { COMMAND, runCommand, runNode } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
 import { shop } from '../../released/0.3.0/shop-2.mjs'
-import { unpackPackages } from '../../released/archive.mjs'
+import { RELEASES, unpackPackages } from '../../released/archive.mjs'
 
 const dir = mkdtempSync(join(tmpdir(), 'coppice-downgrade-'))
 const RELEASED = fileURLToPath(new URL('../../released/0.3.0', import.meta.url))
-const commands = { '0.2.0': '', '0.3.0': '', current: COMMAND }
+const LAST = RELEASES.at(-1)!
+const commands: Record<string, string> = { current: COMMAND }
 let config: string
 let replica: string
 
 beforeAll(async () => {
-  for (const release of ['0.2.0', '0.3.0'] as const) {
+  for (const release of ['0.2.0', '0.3.0', LAST]) {
     mkdirSync(join(dir, release))
     commands[release] = join(unpackPackages(join(dir, release), release), '@coppice/cli/dist/main.js')
   }
@@ -27,11 +28,11 @@ beforeAll(async () => {
 afterAll(() => rmSync(dir, { recursive: true, force: true }))
 
 /** Runs a cluster of this release on the same data as before, while `work` lasts. */
-async function serving(release: keyof typeof commands, flags: string[], work: (db: Db) => Promise<void>) {
+async function serving(release: string, flags: string[], work: (db: Db) => Promise<void>) {
   const serverOf = (id: string, kind: 'config' | 'replica', address: string, args: string[]) => {
     const dataDir = join(dir, id)
     const common = ['--id', id, '--listen', address, '--data', dataDir]
-    return new ServerProcess({ id, kind, address, dataDir }, [commands[release], 'server', ...args, ...common])
+    return new ServerProcess({ id, kind, address, dataDir }, [commands[release]!, 'server', ...args, ...common])
   }
   const machines = release === 'current' ? RELEASED : join(dir, release)
   const servers = [
@@ -51,6 +52,12 @@ async function serving(release: keyof typeof commands, flags: string[], work: (d
 const etcd = (path: string, body: object) =>
   fetch(`http://${replica}/v3/kv/${path}`, { method: 'POST', body: JSON.stringify(body) })
 const status = async () => (await runCommand(['status', '--config', config])).out
+
+type Calls = Record<'order' | 'sell', (...args: unknown[]) => Promise<unknown>>
+async function withShop(work: (calls: Calls) => Promise<void>): Promise<void> {
+  const db = await connect([config], { group: 'shop', timeout: '60s' })
+  await work(db.machine(shop) as unknown as Calls).finally(() => db.close())
+}
 
 test('after an increment, an etcd read and a write that a hold refuses, 0.2.0 opens the data', async () => {
   await serving('0.2.0', [], async (db) => void (await db.kv.put('first', 'of 0.2.0')))
@@ -88,14 +95,9 @@ test('after everything that a hold at 0.3.0 admits, 0.3.0 opens the data', async
 
 test('a hold refuses a call to a state machine that needs log/6, and 0.3.0 opens what the other calls wrote', async () => {
   cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, '0.3.0/shop-2.mjs'))
-  type Calls = Record<'order' | 'sell', (...args: unknown[]) => Promise<unknown>>
-  const withShop = async (work: (calls: Calls) => Promise<void>) => {
-    const db = await connect([config], { group: 'shop', timeout: '60s' })
-    await work(db.machine(shop) as unknown as Calls).finally(() => db.close())
-  }
   await serving('0.3.0', [], async () => {
     const create = ['group', 'create', 'shop', '--machine', 'shop-2.mjs', '--members', '1', '--timeout', '60s']
-    expect(await runNode([commands['0.3.0'], '--config', config, ...create])).toMatchObject({ code: 0 })
+    expect(await runNode([commands['0.3.0']!, '--config', config, ...create])).toMatchObject({ code: 0 })
     await withShop(async (calls) => expect(await calls.sell()).toBe(1))
   })
   await serving('current', ['--hold-version', '0.3.0'], () =>
@@ -111,4 +113,22 @@ test('a hold refuses a call to a state machine that needs log/6, and 0.3.0 opens
     }),
   )
   await serving('0.3.0', [], () => withShop(async (calls) => expect(await calls.sell()).toBe(3)))
+})
+
+test('a hold at the last release admits log/7 and bounds for the timeouts, and that release opens the data', async () => {
+  cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, LAST, 'shop-2.mjs'))
+  const order = (calls: Calls) => calls.order({ item: 'rice' }, { idempotencyKey: 'second' })
+  let ordered: unknown
+  await serving('current', ['--hold-version', LAST], () =>
+    withShop(async (calls) => {
+      await until('log/7', async () => (await status()).includes(`0.5.0; held at ${LAST} by r1`))
+      ordered = await order(calls)
+      expect(await calls.sell()).toBe(4)
+      expect(await runCommand(['timeouts', '--max', '20s', '--config', config])).toMatchObject({ code: 0 })
+    }),
+  )
+  await serving(LAST, [], async (db) => {
+    expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '3', '1'])
+    await withShop(async (calls) => expect([await order(calls), await calls.sell()]).toEqual([ordered, 5]))
+  })
 })

@@ -1,22 +1,28 @@
-// The data that 0.2.0 to 0.4.0 wrote opens whole (test/released/*/write-data.mjs), and the HTTP routes and metrics of
-// those releases are still served.
+// The data that each release since 0.2.0 wrote opens whole (test/released/*/write-data.mjs), and the HTTP routes and
+// metrics of those releases are still served.
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
+import { connect as connectTls } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { copies, counter, latest, listOf, record, set, sharedText, text } from '@coppice/mergeable'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import type { SnapshotHeader } from '../../../packages/replica/src/core/io.js'
+import { decodeMark } from '../../../packages/replica/src/core/journal/mark.js'
+import { mayHold, restoreSummaries } from '../../../packages/replica/src/core/journal/summary.js'
 import { verifyChecksum, withChecksum } from '../../../packages/replica/src/shell/store/checksummed-bytes.js'
+import { openReplicaStore } from '../../../packages/replica/src/shell/store/open-store.js'
+import { Placement } from '../../../packages/server/src/start/placement.js'
 import { runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { shop as thirdShop } from '../../released/0.4.0/shop-3.mjs'
-import { unpackReleased } from '../../released/archive.mjs'
+import { RELEASES, unpackReleased } from '../../released/archive.mjs'
 import { Host } from '../support/host.js'
 
 const inRepository = (path: string) => fileURLToPath(new URL(`../../../${path}`, import.meta.url))
@@ -26,6 +32,7 @@ const ETCD_ROUTES = `kv/range kv/put kv/deleterange kv/txn kv/compaction watch l
   lease/timetolive lease/leases kv/lease/revoke kv/lease/timetolive kv/lease/leases lock/lock lock/unlock
   election/campaign election/proclaim election/leader election/observe election/resign cluster/member/list
   maintenance/status auth/authenticate`.split(/\s+/)
+const readJson = (...path: string[]) => JSON.parse(readFileSync(join(...path), 'utf8'))
 const base64 = (string: string) => Buffer.from(string).toString('base64')
 
 /**
@@ -40,10 +47,10 @@ function shortenOutage(replicaDir: string): void {
   writeFileSync(file, withChecksum(Buffer.from(JSON.stringify(note).padEnd(stored.length))))
 }
 
-describe.each(['0.2.0', '0.3.0', '0.4.0'])('the data of %s', (release) => {
+describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-data-'))
   unpackReleased('data', scratch, release)
-  const facts = JSON.parse(readFileSync(join(scratch, 'facts.json'), 'utf8'))
+  const facts = readJson(scratch, 'facts.json')
   const machines = join(scratch, 'elsewhere')
   const host = new Host(['env', `COPPICE_MACHINES=${machines}`])
   const clients: Db[] = []
@@ -70,7 +77,9 @@ describe.each(['0.2.0', '0.3.0', '0.4.0'])('the data of %s', (release) => {
     cpSync(join(scratch, 'host'), host.dataDir, { recursive: true })
     for (const dir of ['r1', 'r1/groups/orders', 'r1/groups/shop']) shortenOutage(join(host.dataDir, dir))
     mkdirSync(machines)
-    cpSync(inRepository(`test/released/${release}/shop-${release === '0.4.0' ? 3 : 2}.mjs`), join(machines, 'shop.mjs'))
+    const sources = inRepository(`test/released/${release}`)
+    const versions = readdirSync(sources).filter((name) => name.startsWith('shop-'))
+    cpSync(join(sources, versions.sort().at(-1)!), join(machines, 'shop.mjs'))
     symlinkSync(inRepository('node_modules'), join(machines, 'node_modules'), 'junction')
     addresses.config = await freeAddress()
     await host.start(['run', '--listen', addresses.config])
@@ -231,10 +240,87 @@ describe.each(['0.2.0', '0.3.0', '0.4.0'])('the data of %s', (release) => {
 
   if (release === '0.3.0') return
 
-  test('a state machine in log 6 keeps its logged commands and its idempotency keys', async () => {
-    expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(/^vkv\/8/), 'shop/3 log/6']))
+  // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
+  const [vkv, log] = release === '0.4.0' ? [8, 6] : [7, 7]
+
+  test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
+    expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
     const calls = (await open('shop')).machine(thirdShop)
     expect(await calls.refund('tent', { idempotencyKey: 'refund-1' })).toBe(facts.refund)
     expect((await calls.state()).refunds).toEqual(['tent', 'map'])
+  })
+
+  if (release === '0.4.0') return
+
+  test("the stored summaries exclude blocks of the journal, and a key's history skips none of its changes", async () => {
+    let header: SnapshotHeader | undefined
+    const store = await openReplicaStore(join(scratch, 'host/r1'), { id: 'r1', group: 'main' })
+    onTestFinished(() => store.close())
+    await store.recover(
+      { snapshotChunk: (stored) => void (header = stored), record: () => undefined },
+      undefined,
+      () => undefined,
+    )
+    const { blocks } = decodeMark(header!.journal!)
+    restoreSummaries(blocks, header!.summaries!)
+    // The first byte of a prefix is its stream. A block without a summary may hold any key.
+    const blocksWith = (key: string) =>
+      blocks.filter((block) =>
+        mayHold(block, (prefix, length) => key.startsWith(Buffer.from(prefix).toString('latin1', 1, length))),
+      )
+    expect(['blocks/a', 'blocks/b', 'absent'].map((key) => blocksWith(key).length)).toEqual([2, 1, 0])
+
+    const history = []
+    for await (const { value } of db.kv.history('blocks/a')) history.push(value)
+    expect(history).toEqual(['a'.repeat(300_000), 'a'.repeat(300_000)])
+  })
+
+  test('stores that have moved count their next move as the second', () => {
+    for (const [id, port, address] of [
+      ['c1', 7301, addresses.config],
+      ['r1', 7311, addresses.replica],
+    ] as const) {
+      const { own } = readJson(scratch, 'host', id, 'residence.json')
+      expect(own).toMatchObject({ address: `127.0.0.1:${port}`, moves: 1 })
+      expect(readJson(host.dataDir, id, 'residence.json').own).toEqual({ storeId: own.storeId, address, moves: 2 })
+    }
+  })
+
+  test('a replica whose config servers have all moved still knows that it may be a clone', () => {
+    const stored = new Placement(join(scratch, 'host/r1'), [{ address: addresses.config }])
+    expect(stored.state).toEqual({ given: ['127.0.0.1:7301'], mayBeClone: true })
+    expect(stored.hasNewList).toBe(true)
+    expect(readJson(host.dataDir, 'r1/placement.json')).toEqual({ given: [addresses.config], mayBeClone: true })
+  })
+
+  test('new certificates have the stored additional name, and not the removed one', async () => {
+    expect(readJson(scratch, 'host/c1/tls/names.json')).toEqual([
+      ['coppice.example.com', 1],
+      ['removed.example.com', 2],
+    ])
+    expect(await host.coppice(['certs', 'names', '--add', 'new.example.com'])).toMatchObject({ code: 0 })
+    const ca = readFileSync(join(host.dataDir, 'r1/tls/roots.crt'))
+    for (const address of Object.values(addresses)) {
+      const socket = connectTls({ host: '127.0.0.1', port: Number(address.split(':')[1]), ca })
+      onTestFinished(() => void socket.destroy())
+      await once(socket, 'secureConnect')
+      const names = socket.getPeerCertificate().subjectaltname!.match(/\w+\.example\.com/g)!
+      expect(names.sort()).toEqual(['coppice.example.com', 'new.example.com'])
+    }
+  })
+
+  test('the held permits of a semaphore keep their weights', async () => {
+    // Permits of the weights 2 and 1 are held.
+    const exporters = db.semaphore('exporters', { limit: 4 })
+    await using last = await exporters.acquire({ wait: 0 })
+    expect(last.token).toBeGreaterThan(facts.permitToken)
+    await expect(exporters.acquire({ wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+  })
+
+  test('registered services are found until their sessions end', async () => {
+    using instances = await db.kv.prefix('services/api/').json().mirror()
+    expect(Object.fromEntries(instances)).toEqual({ 'host-1': { port: 80 }, 'host-2': { port: 8080 } })
+    for await (const { id } of db.sessions()) await db.revokeSession(id)
+    await expect.poll(() => [...instances]).toEqual([])
   })
 })

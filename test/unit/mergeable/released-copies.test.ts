@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { unpackPackages } from '../../released/archive.mjs'
 import { DirectStore } from './direct-store.js'
 
-const RELEASES = ['0.2.0', '0.3.0'] as const
+const RELEASES = ['0.2.0', '0.3.0', '0.5.0'] as const
 type Release = (typeof RELEASES)[number] | 'present'
 const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-copies-'))
 const libraries = { present } as Record<Release, typeof present>
@@ -78,6 +78,8 @@ test.each([
   ['0.3.0', 'present'],
   ['0.2.0', '0.3.0'],
   ['present', '0.3.0'],
+  ['0.5.0', 'present'],
+  ['present', '0.5.0'],
 ] as const)('unsent edits that %s has saved open, and merge with a store that %s has migrated', async (bens, adas) => {
   const { v1, v2 } = await withUnsentEdits(bens, adas)
   expect(await v1('present', 'ben', (copy) => [copy.view, copy.isEdited])).toEqual([{ milk: 3 }, true])
@@ -93,8 +95,11 @@ test.each(['0.3.0', 'present'] as const)(
   },
 )
 
-test('0.3.0 opens and syncs a copy that the present code has migrated', async () => {
-  const { v2 } = await withUnsentEdits('present', 'present')
-  await v2('present', 'ben', () => undefined)
-  expect(await v2('0.3.0', 'ben', (copy) => copy.sync())).toEqual(MERGED)
-})
+test.each(['0.3.0', '0.5.0'] as const)(
+  '%s opens and syncs a copy that the present code has migrated',
+  async (release) => {
+    const { v2 } = await withUnsentEdits('present', 'present')
+    await v2('present', 'ben', () => undefined)
+    expect(await v2(release, 'ben', (copy) => copy.sync())).toEqual(MERGED)
+  },
+)

@@ -36,7 +36,10 @@ test('a format that no earlier release has needs the current release', () => {
   expect(releasesReading('vkv/3')).toEqual(['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0'])
   expect(releasesReading('vkv/6 own/1 0badcafe log/4')).toEqual(['0.2.0', '0.3.0', '0.4.0', '0.5.0'])
   expect(releasesReading('shop-2 log/5')).toEqual(['0.3.0', '0.4.0', '0.5.0'])
-  expect([releasesReading('vkv/8'), releasesReading('shop-2 log/6')]).toEqual([['0.4.0', '0.5.0'], ['0.4.0', '0.5.0']])
+  expect([releasesReading('vkv/8'), releasesReading('shop-2 log/6')]).toEqual([
+    ['0.4.0', '0.5.0'],
+    ['0.4.0', '0.5.0'],
+  ])
   expect(releasesReading('shop-2 log/7')).toEqual(['0.5.0'])
   expect([releasesReading('vkv/9'), releasesReading('shop-2 log/8')]).toEqual([[], []])
 })
