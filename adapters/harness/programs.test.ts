@@ -1,11 +1,14 @@
 // Compiles each program of the adapters' READMEs and of docs/jobs with strict types, and runs it on the suites'
-// cluster. `console.log(…) // text` states what a program must print.
+// cluster. `console.log(…) // text` states what a program must print. The programs with adapters in the manuals of
+// the releases are included.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { examplesOf, relocated } from '../../test/process/support/readme.js'
+import { examplesOf, relocated, type Example } from '../../test/process/support/readme.js'
+import { distinctPrograms, usesAdapter } from '../../test/process/support/released-manual.js'
 
 const adapters = join(import.meta.dirname, '..')
 const root = join(adapters, '..')
@@ -21,15 +24,31 @@ const pages = [
   ...names.map(({ name }) => [join(adapters, name, 'README.md'), name]),
   ...readdirSync(jobs).map((name) => [join(jobs, name), `jobs/${name}`]),
 ]
-const examples = pages.flatMap(([file, name]) => examplesOf(file, name))
+const current = pages.flatMap(([file, name]) => examplesOf(file, name))
+const released = distinctPrograms().filter(
+  (program) => usesAdapter(program) && !current.some(({ code }) => code === program.code),
+)
+const examples = [...current, ...released]
+
+const clusters = new Map<string, EmbeddedCluster>()
+
+/** The programs of each release have their own cluster, because other versions of a program use the same keys. */
+async function clusterUrlFor(example: Example): Promise<string> {
+  if (current.includes(example)) return process.env['COPPICE_URL']
+  const [release] = example.where.split('/')
+  if (!clusters.has(release)) clusters.set(release, await startEmbedded({ listen: true, replicas: 1 }))
+  return clusters.get(release).url
+}
 
 describe('programs of the manual', () => {
   beforeAll(async () => {
     rmSync(programs, { recursive: true, force: true })
     mkdirSync(programs)
-    const addresses = process.env['COPPICE_URL'].replace('coppice://', '').split(',')
-    for (const [i, { language, code }] of examples.entries())
+    for (const [i, example] of examples.entries()) {
+      const { language, code } = example
+      const addresses = (await clusterUrlFor(example)).replace('coppice://', '').split(',')
       writeFileSync(join(programs, `p${i}.${language === 'ts' ? 'mts' : 'mjs'}`), await relocated(code, addresses))
+    }
     const compilerOptions = {
       target: 'es2022',
       lib: ['es2023', 'esnext.disposable'],
@@ -47,7 +66,10 @@ describe('programs of the manual', () => {
     )
     expect(compiled.stdout).toBe('')
   })
-  afterAll(() => rmSync(programs, { recursive: true, force: true }))
+  afterAll(async () => {
+    await Promise.all([...clusters.values()].map((cluster) => cluster.close()))
+    rmSync(programs, { recursive: true, force: true })
+  })
 
   test.each(examples.map(({ where }, i) => [where, i] as const))('%s', async (_, i) => {
     const { prints } = examples[i]

@@ -3,89 +3,21 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { type Ran, runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
+import { EXAMPLE_OUTPUT, expectExampleOutput } from '../support/example-output.js'
 
 const examples = fileURLToPath(new URL('../../../examples', import.meta.url))
 const dev = new Dev()
 beforeAll(() => dev.start())
 afterAll(() => dev.remove())
 
-function runExample(name: string): Promise<Ran> {
-  const config = dev.clusterJson.configServers.map(({ address }) => address).join(',')
-  return runNode([join(examples, name)], { env: { COPPICE_CONFIG: config, COPPICE_DATA: dev.dataDir } })
-}
-
-const SAYS: Readonly<Record<string, string | RegExp>> = {
-  'hello-kv.mjs': `written at version true
-read: hello
-swapped: false - it was hello
-hello/user/1 is Ada
-hello/user/2 is Grace
-both deleted: true
-`,
-  'fencing.mjs': `the sleeper has the lock and is stopped
-the next holder's token is larger: true; the former one did not release: expired
-the sleeper goes on and writes: refused as FENCED
-the order is shipped
-`,
-  'feature-flags.mjs': `at first: false false
-turned on: true true
-a second later: false false
-`,
-  'leader-election.mjs': `leader 1: the store names it too: true
-leader 2: the store names it too: true
-leader 3: the store names it too: true
-three different leaders: true
-their tokens grow: true
-`,
-  'rate-limiter.mjs': `20 calls at once: 5 allowed
-another user: allowed
-`,
-  'ticket-desk.mjs': `without a network
-  north sells A1 to Ada: true
-  north sells A2 to Ben: true
-  north sells A2 to Fay: false
-  south sells A1 to Cleo: true
-  south sells A3 to Dan: true
-  south sells A2 to Eve: true
-north has a network again
-south has a network again
-  A1 was sold elsewhere: Cleo gets A4
-  A2 was sold elsewhere: Eve gets the money back
-the hall: A1 Ada, A2 Ben, A3 Dan, A4 Cleo; in the till: 40
-`,
-  'saga.mjs': `ada: paid
-ben: given back: ben has too little money
-free seats: 4
-money: { ada: 70, ben: 10 }
-`,
-  'auction.mjs': `ada leads with 20
-ben must bid more than 20
-ben leads with 25
-clock: sold to ben for 25
-vase: nobody wanted it
-too late: clock is not for sale
-`,
-  'state-machine.mjs': 'apply 40: 40\napply 2: 42\nread: 42\n',
-  'cache.mjs': 'cached: blue\nafter the write: green\n',
-  'bank.mjs': `money moved: true; every audit found 1000: true
-`,
-  // This one runs last, because the cluster is still recovering from its kills when it ends.
-  'exactly-once-counter.mjs': /^400 increments, 3 primaries killed: the counter says 400$/m,
-}
-
-test.each(Object.keys(SAYS))('the example %s prints what it should', async (name) => {
-  const { code, out, err } = await runExample(name)
-  expect({ code, err: err.replace(/^killed .*\n/gm, '') }).toEqual({ code: 0, err: '' })
-  const says = SAYS[name]!
-  if (typeof says === 'string') expect(out).toBe(says)
-  else expect(out).toMatch(says)
-})
+test.each(Object.keys(EXAMPLE_OUTPUT))('the example %s prints what it should', (name) =>
+  expectExampleOutput(join(examples, name), dev),
+)
 
 test('every example is tested here and listed in the overview', () => {
   const programs = readdirSync(examples).filter((name) => name.endsWith('.mjs'))
-  expect(programs.sort()).toEqual(Object.keys(SAYS).sort())
+  expect(programs.sort()).toEqual(Object.keys(EXAMPLE_OUTPUT).sort())
   const overview = readFileSync(join(examples, 'README.md'), 'utf8')
   expect(programs.filter((name) => !overview.includes(`](${name})`))).toEqual([])
 })

@@ -1,51 +1,64 @@
-// The programs in the manual of 0.2.0 print what it says: on today's packages, with its clients on today's
-// servers, and with today's clients on its servers.
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
+// The programs in the manual of each release print what their comments say: on today's package, and with clients and
+// servers of different releases. adapters/harness/programs.test.ts runs the programs that use an adapter.
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { COMMAND, runNode } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
-import { unpackPackages, unpackReleased } from '../../released/archive.mjs'
-import { examplesOf, wrongExamples } from '../support/readme.js'
+import { RELEASES, unpackPackages } from '../../released/archive.mjs'
+import { wrongExamples, type Example } from '../support/readme.js'
+import { distinctPrograms, programsOf, usesAdapter } from '../support/released-manual.js'
+import { INSTALL_MS } from '../support/tarball.js'
+import { unpackTodaysPackage } from '../support/unpacked-package.js'
 
+const LAST = RELEASES.at(-1)!
+const SLOW = { timeout: 600_000 }
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-programs-')))
-const projects = { released: join(scratch, 'released'), today: join(scratch, 'today') }
-const installed = join(projects.released, 'node_modules/@coppice')
-const commands = { released: join(installed, 'cli/bin/coppice.js'), today: COMMAND }
-/** Examples that start their own cluster. released.test.ts runs those that the first release has too. */
-const EXAMPLES = ['ticket-desk.mjs', 'saga.mjs', 'auction.mjs']
 
-beforeAll(() => {
-  unpackPackages(projects.released, '0.2.0')
-  mkdirSync(projects.today)
-  const modules = fileURLToPath(new URL('../../../node_modules', import.meta.url))
-  symlinkSync(modules, join(projects.today, 'node_modules'), 'junction')
-  unpackReleased('examples', join(projects.today, 'examples'), '0.2.0')
-})
+beforeAll(async () => {
+  await unpackTodaysPackage(join(scratch, 'today'))
+  for (const release of ['0.2.0', LAST]) unpackPackages(join(scratch, release), release)
+}, INSTALL_MS)
 afterAll(() => rmSync(scratch, { recursive: true, force: true }))
 
-test.each([
-  ['today', 'today'],
-  ['released', 'today'],
-  ['today', 'released'],
-] as const)('packages: %s, servers: %s', { timeout: 600_000 }, async (packages, servers) => {
-  const dev = new Dev(join(scratch, `data-${packages}-${servers}`), commands[servers])
+/** Runs programs on a new cluster, because they expect an empty store. `packages` and `servers` are releases, or `today`. */
+async function expectStatedOutput(programs: readonly Example[], packages: string, servers: string): Promise<void> {
+  const command = servers === 'today' ? COMMAND : join(scratch, servers, 'node_modules/@coppice/cli/bin/coppice.js')
+  const dev = new Dev(join(mkdtempSync(join(scratch, 'cluster-')), 'data'), command)
   onTestFinished(() => dev.remove(), 60_000)
   await dev.start(['--config-servers', '1', '--spares', '0'])
   const addresses = dev.clusterJson.configServers.map(({ address }) => address)
-  // Programs keep files where they are started.
-  const cwd = mkdtempSync(join(projects[packages], 'run-'))
-  const run = (file: string) => runNode([file], { cwd, env: { COPPICE_CONFIG: addresses.join() } })
-  const programs = readdirSync(installed)
-    .flatMap((name) => examplesOf(join(installed, name, 'README.md'), name))
-    .filter(({ code }) => packages === servers || code.includes('127.0.0.1:7101'))
-  const wrong = await wrongExamples(projects[packages], programs, addresses)
-  for (const name of packages === servers ? EXAMPLES : []) {
-    const { code, err } = await run(join(projects.today, 'examples', name))
-    if (code !== 0) wrong.push(`${name}: ${code} ${err}`)
-  }
+  const wrong = await wrongExamples(join(scratch, packages), programs, addresses)
   expect(wrong, wrong.join('\n')).toEqual([])
-  expect(programs.length).toBeGreaterThan(10)
+}
+
+const distinct = distinctPrograms().filter((program) => !usesAdapter(program))
+
+test.each(RELEASES)("the programs in the manual of %s run on today's package", SLOW, async (release) => {
+  expect(programsOf(release).length).toBeGreaterThan(10)
+  const programs = distinct.filter(({ where }) => where.startsWith(`${release}/`))
+  // All programs of a release may be in later releases too, whose tests then run them.
+  if (programs.length > 0) await expectStatedOutput(programs, 'today', 'today')
+})
+
+test.each([
+  ['0.2.0', '0.2.0', 'today'],
+  ['0.2.0', 'today', '0.2.0'],
+  [LAST, LAST, 'today'],
+])(
+  'the client programs of %s run with the packages of %s on the servers of %s',
+  SLOW,
+  async (release, packages, servers) => {
+    const programs = programsOf(release).filter(
+      (program) => program.code.includes('127.0.0.1:7101') && !usesAdapter(program),
+    )
+    expect(programs.length).toBeGreaterThan(10)
+    await expectStatedOutput(programs, packages, servers)
+  },
+)
+
+test("beside the packages of the last release, the name coppice imports that release's code", async () => {
+  const program = "import('coppice/runtime/server').then(({ VERSION }) => console.log(VERSION))"
+  expect(await runNode(['-e', program], { cwd: join(scratch, LAST) })).toEqual({ code: 0, out: `${LAST}\n`, err: '' })
 })

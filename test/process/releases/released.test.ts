@@ -1,10 +1,8 @@
-// Released is released: what the first released commit wrote opens whole, its programs run on
-// today's packages, its clients and servers meet today's, and its cluster is upgraded server by
-// server, and back. test/released/0.1.0 has its packages, examples and data.
-import { mkdirSync, mkdtempSync, readdirSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+// The first release: its data opens whole, its clients work with today's servers, and its cluster is upgraded server by
+// server, and back. released-programs.test.ts and released-examples.test.ts run its programs on today's package.
+import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { DEFAULT_PARAMS } from '@coppice/protocol'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -14,11 +12,9 @@ import { unpackPackages, unpackReleased } from '../../released/archive.mjs'
 import { Load } from '../support/load.js'
 import { examplesOf, wrongExamples } from '../support/readme.js'
 
-const root = fileURLToPath(new URL('../../..', import.meta.url))
 const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-')))
-/** Projects with the released packages, and with today's. */
+/** A project with the released packages. */
 const released = join(scratch, 'released')
-const today = join(scratch, 'today')
 /** Examples that need no cluster of `coppice dev`, whose processes they would stop. */
 const EXAMPLES = ['hello-kv.mjs', 'feature-flags.mjs', 'rate-limiter.mjs', 'leader-election.mjs', 'bank.mjs']
 let cluster: EmbeddedCluster
@@ -26,9 +22,7 @@ const addresses = (): string[] => cluster.url.slice('coppice://'.length).split('
 
 beforeAll(async () => {
   unpackPackages(released)
-  mkdirSync(today)
-  symlinkSync(join(root, 'node_modules'), join(today, 'node_modules'), 'junction')
-  for (const project of [released, today]) unpackReleased('examples', join(project, 'examples'))
+  unpackReleased('examples', join(released, 'examples'))
 }, 60_000)
 afterAll(async () => {
   rmSync(scratch, { recursive: true, force: true })
@@ -68,17 +62,14 @@ test('the data of 0.1.0 opens whole', async () => {
   }
 })
 
-test.each([
-  ["today's packages", today],
-  ["their own packages and today's servers", released],
-])('the programs of 0.1.0 run on %s', async (_, project) => {
+test("the programs of 0.1.0 run on their own packages and today's servers", async () => {
   // What they print is said of an empty store.
   cluster = await startEmbedded({ listen: true, params: DEFAULT_PARAMS })
   const pages = readdirSync(join(released, 'node_modules/@coppice'))
   const all = pages.flatMap((name) => examplesOf(join(released, 'node_modules/@coppice', name, 'README.md'), name))
-  const wrong = await wrongExamples(project, all, addresses())
+  const wrong = await wrongExamples(released, all, addresses())
   for (const name of EXAMPLES) {
-    const { code, err } = await run(join(project, 'examples', name))
+    const { code, err } = await run(join(released, 'examples', name))
     if (code !== 0) wrong.push(`${name}: ${code} ${err}`)
   }
   await cluster.close()
