@@ -1,64 +1,57 @@
-import { defineConfig } from 'vitest/config'
+// How the tests of each folder run. test/runner/tiers.mjs says when they run.
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
-// Unit tests run the sources (the `coppice-source` condition), so they need no build. The process tests start the built
-// command as a user would.
-const resolve = { conditions: ['coppice-source'] }
-const ssr = { resolve: { conditions: ['coppice-source', 'node', 'import', 'default'] } }
-
-// One for each of two cores: by default vitest leaves one idle.
-const maxWorkers = 2
+type Options = NonNullable<TestProjectInlineConfiguration['test']>
 
 // Transformed modules are kept on disk, under the hash of their source.
 const experimental = { fsModuleCache: true }
 
-// A busy host can delay anything that a test waits for.
-const expect = { poll: { timeout: 30_000 } }
+const common: Options = {
+  experimental,
+  // One for each of two cores: by default vitest leaves one idle.
+  maxWorkers: 2,
+  testTimeout: 60_000,
+  // A busy host can delay anything that a test waits for.
+  expect: { poll: { timeout: 30_000 } },
+  globalSetup: ['test/runner/hooks/build.ts'],
+  setupFiles: ['test/runner/hooks/measure-file.ts'],
+}
+
+const withServers: Options = {
+  testTimeout: 180_000,
+  hookTimeout: 180_000,
+  setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/stop-after-failure.ts'],
+}
+
+/** Vitest loads the sources of the packages, so that tests can import their internal files and mock them. */
+function onSources(name: string, folders: string, options: Options = {}): TestProjectInlineConfiguration {
+  return {
+    resolve: { conditions: ['coppice-source'] },
+    ssr: { resolve: { conditions: ['coppice-source', 'node', 'import', 'default'] } },
+    test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], ...options },
+  }
+}
+
+/** Node itself loads the built packages, once for each worker. The simulator is slower through vitest's module loader. */
+function onBuild(name: string, folders: string, options: Options): TestProjectInlineConfiguration {
+  const server = { deps: { external: [/\/packages\/[^/]+\/dist\//] } }
+  return { test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], server, isolate: false, ...options } }
+}
 
 export default defineConfig({
   test: {
     experimental,
     projects: [
-      {
-        resolve,
-        ssr,
-        test: {
-          name: 'unit',
-          experimental,
-          include: ['test/{unit,conformance}/**/*.test.ts'],
-          testTimeout: 60_000,
-          expect,
-          maxWorkers,
-        },
-      },
-      {
-        // The simulator runs the built packages, loaded by Node itself and once per worker. Through vitest's module
-        // loader, it is much slower.
-        test: {
-          name: 'fuzz',
-          experimental,
-          include: ['test/{fuzz,scenario}/**/*.test.ts'],
-          server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
-          isolate: false,
-          // These tests may get only the CPU time that the process tests leave idle.
-          testTimeout: 5_400_000,
-          hookTimeout: 5_400_000,
-          maxWorkers,
-        },
-      },
-      {
-        resolve,
-        ssr,
-        test: {
-          name: 'process',
-          experimental,
-          include: ['test/process/**/*.test.ts'],
-          globalSetup: ['test/process/support/made-command.ts'],
-          testTimeout: 180_000,
-          hookTimeout: 180_000,
-          expect,
-          maxWorkers,
-        },
-      },
+      // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
+      onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
+      onBuild('smoke', 'smoke', withServers),
+      // The timeouts allow for the many seeds of a soak run.
+      onBuild('simulation', '{simulation,nightly/simulation,nightly/mutants}', {
+        testTimeout: 5_400_000,
+        hookTimeout: 5_400_000,
+      }),
+      onSources('integration', '{integration,conformance}'),
+      onSources('process', '{process,nightly}', { ...withServers, exclude: ['test/nightly/{simulation,mutants}/**'] }),
     ],
   },
 })

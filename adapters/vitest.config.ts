@@ -4,7 +4,7 @@ export default defineConfig({
   // NestJS uses parameter decorators.
   oxc: { decorator: { legacy: true } },
   test: {
-    include: ['*/test/**/*.test.ts', 'harness/*.test.ts'],
+    include: ['*/test/**/*.test.ts', '{harness,released}/*.test.ts'],
     // Our own packages are already built, so vitest need not transform them.
     server: { deps: { external: [/\/dist\//] } },
     // LangGraph's suite expects vitest's functions to be globals.

@@ -1,6 +1,6 @@
 // Stands in for zod in the bundled client. Our schemas are written with zod's methods, which no bundler can drop, and
 // some are exported in that form. This module offers the methods that they use on top of zod/mini, which has the same
-// validators and a third of the size. test/unit/toolchain/light-zod.test.ts compares the two.
+// validators and a third of the size. test/integration/toolchain/light-zod.test.ts compares the two.
 import * as mini from 'zod/mini'
 import en from 'zod/v4/locales/en.js'
 

@@ -19,7 +19,7 @@ import { MUTANT_SCENARIOS, MUTANT_STORIES, MUTANTS, runSeed, SCENARIOS, STORIES 
 import { vkvParts } from '@coppice/vkv/server'
 import { expect, test } from 'vitest'
 import { freeAddress } from '../kit/index.mjs'
-import { freshDir, onCleanup } from '../unit/replica-shell/support.js'
+import { freshDir, onCleanup } from '../integration/replica-shell/support.js'
 import { TestCa } from './tls-kit.js'
 import { jsonOf, RawClient } from './wire-kit.js'
 

@@ -7,7 +7,7 @@ import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeFrame } from '../../packages/etcd-api/src/grpc/frames.js'
 import { PutRequest } from '../../packages/etcd-api/src/schema/kv.js'
-import { equip, TestCluster } from '../unit/authority/kit.js'
+import { equip, TestCluster } from '../integration/authority/kit.js'
 
 const pending = vi.hoisted(() => new Map<unknown, { readonly run: () => void; readonly delayMs: number }>())
 vi.mock(import('../../packages/runtime/src/time/timers.js'), async (load) => {

@@ -31,24 +31,39 @@ export class TestReport {
     else this.#skipped++
   }
 
-  /** `files` are the `testResults` of vitest's JSON report, and `ok` says whether vitest succeeded. Returns their totals. */
-  add(stage, { files, ok }) {
-    const before = [this.passed, this.failed, this.#skipped]
+  /**
+   * `files` are the `testResults` of vitest's JSON report, and `ok` says whether vitest succeeded. `cpuTimes` has the
+   * CPU seconds of each file.
+   */
+  add(stage, { files, ok }, cpuTimes = new Map()) {
+    const failedBeforeStage = this.failed
     for (const { name, startTime, endTime, assertionResults, status: fileStatus, message } of files) {
       const file = relative(root, name)
-      this.#durations.push({ file, ms: endTime - startTime })
+      this.#durations.push({ file, tests: assertionResults.length, ms: endTime - startTime, cpu: cpuTimes.get(name) })
       const failedBefore = this.failed
       for (const { status, fullName, failureMessages } of assertionResults) {
         if (status === 'passed') this.passed++
         else if (status === 'failed') this.fail(`${file}: ${fullName}`, failureMessages?.[0])
+        // A file that has failed skips its remaining tests, which are no further failures.
+        else if (fileStatus === 'failed') this.#skipped++
         else this.skip(`${file}: ${fullName}`)
       }
       // The tests after a failed hook are only skipped, and the reason is in the file's message.
       if (fileStatus === 'failed' && (message || this.failed === failedBefore))
         this.fail(`${file}: an error outside of its tests`, message)
     }
-    if (!ok && this.failed === before[1]) this.fail(`${stage}: an error outside of any test`)
-    return totals(this.passed - before[0], this.failed - before[1], this.#skipped - before[2])
+    if (!ok && this.failed === failedBeforeStage) this.fail(`${stage}: an error outside of any test`)
+  }
+
+  /** One row of tab-separated values for each file. */
+  table() {
+    const rows = this.#durations.map(({ file, tests, ms, cpu }) => [
+      file,
+      tests,
+      (ms / 1000).toFixed(1),
+      cpu?.toFixed(1),
+    ])
+    return [['file', 'tests', 'seconds', 'CPU seconds'], ...rows].map((row) => `${row.join('\t')}\n`).join('')
   }
 
   /** The last line has the totals. */

@@ -6,16 +6,14 @@
 //   npm run suites -- --write             and writes the table in docs/adapters.md; may be combined with --chaos
 //
 // What they need is installed below adapters/, with a lock file of its own: `npm ci` stays as it is.
-import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { basename, join, relative, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { buildAdapters } from '../../scripts/pack-adapters.mjs'
 import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { root, setup } from '../../scripts/setup.mjs'
 import { ClusterUnderKills } from './suites/cluster-under-kills.mjs'
-import { textTable, writeTable } from './suites/table.mjs'
+import { SHARED_FOLDERS, textTable, writeTable } from './suites/table.mjs'
+import { runVitest } from './vitest.mjs'
 
 const ADAPTERS = join(root, 'adapters')
 
@@ -24,30 +22,11 @@ const ADAPTERS = join(root, 'adapters')
  * and the `files` of vitest's report. `env` is added to the test runner's environment.
  */
 export async function runSuites(names = [], env = {}) {
-  const dir = mkdtempSync(join(tmpdir(), 'coppice-suites-'))
-  const report = join(dir, 'report.json')
-  const vitest = join(ADAPTERS, 'node_modules', 'vitest', 'vitest.mjs')
-  const args = [
-    'run',
-    ...names.map((name) => `${name}/`),
-    '--reporter=default',
-    '--reporter=json',
-    `--outputFile.json=${report}`,
-  ]
-  const child = spawn(process.execPath, [vitest, ...args], {
-    cwd: ADAPTERS,
-    stdio: ['ignore', 'inherit', 'inherit'],
-    env: { ...process.env, ...env },
-  })
-  const code = await new Promise((resolve, reject) => {
-    child.once('error', reject)
-    child.once('close', resolve)
-  })
-  const files = existsSync(report) ? JSON.parse(readFileSync(report, 'utf8')).testResults : []
+  const folders = names.map((name) => `${name}/`)
+  const { files, ok } = await runVitest(ADAPTERS, folders, { env })
   const suites = suitesOf(files)
-  rmSync(dir, { recursive: true, force: true })
   const failed = suites.reduce((sum, { tests, passed }) => sum + tests - passed, 0)
-  return { suites, files, failed: code !== 0 && failed === 0 ? 1 : failed }
+  return { suites, files, failed: !ok && failed === 0 ? 1 : failed }
 }
 
 // A suite is an outermost `describe`, named after the package that it comes from.
@@ -73,7 +52,7 @@ async function main() {
   const names = process.argv.slice(2).filter((arg) => !arg.startsWith('-'))
   const wrong = flags.find((flag) => flag !== '--chaos' && flag !== '--write')
   if (wrong !== undefined) throw new Error(`no option ${wrong}; there are --chaos and --write`)
-  const known = [...adapterDirs().map((dir) => basename(dir)), 'harness']
+  const known = [...adapterDirs().map((dir) => basename(dir)), ...SHARED_FOLDERS]
   const unknown = names.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`no suites of ${unknown}; there are ${known.join(', ')}`)
   const write = flags.includes('--write')
@@ -82,8 +61,8 @@ async function main() {
   await buildAdapters()
 
   const chaos = flags.includes('--chaos')
-  // The harness's own tests do not run under kills.
-  const wanted = names.length === 0 && chaos ? known.filter((name) => name !== 'harness') : names
+  // The tests that cover all adapters do not run under kills.
+  const wanted = names.length === 0 && chaos ? known.filter((name) => !SHARED_FOLDERS.includes(name)) : names
   const { suites, failed } = await runSuites(wanted)
   process.exitCode = failed === 0 ? 0 : 1
   if (chaos) {

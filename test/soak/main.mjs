@@ -1,4 +1,4 @@
-// Runs what is too long for CI: every test with many rounds, and the long runs. All of it takes about a day on two
+// Runs what is too long for a night: every test with many rounds, and the long runs. All of it takes about a day on two
 // cores. The last line has the totals, in which each run counts once.
 //
 //   npm run test:soak                  everything but `containers`
@@ -8,7 +8,8 @@ import { root, setup } from '../../scripts/setup.mjs'
 import { TestReport } from '../runner/report.mjs'
 
 const RUNS = {
-  tests: 'test/runner/main.mjs unit fuzz process suites',
+  ci: 'test/runner/main.mjs ci',
+  nightly: 'test/runner/main.mjs nightly',
   seeds: 'bin/coppice.js sim --from 1 --runs 20000',
   deaths: 'test/soak/deaths.mjs',
   upgrades: 'test/soak/upgrades/main.mjs --seeds 20000',

@@ -19,7 +19,6 @@ import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 import { isInstalled, startCoppice } from '../../kit/servers.mjs'
 import { onSession, overHttp1, overHttp2 } from '../../conformance/http-kit.js'
 import { Dev } from '../../kit/dev.mjs'
-import { kubeadm, preflightOf } from '../support/kubeadm.js'
 
 let cluster: Awaited<ReturnType<typeof startCoppice>>
 beforeAll(async () => void (cluster = await startCoppice({ tls: true })), 300_000)
@@ -93,18 +92,6 @@ test('etcdctl with a token as its password saves a snapshot that can be restored
   onTestFinished(() => restored.remove())
   await restored.start(['--restore', file, '--replicas', '1', '--spares', '0', '--config-servers', '1'])
   expect((await restored.coppice(['kv', 'get', 'saved'])).out.trim()).toBe('by etcdctl')
-})
-
-test.skipIf(kubeadm === undefined)("kubeadm's preflight accepts the cluster as its external etcd", async () => {
-  const { caFile, certFile, keyFile } = cluster.certificate
-  const log = await preflightOf({
-    endpoints: cluster.addresses.map((each: string) => `https://${each}`),
-    caFile,
-    certFile,
-    keyFile,
-  })
-  expect(log).toContain('validating the external etcd version')
-  expect(log).not.toContain('ExternalEtcd')
 })
 
 function dial(options: object = {}) {

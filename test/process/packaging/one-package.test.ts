@@ -2,9 +2,9 @@
 // ECMAScript modules, as CommonJS and in bundles, and runs every program of the manual.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFileSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
@@ -184,12 +184,12 @@ test('the programs of the manual compile and print what their comments say', { t
 
 test('the example service compiles strictly and runs through a failover', { timeout: INSTALL_MS }, async () => {
   const read = (file: string) => readFileSync(join(REPOSITORY, file), 'utf8')
-  const { devDependencies } = JSON.parse(read('package.json'))
-  const libraries = ['@opentelemetry/api', '@opentelemetry/sdk-trace-node', '@types/node']
-  await project.npm(
-    ['install', '--prefer-offline', ...libraries.map((name) => `${name}@${devDependencies[name]}`)],
-    INSTALL_MS,
-  )
+  for (const library of ['@opentelemetry', '@types/node']) {
+    const link = join(project.dir, 'node_modules', library)
+    rmSync(link, { recursive: true, force: true })
+    mkdirSync(dirname(link), { recursive: true })
+    symlinkSync(join(REPOSITORY, 'node_modules', library), link, 'junction')
+  }
   project.write('service.mts', read('examples/service/service.ts'))
   await project.compile('service.json', { module: 'nodenext', types: ['node'], skipLibCheck: true }, ['service.mts'])
   const start = async () => {

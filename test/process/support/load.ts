@@ -12,7 +12,7 @@ import { isSoak, pause } from '../../kit/index.mjs'
 const SHARED = 8
 /**
  * Writers and readers start their next calls together at this interval, ms, so that the load leaves CPU time for the
- * servers' own work. The soak tier does not pace them.
+ * servers' own work. A soak run does not pace them.
  */
 const PACE_MS = isSoak ? 0 : 20
 

@@ -1,7 +1,8 @@
-// The tarball of the package `coppice`, built once for each test run in the way that the manual describes, and the
-// manual's commands that install it. The build runs in a fresh clone, so no test changes the repository's own files.
+// The tarball of the package `coppice`, packed once for each test run in the way that the manual describes, and the
+// manual's commands that install it. It is packed in a copy of the repository, so no test changes the original's files.
 import { cpSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cp } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { expect } from 'vitest'
 import { manifestOf } from '../../../scripts/package/entries.mjs'
 import { ForeignProject, HUNG_INSTALL_MS, REPOSITORY, type RunInProject } from './foreign-project.js'
@@ -28,6 +29,10 @@ export async function packed(): Promise<Packed> {
     // This also works in a source archive, which is not a git repository.
     const snapshot = `git init -q '${clone}' && ${git} --work-tree='${REPOSITORY}' add -A && ${git} commit -q -n -m snapshot`
     await runScript(builder, `${snapshot} && ${git} reset -q --hard`)
+    // With the repository's libraries and compiled packages, the copy neither installs nor compiles again.
+    const filter = (path: string) => !/^\.(cache|vite|experimental)/.test(basename(path))
+    const options = { recursive: true, verbatimSymlinks: true, preserveTimestamps: true, filter }
+    for (const name of ['node_modules', 'packages']) await cp(join(REPOSITORY, name), join(clone, name), options)
     await runScript(builder, PACK.replace(CLONE, `'${clone}'`))
     cpSync(builder.dir, dir, { recursive: true })
     builder.remove()

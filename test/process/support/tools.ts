@@ -1,4 +1,4 @@
-// Finds the external programs that some tests use as their oracle. test/runner/install-ops-tools.sh installs them.
+// Finds the external programs that some tests use as their oracle. .ci/install installs them.
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'

@@ -6,6 +6,9 @@ import { root } from '../../../scripts/setup.mjs'
 const BEGIN = '<!-- Written by npm run suites -- --write -->\n'
 const END = '<!-- end of the table -->'
 
+/** The folders of adapters/ whose tests cover all adapters. */
+export const SHARED_FOLDERS = ['harness', 'released']
+
 /** The suites that a library publishes for authors of adapters. */
 const OF_LIBRARIES = ['@keyv/test-suite', '@langchain/langgraph-checkpoint-validation', '@verrou/core/test_suite']
 const authorOf = (suite) => (OF_LIBRARIES.includes(suite) ? 'the library' : 'Coppice')
@@ -43,7 +46,7 @@ export async function writeTable(suites) {
     throw new Error(`docs/adapters.md lacks the markers of the table: ${BEGIN.trim()} … ${END}`)
   const columns = suites.some(({ underKills }) => underKills !== undefined) ? 6 : 5
   const rows = suites.map(({ adapter, suite, tests, passed, underKills }) => {
-    const name = adapter === 'harness' ? 'all' : `[${adapter}](../adapters/${adapter}/README.md)`
+    const name = SHARED_FOLDERS.includes(adapter) ? 'all' : `[${adapter}](../adapters/${adapter}/README.md)`
     return [name, suite, authorOf(suite), tests, passed, underKills ?? '']
   })
   const head = ['adapter', 'suite', 'written by', 'tests', 'passed', 'passed under kills']

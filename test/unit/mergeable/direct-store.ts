@@ -5,6 +5,7 @@ import { type MergeStore, type MergeType, parseType } from '@coppice/mergeable'
 import { CoppiceError } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { type Mergeable, textKv } from '@coppice/vkv/core'
+import { seeded } from '../../kit/random.mjs'
 import { DrivenMachine } from '../vkv/machine-help.js'
 import { Device } from './device.js'
 
@@ -35,7 +36,7 @@ export class DirectStore {
     const clerk = {
       // Pauses take no time.
       clock: { now: () => 0, after: (_: number, run: () => void) => (queueMicrotask(run), () => undefined) },
-      random: Math.random,
+      random: seeded(1),
       timeoutMs: 600_000,
       now: () => 0,
       get configuration() {

@@ -1,4 +1,4 @@
-// The order, the fencing and the cost of the semaphore. test/scenario/recipes.test.ts checks it under faults.
+// The order, the fencing and the cost of the semaphore. test/simulation/recipes.test.ts checks it under faults.
 import { expect, test, vi } from 'vitest'
 import { Db, type PermitOptions } from '@coppice/vkv/core'
 import { World } from './memory-clerk.js'

@@ -136,7 +136,7 @@ interface MutantResult {
 }
 
 async function runMutants(json: boolean): Promise<number> {
-  const file = fileOfCheckout('test/scenario/mutants.mjs')
+  const file = fileOfCheckout('test/simulation/mutants.mjs')
   if (file === undefined) throw new ExitError(EXIT.error, '--mutants works only in a source checkout of Coppice')
   const script = (await import(pathToFileURL(file).href)) as {
     runMutants(options: { report(result: MutantResult): void }): Promise<MutantResult[]>

@@ -1,0 +1,209 @@
+// Typed values: what is written reads back as the same value, and one invalid value does not stop a reader.
+import * as v from 'valibot'
+import { expect, expectTypeOf, test } from 'vitest'
+import * as z from 'zod'
+import * as mini from 'zod/mini'
+import * as z3 from 'zod/v3'
+import { InvalidValueError, textKv, type Schema, type StandardSchema } from '@coppice/vkv/core'
+import { startEmbedded } from '@coppice/embedded'
+import fc from '../../unit/seeded-fast-check.js'
+import { World } from '../../unit/vkv/memory-clerk.js'
+
+function setUp() {
+  const world = new World(1)
+  return { world, kv: textKv(world.client(), world.ports) }
+}
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list = []
+  for await (const item of items) list.push(item)
+  return list
+}
+
+const SECONDS = { decode: (seconds: number) => seconds * 1_000, encode: (ms: number) => ms / 1_000 }
+const date = fc.date({ noInvalidDate: true })
+const text = fc.oneof(
+  fc.string(),
+  date.map((each) => each.toISOString()),
+)
+const hex = z.codec(z.string(), z.instanceof(Uint8Array), {
+  decode: (digits) => new Uint8Array(Buffer.from(digits, 'hex')),
+  encode: (bytes) => Buffer.from(bytes).toString('hex'),
+})
+
+type Kind = readonly [schema: z.ZodType, values: fc.Arbitrary<unknown>]
+const REVERSIBLE: readonly Kind[] = [
+  [z.string(), text],
+  [z.number(), fc.integer()],
+  [z.date(), date],
+  [z.coerce.date(), date],
+  [z.stringbool(), fc.boolean()],
+  [hex, fc.uint8Array()],
+  [z.codec(z.number(), z.number(), SECONDS), fc.integer().map(SECONDS.decode)],
+  [z.codec(z.string(), z.bigint(), { decode: BigInt, encode: String }), fc.bigInt()],
+  [
+    z.codec(z.array(z.number()), z.set(z.number()), { decode: (list) => new Set(list), encode: (set) => [...set] }),
+    fc.array(fc.integer()).map((list) => new Set(list)),
+  ],
+]
+const LOSSY: readonly Kind[] = [
+  [z.number().transform(SECONDS.decode), fc.nat(2)],
+  [z.codec(z.number(), z.number(), { ...SECONDS, encode: (ms) => Math.round(ms / 1_000) }), fc.nat()],
+  [z.string().transform((each) => `${each} `), text],
+  [z.string().transform((each) => each.replace(/^a/, '')), fc.constantFrom('ab', 'b')],
+  [z.number().transform((ms) => Math.floor(ms / 1_000)), fc.nat(999)],
+  [z.union([z.date(), z.string()]), fc.oneof(date, text)],
+  [z.unknown(), fc.constantFrom<unknown>(NaN, [undefined], new Map([[1, 2]]), /a/, new URL('https://a.example'), 1n)],
+  [
+    z.object({ s: z.number().optional() }).transform(({ s }) => (s === undefined ? {} : { ms: s * 1_000 })),
+    fc.nat().map((ms) => ({ ms })),
+  ],
+]
+
+/** Random nested schemas over these leaves, each with a value of its output type. */
+function samples(leaves: readonly Kind[]) {
+  const { kind } = fc.letrec<{ kind: Kind }>((tie) => ({
+    kind: fc.oneof(
+      { maxDepth: 3 },
+      fc.constantFrom(...leaves),
+      tie('kind').map(([schema, values]): Kind => [z.array(schema), fc.array(values, { maxLength: 3 })]),
+      tie('kind').map(([schema, values]): Kind => [z.union([z.null(), schema]), fc.option(values)]),
+      fc
+        .tuple(tie('kind'), tie('kind'))
+        .map(([a, b]): Kind => [
+          z.object({ a: a[0], b: b[0] }),
+          fc.record({ a: a[1], b: b[1] }, { noNullPrototype: true }),
+        ]),
+    ),
+  }))
+  return kind.chain(([schema, values]) => values.map((value) => ({ schema, value })))
+}
+
+test.each([
+  ['dates and codecs read back as they were written, also after an update', REVERSIBLE, false],
+  ['a value of any schema reads back as it was written, or is not written', [...REVERSIBLE, ...LOSSY], true],
+])('%s', async (_title, leaves, refuses) => {
+  const { world, kv } = setUp()
+  let [keys, refused] = [0, 0]
+  const property = fc.asyncProperty(samples(leaves), async ({ schema, value }) => {
+    const [typed, key] = [kv.typed(schema), `k${keys++}`]
+    const error = await world.run(
+      typed.put(key, value).then(
+        () => undefined,
+        (failure: unknown) => failure,
+      ),
+    )
+    if (error !== undefined && refuses) {
+      refused++
+      expect(error).toMatchObject({ code: 'INVALID_VALUE', outcome: 'not-applied' })
+      expect(await world.run(kv.get(key))).toBeUndefined()
+      return
+    }
+    expect(error).toBeUndefined()
+    await world.run(typed.update(key, (old) => old))
+    expect(await world.run(typed.get(key))).toStrictEqual(value)
+  })
+  await fc.assert(property, { numRuns: 400 })
+  expect(refused > 0).toBe(refuses)
+})
+
+test('an update keeps the stored form of a codec, and is refused behind a transform', async () => {
+  const { world, kv } = setUp()
+  const bump = (schema: StandardSchema<{ timeout: number; n: number }>) =>
+    world.run(kv.typed(schema).update('k', (old) => ({ ...old!, n: old!.n + 1 })))
+  await world.run(kv.put('k', '{"timeout":30,"n":0}'))
+  await bump(z.object({ timeout: z.codec(z.number(), z.number(), SECONDS), n: z.number() }))
+  await bump(mini.object({ timeout: mini.codec(mini.number(), mini.number(), SECONDS), n: mini.number() }))
+  for (const schema of [
+    z.object({ timeout: z.number().transform(SECONDS.decode), n: z.number() }),
+    v.object({ timeout: v.pipe(v.number(), v.transform(SECONDS.decode)), n: v.number() }),
+  ])
+    await expect(bump(schema)).rejects.toMatchObject({ code: 'INVALID_VALUE', path: ['timeout'] })
+  expect(await world.run(kv.get('k'))).toBe('{"timeout":30,"n":2}')
+})
+
+test('a Standard Schema gives its type, its dates and the paths of its errors', async () => {
+  const { world, kv } = setUp()
+  const jobs = kv.typed(v.object({ at: v.date(), note: v.string(), tries: v.array(v.number()) }))
+  const job = { at: new Date(5), note: new Date(7).toISOString(), tries: [1] }
+  await world.run(jobs.put('k', job))
+  const read = await world.run(jobs.get('k'))
+  expectTypeOf(read).toEqualTypeOf<typeof job | undefined>()
+  expect(read).toEqual(job)
+  await expect(jobs.put('k', { ...job, tries: [NaN] })).rejects.toMatchObject({ path: ['tries', 0] })
+  const renaming = v.pipe(
+    v.object({ s: v.optional(v.number()) }),
+    v.transform(({ s }) => (s ? { ms: s * 1_000 } : {})),
+  )
+  await expect(kv.typed(renaming).put('k', { ms: 30_000 })).rejects.toMatchObject({ path: ['ms'] })
+  await expect(kv.typed(v.objectAsync({})).put('k', {})).rejects.toThrow('the schema is asynchronous')
+})
+
+test.each<[string, Schema<unknown> | StandardSchema<unknown>, unknown, unknown]>([
+  ['trim', z.object({ a: z.string().trim().toLowerCase() }), { a: ' Ada ' }, { a: 'ada' }],
+  ['a transform', z.array(z.string().transform((each) => each.replace(/ +/g, ' '))), ['a  b'], ['a b']],
+  ['zod 3', z3.string().toUpperCase(), 'straße', 'STRASSE'],
+  ['valibot', v.pipe(v.string(), v.normalize()), 'e\u0301', '\u00e9'],
+  ['a coerced number', z.coerce.number(), '5', 5],
+  ['a coerced date', z.coerce.date(), '1970-01-01', new Date(0)],
+  ['a default', z.object({ a: z.number().default(1) }), {}, { a: 1 }],
+])('a value that %s only normalizes is written', async (_name, schema, given, read) => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(schema)
+  await world.run(typed.put('k', given))
+  expect(await world.run(typed.get('k'))).toEqual(read)
+  expect(await world.run(typed.condPut('k', given, read))).toMatchObject({ ok: true, value: read })
+})
+
+const renamed = z3.object({ s: z3.number().optional() }).transform(({ s }) => (s ? { ms: s * 1_000 } : {}))
+
+test.each<[string, Schema<unknown>]>([
+  ['zod 3', z3.object({ list: z3.array(renamed) })],
+  ['a lazy schema', z3.lazy(() => z3.object({ list: z3.array(renamed) }))],
+  ['a parse function', { parse: (value) => z3.object({ list: z3.array(renamed) }).parse(value) }],
+])('an update loses no optional field that %s renames', async (_name, schema) => {
+  const { world, kv } = setUp()
+  await world.run(kv.put('k', '{"list":[{"s":30}]}'))
+  await expect(world.run(kv.typed(schema).update('k', (old) => old))).rejects.toMatchObject({ path: ['list', 0, 'ms'] })
+})
+
+test('an invalid string that looks like a date is reported as a string', async () => {
+  const put = setUp().kv.typed(z.iso.datetime()).put('k', '2020-01-01T00:00:00+01:00')
+  await expect(put).rejects.toThrow('Invalid ISO datetime')
+})
+
+test.each<[string, Schema<{ a: number }>]>([
+  ['zod 4', z.object({ a: z.number() })],
+  ['zod 3', z3.object({ a: z3.number().refine(Number.isInteger) })],
+])('a field that a schema of %s does not declare is stored and not shown', async (_name, schema) => {
+  const { world, kv } = setUp()
+  const [typed, wider] = [kv.typed(schema), { a: 1, b: 2 }]
+  await world.run(typed.put('k', wider))
+  expect(await world.run(Promise.all([kv.json().get('k'), typed.get('k')]))).toEqual([wider, { a: 1 }])
+})
+
+test('every reader of many values can learn of an invalid one and continue', async () => {
+  await using cluster = await startEmbedded({ replicas: 1 })
+  const { kv } = await cluster.connect({ timeout: '60s' })
+  const numbers = kv.typed(z.number())
+  const { version: since, next: from } = await numbers.put('b', 0)
+  const { version: at } = await kv.txn().put('a', '1').put('b', '"two"').put('c', '3').commit()
+  const invalid: string[] = []
+  const onInvalid = ({ key }: InvalidValueError) => void invalid.push(key)
+  const valid = [{ key: 'a' }, { key: 'c' }]
+  expect(await all(numbers.range({ onInvalid, limit: 2 }))).toMatchObject(valid)
+  expect(await all(numbers.range({ onInvalid, at, pageSize: 1 }))).toMatchObject(valid)
+  expect(await all(numbers.changed({ onInvalid, since }))).toMatchObject(valid)
+  expect(await all(numbers.history('b', { onInvalid }))).toMatchObject([{ value: 0 }])
+  expect(await numbers.getMany(['b', 'c'], { onInvalid })).toEqual([undefined, 3])
+  expect(await numbers.getEntries(['b'], { onInvalid })).toEqual([undefined])
+  const tolerant = numbers.watch('', { from, onInvalid })
+  expect([(await tolerant.next()).value, (await tolerant.next()).value]).toMatchObject(valid)
+  expect(invalid.join('')).toBe('bbbbbbb')
+
+  await expect(all(numbers.range())).rejects.toThrow(InvalidValueError)
+  const strict = numbers.watch('', { from })
+  expect([(await strict.next()).value, (await strict.next()).value]).toMatchObject(valid)
+  await expect(strict.next()).rejects.toMatchObject({ code: 'INVALID_VALUE', key: 'b', next: at + 1 })
+  expect((await strict.next()).done).toBe(true)
+})

@@ -1,0 +1,211 @@
+// Runs every example of every --help through a shell, against real clusters in network namespaces. Addresses and
+// absolute paths are replaced by those of the test, and ssh, vi and the user's own programs by local stand-ins.
+// An example must exit with 0, or with the code and the message that REFUSALS lists for it.
+import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { delimiter, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { until } from '../../kit/index.mjs'
+import {
+  helpExamples,
+  startExample,
+  type Lifetime,
+  type Sandbox,
+  type Started,
+} from '../../process/support/help-examples.js'
+import { Network } from '../../process/support/network.js'
+import { findTool } from '../../process/support/tools.js'
+
+const network = Network.create(3)
+const root = mkdtempSync(join(tmpdir(), 'coppice-help-'))
+const running: Started[] = []
+
+interface Rule {
+  readonly match: RegExp
+  /** `dev` and `secured` are running clusters. `empty` has no data, and `stopped` a copy of one host's directory. */
+  readonly where: 'dev' | 'secured' | 'stopped' | 'empty'
+  readonly lifetime?: Lifetime
+  /** A command that brings about the state that the example presumes. */
+  readonly before?: string
+  /** A server that has to run meanwhile. */
+  readonly beside?: string
+}
+
+const CONFIG_SERVER = 'coppice server configsvc --id c1 --listen 127.0.0.1:7101 --peers c1=127.0.0.1:7101 --data config'
+const ANYTHING_ELSE: Rule = { match: /./, where: 'dev' }
+/** Examples run in the order of their rules, so that those that break up a cluster come last. */
+const RULES: readonly Rule[] = [
+  ANYTHING_ELSE,
+  { match: /coppice (reconfigure|handover|replica) /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
+  { match: / -[wf]( |$)|coppice (kv watch|bench|sim) |--every /, where: 'dev', lifetime: 'continues' },
+  { match: /coppice secure /, where: 'dev' },
+  { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
+  { match: /coppice restart/, where: 'dev', lifetime: 'continues' },
+  { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },
+  { match: /coppice host /, where: 'secured' },
+  { match: /coppice join/, where: 'secured', lifetime: 'serves', before: 'coppice invite > join-line' },
+  { match: /coppice (reset-cluster-id|recover) /, where: 'stopped' },
+  { match: /coppice run /, where: 'stopped', lifetime: 'serves' },
+  { match: /coppice restore /, where: 'empty' },
+  { match: /coppice (dev|init|server)\b/, where: 'empty', lifetime: 'serves' },
+  { match: /coppice server .*--(join|config) /, where: 'empty', lifetime: 'serves', beside: CONFIG_SERVER },
+]
+/** Examples that presume a state which the test's clusters do not have. */
+const REFUSALS: readonly (readonly [example: string, code: number, message: string])[] = [
+  ['configsvc replace c1 ', 4, 'c4 does not answer'],
+  ['kv get greeting --at', 3, 'no key greeting'],
+  ['kv cond-put leader ', 4, 'leader is not as expected'],
+  ['kv merge notes ', 4, 'the key has an ordinary value'],
+  ['kv del --prefix orders/2024/', 3, 'no key begins with'],
+  ['unlock nightly --token 4711', 3, 'nobody holds nightly'],
+  ['leader scheduler', 3, 'has no leader'],
+  ['session revoke 4711', 3, 'no session 4711'],
+  [' --enforce', 4, 'would be locked out'],
+  ['host remove r3 ', 4, 'r3 is still running'],
+]
+/** These need a service that the test does not have. */
+const NOT_RUN = /s3:\/\//
+
+const examples = helpExamples().filter((line) => !NOT_RUN.test(line))
+const examplesIn = (where: Rule['where']) =>
+  RULES.filter((rule) => rule.where === where).flatMap((rule) =>
+    examples
+      .filter((line) => RULES.findLast(({ match }) => match.test(line)) === rule)
+      .map((line) => [line, rule] as const),
+  )
+
+const SEATS = `export * from '${fileURLToPath(new URL('../../../examples/machine/seats.mjs', import.meta.url))}'`
+const STAND_INS = {
+  ssh: 'shift; exec sh -c "$*"',
+  systemctl: 'exec coppice chaos kill "${2#coppice-}"',
+  vi: 'echo edited >> "$1"',
+  ...(findTool('jq') === undefined ? { jq: 'exec cat' } : {}),
+}
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(path), { recursive: true })
+  writeFileSync(path, text, { mode: 0o755 })
+}
+
+/** A working directory with the files that examples name. */
+function sandbox(host: number, env: Record<string, string> = {}): Sandbox {
+  const cwd = mkdtempSync(join(root, 'cwd-'))
+  for (const name of ['backup.sh', 'scheduler', 'deploy', 'only-one-of-us.sh']) write(join(cwd, name), '#!/bin/sh\n')
+  for (const name of ['app.mjs', 'root-etc/prometheus/prometheus.yml', '.config/fish/completions/other.fish'])
+    write(join(cwd, name), '')
+  write(join(cwd, 'logo.png'), 'image')
+  write(join(cwd, 'seats.ts'), SEATS)
+  write(join(cwd, 'order.json'), '{"then":[{"put":"order/1","value":"new"}]}')
+  const PATH = `${join(root, 'bin')}${delimiter}${process.env['PATH']}`
+  return { inNetwork: network!.on(host), cwd, dataDir: env['COPPICE_DATA'] ?? join(cwd, 'data'), env: { PATH, ...env } }
+}
+
+async function succeed(line: string, where: Sandbox): Promise<string> {
+  const { code, output } = await startExample(line, 'exits', where)
+  if (code !== 0) throw new Error(`${line}: ${output}`)
+  return output
+}
+
+async function serve(line: string, where: Sandbox): Promise<Started> {
+  const server = await startExample(line, 'serves', where)
+  running.push(server)
+  if (server.code !== undefined) throw new Error(`${line}: ${server.output}`)
+  return server
+}
+
+const stopAll = () => Promise.all(running.splice(0).map((server) => server.stop()))
+
+async function check(line: string, { lifetime = 'exits', before, beside }: Rule, where: Sandbox): Promise<void> {
+  if (before !== undefined) await until(before, () => succeed(before, where), 120_000)
+  const other = beside === undefined ? undefined : await serve(beside, where)
+  const isJoin = /coppice join/.test(line)
+  // A joining host has a directory of its own, and bash cannot evaluate the script for zsh.
+  const dataDir = isJoin ? mkdtempSync(join(root, 'join-')) : where.dataDir
+  const own = isJoin ? { ...where, dataDir, env: { ...where.env, COPPICE_DATA: dataDir } } : where
+  const runnable = line.replace(/^eval "\$\((.* zsh)\)"$/, '$1')
+  const example = await startExample(isJoin ? `${runnable} < join-line` : runnable, lifetime, own)
+  const { code, output } = example
+  await example.stop()
+  await other?.stop()
+  const expected = REFUSALS.find(([text, , message]) => line.includes(text) && output.includes(message))?.[1] ?? 0
+  const allowed = { exits: [expected], continues: [undefined, expected], serves: [undefined] }[lifetime]
+  expect(allowed, `exit code ${code}: ${output.slice(-1_000)}`).toContain(code)
+}
+
+afterAll(async () => {
+  await stopAll()
+  network?.remove()
+  rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+})
+
+test('the help has examples', () => {
+  expect(examples.length).toBeGreaterThan(100)
+  expect(examples).toContain('coppice invite --machines 1 --data /var/lib/coppice')
+})
+
+describe.skipIf(network === undefined)('examples', () => {
+  const [backupFile, devData, hostData] = ['monday.backup', 'dev', 'host-1'].map((name) => join(root, name)) as [
+    string,
+    string,
+    string,
+  ]
+
+  describe('on a development cluster', () => {
+    let dev: Sandbox
+    beforeAll(async () => {
+      for (const [name, script] of Object.entries(STAND_INS)) write(join(root, 'bin', name), `#!/bin/sh\n${script}\n`)
+      dev = sandbox(1, { COPPICE_DATA: devData, COPPICE_TIMEOUT: '60s' })
+      // Some examples name the log index 1042.
+      for (let i = 0; i < 1_100; i++) write(join(dev.cwd, 'photos', String(i)), 'photo')
+      await serve('coppice dev --config-servers 1 --spares 2', dev)
+      await succeed(
+        'coppice kv import photos --prefix orders/ && coppice kv put logo.png image && coppice kv put notes text',
+        dev,
+      )
+      await succeed('coppice backup monday.backup', dev)
+      renameSync(join(dev.cwd, 'monday.backup'), backupFile)
+    }, 300_000)
+    afterAll(stopAll, 180_000)
+    test.each(examplesIn('dev'))('%s', (line, rule) => check(line, rule, dev))
+  })
+
+  describe('on a secured cluster', () => {
+    let host: Sandbox
+    beforeAll(async () => {
+      host = sandbox(2, { COPPICE_DATA: hostData, COPPICE_TIMEOUT: '60s' })
+      await serve('coppice init --listen 127.0.2.1', host)
+      await until('a join line', () => succeed('coppice invite > join-line', host))
+      for (const i of [2, 3])
+        await serve(`coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`, host)
+      const hasGrown = async (): Promise<boolean> => {
+        const { processes, members } = JSON.parse(await succeed('coppice status -o json', host))
+        return processes.length === 6 && members.length === 3
+      }
+      await until('three hosts', hasGrown, 180_000)
+    }, 400_000)
+    afterAll(stopAll, 180_000)
+    test.each(examplesIn('secured'))('%s', (line, rule) => check(line, rule, host))
+  })
+
+  test.each(examplesIn('stopped'))('%s', (line, rule) => {
+    const where = sandbox(3)
+    const copy = { recursive: true, filter: (path: string) => !/LOCK|lock\.held/.test(path) }
+    cpSync(hostData, where.dataDir, copy)
+    if (line.includes('./coppice-data')) cpSync(devData, join(where.cwd, 'coppice-data'), copy)
+    // Nobody is at a terminal to confirm a recovery, which then runs the host's servers.
+    if (!/coppice recover (?!.*--dry-run)/.test(line)) return check(line, rule, where)
+    // The hosts were stopped together, so the group may have continued without this one for a moment.
+    return check(
+      `${line} --yes --allow-data-loss`,
+      { ...rule, lifetime: line.includes('--data') ? 'serves' : 'exits' },
+      where,
+    )
+  })
+
+  test.each(examplesIn('empty'))('%s', (line, rule) => {
+    const where = sandbox(3)
+    cpSync(backupFile, join(where.cwd, 'monday.backup'))
+    return check(line, rule, where)
+  })
+})

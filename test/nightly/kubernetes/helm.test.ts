@@ -1,0 +1,241 @@
+// The Helm chart, against a real kube-apiserver. No kubelet runs, so support/pods.ts runs the pods' own commands in
+// network namespaces. Needs helm, etcd, kube-apiserver and kubectl, and the right to create namespaces.
+import { spawn, type ChildProcess } from 'node:child_process'
+import { generateKeyPairSync, randomUUID } from 'node:crypto'
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { afterAll, describe, expect, test } from 'vitest'
+import { endOf, runCommand } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import { Network } from '../../process/support/network.js'
+import { Pod } from '../../process/support/pods.js'
+import { findTool, TOOLS_PATH } from '../../process/support/tools.js'
+
+const CHART = fileURLToPath(new URL('../../../deploy/helm/coppice', import.meta.url))
+const PORT = 6443
+const SLOW_MS = 240_000
+const BACKUP_VOLUME = {
+  extraVolumes: [{ name: 'backups', persistentVolumeClaim: { claimName: 'backups' } }],
+  extraVolumeMounts: [{ name: 'backups', mountPath: '/run/backups' }],
+}
+const hasTools = ['helm', 'etcd', 'kube-apiserver', 'kubectl'].every((name) => findTool(name) !== undefined)
+const network = hasTools ? Network.create(4) : undefined
+const dir = mkdtempSync(join(tmpdir(), 'coppice-helm-'))
+const env = {
+  ...process.env,
+  PATH: TOOLS_PATH,
+  KUBECONFIG: join(dir, 'kubeconfig'),
+  KUBECACHEDIR: join(dir, 'cache'),
+  NO_PROXY: '*',
+  no_proxy: '*',
+}
+const controlPlane: ChildProcess[] = []
+let pods: Pod[] = []
+let readinessPath = ''
+
+afterAll(async () => {
+  await Promise.all(pods.map((pod) => pod.stop('SIGINT')))
+  for (const child of controlPlane) child.kill('SIGKILL')
+  network?.remove()
+  rmSync(dir, { recursive: true, force: true, maxRetries: 5 })
+})
+
+/** Runs a program on the host of the control plane, and returns its output. */
+async function run(command: readonly string[], stdin = ''): Promise<string> {
+  const [program, ...args] = [...network!.on(4), ...command]
+  const child = spawn(program!, args, { env })
+  child.stdin.on('error', () => undefined).end(stdin)
+  const { code, out, err } = await endOf(child)
+  if (code !== 0) throw new Error(`${command.join(' ')}: ${out}${err}`)
+  return out
+}
+
+const kubectl = (...args: string[]): Promise<string> => run(['kubectl', '--namespace', 'shop', ...args])
+const object = async (name: string) => JSON.parse(await kubectl('get', name, '-o', 'json'))
+
+async function secret(name: string): Promise<Record<string, string>> {
+  const { data = {} } = await object(`secret/db-coppice-${name}`)
+  return Object.fromEntries(Object.entries<string>(data).map(([key, value]) => [key, atob(value)]))
+}
+
+async function startControlPlane(): Promise<void> {
+  const [address, token] = [network!.addressOf(4), randomUUID()]
+  const key = generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey.export({ type: 'pkcs1', format: 'pem' })
+  writeFileSync(join(dir, 'sa.key'), key)
+  writeFileSync(join(dir, 'tokens.csv'), `${token},admin,1,system:masters\n`)
+  const kubeconfig = {
+    apiVersion: 'v1',
+    kind: 'Config',
+    clusters: [
+      {
+        name: 'test',
+        cluster: { server: `https://${address}:${PORT}`, 'certificate-authority': join(dir, 'apiserver.crt') },
+      },
+    ],
+    users: [{ name: 'admin', user: { token } }],
+    contexts: [{ name: 'test', context: { cluster: 'test', user: 'admin' } }],
+    'current-context': 'test',
+  }
+  writeFileSync(env.KUBECONFIG, JSON.stringify(kubeconfig), { mode: 0o600 })
+  const apiServer = `kube-apiserver --etcd-servers=http://127.0.0.1:2379 --advertise-address=${address} --secure-port=${PORT}
+    --cert-dir=${dir} --service-cluster-ip-range=192.0.2.0/24 --token-auth-file=${dir}/tokens.csv --authorization-mode=RBAC
+    --service-account-issuer=https://${address} --service-account-key-file=${dir}/sa.key --service-account-signing-key-file=${dir}/sa.key`
+  for (const command of [['etcd', '--data-dir', join(dir, 'etcd'), '--unsafe-no-fsync'], apiServer.split(/\s+/)]) {
+    const [program, ...args] = [...network!.on(4), ...command]
+    controlPlane.push(spawn(program!, args, { env, stdio: 'ignore' }))
+  }
+  await until('the API server', () => kubectl('get', '--raw', '/readyz'), SLOW_MS)
+}
+
+/** Creates what the kubelet and cluster DNS would provide for the pods of the StatefulSet. */
+async function preparePods(): Promise<void> {
+  const { spec } = await object('statefulset/db-coppice')
+  const names = [0, 1, 2].map((i) => `db-coppice-${i}`)
+  const records = names.map(
+    (name, i) => `${network!.addressOf(i + 1)} ${name}.${spec.serviceName}.shop.svc.cluster.local\n`,
+  )
+  writeFileSync(join(dir, 'hosts'), `127.0.0.1 localhost\n${records.join('')}`)
+  for (const name of ['scripts', 'account', 'identity', 'backups']) mkdirSync(join(dir, name), { recursive: true })
+  const { data } = await object('configmap/db-coppice-scripts')
+  for (const [name, text] of Object.entries<string>(data)) writeFileSync(join(dir, 'scripts', name), text)
+  writeFileSync(join(dir, 'account', 'token'), await kubectl('create', 'token', spec.template.spec.serviceAccountName))
+  writeFileSync(join(dir, 'account', 'namespace'), 'shop')
+  copyFileSync(join(dir, 'apiserver.crt'), join(dir, 'account', 'ca.crt'))
+  const { containers } = spec.template.spec
+  readinessPath = containers[0].readinessProbe.httpGet.path
+  const apiServer = { host: network!.addressOf(4), port: PORT }
+  pods = names.map((name, i) => new Pod({ name, containers, inNetwork: network!.on(i + 1), dir, apiServer }))
+}
+
+/** Stops the pods, empties the volumes of those in `lost`, and prepares them again with these values. */
+async function upgradeAfterLoss(lost: readonly number[], values: object): Promise<void> {
+  await Promise.all(pods.map((pod) => pod.stop('SIGINT')))
+  for (const i of lost) rmSync(pods[i]!.volume, { recursive: true })
+  await run(['helm', 'upgrade', 'db', CHART, '--namespace', 'shop', '--values', '-'], JSON.stringify(values))
+  await preparePods()
+}
+
+/** Waits until all pods pass their probes, and the cluster consists of exactly these servers. */
+async function untilHealthy(servers: string | RegExp): Promise<void> {
+  // Like the kubelet, the probe uses the pod's IP address and does not verify the CA. It also expects the Service's name.
+  const probe = `require('https').get(process.argv[1], { rejectUnauthorized: false }, (r) =>
+    process.exit(r.statusCode === 200 && r.socket.getPeerX509Certificate().checkHost('db-coppice.shop.svc') ? 0 : 1))`
+  await until(
+    `a cluster of ${servers}`,
+    async () => {
+      const { out, err } = await pods[1]!.exec('coppice', 'status', '--check', '-o', 'json')
+      const { processes, members, problems } = JSON.parse(out)
+      const ids = processes.map(({ id }: { id: string }) => id).join(' ')
+      if (
+        !(typeof servers === 'string' ? ids === servers : servers.test(ids)) ||
+        members.length !== 3 ||
+        problems.length > 0
+      )
+        throw new Error(`${out}${err}${pods.map(({ log }) => log.slice(-1_500)).join('\n\n')}`)
+      for (const i of [1, 2, 3])
+        await run([process.execPath, '-e', probe, `https://${network!.addressOf(i)}:7111${readinessPath}`])
+      return true
+    },
+    SLOW_MS,
+  )
+}
+
+/** Runs a command as an application does, with only the variables of the Secret. */
+async function asApplication(...args: string[]): Promise<string> {
+  const variables = Object.entries(await secret('app')).map(([name, value]) => `${name}=${value}`)
+  const { code, out } = await pods[2]!.exec(
+    'env',
+    '-u',
+    'COPPICE_DATA',
+    ...variables,
+    'coppice',
+    ...args,
+    '--timeout',
+    '60s',
+  )
+  return code === 0 ? out : `exit code ${code}`
+}
+
+describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => {
+  test('the API server accepts the chart under the restricted Pod Security Standard', async () => {
+    await run(['helm', 'lint', '--strict', CHART])
+    await startControlPlane()
+    await kubectl('create', 'namespace', 'shop')
+    await kubectl('label', 'namespace', 'shop', 'pod-security.kubernetes.io/enforce=restricted')
+    await run(['helm', 'install', 'db', CHART, '--namespace', 'shop'])
+    const { metadata, spec } = (await object('statefulset/db-coppice')).spec.template
+    const volumes = [...spec.volumes, { name: 'data', persistentVolumeClaim: { claimName: 'data-db-coppice-0' } }]
+    const pod = {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { ...metadata, name: 'db-coppice-0' },
+      spec: { ...spec, volumes },
+    }
+    await run(['kubectl', 'create', '--namespace', 'shop', '--dry-run=server', '-f', '-'], JSON.stringify(pod))
+    const budget = (await object('poddisruptionbudget/db-coppice')).spec
+    expect(budget.maxUnavailable).toBe(1)
+    expect(metadata.labels).toMatchObject(budget.selector.matchLabels)
+    expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector).toEqual(
+      budget.selector,
+    )
+  })
+
+  test('the pods form a cluster, and publish credentials without logging them', async () => {
+    await preparePods()
+    for (const pod of pods) pod.start()
+    await untilHealthy('c1 c2 c3 r1 r2 r3')
+    await until('the Secrets', async () => (await secret('metrics'))['token'], SLOW_MS)
+    expect(await asApplication('kv', 'put', 'greeting', 'hello')).toContain('version')
+    expect(await asApplication('token', 'ls')).toBe('exit code 7')
+    expect(pods.map(({ log }) => log).join()).not.toMatch(/cop_\w|#join-/)
+  })
+
+  test('an upgrade keeps the Secrets, and a restarted pod rejoins', async () => {
+    const before = await secret('app')
+    const values = ['antiAffinity=preferred', 'env[0].name=COPPICE_ZONE', 'env[0].value=east'].flatMap((value) => [
+      '--set',
+      value,
+    ])
+    await run(['helm', 'upgrade', 'db', CHART, '--namespace', 'shop', ...values])
+    await pods[2]!.stop()
+    pods[2]!.start()
+    await untilHealthy('c1 c2 c3 r1 r2 r3')
+    expect(await secret('app')).toEqual(before)
+  })
+
+  test('the first pod joins the same cluster after the loss of its volume, and its former servers are removed', async () => {
+    await pods[0]!.stop()
+    rmSync(pods[0]!.volume, { recursive: true })
+    pods[0]!.start()
+    await untilHealthy('c2 c3 c4 r2 r3 r4')
+    expect(await asApplication('kv', 'get', 'greeting')).toBe('hello')
+  })
+
+  test('a pod recovers the cluster through values, once', async () => {
+    await upgradeAfterLoss([0, 2], { recover: { pod: 'db-coppice-1' }, ...BACKUP_VOLUME })
+    for (const pod of pods) pod.start()
+    await untilHealthy(/^(c\d ){3}r\d( r\d){2}$/)
+    expect(await asApplication('kv', 'get', 'greeting')).toBe('hello')
+    await pods[1]!.stop()
+    pods[1]!.start()
+    await untilHealthy(/^(c\d ){3}r\d( r\d){2}$/)
+    expect(pods[1]!.log.match(/Recovered as cluster/g)).toHaveLength(1)
+  })
+
+  test('the first pod restores an encrypted backup from an extra volume through values', async () => {
+    const { out } = await runCommand(['backup', 'keygen', join(dir, 'identity', 'backup.key')])
+    const from = '/run/backups/monday (1).backup'
+    expect(await pods[1]!.exec('coppice', 'backup', from, '--encrypt-to', out.trim())).toMatchObject({ code: 0 })
+    await upgradeAfterLoss([0, 1, 2], { restore: { from, identitySecret: 'backup-key' }, ...BACKUP_VOLUME })
+    // The Secrets hold the token of an empty cluster that ran in the meantime.
+    await kubectl('patch', 'secret/db-coppice-join', '-p', '{"stringData":{"tokensOf":"empty"}}')
+    await kubectl('patch', 'secret/db-coppice-app', '-p', '{"stringData":{"COPPICE_TOKEN":"stale"}}')
+    for (const pod of pods) pod.start()
+    await untilHealthy(/^c1( c\d){2} r1( r\d){2}$/)
+    await until('the new tokens', async () => (await secret('join'))['tokensOf'] !== 'empty', SLOW_MS)
+    expect(await asApplication('kv', 'get', 'greeting')).toBe('hello')
+    expect(pods.map(({ log }) => log).join()).not.toMatch(/cop_\w|#join-/)
+  })
+})

@@ -1,0 +1,17 @@
+// Shows that random seeds reach every situation that the simulator counts, so that a clean run means something.
+import { EXPECTED_COVERAGE } from '@coppice/sim'
+import { expect, test } from 'vitest'
+import { runCleanSeed } from '../../simulation/clean-run.js'
+
+const LAST_SEED = 300
+
+test('the first seeds hold every invariant, and together exercise everything', async () => {
+  let missing = [...EXPECTED_COVERAGE]
+  let seed = 0
+  while (missing.length > 0 && seed < LAST_SEED) {
+    const coverage = await runCleanSeed(++seed)
+    missing = missing.filter((name) => !(coverage[name] > 0))
+  }
+  expect(missing, 'what the seeds never exercised').toEqual([])
+  process.stdout.write(`  fixed simulator seeds: 1 to ${seed}\n`)
+})

@@ -1,0 +1,12 @@
+// Random seeds of the simulator in which servers are sick rather than dead (PROTOCOL 2.8).
+import { randomSickness } from '@coppice/sim'
+import { test } from 'vitest'
+import { rounds } from '../../kit/index.mjs'
+import { runCleanScenario } from '../../simulation/clean-run.js'
+
+test.each(Array.from({ length: rounds(20, 3_000) }, (_, i) => i + 1))(
+  'with the sicknesses of seed %i, latency recovers and no healthy member is removed',
+  async (seed) => {
+    await runCleanScenario(randomSickness(seed), seed)
+  },
+)

@@ -1,0 +1,65 @@
+// Defines the tests of mutants. A mutant is a copy of the built packages in which one rule of the protocol is disabled.
+import { MUTANT_SCENARIOS, MUTANTS } from '@coppice/sim'
+import { beforeAll, describe, expect, test } from 'vitest'
+import { runCleanScenario } from './clean-run.js'
+
+interface Result {
+  readonly name: string
+  readonly ok: boolean
+  readonly by: string
+}
+interface Script {
+  runMutants(options: { only: string[]; fallback: number; real: boolean }): Promise<Result[]>
+}
+
+/** The mutants of the rules on which safety rests most directly. */
+export const CENTRAL_MUTANTS = [
+  'ack before durable',
+  'majority instead of all',
+  'no lease check',
+  'no commit wait',
+  'commit wait off by one',
+  'last-committed reads',
+  'grant without confirm',
+  'no wait after election',
+  'activation abandoned',
+  'ENTER repeated',
+  'ping in an epoch that never ran',
+  'seal not durable',
+  'primary resumes its epoch',
+  'amnesia as source',
+  'duplicate before commit',
+  'no de-duplication',
+  'skipped id reused',
+  'start not committed by activation',
+  'disk completions reordered',
+  'LWM-only delta',
+  'two checkpoints per epoch',
+  'config servers change before the recommit',
+  'empty store votes under its old id',
+  'two config servers changed at once',
+]
+
+/** Each of these mutants must fail its scenario, and the real code must pass that scenario. */
+export function testMutants(names: string[]): void {
+  const used = MUTANTS.filter(({ name }) => names.includes(name)).map(({ scenario }) => scenario)
+  describe.each(MUTANT_SCENARIOS.filter(({ name }) => used.includes(name)))('$name', (scenario) => {
+    test.each([1, 2])('holds every invariant on the real code with seed %i', async (seed) => {
+      await runCleanScenario(scenario, seed)
+    })
+  })
+
+  describe('mutant', () => {
+    let results: Result[] = []
+    beforeAll(async () => {
+      const url = new URL('./mutants.mjs', import.meta.url).href
+      const script = (await import(/* @vite-ignore */ url)) as Script
+      results = await script.runMutants({ only: names, fallback: 0, real: false })
+    })
+
+    test.each(names)('"%s" is caught by its scenario', (name) => {
+      const result = results.find((r) => r.name === name)
+      expect(result?.ok, result?.by).toBe(true)
+    })
+  })
+}

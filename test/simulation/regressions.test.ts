@@ -1,0 +1,34 @@
+// Seeds that have found a fault, and the scenarios that were made from such seeds.
+import { randomSickness, SCENARIOS } from '@coppice/sim'
+import { test } from 'vitest'
+import { runCleanScenario, runCleanSeed } from './clean-run.js'
+
+test.each([90, 2_736, 630_129_372])('seed %i holds every invariant', async (seed) => {
+  await runCleanSeed(seed)
+})
+
+test.each(['half-entered-attempt-and-a-lost-disk', 'ordered-cut-outlives-its-leader'])(
+  'the scenario %s holds every invariant',
+  async (name) => {
+    await runCleanScenario(
+      SCENARIOS.find((each) => each.name === name)!,
+      1,
+    )
+  },
+)
+
+test('a group whose spares are too old for its state machine survives the rollback of a member', async () => {
+  await runCleanSeed(1499, { copies: true })
+})
+
+test('a member that was rolled back under an old config leader is rebuilt after the upgrade', async () => {
+  await runCleanSeed(2243, { copies: true })
+})
+
+// These seeds combine thin, lossy or slow links with retransmissions, changes of members or a paused member.
+test.each([616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586, 2_952])(
+  'with the sicknesses of seed %i, latency recovers and no healthy member is removed',
+  async (seed) => {
+    await runCleanScenario(randomSickness(seed), seed)
+  },
+)

@@ -1,0 +1,158 @@
+// Ranges that are too large for one query: the gateway and the state machine together, against a plain JavaScript model.
+import * as etcd from '@coppice/vkv/etcd'
+import { workDone } from '@coppice/vkv/internal'
+import { expect, onTestFinished, test } from 'vitest'
+import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
+import { runTxn } from '../../../packages/etcd-api/src/store/run-txn.js'
+import { checked, type Store } from '../../../packages/etcd-api/src/store/store.js'
+import { bytes, DrivenMachine } from '../../unit/vkv/machine-help.js'
+
+const { SortTarget, SORT_DESCEND } = etcd
+const KEYS = 9_000
+const PAGE_KEYS = 700
+const ALL = etcd.plainRange(bytes('k'), bytes('l'))
+const text = (value: Uint8Array): string => Buffer.from(value).toString()
+const txnOf = (success: etcd.RequestOp[]): etcd.TxnRequest => ({ compare: [], success, failure: [] })
+
+interface Row {
+  readonly key: string
+  readonly value: string
+  readonly createRevision: number
+  readonly modRevision: number
+  readonly version: number
+}
+
+/** A state machine, and the keys that it should have. */
+class Subject {
+  readonly driven = new DrivenMachine([])
+  readonly #rows = new Map<string, Row>()
+
+  /** A value of undefined deletes its key. */
+  write(changes: [string, string | undefined][]): void {
+    const put = { lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
+    for (let at = 0; at < changes.length; at += 500) {
+      const batch = changes.slice(at, at + 500)
+      const steps = batch.map(([key, value]) =>
+        value === undefined
+          ? { requestDeleteRange: { ...etcd.plainRange(bytes(key)), prevKv: false } }
+          : { requestPut: { ...put, key: bytes(key), value: Buffer.from(value) } },
+      )
+      this.driven.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: txnOf(steps) }))
+      const modRevision = this.driven.index
+      for (const [key, value] of batch) {
+        const { createRevision = modRevision, version = 0 } = this.#rows.get(key) ?? {}
+        if (value === undefined) this.#rows.delete(key)
+        else this.#rows.set(key, { key, value, createRevision, modRevision, version: version + 1 })
+      }
+    }
+  }
+
+  snapshot() {
+    return { revision: this.driven.index, rows: [...this.#rows.values()].sort((a, b) => order(a.key, b.key)) }
+  }
+
+  /** Its pages have at most PAGE_KEYS keys, as if the values were large. */
+  store(): Store {
+    const read = async (request: etcd.EtcdRequest): Promise<etcd.EtcdReply> => {
+      const query =
+        request.kind === etcd.QUERY_ETCD_PAGE
+          ? { ...request, range: { ...request.range, limit: Math.min(request.range.limit || Infinity, PAGE_KEYS) } }
+          : request
+      const reply = etcd.decodeEtcdReply(this.driven.read(etcd.encodeEtcdRequest(query)).reply)
+      return reply.status === etcd.EtcdStatus.INDEXING ? read(request) : checked(reply)
+    }
+    return { read } as unknown as Store
+  }
+}
+
+const order = <T>(a: T, b: T): number => Number(a > b) - Number(a < b)
+const lineOf = ({ key, value, createRevision, modRevision, version }: Row) =>
+  [key, value, createRevision, modRevision, version].join(' ')
+
+function expected(rows: readonly Row[], range: etcd.RangeRequest) {
+  const field = (['key', 'version', 'createRevision', 'modRevision', 'value'] as const)[range.sortTarget]!
+  const sign = range.sortOrder === SORT_DESCEND ? -1 : 1
+  const inside = rows.filter(({ key }) => key >= text(range.key) && key < text(range.rangeEnd))
+  const selected = range.countOnly ? [] : inside.filter(({ modRevision }) => modRevision >= range.minModRevision)
+  const kept = selected.sort((a, b) => sign * order(a[field], b[field])).slice(0, range.limit || Infinity)
+  const lines = kept.map((row) => lineOf(range.keysOnly ? { ...row, value: '' } : row))
+  return { lines: lines.join('\n'), more: kept.length < selected.length, count: inside.length }
+}
+
+async function actual(store: Store, range: etcd.RangeRequest) {
+  const { kvs, more, count } = await readRange(store.read, range, { produce: () => undefined, hold: () => undefined })
+  const lines: string[] = []
+  for await (const page of 'pages' in kvs ? kvs.pages() : [kvs])
+    for (const kv of page) lines.push(lineOf({ ...kv, key: text(kv.key), value: text(kv.value) }))
+  return { lines: lines.join('\n'), more, count }
+}
+
+const subject = new Subject()
+const numbered = (count: number) => Array.from({ length: count }, (_, i) => i)
+subject.write(numbered(KEYS).map((i) => [`k${(i * 7) % KEYS}`, String(i % 97)]))
+const longAgo = subject.snapshot()
+subject.write(numbered(KEYS).map((i) => [`k${i}${i % 3 === 0 ? '+' : ''}`, i % 3 === 1 ? undefined : String(i % 89)]))
+const lately = subject.snapshot()
+subject.write([
+  ['k5', 'a'],
+  ['k2', undefined],
+  ['k1', 'b'],
+  ['k99+', 'c'],
+  ['other', 'd'],
+])
+subject.write([
+  ['k5', 'e'],
+  ['k1', undefined],
+])
+const now = subject.snapshot()
+
+const FORMS: Record<string, Partial<etcd.RangeRequest>> = {
+  'a list': {},
+  'a count': { countOnly: true },
+  'a list with a small limit': { limit: 500, key: bytes('k1') },
+  'a list whose limit is the end of a page': { limit: 3 * PAGE_KEYS },
+  'a filter that skips whole pages': { minModRevision: lately.revision, limit: 7 },
+  'the last keys by creation': { sortTarget: SortTarget.CREATE, sortOrder: SORT_DESCEND, limit: 3 },
+  'many keys sorted by value': { sortTarget: SortTarget.VALUE, keysOnly: true, limit: 7_000 },
+}
+
+test.each(Object.entries(FORMS))('%s is exact at every revision', async (_, form) => {
+  for (const { revision, rows } of [longAgo, lately, now]) {
+    const range = { ...ALL, ...form, revision }
+    expect(await actual(subject.store(), range)).toEqual(expected(rows, range))
+  }
+})
+
+test('a page of a recent revision is found among the later changes, without a scan of the history', async () => {
+  const before = workDone()
+  await actual(subject.store(), { ...ALL, limit: 500, revision: lately.revision })
+  // The history has twice as many records as there are keys, and visiting one is a unit of work.
+  expect(workDone() - before).toBeLessThan(2 * KEYS)
+})
+
+test('a range with more changed values than a search holds is exact, also if a filter leaves pages empty', async () => {
+  const large = new Subject()
+  const fill = (digit: string) => numbered(9).forEach((i) => large.write([[`k${i}`, digit.repeat(4 * 1024 * 1024)]]))
+  fill('1')
+  const { revision, rows } = large.snapshot()
+  fill('2')
+  for (const minModRevision of [0, revision]) {
+    const range = { ...ALL, revision, keysOnly: true, minModRevision }
+    expect(await actual(large.store(), range)).toEqual(expected(rows, range))
+  }
+})
+
+test('the sorted results of all calls share 256 MiB until their calls end', async () => {
+  const large = new Subject()
+  for (const i of numbered(10)) large.write([[`k${i}`, 'x'.repeat(10 * 1024 * 1024)]])
+  const ends: (() => void)[] = []
+  onTestFinished(() => ends.forEach((end) => end()))
+  const caller = { isCanceled: false, atEnd: (end: () => void) => void ends.push(end) }
+  const sort = (store: Store) => runTxn(store, txnOf([{ requestRange: { ...ALL, sortOrder: SORT_DESCEND } }]), caller)
+  await sort(large.store())
+  await sort(large.store())
+  await expect(sort(large.store())).rejects.toThrow('sorting this and the other responses of the replica would take')
+  ends[0]!()
+  ends[2]!()
+  await sort(large.store())
+})
