@@ -1,10 +1,10 @@
-// Typed values: what is written reads back as the same value, and one invalid value does not stop a reader.
+// Typed values: what is written does not drift or turn into a default, and one invalid value does not stop a reader.
 import * as v from 'valibot'
 import { expect, expectTypeOf, test } from 'vitest'
 import * as z from 'zod'
 import * as mini from 'zod/mini'
 import * as z3 from 'zod/v3'
-import { InvalidValueError, textKv, type Schema, type StandardSchema } from '@coppice/vkv/core'
+import { InvalidValueError, textKv, type Kv, type Schema, type StandardSchema } from '@coppice/vkv/core'
 import { startEmbedded } from '@coppice/embedded'
 import fc from '../../unit/seeded-fast-check.js'
 import { World } from '../../unit/vkv/memory-clerk.js'
@@ -81,7 +81,7 @@ function samples(leaves: readonly Kind[]) {
 
 test.each([
   ['dates and codecs read back as they were written, also after an update', REVERSIBLE, false],
-  ['a value of any schema reads back as it was written, or is not written', [...REVERSIBLE, ...LOSSY], true],
+  ['a value of any schema is not changed by an update, or is not written', [...REVERSIBLE, ...LOSSY], true],
 ])('%s', async (_title, leaves, refuses) => {
   const { world, kv } = setUp()
   let [keys, refused] = [0, 0]
@@ -100,8 +100,10 @@ test.each([
       return
     }
     expect(error).toBeUndefined()
+    const read = await world.run(typed.get(key))
+    if (!refuses) expect(read).toStrictEqual(value)
     await world.run(typed.update(key, (old) => old))
-    expect(await world.run(typed.get(key))).toStrictEqual(value)
+    expect(await world.run(typed.get(key))).toStrictEqual(read)
   })
   await fc.assert(property, { numRuns: 400 })
   expect(refused > 0).toBe(refuses)
@@ -153,6 +155,97 @@ test.each<[string, Schema<unknown> | StandardSchema<unknown>, unknown, unknown]>
   await world.run(typed.put('k', given))
   expect(await world.run(typed.get('k'))).toEqual(read)
   expect(await world.run(typed.condPut('k', given, read))).toMatchObject({ ok: true, value: read })
+})
+
+type AnySchema = Schema<unknown> | StandardSchema<unknown>
+type Fields = Record<string, number>
+const cents = z.number().transform((each) => Math.round(each * 100) / 100)
+const order = z.object({ n: z.number(), discount: z.number().optional() })
+const withTotal = (each: z.infer<typeof order>) => ({ ...each, total: each.n * 5 - (each.discount ?? 0) })
+const task = z.object({ timeout: z.codec(z.number(), z.number(), SECONDS), tries: z.number().default(3) })
+
+test.each<[string, AnySchema, unknown, unknown]>([
+  ['a date among unknowns', z.record(z.string(), z.unknown()), { at: new Date(0) }, { at: new Date(0).toJSON() }],
+  ['a stale computed field', order.transform(withTotal), { n: 2, total: 5 }, { n: 2, total: 10 }],
+  [
+    'a declared computed field',
+    order.extend({ total: z.number().default(0) }).transform(withTotal),
+    { n: 2, total: 5 },
+    { n: 2, total: 10 },
+  ],
+  ['a field that a parse function computes', { parse: withTotal }, { n: 2, total: 5 }, { n: 2, total: 10 }],
+  ['repeated tags', z.array(z.string()).transform((tags) => [...new Set(tags)].sort()), ['b', 'a', 'b'], ['a', 'b']],
+  ['unrounded cents', cents, 0.1 + 0.2, 0.3],
+  ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
+  ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
+  ['null in place of a default', z.object({ a: z.number().catch(1) }), { a: null }, { a: 1 }],
+  ['an extra field beside a transform', order.extend({ n: cents }), { n: 1, id: 7 }, { n: 1 }],
+  ['an extra field for a parse function', { parse: ({ n }: Fields) => ({ n }) }, { n: 1, id: 7 }, { n: 1 }],
+  [
+    'a codec and an omitted default',
+    task.extend({ on: z.stringbool() }),
+    { timeout: 5_000, on: true },
+    { timeout: 5_000, on: true, tries: 3 },
+  ],
+  [
+    'a codec and an omitted default in a union',
+    z.union([z.null(), task]),
+    { timeout: 5_000 },
+    { timeout: 5_000, tries: 3 },
+  ],
+])('a value with %s is written, and an update keeps it', async (_name, schema, given, read) => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(schema)
+  await world.run(typed.put('k', given))
+  expect(await world.run(typed.get('k'))).toEqual(read)
+  await world.run(typed.update('k', () => given))
+  await world.run(typed.update('k', (old) => old))
+  expect(await world.run(typed.get('k'))).toEqual(read)
+})
+
+test.each<[string, AnySchema, unknown]>([
+  ['catch', z.object({ a: z.number().max(9).catch(1) }), 10],
+  ['catch on an enum', z.strictObject({ a: z.enum(['on', 'off']).catch('off') }), 'auto'],
+  ['catch in zod 3', z3.object({ a: z3.number().catch(1) }), NaN],
+  ['a fallback of valibot', v.object({ a: v.fallback(v.number(), 1) }), 'ten'],
+  ['a parse function', { parse: (all: Fields) => ({ ...all, a: Number(all['a']) || 1 }) }, 'ten'],
+  [
+    'a renaming transform',
+    z.object({ s: z.number().max(60).default(5) }).transform(({ s }) => ({ a: s * 1_000 })),
+    30_000,
+  ],
+])('content that %s would replace by a default is refused', async (_name, schema, a) => {
+  const { world, kv } = setUp()
+  await expect(world.run(kv.typed(schema).put('k', { a }))).rejects.toMatchObject({
+    code: 'INVALID_VALUE',
+    path: ['a'],
+    message: expect.stringContaining("the schema's default"),
+  })
+})
+
+test('an update is refused if it would convert a stored field a second time, even to a stable value', async () => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(z.object({ timeout: z.number().transform((ms) => Math.floor(ms / 1_000)) }))
+  await world.run(kv.put('k', '{"timeout":30000}'))
+  await expect(world.run(typed.update('k', (old) => old))).rejects.toMatchObject({ path: ['timeout'] })
+})
+
+test('put demands only the fields that have no default', async () => {
+  const { world, kv } = setUp()
+  const schema = z.object({ name: z.string(), jobs: z.array(task).default([]) })
+  const queues = kv.typed(schema).prefix('queue/')
+  await world.run(queues.put('a', { name: 'a' }))
+  expect((await world.run(queues.put('a', { name: 'b' }, { ifAbsent: true }))).ok).toBe(false)
+  await world.run(queues.putMany([{ key: 'b', value: { name: 'b', jobs: [{ timeout: 1_000 }] } }]))
+  await world.run(kv.typed(v.object({ a: v.optional(v.number(), 1) })).put('c', {}))
+  // @ts-expect-error: the name has no default.
+  await expect(queues.put('d', {})).rejects.toMatchObject({ path: ['name'] })
+  const annotated: Kv<string, z.output<typeof schema>> = queues
+  expectTypeOf(annotated).toExtend<typeof queues>()
+  expect(await world.run(annotated.getMany(['a', 'b']))).toEqual([
+    { name: 'a', jobs: [] },
+    { name: 'b', jobs: [{ timeout: 1_000, tries: 3 }] },
+  ])
 })
 
 const renamed = z3.object({ s: z3.number().optional() }).transform(({ s }) => (s ? { ms: s * 1_000 } : {}))

@@ -385,8 +385,8 @@ test('a schema needs only a parse method', async () => {
 
 test('a typed value that could not be read back is not written', async () => {
   const { world, kv } = setUp()
-  // A date's JSON is a string, which this schema would return as it is.
-  const dates = kv.typed(z.object({ at: z.unknown() }))
+  // A date's JSON is a string, which this schema turns into a number that it cannot read again.
+  const dates = kv.typed(z.object({ at: z.string().transform((text): unknown => Date.parse(text)) }))
   expect(await world.run(failed(dates.put('d', { at: new Date(0) })))).toMatchObject({ path: ['at'] })
   const coerced = kv.typed(z.object({ at: z.coerce.date() }))
   await world.run(coerced.put('d', { at: new Date(0) }))

@@ -144,11 +144,11 @@ export interface ChangedOptions<K> extends SpanOptions<K>, ReadOptions, InvalidV
  * The result of a conditional write. If the condition failed, `current` is the key's entry, or undefined if it is
  * missing.
  */
-export type Conditional<K, V> =
+export type Conditional<K, V, Given = V> =
   | {
       readonly ok: true
       readonly key: K
-      readonly value: V | undefined
+      readonly value: Given | undefined
       readonly version: Index
       /** `kv.watch(prefix, { from: next })` reports every change after this write. */
       readonly next: Index

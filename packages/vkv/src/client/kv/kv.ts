@@ -54,7 +54,7 @@ import { getAt, indexAgo, versionsOf, type KeyChange, type KeyVersion } from './
 import { changedIn, countOf, rangeOf, spanOf, type Range } from './range.js'
 import { Txn, type TxnPart } from './txn.js'
 import { schemaCodec } from '../values/typed.js'
-import type { Schema, StandardSchema } from '../values/schema.js'
+import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
 import { submitWrite, type Writing } from './submit-write.js'
@@ -70,9 +70,10 @@ export type * from './kv-types.js'
 
 /**
  * The store with keys of type K and values of type V. Expected outcomes, such as a failed condition, are returned as
- * values. Failures are thrown as CoppiceErrors.
+ * values. Failures are thrown as CoppiceErrors. In a typed view, `put` also takes values of type W, which may lack the
+ * fields that have defaults.
  */
-export class Kv<K = string, V = string> {
+export class Kv<K = string, V = string, W = never> {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #view: View<K, V>
@@ -120,24 +121,28 @@ export class Kv<K = string, V = string> {
    * `kv.prefix('user/').get('ada')` reads `user/ada`. Ranges and watches of the view show only those keys. Views can be
    * combined in any order: `kv.prefix('user/').json<User>()`.
    */
-  prefix(prefix: string): Kv<K, V> {
+  prefix(prefix: string): Kv<K, V, W> {
     return this.#viewed(this.#view.keys, this.#view.values, prefix)
   }
   /**
    * The same store with JSON values that `schema` validates on every write and read. The schema can be any Standard
-   * Schema, or any object with `parse`. `prefix` is added to every key and hidden from results. A value that is invalid,
-   * or that would not read back as it was written, fails with an InvalidValueError that names the key and the path.
+   * Schema, or any object with `parse`. `prefix` is added to every key and hidden from results. The schema may normalize
+   * a value. A write fails with an InvalidValueError, which names the key and the path, if the value is invalid, if the
+   * normalized value would change again at the next write, or if a default would replace the content of a field.
    */
-  typed<T>(schema: Schema<T> | StandardSchema<T>, options: { readonly prefix?: string | undefined } = {}): Kv<K, T> {
+  typed<T, Input = unknown>(
+    schema: Schema<T> | StandardSchema<T, Input>,
+    options: { readonly prefix?: string | undefined } = {},
+  ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>> {
     warnOfOptions(this.#clerk, options, KNOWN.typed, 'typed')
     return this.#viewed(this.#view.keys, schemaCodec(schema, this.#ports.text), options.prefix)
   }
   /** The same store, whose writes fail with FENCED once any of these locks has been lost. */
-  guarded(guards: readonly Guard[]): Kv<K, V> {
+  guarded(guards: readonly Guard[]): Kv<K, V, W> {
     return new Kv(this.#clerk, this.#ports, this.#view, [...this.#guards, ...guards])
   }
 
-  #viewed<K2, V2>(keys: Codec<K2>, values: Codec<V2>, prefix = ''): Kv<K2, V2> {
+  #viewed<K2, V2, W2>(keys: Codec<K2>, values: Codec<V2>, prefix = ''): Kv<K2, V2, W2> {
     const view = new View(this.#ports.text, keys, values, this.#view.prefix + prefix)
     return new Kv(this.#clerk, this.#ports, view, this.#guards)
   }
@@ -319,12 +324,15 @@ export class Kv<K = string, V = string> {
    */
   put(key: K | KeyLike, value: V | Uint8Array, options: IfOptions<WriteOptions>): Promise<Conditional<K, V>>
   put(key: K | KeyLike, value: V | Uint8Array, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, V>>
+  put(key: K | KeyLike, value: W, options: IfOptions<WriteOptions>): Promise<Conditional<K, V, unknown>>
+  put(key: K | KeyLike, value: W, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, unknown>>
   put(key: K | KeyLike, value: V | Uint8Array, options?: WriteOptions): Promise<WrittenEntry<K, V> | Conditional<K, V>>
   put(
     key: K | KeyLike,
-    value: V | Uint8Array,
+    given: V | W | Uint8Array,
     options?: WriteOptions,
-  ): Promise<WrittenEntry<K, V> | Conditional<K, V>> {
+  ): Promise<WrittenEntry<K, unknown> | Conditional<K, V, unknown>> {
+    const value = given as V | Uint8Array
     try {
       checkOptions(options, KNOWN.put, 'put')
       if (this.#guards.length > 0 || this.#isTracing || (options !== undefined && !isPlain(options)))
@@ -348,8 +356,8 @@ export class Kv<K = string, V = string> {
    * Writes several keys atomically, at one index. The total can be up to 16 MiB; more is TOO_LARGE and needs several
    * calls. If a key occurs twice, its last value is written. Errors: those of `put`.
    */
-  async putMany(entries: Iterable<PutEntry<K, V>>, options: Options & OnceOptions = {}): Promise<WrittenMany> {
-    return putMany(new Txn(this.#ports, this.part, 'putMany'), entries, options)
+  async putMany(entries: Iterable<PutEntry<K, V | W>>, options: Options & OnceOptions = {}): Promise<WrittenMany> {
+    return putMany(new Txn(this.#ports, this.part, 'putMany'), entries as Iterable<PutEntry<K, V>>, options)
   }
 
   /** Deletes the key exactly once. A missing key is not an error. Errors: those of `put`. */

@@ -29,6 +29,8 @@ export interface Comparing {
   readonly plain?: true
   /** Returns whether these bytes are a value of the codec's type. Other bytes are taken as the stored form. */
   readonly encodesBytes?: (value: Uint8Array) => boolean
+  /** Replaces `encode` for a value that an update has derived from the `stored` bytes. */
+  encodeUpdate?(value: unknown, stored: Uint8Array): Uint8Array
 }
 
 /** A codec that can also decode a value in place, and encode it as a string. */
@@ -105,8 +107,9 @@ export function placeCodec<T>(codec: Codec<T>): PlaceCodec<T> {
 }
 
 /** Encodes a value with the codec, unless it is given in its stored form. */
-export function encodeWith<T>(codec: Codec<T> & Comparing, value: T | Uint8Array): Uint8Array {
-  return value instanceof Uint8Array && codec.encodesBytes?.(value) !== true ? value : asBytes(codec.encode(value as T))
+export function encodeWith<T>(codec: Codec<T> & Comparing, value: T | Uint8Array, updated?: Uint8Array): Uint8Array {
+  if (value instanceof Uint8Array && codec.encodesBytes?.(value) !== true) return value
+  return asBytes((updated && codec.encodeUpdate?.(value, updated)) ?? codec.encode(value as T))
 }
 
 /**

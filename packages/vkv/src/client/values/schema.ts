@@ -1,6 +1,7 @@
 // Validates JSON values with the user's schema: any Standard Schema (standardschema.dev), or an object with `parse`.
 import { checkFunction, invalid } from './codecs.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
+import { isObject } from './value-paths.js'
 
 /**
  * Validates a parsed JSON value. `parse` returns the value to use, or throws. `safeParse` returns the error instead of
@@ -16,15 +17,32 @@ export interface Schema<T> {
 }
 
 /** A synchronous schema from valibot, arktype or any other library that implements standardschema.dev. */
-export interface StandardSchema<T> {
+export interface StandardSchema<T, Input = unknown> {
   readonly '~standard': {
     readonly validate: (value: unknown) => unknown
-    readonly types?: { readonly output: T } | undefined
+    readonly types?: { readonly input?: Input; readonly output: T } | undefined
   }
 }
 
+/** A schema's output type T, in which the fields that its input type does not require are optional. */
+export type WithOptionalDefaults<T, Input> = unknown extends Input
+  ? T
+  : [Input] extends [T]
+    ? T
+    : T extends readonly (infer Item)[]
+      ? Input extends readonly (infer InputItem)[]
+        ? Item[] extends T
+          ? WithOptionalDefaults<Item, InputItem>[]
+          : T
+        : T
+      : Input extends Readonly<Record<string, unknown>>
+        ? [keyof Input, keyof T] extends [keyof T, keyof Input]
+          ? { [Name in keyof Input]: WithOptionalDefaults<T[Name & keyof T], Input[Name]> }
+          : T
+        : T
+
 /** Returns the schema's output, or throws its error. */
-type Parse<T> = (value: unknown) => T
+export type Parse<T> = (value: unknown) => T
 
 /** Throws INVALID_ARGUMENT unless `schema` is a schema. */
 export function parserOf<T>(schema: Schema<T> | StandardSchema<T>): Parse<T> {
@@ -86,8 +104,6 @@ function reviveAt(parent: unknown, [step, ...rest]: ValuePath, deep: boolean): b
   parent[step!] = new Date(value)
   return true
 }
-
-const isObject = (value: unknown): value is Record<string, unknown> => typeof value === 'object' && value !== null
 
 interface Issue {
   readonly path?: unknown

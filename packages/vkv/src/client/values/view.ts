@@ -76,11 +76,14 @@ export class View<K, V> {
     return whole
   }
 
-  /** Encodes a value. Throws TOO_LARGE or the codec's error, and names the key. */
-  value(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
+  /**
+   * Encodes a value. Throws TOO_LARGE or the codec's error, and names the key. `updated` is the stored value from which
+   * an update has derived this one.
+   */
+  value(key: Uint8Array, value: V | Uint8Array, what: string, updated?: Uint8Array): Uint8Array {
     let bytes: Uint8Array
     try {
-      bytes = encodeWith(this.values, value)
+      bytes = encodeWith(this.values, value, updated)
     } catch (error) {
       throw this.unfit(what, key, error, 'not-applied')
     }

@@ -1,0 +1,22 @@
+// Reads and replaces the parts of a value by their paths.
+import type { ValuePath } from './invalid-value.js'
+
+export const isObject = (value: unknown): value is Record<string, unknown> =>
+  typeof value === 'object' && value !== null
+
+/** Returns an own field or an element, or undefined if there is none. */
+export const fieldOf = (value: unknown, step: string | number): unknown =>
+  isObject(value) && Object.hasOwn(value, step) ? value[step] : undefined
+
+export const partAt = (value: unknown, path: ValuePath): unknown => path.reduce(fieldOf, value)
+
+/** Returns a copy of `value` that has `part` at `path`. */
+export function withPart(value: unknown, [step, ...rest]: ValuePath, part: unknown): unknown {
+  if (step === undefined) return part
+  const changed = { [step]: withPart(fieldOf(value, step), rest, part) }
+  return Array.isArray(value) ? Object.assign([...value], changed) : { ...(value as object), ...changed }
+}
+
+/** Returns a text that is equal for paths that differ only in array indexes. */
+export const patternOf = (path: ValuePath): string =>
+  JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))
