@@ -39,7 +39,7 @@ function contentOf(file) {
   return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') }
 }
 
-function unpack(archive, into) {
+export function unpack(archive, into) {
   const all = JSON.parse(gunzipSync(readFileSync(archive)).toString())
   for (const [path, content] of Object.entries(all)) {
     mkdirSync(dirname(join(into, path)), { recursive: true })
