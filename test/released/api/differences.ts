@@ -85,7 +85,7 @@ export const CORRECTED: readonly Difference[] = [
     release: '0.5.0',
     file: 'vkv/typed.test.ts',
     titles: ['a value of any schema reads back as it was written, or is not written'],
-    line: 106,
+    line: 104,
     error: 'expected { a: null, b: +0 } to strictly equal { a: null, b: 1 }',
     reason: 'A typed view refused a number that its schema rounds, which broke programs for 0.4.0.',
   },

@@ -42,10 +42,11 @@ const plugin = {
   },
 }
 
+// The failed assertion of a property test is the cause of its error.
+const withCauses = (errors) => errors.flatMap((error) => [error, ...withCauses(error.cause ? [error.cause] : [])])
 const textOf = (errors) =>
-  errors
-    .flatMap(({ message, diff, cause }) => [message, diff, cause && textOf([cause])])
-    .filter(Boolean)
+  withCauses(errors)
+    .flatMap(({ message, diff }) => [message, diff ?? []].flat())
     .join('\n')
 
 /** An error outside a test, such as a failed import or hook, is reported as a failed test without a title. */
@@ -57,7 +58,9 @@ const reporter = {
       const file = relative(root, module.moduleId).split(/[\\/]/).slice(2).join('/')
       const tests = [...module.children.allTests()].map((test) => {
         const { state, errors = [] } = test.result()
-        const lines = errors.flatMap(({ stacks = [] }) => stacks.filter((frame) => frame.file === module.moduleId))
+        const lines = withCauses(errors).flatMap(({ stacks = [] }) =>
+          stacks.filter((frame) => frame.file === module.moduleId),
+        )
         return { file, title: test.fullName, state, line: lines[0]?.line, error: textOf(errors) }
       })
       return [...tests, ...[module, ...module.children.allSuites()].flatMap((suite) => outside(file, suite.errors()))]
