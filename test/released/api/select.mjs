@@ -36,7 +36,7 @@ export function select(root) {
   const files = new Set()
   const omitted = new Map()
   for (const test of readdirSync(join(root, 'test'), { recursive: true }).map((path) => `test/${path}`)) {
-    const callsApi = AREAS[/^test\/(?:unit|integration)\/(\w+)\/.*\.test\.ts$/.exec(test)?.[1]]
+    const callsApi = AREAS[/^test\/(?:unit|slow-unit|integration)\/(\w+)\/.*\.test\.ts$/.exec(test)?.[1]]
     if (callsApi === undefined) continue
     const modules = new Set([test])
     for (const path of modules) if (isTestCode(path)) for (const each of referencesOf(path, IMPORT)) modules.add(each)
