@@ -4,7 +4,7 @@
 export const isSoak = process.env.COPPICE_SOAK === '1'
 
 /**
- * Returns `few` in CI and `many` in a soak run.
+ * Returns `few` in the three tiers, and `many` in a soak run.
  * @param {number} few
  * @param {number} many
  */
