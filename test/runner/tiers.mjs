@@ -53,6 +53,7 @@ const NIGHTLY = [
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => ({ name, folders: [`nightly/${name}`] })),
   { name: 'adapters', adapters: [] },
+  { name: 'node-22', node: 22, folders: ['smoke', 'process/machines'] },
   {
     name: 'node-24',
     node: 24,

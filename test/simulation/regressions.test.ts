@@ -1,5 +1,5 @@
-// Seeds that have found a fault, and the scenarios that were made from such seeds.
-import { randomSickness, SCENARIOS } from '@coppice/sim'
+// Seeds that have found a fault, and the scenarios that were made from such seeds or stand for a feature.
+import { MUTANT_SCENARIOS, randomSickness, SCENARIOS } from '@coppice/sim'
 import { test } from 'vitest'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
@@ -32,3 +32,10 @@ test.each([616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586
     await runCleanScenario(randomSickness(seed), seed)
   },
 )
+
+test('on full disks, writes are refused, deletes succeed, and the group recovers', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'disks-of-all-run-full')!,
+    1,
+  )
+})

@@ -12,7 +12,7 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { flip } from '../support/flip.js'
+import { flip } from '../../process/support/flip.js'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

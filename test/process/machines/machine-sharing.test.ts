@@ -1,4 +1,4 @@
-// A secured host on which the machines of two groups share a process. It runs on Node 22 if that can be installed,
+// A secured host on which the machines of two groups share a process. The nightly tier repeats it on Node 22 and 24,
 // because the blocking socket to the process depends on Node's internals.
 import { fileURLToPath } from 'node:url'
 import { parseClusterUrl } from '@coppice/protocol'
@@ -8,8 +8,6 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { allGone } from '../../kit/dev.mjs'
 import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
-import { nodeOf } from '../../process/support/runtimes.js'
-import { INSTALL_MS } from '../../process/support/tarball.js'
 
 type Any = any // oxlint-disable-line typescript/no-explicit-any
 
@@ -30,16 +28,14 @@ const newToken = async (scope: string): Promise<string> =>
   JSON.parse(await succeed('token', 'create', '--scope', scope, '--all-groups', '-o', 'json')).token
 
 beforeAll(async () => {
-  const node = (await nodeOf(22)) ?? process.execPath
-  // The shell drops the path of this process's Node, which Host puts first.
-  host = new Host(['env', 'COPPICE_MACHINE_ISOLATION=shared', 'sh', '-c', 'shift; exec "$0" "$@"', node])
+  host = new Host(['env', 'COPPICE_MACHINE_ISOLATION=shared'])
   const init = ['init', '--listen', await freeAddress(), '--machines', fileURLToPath(SUPPORT), '-o', 'json']
   url = JSON.parse(await host.start(init)).url
   for (const group of ['a', 'b'])
     await succeed('group', 'create', group, '--machine', 'small-machine.mjs', '--members', '1')
   writer = await newToken('read,write')
   dbs = await Promise.all(['a', 'b'].map((group) => connect(url, { group, token: writer, timeout: '100s' })))
-}, INSTALL_MS)
+})
 afterAll(async () => {
   await Promise.all(dbs.map((db) => db.close()))
   await host?.remove()

@@ -10,8 +10,8 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { COMMAND, type Ran, runCommand } from '../../kit/command.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { ServerProcess } from '../../kit/server-process.mjs'
-import { flip } from '../support/flip.js'
-import { Load } from '../support/load.js'
+import { flip } from '../../process/support/flip.js'
+import { Load } from '../../process/support/load.js'
 
 const KIND = ['config', 'replica'] as const
 let cluster: Cluster

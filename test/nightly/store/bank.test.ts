@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until, within } from '../../kit/index.mjs'
 
-const CLIENT = fileURLToPath(new URL('../support/bank-client.mjs', import.meta.url))
+const CLIENT = fileURLToPath(new URL('../../process/support/bank-client.mjs', import.meta.url))
 /** The ttl of the dying clients' locks, which the surviving client waits out. */
 const LOCK_TTL = '1s'
 /** The surviving client must keep its locks through a stall of the host. */

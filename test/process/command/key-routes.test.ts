@@ -1,0 +1,42 @@
+// The requests that the dashboard's key browser makes, without a browser.
+import { connect } from '@coppice/vkv'
+import { expect, onTestFinished, test } from 'vitest'
+import { Dev } from '../../kit/dev.mjs'
+
+const hex = (text: string): string => Buffer.from(text).toString('hex')
+
+test('the routes of the key browser list, read, edit, restore and delete a key', async () => {
+  const dev = new Dev()
+  onTestFinished(() => dev.remove())
+  await dev.start(['--config-servers', '1', '--replicas', '1', '--spares', '0'])
+  const db = await connect(dev.url, { timeout: '60s' })
+  onTestFinished(() => db.close())
+  const keys = `http://${dev.clusterJson.configServers[0]!.address}/page/keys`
+  const ask = async (query: string, key: string) =>
+    (await fetch(`${keys}?query=${query}&key=${hex(key)}&start=`)).json()
+  const change = async (action: object) => {
+    const body = JSON.stringify({ key: hex('app/a'), ifVersion: (await db.kv.getEntry('app/a'))!.version, ...action })
+    const { status } = await fetch(`${keys}/change`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body,
+    })
+    return [status, await db.kv.get('app/a')]
+  }
+
+  await db.kv.put('app/b/c', '')
+  const { version } = await db.kv.put('app/a', 'first')
+  await expect
+    .poll(() => ask('list', 'app/'))
+    .toEqual({
+      entries: [
+        { key: hex('app/a'), isFolder: false },
+        { key: hex('app/b/'), isFolder: true },
+      ],
+    })
+  expect(await ask('value', 'app/a')).toEqual({ version, value: hex('first'), size: 5 })
+  expect(await change({ action: 'put', value: hex('second') })).toEqual([200, 'second'])
+  expect(await change({ action: 'put', value: hex('stale'), ifVersion: version })).toEqual([409, 'second'])
+  expect(await change({ action: 'restore', version })).toEqual([200, 'first'])
+  expect(await change({ action: 'delete' })).toEqual([200, undefined])
+})
