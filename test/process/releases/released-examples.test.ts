@@ -1,5 +1,6 @@
-// Every program in examples/ of every release runs unchanged on today's package. An example that is identical in
-// several releases runs once. The pages of the two browser examples are served, but not opened.
+// Every program in examples/ of every release runs unchanged on today's package. An example that is the same in
+// several releases, apart from comments and white space, runs once, under the newest of them. The pages of the two
+// browser examples are served, but not opened.
 import { spawn } from 'node:child_process'
 import {
   existsSync,
@@ -24,8 +25,6 @@ import { INSTALL_MS } from '../support/tarball.js'
 import { unpackTodaysPackage } from '../support/unpacked-package.js'
 
 const SMALLEST_CLUSTER = ['--config-servers', '1', '--replicas', '1', '--spares', '0']
-/** This example kills three primaries, so it gets a cluster of its own. */
-const KILLS = 'exactly-once-counter.mjs'
 /** For each example of several files, the others. They are modules and pages, not programs. */
 const LOADED_BY: Readonly<Record<string, readonly string[]>> = {
   'editor/serve.mjs': ['editor/page.html', 'editor/page.js', 'editor/binding.js', 'editor/cursors.js'],
@@ -99,6 +98,14 @@ async function serve(file: string, release: string): Promise<(path: string) => P
 
 /** How to run the examples that need more than a start and a comparison with EXAMPLE_OUTPUT. */
 const DRIVERS: Readonly<Record<string, (file: string, release: string) => Promise<void>>> = {
+  async 'exactly-once-counter.mjs'(file, release) {
+    const dev = await ownCluster(['--config-servers', '1'])
+    if (release !== '0.2.0') return expectExampleOutput(file, dev)
+    // Before 0.3.0, the example does not wait for a new primary, so its second or third kill may find none.
+    const out = expect.stringMatching(/^400 increments, [123] primaries killed: the counter says 400$/m)
+    expect(await runNode([file], { env: settingsOf(dev) })).toMatchObject({ code: 0, out })
+  },
+
   async 'machine/app.mjs'(file, release) {
     const dev = await ownCluster([...SMALLEST_CLUSTER, '--machine', join(dirname(file), 'seats.mjs')])
     const separator = ['0.2.0', '0.3.0'].includes(release) ? '\n' : ', '
@@ -160,6 +167,12 @@ const DRIVERS: Readonly<Record<string, (file: string, release: string) => Promis
   },
 }
 
+/** The content of a file, without the comments and white space of JavaScript. */
+function codeOf(file: string): string {
+  const content = readFileSync(file, 'utf8')
+  return /\.m?js$/.test(file) ? transformSync(content, { minifyWhitespace: true }).code : content
+}
+
 const noPrograms = ['README.md', ...Object.values(LOADED_BY).flat()]
 const examples = RELEASES.flatMap((release) =>
   readdirSync(join(project, release), { recursive: true, encoding: 'utf8' })
@@ -170,7 +183,7 @@ const examples = RELEASES.flatMap((release) =>
       return {
         release,
         name,
-        content: files.map((file) => readFileSync(join(project, release, file), 'utf8')).join('\0'),
+        content: files.map((file) => codeOf(join(project, release, file))).join('\0'),
       }
     }),
 )
@@ -184,9 +197,6 @@ test.each(distinct.map(({ name, release }) => [name, release]))(
     const file = join(project, release, name)
     if (name in DRIVERS) return DRIVERS[name]!(file, release)
     expect(Object.keys(EXAMPLE_OUTPUT), 'an example needs an expected output or a driver').toContain(name)
-    await expectExampleOutput(
-      file,
-      await (name === KILLS ? ownCluster(['--config-servers', '1']) : sharedCluster(release)),
-    )
+    await expectExampleOutput(file, await sharedCluster(release))
   },
 )
