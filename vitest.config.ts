@@ -1,16 +1,19 @@
 // How the tests of each folder run. test/runner/tiers.mjs says when they run.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { rounds } from './test/kit/rounds.mjs'
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>
 
 // Transformed modules are kept on disk, under the hash of their source.
 const experimental = { fsModuleCache: true }
 
+const timeouts = (minutes: number): Options => ({ testTimeout: minutes * 60_000, hookTimeout: minutes * 60_000 })
+
 const common: Options = {
   experimental,
   // One for each of two cores: by default vitest leaves one idle.
   maxWorkers: 2,
-  testTimeout: 60_000,
+  ...timeouts(1),
   // A busy host can delay anything that a test waits for.
   expect: { poll: { timeout: 30_000 } },
   globalSetup: ['test/runner/hooks/build.ts'],
@@ -18,8 +21,7 @@ const common: Options = {
 }
 
 const withServers: Options = {
-  testTimeout: 180_000,
-  hookTimeout: 180_000,
+  ...timeouts(3),
   setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/stop-after-failure.ts'],
 }
 
@@ -45,11 +47,8 @@ export default defineConfig({
       // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
       onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
       onBuild('smoke', 'smoke', withServers),
-      // The timeouts allow for the many seeds of a soak run.
-      onBuild('simulation', '{simulation,nightly/simulation,nightly/mutants}', {
-        testTimeout: 5_400_000,
-        hookTimeout: 5_400_000,
-      }),
+      onBuild('simulation', 'simulation', timeouts(rounds(10, 90))),
+      onBuild('long-simulation', 'nightly/{simulation,mutants}', timeouts(90)),
       onSources('integration', '{integration,conformance}'),
       onSources('process', '{process,nightly}', { ...withServers, exclude: ['test/nightly/{simulation,mutants}/**'] }),
     ],

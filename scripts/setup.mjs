@@ -1,5 +1,5 @@
 // Prepares a clone: checks the Node version, installs the lock file's packages if necessary, and builds. It uses only
-// built-in modules, because it runs before anything is installed. start.mjs and test.mjs call it, so no lifecycle
+// built-in modules, because it runs before anything is installed. start.mjs and the test runner call it, so no lifecycle
 // script is needed.
 import { spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'

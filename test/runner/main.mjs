@@ -5,6 +5,7 @@
 //   node test/runner/main.mjs TIER STAGE…     only these stages
 //   node test/runner/main.mjs TIER --list     prints the names of the stages as JSON
 import { mkdirSync, writeFileSync } from 'node:fs'
+import { constants } from 'node:os'
 import { join } from 'node:path'
 import { root } from '../../scripts/setup.mjs'
 import { prepareRun } from './prepare-run.mjs'
@@ -27,6 +28,10 @@ if (wanted.join() === '--list') {
 }
 const unknown = wanted.find((each) => !known.includes(each))
 if (unknown !== undefined) refuse(`the ${name} tier has no stage "${unknown}"; its stages are ${known.join(', ')}`)
+
+// Without a handler, a signal would skip the exit handlers that stop vitest and remove the run's directory.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+  process.once(signal, () => process.exit(128 + constants.signals[signal]))
 
 const stages = tier.stages.filter((stage) => wanted.length === 0 || wanted.includes(stage.name))
 const report = new TestReport({ skipsFail: !tier.allowsSkips || process.env.CI === 'true' })

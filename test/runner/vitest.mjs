@@ -19,7 +19,9 @@ export async function runVitest(cwd, args, { node = process.execPath, env = {} }
       env: { ...process.env, PATH: [dirname(node), process.env.PATH].join(delimiter), ...env },
       stdio: ['ignore', 'inherit', 'inherit'],
     })
-    const [code] = await once(child, 'close')
+    const stop = () => child.kill('SIGTERM')
+    process.once('exit', stop)
+    const [code] = await once(child, 'close').finally(() => process.off('exit', stop))
     const files = existsSync(json) ? JSON.parse(readFileSync(json, 'utf8')).testResults : []
     return { files, ok: code === 0 && files.length > 0 }
   } finally {

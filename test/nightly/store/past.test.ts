@@ -4,8 +4,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { undo } from '../../../packages/cli/src/kv/undo.js'
 import { stepFor, type UndoStep } from '../../../packages/cli/src/kv/undo-plan.js'
 import { Cluster } from '../../kit/cluster.mjs'
+import { seeded } from '../../kit/random.mjs'
 import { Writer } from '../../process/support/watchers.js'
 
+const random = seeded(1)
 const POINTS_IN_TIME = 100
 
 let cluster: Cluster
@@ -51,7 +53,7 @@ test('a range at each of 100 past indexes of a busy run returns the keys of that
   const versions = [...writer.written.keys()].toSorted((a, b) => a - b)
   const readers = await Promise.all(Array.from({ length: 4 }, () => cluster.connect()))
   for (let i = 0; i < POINTS_IN_TIME; i++) {
-    const at = versions[Math.floor(Math.random() * versions.length)]!
+    const at = versions[Math.floor(random() * versions.length)]!
     const found: string[] = []
     const range = readers[i % readers.length]!.kv.range({ prefix: 'busy/', at, pageSize: 5 })
     for await (const { key, value, version } of range) found.push(`${key} ${value} ${version}`)

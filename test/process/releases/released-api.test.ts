@@ -1,47 +1,24 @@
 // The last two releases' own tests of the public API, unchanged, against today's built packages.
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
-import { runNode } from '../../kit/command.mjs'
-import { problemsOf, type Result } from '../../released/api/compare.js'
+import { expect, test } from 'vitest'
+import { problemsOf } from '../../released/api/compare.js'
 import { CORRECTED, INTERNAL } from '../../released/api/differences.js'
+import { EXPENSIVE, runReleasedTests, TIMEOUT_MS } from '../../released/api/run.js'
 import { AREAS } from '../../released/api/select.mjs'
 import { RELEASES } from '../../released/archive.mjs'
 
-const RELEASED = join(import.meta.dirname, '../../released')
 const TESTED = RELEASES.slice(-2)
 const LISTED = [...CORRECTED, ...INTERNAL]
-const TIMEOUT_MS = 1_200_000
-
-/** These files take about half of the CPU time, so only the newest release's copies of them run. */
-const EXPENSIVE = [
-  'clerk/exactly-once',
-  'embedded/copies',
-  'embedded/write-order',
-  'machine/simulate',
-  'machine/topic-watch',
-  'machine/troubled-calls',
-  'mergeable/large-values',
-  'mergeable/laws',
-  'mergeable/offline-copies',
-]
 
 test.each(TESTED)(
   'the tests of %s pass, except for the listed differences',
   { timeout: TIMEOUT_MS },
   async (release) => {
-    const advice = `run node test/released/api/make.mjs ${release} COMMIT`
-    expect(existsSync(join(RELEASED, release, 'tests.json.gz')), advice).toBe(true)
-    const dir = mkdtempSync(join(tmpdir(), 'coppice-released-api-'))
-    onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
-    const filters = release === TESTED.at(-1) ? [] : EXPENSIVE.map((name) => `!${name}.test.ts`)
-    const { err } = await runNode([join(RELEASED, 'api/vitest-main.mjs'), release, dir, ...filters], {
-      timeoutMs: TIMEOUT_MS,
-    })
-    expect(existsSync(join(dir, 'results.json')), err).toBe(true)
-    const results: Result[] = JSON.parse(readFileSync(join(dir, 'results.json'), 'utf8'))
-    const listed = LISTED.filter((each) => each.release === release)
+    const nightly = release === TESTED.at(-1) ? [] : EXPENSIVE
+    const results = await runReleasedTests(
+      release,
+      nightly.map((file) => `!${file}`),
+    )
+    const listed = LISTED.filter((each) => each.release === release && !nightly.includes(each.file))
     expect(problemsOf(results, listed)).toEqual([])
     expect(new Set(results.map(({ file }) => file.split('/')[0]))).toEqual(new Set(Object.keys(AREAS)))
   },

@@ -6,12 +6,14 @@
 // read for a second and asks nobody. Ends when its stdin does, and says how many reads its cache
 // answered.
 import { connect } from '@coppice/vkv'
+import { seeded } from '../../kit/random.mjs'
 
 const SLOT_US = 10_000_000
 const KEYS = 2
 const NAIVE_MS = 1_000
 
 const [addresses, name, lease] = process.argv.slice(2)
+const random = seeded(Number(process.env.CLIENT_SEED ?? 1))
 const db = await connect(`coppice://${addresses}`, { timeout: '60s' })
 const cache = lease === 'naive' ? naiveCache(db) : db.cached({ lease: Number(lease) })
 let ending = false
@@ -23,9 +25,9 @@ let lives = 0
 
 for (let n = 0; !ending; n++) {
   const slot = Math.floor(us() / SLOT_US)
-  const some = Math.floor(Math.random() * KEYS)
+  const some = Math.floor(random() * KEYS)
   const value = `${name}.${n}`
-  if (Math.random() < 0.85) {
+  if (random() < 0.85) {
     // All of them at once: one that wakes has little time before it hears of what was revoked
     // meanwhile.
     await Promise.all(

@@ -5,6 +5,10 @@ import { fileURLToPath } from 'node:url'
 import { within } from '../../kit/index.mjs'
 
 const processes = new Set<ChildProcess>()
+let started = 0
+
+/** The environment of the next client, with a seed of its own for its random choices. */
+export const nextClientEnv = () => ({ ...process.env, CLIENT_SEED: String(++started) })
 
 /** However a test ends. */
 export function killClientProcesses(): void {
@@ -23,7 +27,7 @@ export class ClientProcess {
 
   constructor(script: string, args: readonly string[], onLine: (line: string) => void) {
     const path = fileURLToPath(new URL(script, import.meta.url))
-    this.#child = spawn(process.execPath, [path, ...args], { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#child = spawn(process.execPath, [path, ...args], { stdio: ['pipe', 'pipe', 'inherit'], env: nextClientEnv() })
     processes.add(this.#child)
     createInterface({ input: this.#child.stdout! }).on('line', onLine)
     this.#ended = new Promise((resolve) => {

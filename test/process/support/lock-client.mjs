@@ -2,8 +2,10 @@
 // the lock again and again and writes its token under it; says on stdout, a line each: "held
 // TOKEN", "fenced TOKEN". Ends when its stdin does. Runs the built packages.
 import { connect } from '@coppice/vkv'
+import { seeded } from '../../kit/random.mjs'
 
 const [addresses, name, key, ttl] = process.argv.slice(2)
+const random = seeded(Number(process.env.CLIENT_SEED ?? 1))
 const db = await connect(`coppice://${addresses}`, { timeout: '60s' })
 let ending = false
 process.stdin.resume()
@@ -25,7 +27,7 @@ while (!ending) {
       }
     }
     // Now and then it is given up as if it had expired.
-    if (Math.random() < 0.9) await lock.release({ timeout: '5s' })
+    if (random() < 0.9) await lock.release({ timeout: '5s' })
     else await lock.abandon({ timeout: '5s' })
   } catch (error) {
     console.log(`error ${error.code ?? error.message}`)

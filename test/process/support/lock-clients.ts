@@ -9,6 +9,7 @@ import type { Db } from '@coppice/vkv'
 import { STREAM_KEYS } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
 import { until, within } from '../../kit/index.mjs'
+import { nextClientEnv } from './client-process.js'
 
 const CLIENT = fileURLToPath(new URL('./lock-client.mjs', import.meta.url))
 const text = new TextEncoder()
@@ -30,7 +31,7 @@ export class LockClient {
   /** It writes its token to the key. */
   constructor(addresses: readonly string[], lock: string, key: string, ttlMs: number) {
     const args = [CLIENT, addresses.join(','), lock, key, String(ttlMs)]
-    this.#child = spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#child = spawn(process.execPath, args, { env: nextClientEnv(), stdio: ['pipe', 'pipe', 'inherit'] })
     createInterface({ input: this.#child.stdout! }).on('line', (line) => {
       this.lines.push(line.split(' ')[0]!)
       this.last = line

@@ -6,6 +6,7 @@
 //                                true, and until when its signal was not aborted while this process ran without a pause. HOW: closed or lost.
 // Ends when its stdin does.
 import { connect } from '@coppice/vkv'
+import { seeded } from '../../kit/random.mjs'
 
 const KEYS = 3
 const LOOK_EVERY_MS = 5
@@ -13,6 +14,7 @@ const LOOK_EVERY_MS = 5
 const PAUSE_US = 25_000
 
 const [addresses, ttl] = process.argv.slice(2)
+const random = seeded(Number(process.env.CLIENT_SEED ?? 1))
 const db = await connect(`coppice://${addresses}`, { timeout: '60s' })
 let ending = false
 process.stdin.resume()
@@ -41,7 +43,7 @@ async function live() {
   const looked = look()
   try {
     for (let i = 0; i < KEYS; i++) await db.kv.put(`s/${session.id}/${i}`, 'v', { session })
-    const lasts = us() + (1_000 + 4_000 * Math.random()) * 1_000
+    const lasts = us() + (1_000 + 4_000 * random()) * 1_000
     while (us() < lasts && session.valid && !ending) await sleep(LOOK_EVERY_MS)
   } catch (error) {
     if (error.code !== 'SESSION_ENDED') throw error

@@ -1,7 +1,6 @@
 // Workspaces whose disk is a Map, in processes that can crash at any step.
 import { type CopyPorts, type CopyStorage, type MergeStore, Workspace, type WorkspaceOptions } from '@coppice/mergeable'
-
-let drawn = 0
+import { nextNumber } from '../next-number.js'
 
 /** One process. It crashes after a given number of writes and calls. */
 class Life {
@@ -34,7 +33,7 @@ export class Device {
   readonly #store: MergeStore
   readonly #randomId: () => string
 
-  constructor(store: MergeStore, randomId = () => `r${++drawn}`) {
+  constructor(store: MergeStore, randomId = () => `r${nextNumber('devices')}`) {
     this.#store = store
     this.#randomId = randomId
   }

@@ -1,10 +1,9 @@
 // Random edits of values of every type, through the drafts that users have.
 import { edit, type MergeType } from '@coppice/mergeable'
-
-let copies = 0
+import { nextNumber } from '../next-number.js'
 /** Tokens of a copy that nobody else has. */
 export function stamps() {
-  const by = `copy${++copies}`
+  const by = `copy${nextNumber('copies')}`
   let n = 0
   return { by, fresh: () => `${by}:${++n}` }
 }

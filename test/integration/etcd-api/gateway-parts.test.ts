@@ -12,7 +12,7 @@ import { commonPrefix } from '../../../packages/vkv/src/core/wire/etcd/model.js'
 import { LeaderMonitor } from '../../../packages/etcd-api/src/store/leader-monitor.js'
 import { pause } from '../../../packages/etcd-api/src/store/store.js'
 import { spanContains, spanOf } from '../../../packages/vkv/src/etcd.js'
-import fc from '../seeded-fast-check.js'
+import fc from '../../unit/seeded-fast-check.js'
 
 const key = fc
   .array(fc.constantFrom(0, 1, 2, 254, 255), { minLength: 1, maxLength: 4 })
