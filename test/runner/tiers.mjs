@@ -57,7 +57,7 @@ const NIGHTLY = [
   {
     name: 'node-24',
     node: 24,
-    folders: ['unit', 'smoke', 'process/etcd', 'process/machines', 'process/packaging', 'process/security'],
+    folders: ['unit', 'smoke', 'process/etcd', 'process/examples', 'process/machines', 'process/security'],
   },
 ]
 

@@ -15,3 +15,7 @@ test('the first seeds hold every invariant, and together exercise everything', a
   expect(missing, 'what the seeds never exercised').toEqual([])
   process.stdout.write(`  fixed simulator seeds: 1 to ${seed}\n`)
 })
+
+test('the seeds 609 to 620 hold every invariant', async () => {
+  for (let seed = 609; seed <= 620; seed++) await runCleanSeed(seed)
+})

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, onTestFinished } from 'vitest'
+import { expect } from 'vitest'
 import { runNode } from '../../kit/command.mjs'
 import type { Result } from './compare.js'
 
@@ -27,10 +27,13 @@ export async function runReleasedTests(release: string, filters: readonly string
   const advice = `run node test/released/api/make.mjs ${release} COMMIT`
   expect(existsSync(join(RELEASED, release, 'tests.json.gz')), advice).toBe(true)
   const dir = mkdtempSync(join(tmpdir(), 'coppice-released-api-'))
-  onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
-  const { err } = await runNode([join(RELEASED, 'api/vitest-main.mjs'), release, dir, ...filters], {
-    timeoutMs: TIMEOUT_MS,
-  })
-  expect(existsSync(join(dir, 'results.json')), err).toBe(true)
-  return JSON.parse(readFileSync(join(dir, 'results.json'), 'utf8'))
+  try {
+    const { err } = await runNode([join(RELEASED, 'api/vitest-main.mjs'), release, dir, ...filters], {
+      timeoutMs: TIMEOUT_MS,
+    })
+    expect(existsSync(join(dir, 'results.json')), err).toBe(true)
+    return JSON.parse(readFileSync(join(dir, 'results.json'), 'utf8'))
+  } finally {
+    rmSync(dir, { recursive: true, force: true })
+  }
 }

@@ -9,7 +9,8 @@ import { RELEASES } from '../../released/archive.mjs'
 const TESTED = RELEASES.slice(-2)
 const LISTED = [...CORRECTED, ...INTERNAL]
 
-test.each(TESTED)(
+// Each release gets one of two cores.
+test.concurrent.each(TESTED)(
   'the tests of %s pass, except for the listed differences',
   { timeout: TIMEOUT_MS },
   async (release) => {
