@@ -175,6 +175,14 @@ test.each<[string, AnySchema, unknown, unknown]>([
   ],
   ['a field that a parse function computes', { parse: withTotal }, { n: 2, total: 5 }, { n: 2, total: 10 }],
   ['repeated tags', z.array(z.string()).transform((tags) => [...new Set(tags)].sort()), ['b', 'a', 'b'], ['a', 'b']],
+  ['a list that a parse function sorts', { parse: (all: string[]) => [...all].sort() }, ['2', '1'], ['1', '2']],
+  ['a coerced boolean', z.object({ a: z.coerce.boolean().optional() }), { a: 1 }, { a: true }],
+  [
+    'computed fields that JSON cannot hold',
+    order.transform(({ n }) => ({ n, seen: new Set([n]), share: 1 / n })),
+    { n: 2, seen: new Set([0, 1]), share: Infinity },
+    { n: 2, seen: new Set([2]), share: 0.5 },
+  ],
   ['unrounded cents', cents, 0.1 + 0.2, 0.3],
   ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
   ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
@@ -206,6 +214,11 @@ test.each<[string, AnySchema, unknown, unknown]>([
 test.each<[string, AnySchema, unknown]>([
   ['catch', z.object({ a: z.number().max(9).catch(1) }), 10],
   ['catch on an enum', z.strictObject({ a: z.enum(['on', 'off']).catch('off') }), 'auto'],
+  ['catch on an optional field', z.object({ a: z.number().max(9).catch(1).optional() }), 10],
+  ['catch with undefined', z.object({ a: z.number().max(9).optional().catch(undefined) }), 10],
+  ['catch beside another default', z.object({ a: z.number().max(9).default(3).catch(1) }), 10],
+  ['catch in a record', z.record(z.string(), z.number().max(9).catch(1)), 10],
+  ['a fallback in a record', v.record(v.string(), v.fallback(v.number(), 1)), 'ten'],
   ['catch in zod 3', z3.object({ a: z3.number().catch(1) }), NaN],
   ['a fallback of valibot', v.object({ a: v.fallback(v.number(), 1) }), 'ten'],
   ['a parse function', { parse: (all: Fields) => ({ ...all, a: Number(all['a']) || 1 }) }, 'ten'],
@@ -221,6 +234,40 @@ test.each<[string, AnySchema, unknown]>([
     path: ['a'],
     message: expect.stringContaining("the schema's default"),
   })
+})
+
+test('a default is found behind elements that are only normalized', async () => {
+  const { world, kv } = setUp()
+  const put = kv.typed<unknown>(z.array(cents.catch(0))).put('k', [...Array(100).fill(1.234), 'ten'])
+  await expect(world.run(put)).rejects.toMatchObject({ code: 'INVALID_VALUE', path: [100] })
+})
+
+const counts = z.record(z.string(), z.number()).default({})
+
+test.each<[string, z.ZodType, unknown]>([
+  ['a Map that a transform builds', counts.transform((all) => new Map(Object.entries(all))), new Map([['k', 1]])],
+  ['a Set', z.unknown(), new Set([1])],
+  ['an Error', z.unknown(), new Error('lost')],
+  ['Infinity', z.number().nullable(), Infinity],
+  ['NaN', z.coerce.number(), NaN],
+  ['an invalid date', z.coerce.date(), new Date(NaN)],
+])('%s is refused, because JSON would lose its content', async (_name, field, a) => {
+  const { world, kv } = setUp()
+  await expect(world.run(kv.typed(z.object({ a: field })).put('k', { a }))).rejects.toMatchObject({
+    code: 'INVALID_VALUE',
+    path: ['a'],
+    message: expect.stringContaining('JSON cannot hold'),
+  })
+})
+
+test.each<[string, AnySchema, unknown]>([
+  ['is not a valid input', z.object({ a: z.string().min(1).default('') }), ''],
+  ['is a bigint', z.object({ a: z.coerce.bigint().default(0n) }), 0n],
+  ['is a Set', z3.object({ a: z3.set(z3.number()).default(new Set()) }), new Set()],
+])('an extra field is accepted beside an omitted field whose default %s', async (_name, schema, a) => {
+  const { world, kv } = setUp()
+  await world.run(kv.typed(schema).put('k', { extra: 1 }))
+  expect(await world.run(kv.typed(schema).get('k'))).toEqual({ a })
 })
 
 test('an update is refused if it would convert a stored field a second time, even to a stable value', async () => {

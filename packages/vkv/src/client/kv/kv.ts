@@ -128,7 +128,7 @@ export class Kv<K = string, V = string, W = never> {
    * The same store with JSON values that `schema` validates on every write and read. The schema can be any Standard
    * Schema, or any object with `parse`. `prefix` is added to every key and hidden from results. The schema may normalize
    * a value. A write fails with an InvalidValueError, which names the key and the path, if the value is invalid, if the
-   * normalized value would change again at the next write, or if a default would replace the content of a field.
+   * normalized value would change again at the next write, or if the content of a field would be lost.
    */
   typed<T, Input = unknown>(
     schema: Schema<T> | StandardSchema<T, Input>,

@@ -1,18 +1,21 @@
 // JSON values that a schema checks. The application works with the schema's output, and the store holds its input.
 // Every value is decoded again before it is written. The schema may change it, provided that the result survives
-// another round trip unchanged and that no field's content is replaced by a default.
+// another round trip unchanged and that no field's content is lost.
 import type { TextPort } from '@coppice/protocol'
 import { jsonText, type Codec, type Comparing } from './codecs.js'
-import { defaultedField, unlessRejected } from './defaulted-field.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
+import { lostContent, unlessRejected } from './lost-content.js'
 import { differenceOf, differencesOf } from './same-value.js'
 import { parseJson, parserOf, type Schema, type StandardSchema } from './schema.js'
-import { partAt, patternOf, withPart } from './value-paths.js'
+import { hasPart, partAt, patternOf, withPart } from './value-paths.js'
 
 const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
 const NO_ROUND_TRIP = `it would read back as a different value; ${ADVICE}`
-const DEFAULTED = `it would read back as the schema's default; correct the value, ${ADVICE}`
+const LOSSES = {
+  json: `JSON cannot hold it; correct the value, ${ADVICE}`,
+  default: `it would read back as the schema's default; correct the value, ${ADVICE}`,
+}
 
 interface RoundTrip<T> {
   /** The stored form. */
@@ -34,16 +37,22 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
     const changed = differencesOf(value, read, { added: true })
     if (changed.length > 0 && encoding === 'incomplete') {
       // zod fills in no defaults while it encodes, so it may have skipped a codec.
-      const completed = inputOf(schema, withAddedFields(value, read))
-      if (completed.encoding === 'complete') return roundTrip(value, completed)
+      const whole = withAddedFields(value, read)
+      const completed = inputOf(schema, whole)
+      if (completed.encoding === 'complete')
+        return completed.input === whole ? { json, read, changed, encoding: 'complete' } : roundTrip(value, completed)
     }
     return { json, read, changed, encoding }
   }
 
   /** Returns the path at which the value that was read back would change again, or be rejected, at the next write. */
   const unstableField = ({ read, changed }: RoundTrip<T>): ValuePath | undefined => {
-    const again = read === undefined ? undefined : unlessRejected(() => roundTrip(read))
-    return again === undefined ? changed[0] : differenceOf(read, again.read)
+    try {
+      return differenceOf(read, roundTrip(read).read)
+    } catch {
+      // Either the schema rejects its own output, or that output has no JSON text, as a bigint has none.
+      return changed[0]
+    }
   }
 
   /** Returns a changed path at which even an update that returns its argument would alter the stored value. */
@@ -52,16 +61,24 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
     return changed.find((path) => damaged.has(patternOf(path)))
   }
 
+  /** Returns whether the value reads back the same without its changed fields. */
+  const ignoresChanged = ({ json, read, changed }: RoundTrip<T>): boolean => {
+    const rest = changed.reduce((value, path) => withPart(value, path, undefined), JSON.parse(json) as unknown)
+    return unlessRejected(() => differenceOf(read, parseJson(parse, jsonText(rest))) === undefined) === true
+  }
+
   const encode = (value: T, stored?: Uint8Array): Uint8Array => {
     const trip = roundTrip(value)
     const { json, read, changed, encoding } = trip
-    if (changed.length > 0) {
-      const unstable = unstableField(trip) ?? (stored && damagedField(trip, stored))
-      if (unstable !== undefined) throw new ValueProblem(NO_ROUND_TRIP, unstable, undefined)
-      const withContent = changed.filter((path) => (partAt(value, path) ?? null) !== null)
-      const defaulted = defaultedField(parse, json, read, withContent, encoding !== 'complete')
-      if (defaulted !== undefined) throw new ValueProblem(DEFAULTED, defaulted, undefined)
-    }
+    const canRename = encoding !== 'complete'
+    const onlyHides = !changed.some((path) => hasPart(read, path))
+    if (changed.length === 0 || (onlyHides && !canRename)) return text.encode(json)
+    const unstable = unstableField(trip)
+    // Undeclared fields must not fail a write that would succeed without them.
+    const altered = unstable && !(onlyHides && ignoresChanged(trip)) ? unstable : stored && damagedField(trip, stored)
+    if (altered !== undefined) throw new ValueProblem(NO_ROUND_TRIP, altered, undefined)
+    const loss = lostContent(parse, value, trip, canRename)
+    if (loss !== undefined) throw new ValueProblem(LOSSES[loss.cause], loss.path, undefined)
     return text.encode(json)
   }
 

@@ -10,6 +10,10 @@ export const fieldOf = (value: unknown, step: string | number): unknown =>
 
 export const partAt = (value: unknown, path: ValuePath): unknown => path.reduce(fieldOf, value)
 
+/** Returns whether `path` exists, even if its part is undefined. */
+export const hasPart = (value: unknown, path: ValuePath): boolean =>
+  path.length === 0 || path.at(-1)! in Object(partAt(value, path.slice(0, -1)))
+
 /** Returns a copy of `value` that has `part` at `path`. */
 export function withPart(value: unknown, [step, ...rest]: ValuePath, part: unknown): unknown {
   if (step === undefined) return part
