@@ -85,7 +85,10 @@ test('an upgrade that throws leaves the group unchanged', async () => {
   await cluster.close()
 })
 
-test('in log format 6, a failed upgrade is reported until a later version repairs its step', () => {
+test.each([
+  ['in log format 6', { logFormat: 6 }],
+  ['without a replica', {}],
+])('%s, a failed upgrade is reported until a later version repairs it', (_name, start) => {
   const version = (number: number, upgrade: object, before?: typeof first) =>
     defineMachine(
       {
@@ -111,7 +114,7 @@ test('in log format 6, a failed upgrade is reported until a later version repair
   // This one is behind the step that has failed, but does not mend it.
   const three = version(3, { 3: step(3) }, two as never)
   const four = version(4, { 2: step(2), 3: step(3), 4: step(4) }, three as never)
-  const there = hosted(four, { logFormat: 6 })
+  const there = hosted(four, start)
   there.do('add', undefined)
   for (const title of ['counter/2', 'counter/3']) {
     there.use(title)

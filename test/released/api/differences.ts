@@ -53,27 +53,6 @@ export const CORRECTED: readonly Difference[] = [
       'replicates correctly, and programs for 0.5.0 may rely on that. `simulate` still reports NOT_REPEATABLE.',
   },
   {
-    release: '0.4.0',
-    file: 'machine/determinism.test.ts',
-    titles: ['a string', 'an assigned object', 'a part of the state', 'a state that breaks the invariant'].map(
-      (result) => `upgradeStep_thatReturns_${result}`,
-    ),
-    line: 137,
-    error: 'expected true to be false',
-    reason:
-      'After a failed upgrade, a machine reported the new version while it ran the old one, and `problem` described ' +
-      'that mismatch. It now reports the version that it runs, and the replica reports the failure.',
-  },
-  {
-    release: '0.4.0',
-    file: 'machine/upgrade.test.ts',
-    titles: ['upgradeThatHasFailed_isToldAndMendedByALaterVersion_thatHasItsStepAnew'],
-    line: 121,
-    error: "expected undefined to be 'the upgrade to counter/2 has failed",
-    reason:
-      'As in machine/determinism.test.ts, a failed upgrade no longer leaves a mismatch for `problem` to describe.',
-  },
-  {
     release: '0.5.0',
     file: 'vkv/txn.test.ts',
     titles: ['a typed value that could not be read back is not written'],

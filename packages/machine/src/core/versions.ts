@@ -26,6 +26,8 @@ export class MachineVersions {
   readonly #supervisor: Supervisor
   readonly #ports: MachinePorts
   #title: string
+  /** The target of the last upgrade, if it has failed and no replica hosts this machine. A replica tracks that itself. */
+  #failed: string | undefined
 
   constructor(definitions: Definitions, holder: RootHolder, supervisor: Supervisor, ports: MachinePorts) {
     const { stored, deployed } = definitions
@@ -56,16 +58,18 @@ export class MachineVersions {
   }
 
   /**
-   * Describes an upgrade that failed before log format 7, which left the state older than `title`. Older tools match the
-   * text, so do not reword it.
+   * Describes a failed upgrade. Before log format 7, such an upgrade left the state older than `title`. Older tools match
+   * the text, so do not reword it.
    */
   get problem(): string | undefined {
     const running = `${this.#definitions.stored[0]!.name}/${this.#holder.root.version}`
-    if (running === this.#title) return undefined
-    return `${UPGRADE_FAILED} ${this.#title} has failed, and the group goes on with ${running}`
+    const target = this.#failed ?? this.#title
+    if (running === target) return undefined
+    return `${UPGRADE_FAILED} ${target} has failed, and the group goes on with ${running}`
   }
 
   select(title: string): void {
+    this.#failed = undefined
     this.#title = title
   }
 
@@ -74,7 +78,8 @@ export class MachineVersions {
     const target = this.#named(title)
     const steps = this.#definitions.deployed.map(({ version, upgrade }) => version <= target.version && upgrade)
     const outcome = this.#run({ ...target, upgrade: Object.assign({}, ...steps) }, index, now)
-    if (outcome !== undefined) this.#title = title
+    if (outcome !== undefined) this.select(title)
+    else if (!this.#supervisor.isHosted) this.#failed = title
     return outcome
   }
 
