@@ -48,16 +48,21 @@ const REVERSIBLE: readonly Kind[] = [
 ]
 const LOSSY: readonly Kind[] = [
   [z.number().transform(SECONDS.decode), fc.nat(2)],
-  [z.codec(z.number(), z.number(), { ...SECONDS, encode: (ms) => Math.round(ms / 1_000) }), fc.nat()],
   [z.string().transform((each) => `${each} `), text],
-  [z.string().transform((each) => each.replace(/^a/, '')), fc.constantFrom('ab', 'b')],
-  [z.number().transform((ms) => Math.floor(ms / 1_000)), fc.nat(999)],
-  [z.union([z.date(), z.string()]), fc.oneof(date, text)],
-  [z.unknown(), fc.constantFrom<unknown>(NaN, [undefined], new Map([[1, 2]]), /a/, new URL('https://a.example'), 1n)],
+  [z.unknown(), fc.constantFrom<unknown>(NaN, new Map([[1, 2]]), /a/, 1n)],
   [
     z.object({ s: z.number().optional() }).transform(({ s }) => (s === undefined ? {} : { ms: s * 1_000 })),
     fc.nat().map((ms) => ({ ms })),
   ],
+]
+
+/** These schemas change a value once, and then keep the result. */
+const NORMALIZING: readonly Kind[] = [
+  [z.union([z.date(), z.string()]), fc.oneof(date, text)],
+  [z.unknown(), fc.constantFrom<unknown>([undefined], new URL('https://a.example'))],
+  [z.codec(z.number(), z.number(), { ...SECONDS, encode: (ms) => Math.round(ms / 1_000) }), fc.nat()],
+  [z.string().transform((each) => each.replace(/^a/, '')), fc.constantFrom('ab', 'b')],
+  [z.number().transform((ms) => Math.floor(ms / 1_000)), fc.nat(999)],
 ]
 
 /** Random nested schemas over these leaves, each with a value of its output type. */
@@ -81,7 +86,12 @@ function samples(leaves: readonly Kind[]) {
 
 test.each([
   ['dates and codecs read back as they were written, also after an update', REVERSIBLE, false],
-  ['a value of any schema is not changed by an update, or is not written', [...REVERSIBLE, ...LOSSY], true],
+  ['without normalization, a value reads back as it was written, or is not written', [...REVERSIBLE, ...LOSSY], true],
+  [
+    'a value of any schema is not changed by an update, or is not written',
+    [...REVERSIBLE, ...LOSSY, ...NORMALIZING],
+    true,
+  ],
 ])('%s', async (_title, leaves, refuses) => {
   const { world, kv } = setUp()
   let [keys, refused] = [0, 0]
@@ -101,7 +111,7 @@ test.each([
     }
     expect(error).toBeUndefined()
     const read = await world.run(typed.get(key))
-    if (!refuses) expect(read).toStrictEqual(value)
+    if (!leaves.some((leaf) => NORMALIZING.includes(leaf))) expect(read).toStrictEqual(value)
     await world.run(typed.update(key, (old) => old))
     expect(await world.run(typed.get(key))).toStrictEqual(read)
   })
