@@ -160,7 +160,9 @@ test('the client entry point of the runtime loads no server code', () => {
 test('the scripts that install load no package beforehand', () => {
   const installing = ['scripts', 'scripts/demo', 'bench', 'test/runner', 'test/soak']
     .flatMap((dir) => readdirSync(join(root, dir)).map((name) => `${dir}/${name}`))
-    .filter((name) => name.endsWith('.mjs') && readFileSync(join(root, name), 'utf8').includes('await setup()'))
+    .filter(
+      (name) => name.endsWith('.mjs') && /await (setup|prepareRun)\(\)/.test(readFileSync(join(root, name), 'utf8')),
+    )
   expect(installing).toContain('test/runner/main.mjs')
   const early = installing.flatMap((name) => [...loadedBy(join(root, name)).packages].map((it) => `${name}: ${it}`))
   expect(early).toEqual([])

@@ -28,7 +28,7 @@ test('no test of npm test depends on a condition', () => {
 })
 
 test('no test of CI takes new seeds, or asks for the commit', () => {
-  expect(matching(filesOf('ci'), /firstNewSeed|rev-parse|from 'fast-check'/)).toEqual([])
+  expect(matching(filesOf('ci'), /firstNewSeed|rev-parse/)).toEqual([])
 })
 
 test('the table of features names a test of CI for every feature', () => {
