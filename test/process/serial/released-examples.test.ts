@@ -2,16 +2,7 @@
 // several releases, apart from comments and white space, runs once, under the newest of them. The pages of the two
 // browser examples are served, but not opened.
 import { spawn } from 'node:child_process'
-import {
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  realpathSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { transformSync } from 'esbuild'
@@ -33,13 +24,6 @@ const LOADED_BY: Readonly<Record<string, readonly string[]>> = {
   'shopping-list/serve.mjs': ['shopping-list/page.html', 'shopping-list/list.js'],
   'shopping-list/terminal.mjs': ['shopping-list/list.js'],
 }
-/**
- * The import map of the shopping list's page in 0.2.0 names these internal files, which are no exports of their package.
- * With later packages, that page needs the import map of 0.3.0.
- */
-const MOVED_IN_0_3_0 = ['node-bytes', 'random', 'timers', 'ws-channel'].map(
-  (name) => `/node_modules/@coppice/runtime/dist/${name}.js`,
-)
 
 /** Each release's examples/ is the directory VERSION in this project. */
 const project = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-examples-')))
@@ -156,9 +140,7 @@ const DRIVERS: Readonly<Record<string, (file: string, release: string) => Promis
     const paths = Object.entries(imports)
       .flat()
       .filter((name) => name.startsWith('/'))
-    const moved = paths.filter((path) => !existsSync(join(project, path)))
-    expect(moved).toEqual(release === '0.2.0' ? MOVED_IN_0_3_0 : [])
-    for (const path of ['/list.js', ...paths]) if (!moved.includes(path)) await download(path)
+    for (const path of ['/list.js', ...paths]) await download(path)
   },
 
   async 'editor/serve.mjs'(file, release) {

@@ -12,7 +12,7 @@ import {
 } from '@coppice/protocol'
 import { frameOf, FRAME_HELLO, FRAME_REFUSED } from './framing.js'
 import { knowsGroups } from './group-frames.js'
-import { nodeText } from '../process/node-bytes.js'
+import { nodeText } from '../node-bytes.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 
 export type LinkRole = 'client' | 'config' | 'replica'

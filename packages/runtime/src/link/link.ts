@@ -52,12 +52,12 @@ import {
   type Refusal,
 } from './hello.js'
 import { joined } from '../process/concat-bytes.js'
-import { nodeText } from '../process/node-bytes.js'
+import { nodeText } from '../node-bytes.js'
 import { unverifiedUploads, Uploads, verifiedUploads } from './receive-budget.js'
 import type { SendBudget } from './send-budget.js'
 import { SendQueue } from './send-queue.js'
 import type { CertificateName } from '../tls/certificate-name.js'
-import { clearTimeout, monotonicMs, setTimeout } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setTimeout } from '../timers.js'
 
 export interface LinkOwner {
   /**

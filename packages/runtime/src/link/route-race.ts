@@ -1,6 +1,6 @@
 // Opens a link over the first route that reaches the target. The next route is tried when the earlier ones have failed,
 // and also when they are slow, because a firewall that drops packets causes no error.
-import { clearTimeout, monotonicMs, setImmediate, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setImmediate, setTimeout, type Timer } from '../timers.js'
 import { RELAY_PROTOCOL } from '../http/relay-path.js'
 import type { Dial } from './channel.js'
 import { queueDial } from './dial-queue.js'

@@ -5,7 +5,7 @@
 // 3. a relay by any server in the client's URL.
 import { ANY_SERVER, type NodeId } from '@coppice/protocol'
 import { ANY_CONFIG_SERVER, RELAY_PROTOCOL, relayPath } from '../http/relay-path.js'
-import { monotonicMs } from '../time/timers.js'
+import { monotonicMs } from '../timers.js'
 import type { Hello } from './hello.js'
 
 /**

@@ -2,7 +2,7 @@
 // packages/protocol.
 import type { Clock } from '@coppice/protocol'
 import { MachineClock } from './host-clock.js'
-import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from './timers.js'
+import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from '../timers.js'
 import { atEndOfTurn } from './turn.js'
 
 // The longest timer delay that Node supports. Node treats larger delays as 1 ms.
