@@ -3,10 +3,11 @@
 // the releases are included.
 import { execFile } from 'node:child_process'
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { startEmbedded, type EmbeddedCluster } from '@coppice/embedded'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { adapterDirs } from '../../scripts/package/entries.mjs'
 import { examplesOf, relocated, type Example } from '../../test/process/support/readme.js'
 import { distinctPrograms, usesAdapter } from '../../test/process/support/released-manual.js'
 
@@ -17,11 +18,8 @@ const programs = join(adapters, 'programs')
 const run = promisify(execFile)
 
 const jobs = join(root, 'docs', 'jobs')
-const names = readdirSync(adapters, { withFileTypes: true }).filter(
-  (entry) => entry.isDirectory() && !['harness', 'node_modules', 'programs'].includes(entry.name),
-)
 const pages = [
-  ...names.map(({ name }) => [join(adapters, name, 'README.md'), name]),
+  ...adapterDirs().map((dir) => [join(dir, 'README.md'), basename(dir)]),
   ...readdirSync(jobs).map((name) => [join(jobs, name), `jobs/${name}`]),
 ]
 const current = pages.flatMap(([file, name]) => examplesOf(file, name))
