@@ -100,6 +100,15 @@ test('a replica that has lost most links ends the streams that require a leader 
   expect(await Promise.race([connected, lost(true)])).toEqual({ isCutOff: true, message: 'etcdserver: no leader' })
 })
 
+test('a call that requires a leader waits for a handover, even if the replica has lost most links', async () => {
+  const access: Partial<GroupAccess> = {
+    isCutOff: () => true,
+    whyNotReady: () => pause(500).then(() => undefined),
+    atEnd: onTestFinished,
+  }
+  expect(await new LeaderMonitor(access as GroupAccess).isReachable()).toBe(true)
+})
+
 test('a stream that requires a leader causes no reads while the replica hears from the config leader', async () => {
   const answers = [true, false]
   const readsAfter: number[] = []

@@ -10,6 +10,8 @@ import { GrpcConnection } from './connection.js'
  * keep-alives would wait for each other's new connections. The steps take two of the three seconds of a drain at most.
  */
 const DRAIN_STEPS = { most: 20, everyMs: 100, leastConnections: 50 }
+/** If a stopping replica has lost most links, it waits this long for the group before it sends all clients away, in ms. */
+const CUT_OFF_PATIENCE_MS = 200
 
 export class GrpcServer {
   readonly #gateway: Gateway
@@ -43,6 +45,6 @@ export class GrpcServer {
   /** A replica that cannot serve its clients must not keep them. Lost links alone prove nothing, since some are unused. */
   async #canServe(): Promise<boolean> {
     const { access, leader } = this.#gateway
-    return !access.isCutOff() || leader.isReachable()
+    return !access.isCutOff() || leader.isReachable(CUT_OFF_PATIENCE_MS)
   }
 }

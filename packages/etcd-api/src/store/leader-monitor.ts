@@ -10,13 +10,17 @@ import { STATUS_QUERY } from './tokens.js'
 
 /** A successful read vouches for the group for this long, in ms. Streams are checked at the same interval. */
 const CONFIRMED_MS = 1_000
-/** A call is refused when a read has been unanswered for this long, in ms. Most failovers take less. */
+/**
+ * A call is refused when a read has been unanswered for this long, in ms. Most failovers take less. Lost links do not
+ * shorten the wait, because a healthy replica does not reconnect to restarted servers that it has no messages for.
+ */
 const CALL_PATIENCE_MS = 2_000
-/** The same, when this replica has already lost its links to most servers. */
-const CUT_OFF_PATIENCE_MS = 200
 /** The same for a stream, which is expensive to start again. */
 const STREAM_PATIENCE_MS = 4_000
+/** The same for a stream, when this replica has lost its links to most servers. */
 const CUT_OFF_STREAM_PATIENCE_MS = 2_000
+/** The pause after a failed read, in ms. */
+const RETRY_MS = 200
 
 export class LeaderMonitor {
   readonly #access: GroupAccess
@@ -44,10 +48,6 @@ export class LeaderMonitor {
     return monotonicMs() - this.#confirmedAt < CONFIRMED_MS
   }
 
-  isReachable(): Promise<boolean> {
-    return this.#answersWithin(this.#access.isCutOff() ? CUT_OFF_PATIENCE_MS : CALL_PATIENCE_MS)
-  }
-
   /** Rejects when the group has become unreachable. It never settles once `signal` has aborted. */
   untilLost(signal: AbortSignal): Promise<never> {
     return new Promise((_, reject) => {
@@ -66,13 +66,14 @@ export class LeaderMonitor {
       const patienceMs = isCutOff ? CUT_OFF_STREAM_PATIENCE_MS : STREAM_PATIENCE_MS
       // A read would keep an idle cluster awake. The config leader's heartbeat is enough to keep a stream open.
       const isWell = !isCutOff && this.#access.isMemberInContact()
-      if (!isWell && !(await this.#answersWithin(patienceMs))) for (const end of this.#streams) end()
+      if (!isWell && !(await this.isReachable(patienceMs))) for (const end of this.#streams) end()
       await pause(CONFIRMED_MS)
     }
     this.#isWatching = false
   }
 
-  async #answersWithin(patienceMs: number): Promise<boolean> {
+  /** Whether the group answers the pending read, or a new one, within `patienceMs` of its start. */
+  async isReachable(patienceMs = CALL_PATIENCE_MS): Promise<boolean> {
     if (this.isConfirmed) return true
     if (this.#askedAt === undefined) {
       this.#askedAt = monotonicMs()
@@ -94,7 +95,7 @@ export class LeaderMonitor {
   async #readUntilAnswered(): Promise<void> {
     while (!(await this.#read())) {
       if (this.#closing.signal.aborted) return
-      await pause(CUT_OFF_PATIENCE_MS)
+      await pause(RETRY_MS)
     }
     this.#confirmedAt = monotonicMs()
     this.#askedAt = undefined
