@@ -143,6 +143,7 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older replica knows no views. The clerk ends such a watch, and its caller reads the changes with queries.
     watch: (message) => (message.view === undefined ? message : undefined),
   },
+  11: {},
 }
 
 /**
