@@ -112,6 +112,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/7 own/1',
     'vkv/8',
     'vkv/8 own/1',
+    'vkv/9',
+    'vkv/9 own/1',
   ])
 })
 

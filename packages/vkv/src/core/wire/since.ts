@@ -15,8 +15,6 @@ export const SINCE_ETCD = 7
 export const SINCE_MERGE_PATCHES = 7
 /** The store forgets the oldest abandoned locks when there are too many. */
 export const SINCE_FORGOTTEN_LOCKS = 8
-/**
- * The newest version that this program has.
- * @alias
- */
-export const NEWEST_VERSION = SINCE_FORGOTTEN_LOCKS
+
+/** The newest version that this program has. */
+export const NEWEST_VERSION = 9
