@@ -7,7 +7,7 @@ import { startConfigServer } from '@coppice/configsvc/server'
 import { createLogger } from '@coppice/runtime/server'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 
-const FILES = fileURLToPath(new URL('../../packages/lookout/page', import.meta.url))
+const FILES = fileURLToPath(new URL('../../packages/dashboard/static', import.meta.url))
 const dir = mkdtempSync(join(tmpdir(), 'coppice-page-'))
 let server: Awaited<ReturnType<typeof startConfigServer>>
 let origin: string

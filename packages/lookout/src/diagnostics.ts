@@ -3,7 +3,7 @@
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export type { KnownClient, KnownClients } from './audit/client-registry.js'
 export type { TokenFingerprints } from './routes/audit.js'
-export { describeEvent, type LoggedEvent, type Happened } from './event-messages.js'
+export { describeEvent, type LoggedEvent, type Happened } from './events/event-messages.js'
 export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
 export { restartBlockersOf } from './findings/restart-blockers.js'
 export { describeFinding, type Finding } from './findings/finding.js'

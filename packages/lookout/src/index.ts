@@ -1,8 +1,8 @@
 // The HTTP interface that every server offers on its regular port.
 export { Lookout, type LookoutOptions } from './lookout.js'
-export type { HappenedEvent } from './event-ring.js'
-export type { LoggedEvent } from './event-messages.js'
-export { isServer, type HttpRefusal } from './http-callers.js'
+export type { HappenedEvent } from './events/event-ring.js'
+export type { LoggedEvent } from './events/event-messages.js'
+export { isServer, type HttpRefusal } from './http/callers.js'
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export { actorOf } from './audit/audit-entry.js'
 export { AuditLog } from './audit/audit-log.js'
@@ -15,8 +15,8 @@ export type {
   Figures,
   OwnFigures,
   ProcessFigures,
-} from './stats.js'
-export { HTTP2_PATH, sendJson, sendText, type Call, type Route } from './route.js'
+} from './metrics/stats.js'
+export { HTTP2_PATH, sendJson, sendText, type Call, type Route } from './http/route.js'
 export type {
   Answer,
   DashboardAction,
@@ -27,9 +27,9 @@ export type {
   Keeper,
   ServerToLookAt,
 } from './observed-server.js'
-export { isOwnPage } from './page/actions.js'
+export { isOwnPage } from './dashboard-api/actions.js'
 export type { Formats } from './routes/formats.js'
 export type { ReplicaVitals } from './findings/inspection.js'
 export type { StartedBy } from './findings/server-summary.js'
-export type { KeyAction, KeyAnswers, Rights } from './browser/keys-api.js'
-export { readPageRequest } from './page/tables.js'
+export type { KeyAction, KeyAnswers, Rights } from '@coppice/dashboard'
+export { readPageRequest } from './dashboard-api/tables.js'

@@ -13,11 +13,11 @@ import type {
 } from '@coppice/protocol'
 import type { Connect } from '@coppice/runtime'
 import type { PeerLink, ServerRole, CallerCredentials } from '@coppice/runtime/server'
-import type { BackupStatus, Certificate, OwnStats } from './stats.js'
+import type { BackupStatus, Certificate, OwnStats } from './metrics/stats.js'
 import type { ReplicaVitals } from './findings/inspection.js'
 import type { StartedBy } from './findings/server-summary.js'
-import type { Route } from './route.js'
-import type { HttpRefusal } from './http-callers.js'
+import type { Route } from './http/route.js'
+import type { HttpRefusal } from './http/callers.js'
 
 /** @internal The client requests that both config servers and replicas accept. */
 export type Question = Extract<ClientToConfig, ClientToReplica>

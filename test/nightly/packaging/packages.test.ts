@@ -50,7 +50,7 @@ test('the tarballs hold what users need and nothing else', () => {
     const own = files.map((file) => file.slice(join(installed, name).length + 1).replaceAll('\\', '/'))
     expect(own, name).toEqual(expect.arrayContaining(['package.json', 'README.md', 'LICENSE']))
     const wanted =
-      /^(package\.json|README\.md|LICENSE|bin\/[a-z]+\.js(on)?|dist\/.*\.(js|d\.ts)|page\/[a-z]+\.(js|css|html|svg))$/
+      /^(package\.json|README\.md|LICENSE|bin\/[a-z]+\.js(on)?|dist\/.*\.(js|d\.ts)|static\/[a-z]+\.(js|css|html|svg))$/
     const odd = own.filter((f) => !wanted.test(f))
     expect(odd, name).toEqual([])
     for (const file of files) expect(readFileSync(file, 'utf8').includes(clone), file).toBe(false)

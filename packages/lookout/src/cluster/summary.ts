@@ -2,11 +2,11 @@
 // needs, so a poll costs one request per server.
 import type { ConfigState, Liveness, NodeId, ProcessStatus, ReplicaStats } from '@coppice/protocol'
 import type { CallerCredentials } from '@coppice/runtime/server'
-import type { EventRing } from '../event-ring.js'
-import { describeEvent } from '../event-messages.js'
+import type { EventRing } from '../events/event-ring.js'
+import { describeEvent } from '../events/event-messages.js'
 import type { EpochTimes } from '../history/epoch-times.js'
 import type { Sampler } from '../history/sampler.js'
-import { sendJson, type Route } from '../route.js'
+import { sendJson, type Route } from '../http/route.js'
 import type { ReportedEvent } from '../routes/events.js'
 import type { ObservedServer } from '../observed-server.js'
 

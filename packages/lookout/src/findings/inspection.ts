@@ -12,8 +12,8 @@ import type {
   CopiedStore,
 } from '@coppice/protocol'
 import type { PeerLink } from '@coppice/runtime/server'
-import type { LoggedEvent } from '../event-messages.js'
-import type { BackupStatus } from '../stats.js'
+import type { LoggedEvent } from '../events/event-messages.js'
+import type { BackupStatus } from '../metrics/stats.js'
 
 /** A problem that occurred within the last LATELY_MS milliseconds is assumed to persist. */
 export const LATELY_MS = 60_000

@@ -1,6 +1,6 @@
 // The metrics of one server process, and the labels that they carry.
 import { clusterNameOf } from '@coppice/protocol'
-import type { BackupStatus, Certificate, ServerStats } from '../stats.js'
+import type { BackupStatus, Certificate, ServerStats } from './stats.js'
 import { configMetrics, epochMetrics } from './config-metrics.js'
 import { counter, gauge, histogram, type LabelledMetrics, type Labels, type Metric } from './metric.js'
 import { replicaMetrics } from './replica-metrics.js'

@@ -2,9 +2,9 @@
 import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'
-import { sendJson, sendText, type Route } from '../route.js'
+import { sendJson, sendText, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
-import { isServer } from '../http-callers.js'
+import { isServer } from '../http/callers.js'
 
 const DEFAULT_LIMIT = 1_000
 

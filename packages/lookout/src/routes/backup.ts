@@ -2,7 +2,7 @@
 import { pipeline } from 'node:stream/promises'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
 import type { ObservedServer } from '../observed-server.js'
-import { sendText, type Route } from '../route.js'
+import { sendText, type Route } from '../http/route.js'
 
 /** The maximum rate at which a backup is sent, in bytes per ms. This is about 1 GiB in two minutes. */
 const BYTES_PER_MS = 8 * 1024

@@ -2,7 +2,7 @@
 // cluster can be downgraded.
 import type { GroupName, Release } from '@coppice/protocol'
 import type { ObservedServer } from '../observed-server.js'
-import { sendJson, type Route } from '../route.js'
+import { sendJson, type Route } from '../http/route.js'
 
 /**
  * The response of `/formats`.

@@ -1,6 +1,6 @@
 // /livez and /readyz, for supervisors and load balancers. A full disk or a lost quorum makes a server
 // unready but does not fail /livez, because a restart would not help.
-import { sendText, type Route } from '../route.js'
+import { sendText, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
 import { livenessOf } from './liveness.js'
 

@@ -3,7 +3,7 @@
 // cluster.
 import type { ConfigStats, Liveness } from '@coppice/protocol'
 import { askHttp } from '@coppice/runtime'
-import { sendJson, sendText, type Route } from '../route.js'
+import { sendJson, sendText, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 1_000

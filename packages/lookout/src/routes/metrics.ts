@@ -1,7 +1,7 @@
 // /metrics: the statistics of all groups of this process in Prometheus format. `?group=NAME` selects one group.
-import type { ServerStats } from '../stats.js'
+import type { ServerStats } from '../metrics/stats.js'
 import { labelledMetricsOf } from '../metrics/server-metrics.js'
-import type { Route } from '../route.js'
+import type { Route } from '../http/route.js'
 
 export function metricsRoute(stats: () => ServerStats, additionalGroups: () => readonly ServerStats[]): Route {
   return {

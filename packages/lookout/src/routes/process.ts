@@ -3,7 +3,7 @@ import { getHeapStatistics } from 'node:v8'
 import { wallMs } from '@coppice/runtime'
 import { acceptedConnections } from '@coppice/runtime/server'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
-import { sendJson, type Route } from '../route.js'
+import { sendJson, type Route } from '../http/route.js'
 import type { Vitals } from '../findings/inspection.js'
 
 /**

@@ -1,6 +1,6 @@
 // /status: a line of "coppice status", as JSON.
 import type { ObservedServer } from '../observed-server.js'
-import { sendJson, type Route } from '../route.js'
+import { sendJson, type Route } from '../http/route.js'
 
 export function statusRoute(server: ObservedServer): Route {
   return {

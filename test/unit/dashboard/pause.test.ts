@@ -1,7 +1,9 @@
 // The write pause in the dashboard's summary.
 import { expect, test } from 'vitest'
 
-const { longestRecentPause } = await import(new URL('../../../packages/lookout/page/pause.js', import.meta.url).href)
+const { longestRecentPause } = await import(
+  new URL('../../../packages/dashboard/static/pause.js', import.meta.url).href
+)
 
 const epochs = (...oldestFirst: [string, number | null][]) =>
   oldestFirst.map(([cause, writePauseMs], i) => ({ epoch: i + 1, cause, writePauseMs })).toReversed()

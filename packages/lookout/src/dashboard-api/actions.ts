@@ -1,8 +1,8 @@
 // /page/do: performs the actions of the dashboard's buttons, in development clusters only.
 import { readBody } from '@coppice/runtime'
 import { nodeIdSchema } from '@coppice/protocol'
-import type { IncomingMessage } from '../node-types.js'
-import { sendText, type Route } from '../route.js'
+import type { IncomingMessage } from '../http/node-types.js'
+import { sendText, type Route } from '../http/route.js'
 import type { DashboardAction, ServerSupervisor } from '../observed-server.js'
 
 const ACTIONS: readonly DashboardAction['what'][] = ['kill', 'pause', 'resume', 'handover']

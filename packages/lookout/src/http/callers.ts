@@ -2,7 +2,7 @@
 // token.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
 import type { Asker, CallerCredentials } from '@coppice/runtime/server'
-import type { ObservedServer } from './observed-server.js'
+import type { ObservedServer } from '../observed-server.js'
 import type { IncomingMessage } from './node-types.js'
 
 /** @internal The HTTP status and the message of a refusal. */

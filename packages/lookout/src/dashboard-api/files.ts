@@ -1,31 +1,14 @@
 // Serves the dashboard's files and its chart library. The dashboard loads nothing from other origins, and
 // other pages may not embed it in a frame.
-import { existsSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
-import { createRequire } from 'node:module'
-import { dirname, extname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { sendText, type Call, type Route } from '../route.js'
+import { readAsset, readStartPage, type Asset } from '@coppice/dashboard'
+import { sendText, type Call, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
-
-const HERE = fileURLToPath(new URL('../../page', import.meta.url))
-/** The modules that are compiled from src/browser. The page sees them beside the other files. */
-const COMPILED = fileURLToPath(new URL('../../dist/browser', import.meta.url))
-const TYPES: Readonly<Record<string, string>> = {
-  '.html': 'text/html; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.js': 'text/javascript; charset=utf-8',
-  '.svg': 'image/svg+xml',
-}
-const NAME = /^[a-z-]+\.(js|css|svg)$/
 
 /** Any file at /page/NAME. */
 export const fileRoute: Route = {
   for: 'readers',
   answer: async (call) => {
-    const name = call.url.pathname.slice('/page/'.length)
-    if (!NAME.test(name)) return sendText(call.response, 'not found', 404)
-    await sendFile(call, pathOf(name))
+    sendFile(call, await readAsset(call.url.pathname.slice('/page/'.length)))
   },
 }
 
@@ -35,7 +18,7 @@ export function startRoute(server: ObservedServer): Route {
     answer: async (call) => {
       const others = (await addressesOf(server)).map((address) => `${call.who.secure ? 'https' : 'http'}://${address}`)
       call.response.setHeader('content-security-policy', policy(others))
-      await sendFile(call, join(HERE, 'index.html'))
+      sendFile(call, await readStartPage())
     },
   }
 }
@@ -57,20 +40,13 @@ async function addressesOf(server: ObservedServer): Promise<string[]> {
   return all.filter((address) => /^[\w.-]+:\d+$/.test(address))
 }
 
-function pathOf(name: string): string {
-  if (!name.startsWith('uplot.')) return join(existsSync(join(HERE, name)) ? HERE : COMPILED, name)
-  const dist = dirname(createRequire(import.meta.url).resolve('uplot'))
-  return join(dist, name === 'uplot.js' ? 'uPlot.esm.js' : 'uPlot.min.css')
-}
-
-async function sendFile({ response }: Call, path: string): Promise<void> {
-  const bytes = await readFile(path).catch(() => undefined)
-  if (bytes === undefined) return sendText(response, 'not found', 404)
+function sendFile({ response }: Call, asset: Asset | undefined): void {
+  if (asset === undefined) return sendText(response, 'not found', 404)
   response.writeHead(200, {
-    'content-type': TYPES[extname(path)]!,
+    'content-type': asset.type,
     'cache-control': 'no-cache',
     'x-content-type-options': 'nosniff',
     'referrer-policy': 'no-referrer',
   })
-  response.end(bytes)
+  response.end(asset.bytes)
 }

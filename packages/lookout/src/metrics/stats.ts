@@ -15,7 +15,7 @@ import {
 import { droppedOutputLines } from '@coppice/runtime/server'
 import { wallMs } from '@coppice/runtime'
 import type { ServerRole } from '@coppice/runtime/server'
-import { supervisorOf, type ObservedServer } from './observed-server.js'
+import { supervisorOf, type ObservedServer } from '../observed-server.js'
 
 /**
  * The statistics that a server's core provides. A config server has `config`, and a replica has `replica`.

@@ -1,6 +1,6 @@
 // What the charts of the page make of the rows that servers have noted.
 import { expect, test, vi } from 'vitest'
-import { growth, Past, rate } from '../../../packages/lookout/page/past.js'
+import { growth, Past, rate } from '../../../packages/dashboard/static/past.js'
 
 const START_MS = 1_800_000_000_000
 const columns = ['atMs', 'isPrimary', 'writes']

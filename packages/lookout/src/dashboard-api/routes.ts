@@ -1,7 +1,7 @@
 // The routes from which the dashboard gets its data.
 import type { Memory } from '../cluster/summary.js'
 import { Views } from '../cluster/views.js'
-import type { Route } from '../route.js'
+import type { Route } from '../http/route.js'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { actionRoute } from './actions.js'
 import { startRoute } from './files.js'

@@ -2,11 +2,11 @@
 // viewer's token.
 import { askHttp, pathOfGroup, readBody } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
-import type { IncomingMessage } from '../node-types.js'
+import type { IncomingMessage } from '../http/node-types.js'
 import type { Views } from '../cluster/views.js'
-import { sendText, type Route } from '../route.js'
+import { sendText, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
-import { askingFor } from '../http-callers.js'
+import { askingFor } from '../http/callers.js'
 import { isOwnPage } from './actions.js'
 
 const TIMEOUT_MS = 3_000

@@ -1,9 +1,9 @@
 // /page/look: the state of the cluster once a second, as server-sent events.
 import type { ClusterLook } from '../cluster/cluster-view.js'
 import type { Views } from '../cluster/views.js'
-import type { Route } from '../route.js'
+import type { Route } from '../http/route.js'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
-import { refusalOf } from '../http-callers.js'
+import { refusalOf } from '../http/callers.js'
 
 /** The viewer's token is verified again after this many updates. */
 const ASK_AGAIN = 30

@@ -3,7 +3,7 @@
 import { askHttp, pathOfGroup, type Connect } from '@coppice/runtime'
 import type { Place } from '../cluster/known-server.js'
 import type { Views } from '../cluster/views.js'
-import { sendJson, type Route } from '../route.js'
+import { sendJson, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
 
 const TIMEOUT_MS = 3_000

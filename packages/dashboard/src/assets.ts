@@ -1,0 +1,43 @@
+// Reads the dashboard's files for the server that serves them. This is the only part of the package that runs in Node.
+import { readFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
+import { dirname, extname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const STATIC = fileURLToPath(new URL('../static', import.meta.url))
+const COMPILED = fileURLToPath(new URL('../dist/browser', import.meta.url))
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.svg': 'image/svg+xml',
+}
+const NAME = /^[a-z-]{1,64}\.(js|css|svg)$/
+
+/** @internal A file and its media type. */
+export interface Asset {
+  readonly type: string
+  readonly bytes: Uint8Array
+}
+
+/** @internal The HTML document, which loads the other files from `page/NAME`. */
+export function readStartPage(): Promise<Asset | undefined> {
+  return read(join(STATIC, 'index.html'))
+}
+
+/** @internal Returns a script, style sheet or image, or undefined if the dashboard has none of this name. */
+export async function readAsset(name: string): Promise<Asset | undefined> {
+  if (!NAME.test(name)) return undefined
+  if (!name.startsWith('uplot.')) return (await read(join(STATIC, name))) ?? read(join(COMPILED, name))
+  const dist = dirname(createRequire(import.meta.url).resolve('uplot'))
+  return read(join(dist, name === 'uplot.js' ? 'uPlot.esm.js' : 'uPlot.min.css'))
+}
+
+async function read(path: string): Promise<Asset | undefined> {
+  try {
+    return { type: TYPES[extname(path)]!, bytes: await readFile(path) }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
+}
