@@ -28,7 +28,12 @@ tls:
   # '1.2' admits clients and proxies that lack TLS 1.3.
   minVersion: '1.3'
 
-# More environment variables for the servers, such as COPPICE_BACKUP_TO.
+# The server settings of docs/command.md, under their names in coppice.json. For example:
+#   allowOrigin: [https://shop.example.com]
+#   backupTo: s3://my-bucket/coppice
+settings: {}
+
+# More environment variables for the servers, such as AWS_REGION.
 env: []
 envFrom: []
 # More volumes for the servers' container, such as one for backups or for state machines.
@@ -61,4 +66,12 @@ recover:
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
+podLabels: {}
+priorityClassName: ''
 clusterDomain: cluster.local
+
+# Fields that replace those of the default security contexts in templates/_helpers.tpl, which meet the "restricted" Pod
+# Security Standard. A field that is null is left out, such as runAsUser where the platform assigns user ids.
+podSecurityContext: {}
+# For both containers.
+securityContext: {}

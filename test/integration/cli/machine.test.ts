@@ -90,7 +90,13 @@ test('the next request id is new when the oldest failure has been forgotten', ()
 })
 
 test('the first host forms a cluster, and the others join it', () => {
-  const settings = { dataDir: '/data', logLevel: 'info', holdVersion: '0.3.0' } as const
+  const settings = {
+    dataDir: '/data',
+    logLevel: 'info',
+    configOptions: { holdVersion: '0.3.0' },
+    configFlags: ['--log-level', 'info'],
+    replicaFlags: ['--zone', 'east'],
+  } as const
   const peers = [{ id: 'c1', address: '10.0.0.1:7101' }]
   const own = (n: number) => ({
     id: `c${n}`,
@@ -105,8 +111,8 @@ test('the first host forms a cluster, and the others join it', () => {
     'server configsvc --id c1 --listen 10.0.0.1:7101 --advertise 10.0.0.1:7101 --data /data/c1 --log-level info --peers c1=10.0.0.1:7101 --wanted 1',
   )
   expect(configServerArguments(machine(2), settings).join(' ')).toContain('--join c1=10.0.0.1:7101')
-  expect(replicaArguments(machine(2, { zone: 'east', clockErrorMs: 50 }), settings).join(' ')).toBe(
-    'server replica --id r2 --listen 10.0.0.2:7111 --advertise 10.0.0.2:7111 --data /data/r2 --log-level info --config c1=10.0.0.1:7101 --zone east --clock-error 50ms',
+  expect(replicaArguments(machine(2), settings).join(' ')).toBe(
+    'server replica --id r2 --listen 10.0.0.2:7111 --advertise 10.0.0.2:7111 --data /data/r2 --zone east --config c1=10.0.0.1:7101',
   )
 })
 

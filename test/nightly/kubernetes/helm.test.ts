@@ -106,7 +106,10 @@ async function preparePods(): Promise<void> {
   const { containers } = spec.template.spec
   readinessPath = containers[0].readinessProbe.httpGet.path
   const apiServer = { host: network!.addressOf(4), port: PORT }
-  pods = names.map((name, i) => new Pod({ name, containers, inNetwork: network!.on(i + 1), dir, apiServer }))
+  pods = names.map(
+    (name, i) =>
+      new Pod({ name, ip: network!.addressOf(i + 1), containers, inNetwork: network!.on(i + 1), dir, apiServer }),
+  )
 }
 
 /** Stops the pods, empties the volumes of those in `lost`, and prepares them again with these values. */
@@ -136,7 +139,8 @@ async function untilHealthy(servers: string | RegExp): Promise<void> {
         throw new Error(`${out}${err}${pods.map(({ log }) => log.slice(-1_500)).join('\n\n')}`)
       for (const i of [1, 2, 3])
         await run([process.execPath, '-e', probe, `https://${network!.addressOf(i)}:7111${readinessPath}`])
-      return true
+      // "kubectl port-forward" connects to the loopback interface of the pod.
+      return (await pods[1]!.exec(process.execPath, '-e', probe, 'https://127.0.0.1:7111/livez')).code === 0
     },
     SLOW_MS,
   )

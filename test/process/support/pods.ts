@@ -9,12 +9,17 @@ import { shellEnv } from './shell.js'
 export interface Container {
   readonly name: string
   readonly command: readonly string[]
-  readonly env: readonly { readonly name: string; readonly value?: string; readonly valueFrom?: object }[]
+  readonly env: readonly {
+    readonly name: string
+    readonly value?: string
+    readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } }
+  }[]
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[]
 }
 
 export interface PodOptions {
   readonly name: string
+  readonly ip: string
   readonly containers: readonly Container[]
   /** The command prefix that enters the pod's network namespace. */
   readonly inNetwork: readonly string[]
@@ -65,16 +70,17 @@ export class Pod {
   }
 
   #spawn({ env, volumeMounts }: Container, command: readonly string[]) {
-    const { name, inNetwork, dir, apiServer } = this.#options
+    const { name, ip, inNetwork, dir, apiServer } = this.#options
     const variables: Record<string, string> = {
       KUBERNETES_SERVICE_HOST: apiServer.host,
       KUBERNETES_SERVICE_PORT: String(apiServer.port),
     }
-    // The only field reference in the chart is the pod's name. The API server omits an empty value.
+    const fields: Record<string, string> = { 'metadata.name': name, 'status.podIP': ip }
+    // The API server omits an empty value.
     for (const each of env)
       variables[each.name] =
         each.value?.replace(/\$\((\w+)\)/g, (_, other) => variables[other]!) ??
-        (each.valueFrom === undefined ? '' : name)
+        (each.valueFrom === undefined ? '' : fields[each.valueFrom.fieldRef.fieldPath]!)
     const sources: Record<string, string> = {
       data: this.volume,
       scripts: join(dir, 'scripts'),

@@ -1,6 +1,9 @@
 # The command of a pod's main container. It runs the host's servers, after it has created, joined, restored or recovered
 # the cluster if that is necessary.
 set -eu
+# Bind all addresses, because "kubectl port-forward" connects to the pod's loopback interface.
+case ${POD_IP:-} in *:*) everywhere=:: ;; *) everywhere=0.0.0.0 ;; esac
+export COPPICE_BIND="${COPPICE_BIND:-$everywhere}"
 # A restore that was interrupted at its last step has not set up the host. The second pattern is the fence of 0.4.0.
 if grep -qsx -e 'kind: restore' -e 'a restore was interrupted\..*' "$COPPICE_DATA/r1/FENCED"; then rm -f "$COPPICE_DATA/machine.json"; fi
 if [ -e "$COPPICE_DATA/machine.json" ] && [ "${RECOVER_POD:-}" != "$POD_NAME" ]; then exec coppice run; fi

@@ -13,17 +13,42 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end -}}
 
+{{/* These defaults are not in values.yaml, where "helm upgrade --reuse-values" from an earlier chart would ignore them. */}}
+{{- define "coppice.podSecurityContext" -}}
+runAsNonRoot: true
+runAsUser: 7101
+runAsGroup: 7101
+fsGroup: 7101
+# Changing the group at every mount would also make the private keys readable for that group.
+fsGroupChangePolicy: OnRootMismatch
+seccompProfile: { type: RuntimeDefault }
+{{- end -}}
+
+{{- define "coppice.securityContext" -}}
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities: { drop: [ALL] }
+{{- end -}}
+
+{{/* Takes the name of a template with defaults, and the fields that replace them. A null removes its field. */}}
+{{- define "coppice.override" -}}
+{{- $fields := include (first .) . | fromYaml -}}
+{{- range $name, $value := last . -}}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $fields $name }}{{ else }}{{ $_ := set $fields $name $value }}{{ end -}}
+{{- end -}}
+{{- toJson $fields -}}
+{{- end -}}
+
 {{/* The settings that both containers of a pod share. */}}
 {{- define "coppice.container" -}}
 image: {{ printf "%s:%s" .Values.image.repository (toString .Values.image.tag) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+securityContext: {{ include "coppice.override" (list "coppice.securityContext" .Values.securityContext) }}
 env:
   - name: POD_NAME
     valueFrom: { fieldRef: { fieldPath: metadata.name } }
+  - name: POD_IP
+    valueFrom: { fieldRef: { fieldPath: status.podIP } }
   - { name: POD_HOST, value: "$(POD_NAME).{{ include "coppice.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}" }
   - { name: SECRET_PREFIX, value: {{ include "coppice.name" . | quote }} }
   - { name: SERVICE_ACCOUNT_DIR, value: /var/run/secrets/kubernetes.io/serviceaccount }
@@ -37,14 +62,20 @@ env:
   {{- end }}
 {{- end -}}
 
-{{/* "helm upgrade --reuse-values" from an earlier chart has no value "tls". */}}
-{{- define "coppice.tls" -}}
+{{/* The server settings as variables. "helm upgrade --reuse-values" from an earlier chart lacks "tls" and "settings". */}}
+{{- define "coppice.settings" -}}
 {{- $tls := .Values.tls | default dict -}}
 {{- $name := include "coppice.name" . -}}
 {{- $qualified := printf "%s.%s" $name .Release.Namespace -}}
 {{- $service := list $name $qualified (printf "%s.svc" $qualified) (printf "%s.svc.%s" $qualified .Values.clusterDomain) -}}
-- { name: COPPICE_TLS_SAN, value: {{ concat $service ($tls.extraNames | default list) | join "," | quote }} }
-- { name: COPPICE_TLS_MIN_VERSION, value: {{ $tls.minVersion | default "1.3" | quote }} }
+{{- $settings := .Values.settings | default dict | deepCopy -}}
+{{- $_ := set $settings "tlsSan" (concat $service ($tls.extraNames | default list) (toStrings $settings.tlsSan) | compact) -}}
+{{- $_ = set $settings "tlsMinVersion" ($settings.tlsMinVersion | default $tls.minVersion | default "1.3") -}}
+{{- range $setting, $value := $settings }}{{ if not (kindIs "invalid" $value) }}
+{{- /* Only toJson prints a large number without an exponent. */}}
+{{- $text := ternary (toJson $value) (join "," $value) (kindIs "float64" $value) }}
+- { name: COPPICE_{{ regexReplaceAll "[A-Z]" $setting "_${0}" | upper }}, value: {{ quote $text }} }
+{{- end }}{{ end }}
 {{- end -}}
 
 {{- define "coppice.mounts" -}}

@@ -15,6 +15,13 @@ spec:
   template:
     metadata:
       labels: {{- include "coppice.labels" . | nindent 8 }}
+        {{- range $name, $value := .Values.podLabels }}
+        {{- if hasKey (include "coppice.labels" $ | fromYaml) $name }}
+        {{- fail (printf "podLabels cannot set %s, because the chart sets that label" $name) }}
+        {{- else if not (kindIs "invalid" $value) }}
+        {{ quote $name }}: {{ ternary (toJson $value) $value (kindIs "float64" $value) | quote }}
+        {{- end }}
+        {{- end }}
       annotations:
         kubectl.kubernetes.io/default-container: coppice
         checksum/scripts: {{ (.Files.Glob "files/*").AsConfig | sha256sum }}
@@ -26,14 +33,10 @@ spec:
       # The pause process becomes process 1, so a signal that arrives during start-up is not lost.
       shareProcessNamespace: true
       terminationGracePeriodSeconds: 30
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 7101
-        runAsGroup: 7101
-        fsGroup: 7101
-        # Changing the group at every mount would also make the private keys readable for that group.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+      securityContext: {{ include "coppice.override" (list "coppice.podSecurityContext" .Values.podSecurityContext) }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
@@ -56,7 +59,7 @@ spec:
         - name: coppice
           command: [sh, /run/coppice/start.sh]
           {{- include "coppice.container" . | nindent 10 }}
-            {{- include "coppice.tls" . | nindent 12 }}
+            {{- include "coppice.settings" . | indent 12 }}
             {{- include "coppice.rebuild" . | indent 12 }}
             {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
           envFrom: {{ toJson .Values.envFrom }}

@@ -37,7 +37,7 @@ export async function restoreFiles(
       EXIT.conditionNotMet,
       `${path} holds group ${head.group}, not ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
     )
-  const { machine, machines, acceptedChanges } = settings
+  const { machine, machines, acceptMachineChange: acceptedChanges } = settings
   const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
   async function* groups(): AsyncGenerator<GroupSource, void, void> {
     for (const file of files) yield* file.groups

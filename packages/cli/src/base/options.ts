@@ -18,14 +18,9 @@ export function durationOption(text: string): number {
   throw new InvalidArgumentError('The value must be a duration such as 500ms, 10s or 2m.')
 }
 
-export const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
-export type LogLevel = (typeof LOG_LEVELS)[number]
-
-/** Parses the log level of a server. */
-export function logLevelOption(text: string): LogLevel {
-  const level = LOG_LEVELS.find((each) => each === text)
-  if (level !== undefined) return level
-  throw new InvalidArgumentError(`The value must be one of ${LOG_LEVELS.join(', ')}, not ${text}.`)
+/** Parses an option that takes a list and may be repeated. */
+export function namesOption(text: string, before: readonly string[] = []): string[] {
+  return [...before, ...text.split(',').map((name) => name.trim())]
 }
 
 /** Parses a server id. Peers reject connections from a server with an invalid id, which would then wait forever. */

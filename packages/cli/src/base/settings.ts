@@ -1,46 +1,19 @@
 // Reads the settings, in this order of precedence: flags, COPPICE_* variables, ./coppice.json, defaults. An error names
 // the invalid setting and its source.
 import { existsSync } from 'node:fs'
-import {
-  EARLIER_RELEASES,
-  isName,
-  MAX_ZONE_CHARS,
-  parseClusterUrl,
-  positiveDuration,
-  type Release,
-} from '@coppice/protocol'
+import { isName, parseClusterUrl } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
+import { hyphened, SERVER_SETTINGS, serverSettingsSchema, variableOf, type ServerSettings } from '../settings/table.js'
+import { durationSchema, listOf, textSchema } from '../settings/values.js'
 import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
-import { parseSize } from './size.js'
 import { parseJsonText, readBytes, textOfFile } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
 
 export const SETTINGS_FILE = 'coppice.json'
-export const BACKUP_EVERY_MS = 3_600_000
-export const BACKUP_KEEP = 24
 export const DEFAULT_DATA_DIR = './coppice-data'
 
-/** A duration in a file, as milliseconds. */
-export const durationSchema = z
-  .union([z.number(), z.string()], 'must be a duration such as "500ms"')
-  .transform((value, context) => {
-    const ms = positiveDuration(value)
-    if (ms !== undefined) return ms
-    context.addIssue({ code: 'custom', message: 'must be a duration such as "500ms", "10s" or "2m"' })
-    return z.NEVER
-  })
-const sizeSchema = z.union([z.number(), z.string()], 'must be a size such as "256MiB"').transform((value, context) => {
-  const bytes = parseSize(value)
-  if (bytes !== undefined) return bytes
-  context.addIssue({ code: 'custom', message: 'must be a size such as "256MiB", "1GiB" or "0"' })
-  return z.NEVER
-})
-const listOf = (item: string) =>
-  z
-    .union([z.string().transform((text) => text.split(',').map((part) => part.trim())), z.array(z.string())])
-    .pipe(z.array(z.string().min(1, `${item} is empty`)).min(1))
 const addressesSchema = listOf('an address')
 /** The addresses of the config servers, and the other parts of a cluster URL. */
 interface Cluster {
@@ -69,31 +42,10 @@ const settingsSchema = z.strictObject({
   config: clusterSchema.optional(),
   data: z.string().min(1).optional(),
   group: z.string().refine(isName, 'must be 1–64 characters from a–z 0–9 . _ -').optional(),
-  zone: z.string().min(1, 'is empty').max(MAX_ZONE_CHARS, `must have at most ${MAX_ZONE_CHARS} characters`).optional(),
   token: z.string().trim().max(MAX_TOKEN_CHARS, `must have at most ${MAX_TOKEN_CHARS} characters`).optional(),
-  tokenFile: z.string().min(1, 'is empty').optional(),
-  clockError: durationSchema.optional(),
-  mergeables: z.string().min(1, 'is empty').optional(),
-  machine: z.string().min(1, 'is empty').optional(),
-  machines: z.string().min(1, 'is empty').optional(),
-  acceptMachineChange: z.string().optional(),
-  backupTo: z.string().min(1, 'is empty').optional(),
-  backupEvery: durationSchema.optional(),
-  backupKeep: z.coerce.number('must be a number').int('must be an integer').min(1, 'must be at least 1').optional(),
-  backupEncryptTo: listOf('a public key').optional(),
-  backupPlaintextCaKey: z.union([z.boolean(), z.stringbool()], 'must be true or false').optional(),
-  backupIdentity: z.string().min(1, 'is empty').optional(),
-  holdVersion: z.enum(EARLIER_RELEASES, `must be one of ${EARLIER_RELEASES.join(', ')}`).optional(),
-  history: sizeSchema.optional(),
-  etcdVersion: z
-    .string()
-    .regex(/^\d+\.\d+\.\d+$/, 'must be a version such as "3.5.33"')
-    .optional(),
-  tlsMinVersion: z.coerce
-    .string()
-    .pipe(z.enum(['1.2', '1.3'], 'must be 1.2 or 1.3'))
-    .optional(),
-  tlsSan: listOf('a name').optional(),
+  tokenFile: textSchema.optional(),
+  backupIdentity: textSchema.optional(),
+  ...serverSettingsSchema.shape,
 })
 const FIELDS = Object.keys(settingsSchema.shape) as (keyof z.infer<typeof settingsSchema>)[]
 /** Shorter names of flags, for the commands that deal only with backups. */
@@ -103,7 +55,7 @@ const FLAG_ALIASES: Readonly<Record<string, string>> = {
   backupIdentity: 'identity',
 }
 
-export interface Settings {
+export interface Settings extends ServerSettings {
   /** The group that the user has named. It stays when a command replaces `group` to address another one. */
   readonly namedGroup?: string
   readonly output: OutputFormat
@@ -121,24 +73,7 @@ export interface Settings {
   /** Whether `data` was given, rather than the default. */
   readonly dataGiven: boolean
   readonly group: string
-  /**
-   * The zone of this process. A client prefers to read from a replica in this zone, and a replica registers itself in
-   * this zone.
-   */
-  readonly zone: string | undefined
   readonly token: string | undefined
-  /** The maximum error of this host's clock that a replica guarantees, in ms. */
-  readonly clockErrorMs: number | undefined
-  /** For replicas: the module with custom mergeable types and rules. */
-  readonly mergeables: string | undefined
-  /** For replicas: the module with a custom state machine that replaces the key-value store. */
-  readonly machine: string | undefined
-  /** The directory from which a replica loads the state machines of additional groups. */
-  readonly machines: string | undefined
-  /** The ids of changes to state machines that the operator accepts without a new version. */
-  readonly acceptedChanges: readonly string[] | undefined
-  /** A replica's backup schedule: the directory, the interval, and the number of files to keep. */
-  readonly backups: { readonly dir: string; readonly everyMs: number; readonly keep: number } | undefined
   /** The age public keys for which backup files are encrypted. */
   readonly encryptTo: readonly string[] | undefined
   /** Whether a backup file that is not encrypted includes the key of the cluster's CA. */
@@ -147,16 +82,6 @@ export interface Settings {
   readonly identity: string | undefined
   /** The history to take from a backup location that holds several. Only a flag sets it. */
   readonly backupCluster?: string | undefined
-  /** A replica's memory budget for past versions of keys, in bytes. */
-  readonly historyBytes: number | undefined
-  /** The release to which a replica keeps a downgrade possible. */
-  readonly holdVersion: Release | undefined
-  /** The etcd release that a replica reports. */
-  readonly etcdVersion?: string | undefined
-  /** The oldest version of TLS that a server accepts from clients. */
-  readonly tlsMinVersion?: '1.2' | '1.3' | undefined
-  /** The names that a server adds to the cluster's certificates. */
-  readonly tlsSan?: readonly string[] | undefined
 }
 
 /** Merges the sources. Throws a usage error naming each wrong field. */
@@ -186,6 +111,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
   ]
   const merged = Object.assign({}, ...sources) as (typeof sources)[number]
   return {
+    ...Object.fromEntries(SERVER_SETTINGS.map(({ name }) => [name, merged[name]])),
     output: merged.output ?? 'table',
     timeoutMs: merged.timeout,
     config: merged.config?.addresses,
@@ -195,30 +121,11 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     data: merged.data ?? DEFAULT_DATA_DIR,
     dataGiven: merged.data !== undefined,
     group: merged.group ?? merged.config?.group ?? 'main',
-    zone: merged.zone,
     token: tokenOf(sources),
-    clockErrorMs: merged.clockError,
-    mergeables: merged.mergeables,
-    machine: merged.machine,
-    machines: merged.machines,
-    acceptedChanges: merged.acceptMachineChange?.split(',').map((id) => id.trim()),
-    backups:
-      merged.backupTo === undefined
-        ? undefined
-        : {
-            dir: merged.backupTo,
-            everyMs: merged.backupEvery ?? BACKUP_EVERY_MS,
-            keep: merged.backupKeep ?? BACKUP_KEEP,
-          },
     encryptTo: merged.backupEncryptTo,
     plaintextCaKey: merged.backupPlaintextCaKey ?? false,
     identity: merged.backupIdentity,
     backupCluster: flags['cluster'] as string | undefined,
-    historyBytes: merged.history,
-    holdVersion: merged.holdVersion,
-    etcdVersion: merged.etcdVersion,
-    tlsMinVersion: merged.tlsMinVersion,
-    tlsSan: merged.tlsSan,
   }
 }
 
@@ -245,15 +152,6 @@ function tokenOf(sources: readonly z.infer<typeof settingsSchema>[]): string | u
  */
 function valueIn(env: NodeJS.ProcessEnv, variable: string): string | undefined {
   return variable === 'COPPICE_DATA' ? env[variable] : env[variable]?.replace(/[\r\n]+$/, '')
-}
-
-/** The environment variable of a field, such as COPPICE_CLOCK_ERROR for `clockError`. */
-function variableOf(field: string): string {
-  return `COPPICE_${hyphened(field).replaceAll('-', '_').toUpperCase()}`
-}
-
-function hyphened(field: string): string {
-  return field.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 }
 
 function readFile(path: string): unknown {

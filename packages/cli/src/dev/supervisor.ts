@@ -4,22 +4,10 @@ import { COMMAND_FILE } from '../base/command-file.js'
 import { existsSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { note, paint } from '../base/output.js'
+import { argumentsOf, type SettingFlags } from '../settings/flags.js'
 import { carryOut, HELD_DIR } from './breaking.js'
 import { writeClusterFile } from './cluster-file.js'
 import type { ClusterFile, ClusterProcess } from './cluster-file.js'
-
-/**
- * The clock error bound of a dev cluster's servers. It can be small, because the servers share this host's clock with
- * all their clients, and read that clock ten times a second.
- */
-const ONE_CLOCK_ERROR = '10ms'
-
-interface SupervisorOptions {
-  /** Pause before a process that died is started again, ms. */
-  readonly restartAfter: number
-  /** The origins of web pages that may connect to the servers. */
-  readonly allowOrigin?: string
-}
 
 export class Supervisor {
   readonly #dataDir: string
@@ -29,7 +17,8 @@ export class Supervisor {
   #running = false
   #stopped = false
 
-  constructor(dataDir: string, layout: ClusterFile, { restartAfter: restartMs, allowOrigin }: SupervisorOptions) {
+  /** `restartMs` is the pause before a process that died is started again. */
+  constructor(dataDir: string, layout: ClusterFile, restartMs: number, flags: SettingFlags) {
     this.#dataDir = dataDir
     this.#layout = layout
     mkdirSync(join(dataDir, 'logs'), { recursive: true })
@@ -42,11 +31,19 @@ export class Supervisor {
       address,
       '--data',
       join(dataDir, id),
-      ...(allowOrigin === undefined ? [] : ['--allow-origin', allowOrigin]),
     ]
     const wanted = String(layout.wanted)
     this.#configServers = layout.configServers.map((server) =>
-      this.#child(server, restartMs, ['server', 'configsvc', ...common(server), '--peers', peers, '--wanted', wanted]),
+      this.#child(server, restartMs, [
+        'server',
+        'configsvc',
+        ...common(server),
+        '--peers',
+        peers,
+        '--wanted',
+        wanted,
+        ...argumentsOf(flags, 'config'),
+      ]),
     )
     this.#replicas = layout.replicas.map((replica) =>
       this.#child(replica, restartMs, [
@@ -57,9 +54,7 @@ export class Supervisor {
         peers,
         '--group',
         layout.group,
-        ...(replica.zone === undefined ? [] : ['--zone', replica.zone]),
-        '--clock-error',
-        ONE_CLOCK_ERROR,
+        ...argumentsOf({ ...flags, zone: replica.zone ?? flags.zone }, 'replica'),
       ]),
     )
   }

@@ -1,13 +1,11 @@
-// Builds the description of a new host from its settings and server ids, and updates it when addresses change.
+// Builds the description of a new host from its addresses and server ids, and updates it when addresses change.
 import { dialProblem } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine, MachineServer } from '@coppice/server/internal/host'
-import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
 
 /** `others` lists the cluster's config servers. The list is empty for the first host of a cluster. */
 export function newMachine(
-  { zone, clockErrorMs }: Settings,
   place: Place,
   [configId, replicaId]: readonly [string, string],
   others: readonly MachineServer[] = [],
@@ -17,8 +15,6 @@ export function newMachine(
     format: 1,
     configServer,
     replica: { id: replicaId, address: place.replica },
-    ...(zone === undefined ? {} : { zone }),
-    ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
     configServers: others.length === 0 ? [configServer] : others.map(({ id, address }) => ({ id, address })),
     settled: others.length === 0,
   }

@@ -1,6 +1,7 @@
 // The addresses of a host's servers: one host name and two ports, which by default are the same on every host.
 import { dialProblem, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
+import { refuseTaken } from '../base/free-ports.js'
 
 const CONFIG_PORT = 7101
 /**
@@ -30,6 +31,14 @@ export function placeOption(text: string): Place {
   if (problem !== undefined)
     throw new InvalidArgumentError(`${problem}; give the address at which other hosts reach this one.`)
   return placeAt(at.host, at.port)
+}
+
+/** Throws unless both ports are free at the address that the servers will bind. */
+export function refuseTakenPlace({ configServer, replica }: Place, bind: string | undefined): Promise<void> {
+  const addresses = [configServer, replica].map((address) =>
+    bind === undefined ? address : textOfHostPort({ host: bind, port: parseHostPort(address)!.port }),
+  )
+  return refuseTaken(addresses, 'choose other ports with --listen HOST:PORT, or another local address with --bind')
 }
 
 /** Returns the addresses of a host's two servers, by default on the standard ports. */

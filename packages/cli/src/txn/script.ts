@@ -2,7 +2,7 @@
 import { problemOfText } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
-import { durationSchema } from '../base/settings.js'
+import { durationSchema } from '../settings/values.js'
 import { parseJsonText } from '../base/text-file.js'
 
 // A string without lone surrogates. A lone surrogate cannot be encoded in UTF-8, so a different string would be stored.

@@ -37,6 +37,8 @@ export type Machine = z.infer<typeof machineSchema>
 export type MachineServer = z.infer<typeof serverSchema>
 
 export const MACHINE_FILE = 'machine.json'
+/** The stored settings for which machine.json has no field. Releases before 0.6.0 ignore the file. */
+export const HOST_SETTINGS_FILE = 'settings.json'
 
 /** Returns undefined if this is not the directory of a host. Throws if the file is invalid. */
 export function readMachine(dataDir: string): Machine | undefined {

@@ -1,8 +1,7 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
-import type { Release } from '@coppice/protocol'
-import { keepYoungGenerationSmall, queueStandardStreams, tuneCollector, type LogLevel } from '@coppice/runtime/server'
+import { keepYoungGenerationSmall, queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
@@ -17,11 +16,7 @@ import { readCrashReason } from '../base/crash-reason.js'
 export interface RunOptions {
   /** The file that runs the coppice command, which starts the replica. */
   readonly commandFile: string
-  /** The servers' log level. Default: `info`, or `warn` on a terminal. */
-  readonly logLevel: LogLevel | undefined
-  /** The release to which a downgrade must stay possible. */
-  readonly holdVersion: Release | undefined
-  readonly tls?: Pick<ServerSettings, 'tlsMinVersion' | 'tlsSan'>
+  readonly servers: Omit<ServerSettings, 'dataDir'>
   /**
    * Whether the host has just been set up. If true, the command fails when a server cannot start. If false, a failing
    * server is restarted repeatedly while the host's other server keeps running.
@@ -45,13 +40,7 @@ export async function runHost(dataDir: string, machine: Machine, options: RunOpt
   await refuseFenced()
   tuneCollector()
   keepYoungGenerationSmall()
-  const logLevel = options.logLevel ?? (process.stderr.isTTY === true ? 'warn' : 'info')
-  const { holdVersion, commandFile } = options
-  const { tlsMinVersion = machine.tlsMinVersion, tlsSan } = options.tls ?? {}
-  const servers = new MachineServers(
-    { dataDir: resolve(dataDir), logLevel, holdVersion, tlsMinVersion, tlsSan },
-    commandFile,
-  )
+  const servers = new MachineServers({ ...options.servers, dataDir: resolve(dataDir) }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
   const reconciler = new HostReconciler(dataDir, machine, servers, admin)
   const ending = new Ending()

@@ -6,7 +6,7 @@ import { createLogger } from '@coppice/runtime/server'
 import { supervisorOfProcess } from '../process/parent.js'
 import { ServerSecurity } from '../security/server-security.js'
 import { findConfigServers, type ConfigServerAddress, type NamedServer } from './find-config-servers.js'
-import { credentialsOf, type ServerOptions } from './options.js'
+import { addressesOf, credentialsOf, type ServerOptions } from './options.js'
 
 /** The options of `serveConfig`. Exactly one of `peers` and `join` is required; both are read at the first start only. */
 export interface ServeConfigOptions extends ServerOptions {
@@ -40,7 +40,7 @@ export async function serveSupervisedConfig(
   options: ServeConfigOptions,
   supervisor: ServerSupervisor,
 ): Promise<RunningConfigServer> {
-  const { id, listen, advertise, dataDir, join, wanted, affinity, group = DEFAULT_GROUP } = options
+  const { id, dataDir, join, wanted, affinity, group = DEFAULT_GROUP } = options
   if ((options.peers === undefined) === (join === undefined))
     throw new RangeError(
       'peers: exactly one of the options "peers" (for a new cluster) and "join" (for a running cluster) is required',
@@ -49,6 +49,7 @@ export async function serveSupervisedConfig(
   // Import lazily, so that a process that runs only a replica does not load the config server's code.
   const { startConfigServer } = await import('@coppice/configsvc/server')
   const peers = options.peers ?? (await findConfigServers(join!, group, dataDir, credentialsOf(options)))
+  const { listen, advertise } = addressesOf(options, peers.find((peer) => peer.id === id)?.address)
   const optional = {
     restoredFrom: options.restoredFrom,
     holdVersion: options.holdVersion,

@@ -14,7 +14,7 @@ import { workRoutes } from '../machines/work-route.js'
 import { supervisorOfProcess } from '../process/parent.js'
 import { ServerSecurity } from '../security/server-security.js'
 import { findConfigServers, type ConfigServerAddress } from './find-config-servers.js'
-import { credentialsOf, type ServerOptions } from './options.js'
+import { addressesOf, credentialsOf, type ServerOptions } from './options.js'
 import { Placement } from './placement.js'
 
 /** The options of `serveReplica`. */
@@ -49,7 +49,8 @@ export interface ServeReplicaOptions extends ServerOptions {
 
 /** Starts a replica in this process. Resolves when the replica is listening. */
 export async function serveReplica(options: ServeReplicaOptions): Promise<RunningReplica> {
-  const { id, listen, advertise, dataDir, zone, clockErrorMs, machines, group = DEFAULT_GROUP } = options
+  const { id, dataDir, zone, clockErrorMs, machines, group = DEFAULT_GROUP } = options
+  const { listen, advertise } = addressesOf(options)
   const archives = join(dataDir, ARCHIVES_DIR)
   const machine = options.machine ?? findArchive(group, [machines, archives])
   // A scheduled backup authenticates with the certificate in the data directory, so it cannot use external
@@ -123,6 +124,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
       ...optional,
     }),
   )
-  void backups?.run(replica, clusterAtStart, usableAddresses, placement)
+  const { address, advertised = address, stopped } = replica
+  void backups?.run({ address: advertised, stopped }, clusterAtStart, usableAddresses, placement)
   return replica
 }

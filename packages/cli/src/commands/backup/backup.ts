@@ -14,7 +14,8 @@ import { settingsFor, withAdmin } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
 import { addressOption, countOption, durationOption } from '../../base/options.js'
 import { bytesText, note, paint, print, printJson } from '../../base/output.js'
-import { BACKUP_KEEP, type Settings } from '../../base/settings.js'
+import type { Settings } from '../../base/settings.js'
+import { BACKUP_KEEP } from '../../settings/table.js'
 
 interface BackupFlags {
   readonly from?: string
@@ -84,7 +85,7 @@ Examples:
     .argument('[location]', 'a directory or s3://BUCKET/PREFIX (default: COPPICE_BACKUP_TO)')
     .action(async (given: string | undefined, _flags, command: Command) => {
       const settings = settingsFor(command)
-      const location = given ?? settings.backups?.dir
+      const location = given ?? settings.backupTo
       if (location === undefined)
         throw new ExitError(EXIT.usage, 'give a directory or s3://BUCKET/PREFIX, or set COPPICE_BACKUP_TO')
       await (await import('../../backup/list-backups.js')).printBackups(settings, location)

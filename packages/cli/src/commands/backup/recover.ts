@@ -3,20 +3,20 @@ import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { readMachine, runHost, withDirectory, writeMachine, type Machine } from '@coppice/server/internal/host'
+import { readMachine, runHost, withDirectory, type Machine } from '@coppice/server/internal/host'
 import type { Recovered, SincePending, Survivor } from '@coppice/server/internal/rebuild'
 import { certify } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { describePlan, describeSilence, planAsJson } from '../../backup/recovery-report.js'
 import { dismissStrandedWrites, exportStrandedWrites } from '../../backup/stranded-commands.js'
-import { COMMAND_FILE } from '../../base/command-file.js'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor } from '../../base/context.js'
-import { logLevelOption, type LogLevel } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { credentialsIn } from '../../host/own-credentials.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
+import { addServerSettings } from '../../settings/flags.js'
+import { hostSettingsOf, type HostSettings } from '../../settings/host-settings.js'
 
 interface RecoverFlags {
   readonly yes?: boolean
@@ -26,13 +26,12 @@ interface RecoverFlags {
   readonly start: boolean
   readonly export?: string
   readonly dismiss?: boolean
-  readonly logLevel?: LogLevel
 }
 
 const RECOVERY_FLAGS = ['dryRun', 'yes', 'allowDataLoss', 'force']
 
 export function addRecover(program: Command): void {
-  program
+  const recoverCommand = program
     .command('recover')
     .description('rebuild the cluster on this host after most hosts were lost')
     .argument('[config-dir]', 'for servers that were started one by one: the data directory of a config server')
@@ -53,7 +52,6 @@ export function addRecover(program: Command): void {
         'export',
       ]),
     )
-    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',
       `
@@ -68,7 +66,10 @@ Examples:
   coppice recover /var/lib/coppice/c1 /var/lib/coppice/r1`,
     )
     .action(async (configDir: string | undefined, replicaDir: string | undefined, flags: RecoverFlags, command) => {
-      const settings = settingsFor(command as Command)
+      const given = settingsFor(command as Command)
+      const known = configDir === undefined ? readMachine(given.data) : undefined
+      const hostSettings = await hostSettingsOf(command as Command, given, known)
+      const { settings } = hostSettings
       try {
         if (configDir !== undefined && (flags.export !== undefined || flags.dismiss === true))
           throw new ExitError(
@@ -77,7 +78,7 @@ Examples:
           )
         if (flags.export !== undefined) return await exportStrandedWrites(settings, flags.export)
         if (flags.dismiss === true) return await dismissStrandedWrites(settings)
-        if (configDir === undefined) return await recoverHost(settings, flags)
+        if (configDir === undefined) return await recoverHost(hostSettings, known, flags)
         if (replicaDir === undefined)
           throw new ExitError(
             EXIT.usage,
@@ -89,6 +90,7 @@ Examples:
         throw new ExitError(EXIT.conditionNotMet, `stop the servers of this host first: ${(error as Error).message}`)
       }
     })
+  addServerSettings(recoverCommand)
 }
 
 async function recoverServers(settings: Settings, flags: RecoverFlags, survivor: Survivor): Promise<void> {
@@ -98,9 +100,12 @@ async function recoverServers(settings: Settings, flags: RecoverFlags, survivor:
   print('Start both servers as before. Then start new replicas, and add config servers with "coppice configsvc add".')
 }
 
-async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<void> {
+async function recoverHost(
+  { settings, runOptions, save }: HostSettings,
+  before: Machine | undefined,
+  flags: RecoverFlags,
+): Promise<void> {
   const dataDir = resolve(settings.data)
-  const before = readMachine(dataDir)
   if (before === undefined)
     throw new ExitError(
       EXIT.notFound,
@@ -109,7 +114,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
   await withDirectory(dataDir, 'coppice recover', async () => {
     const { configServer, replica } = before
     const survivor = { ...before, configDir: join(dataDir, configServer.id), replicaDir: join(dataDir, replica.id) }
-    const host = { ...before, configServers: [configServer], settled: true }
+    let host: Machine = { ...before, configServers: [configServer], settled: true }
     let keepsCa = true
     const result = await recover(
       settings,
@@ -119,7 +124,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
       async ({ createsCa, oldDataDir }) => {
         keepsCa = createsCa === undefined ? await hasCurrentCa(survivor) : !createsCa
         if (!keepsCa) await createCa(survivor, host, oldDataDir)
-        writeMachine(dataDir, host)
+        host = save(host)
       },
     )
     if (result === undefined) return
@@ -129,10 +134,7 @@ async function recoverHost(settings: Settings, flags: RecoverFlags): Promise<voi
       return print('Start this host with "coppice run". Then "coppice invite" prints the line for new hosts.')
     }
     await runHost(dataDir, host, {
-      commandFile: COMMAND_FILE,
-      logLevel: flags.logLevel,
-      holdVersion: settings.holdVersion,
-      tls: settings,
+      ...runOptions,
       isNew: true,
       whenReady: async (admin) => {
         const line = await newJoinLine(admin, url)

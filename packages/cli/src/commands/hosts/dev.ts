@@ -25,9 +25,15 @@ import { watchEpochs } from '../../dev/epochs.js'
 import { followMachineOutput } from '../../dev/machine-output.js'
 import { Supervisor } from '../../dev/supervisor.js'
 import { allGroups } from '../../groups/ask-groups.js'
+import { addServerSettings, settingFlagsOf } from '../../settings/flags.js'
 
 const LEFTOVER_WAIT_MS = 10_000
 const DEFAULTS = { configServers: 3, replicas: 3, spares: 1, port: 7100 }
+/**
+ * The clock error bound of a dev cluster's servers. It can be small, because the servers share this host's clock with
+ * all their clients, and read that clock ten times a second.
+ */
+const ONE_CLOCK_ERROR = '10ms'
 
 interface DevFlags {
   readonly configServers?: number
@@ -36,13 +42,12 @@ interface DevFlags {
   readonly port?: number
   readonly zones?: readonly string[]
   readonly restartAfter: number
-  readonly allowOrigin?: string
   readonly demo?: boolean
   readonly restore?: string
 }
 
 export function addDev(program: Command): void {
-  program
+  const devCommand = program
     .command('dev')
     .description('run a whole cluster on this host, as separate processes, until Ctrl-C')
     .option('--config-servers <n>', `config servers: 1, 3 or 5 (default ${DEFAULTS.configServers})`, countOption(1))
@@ -55,9 +60,6 @@ export function addDev(program: Command): void {
     )
     .option('--zones <name,…>', 'zones, assigned to the replicas round-robin', zonesOption)
     .option('--restart-after <duration>', 'delay before a process that died is restarted', durationOption, 2_000)
-    .option('--allow-origin <url,…>', 'origins of web pages that may connect to the servers: http://localhost:8080')
-    .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
-    .option('--machines <dir>', 'directory with the state machines of additional groups (default: the current one)')
     .option('--demo', 'also run the bank demo')
     .option('--restore <file>', 'start a new cluster from a backup file; - reads stdin')
     .option('--identity <file>', 'the private key of an encrypted backup file')
@@ -78,15 +80,19 @@ Examples:
     .action(async (_flags, command: Command) => {
       await runDev(command)
     })
+  addServerSettings(devCommand)
 }
 
 async function runDev(command: Command): Promise<void> {
   const settings = settingsFor(command)
   const flags = command.opts<DevFlags>()
   const dataDir = resolve(settings.data)
-  // The servers inherit these settings through the environment.
-  if (settings.machine !== undefined) process.env['COPPICE_MACHINE'] = resolve(settings.machine)
-  process.env['COPPICE_MACHINES'] = resolve(settings.machines ?? '.')
+  const serverFlags = {
+    ...(settings.clockError === undefined ? { clockError: ONE_CLOCK_ERROR } : {}),
+    ...settingFlagsOf(command),
+    machine: settings.machine && resolve(settings.machine),
+    machines: resolve(settings.machines ?? '.'),
+  }
   const lock = await lockHostDirectory(dataDir, 'coppice dev', [CLUSTER_FILE, 'logs'])
   if (flags.restore !== undefined && readClusterFile(dataDir) !== undefined)
     throw new ExitError(
@@ -101,7 +107,7 @@ async function runDev(command: Command): Promise<void> {
     note(describeRestored(await restoreInto(settings, flags.restore, target)))
   }
   rmSync(join(dataDir, HELD_DIR), { recursive: true, force: true })
-  const supervisor = new Supervisor(dataDir, layout, flags)
+  const supervisor = new Supervisor(dataDir, layout, flags.restartAfter, serverFlags)
   queueStandardStreams()
   followMachineOutput(join(dataDir, 'logs', 'machines.jsonl'))
   const ending = new Ending()
@@ -128,7 +134,7 @@ async function runDev(command: Command): Promise<void> {
   if (!ending.begun) {
     const registers = layout.configServers.map(({ id }) => join(registerDir(join(dataDir, id)), 'data.mdb'))
     void watchEpochs(addresses, registers, settings.group, watcher.signal, (first, view) => {
-      announce(settings.output === 'json', layout, dataDir, settings.dataGiven ? settings.data : undefined, first)
+      announce(settings, layout, dataDir, first)
       // The list of groups is informational, so a failure to fetch it is ignored.
       void noteGroups({ ...settings, config: addresses }, view).catch(() => undefined)
       if (flags.demo === true) demo = startDemo(addresses)
@@ -173,25 +179,24 @@ async function noteGroups(settings: Settings, view: GroupView): Promise<void> {
 }
 
 function announce(
-  json: boolean,
+  { output, data, dataGiven, machine }: Settings,
   layout: ClusterFile,
   dataDir: string,
-  dataFlag: string | undefined,
   first: EpochSummary | undefined,
 ): void {
   const config = layout.configServers.map(({ address }) => address)
   const page = `http://${config[0]}/`
-  if (json) {
+  if (output === 'json') {
     const url = `coppice://${config.join(',')}`
     printJson({ ready: true, config, url, page, data: dataDir, epoch: first?.epoch ?? null })
     return
   }
-  const flag = dataFlag === undefined ? '' : ` ${shellOption('--data', dataFlag)}`
+  const flag = dataGiven ? ` ${shellOption('--data', data)}` : ''
   if (first !== undefined)
     note(`epoch ${first.epoch}: primary ${first.members[0]}, members ${first.members.join(', ')}`)
   print(paint('green', `ready: coppice://${config.join(',')}`))
   print(`look:  ${page}`)
   // The `kv` commands do not apply to a custom state machine.
-  if (process.env['COPPICE_MACHINE'] !== undefined) return
+  if (machine !== undefined) return
   print(`try:   npx coppice${flag} kv put hello world && npx coppice${flag} kv get hello && npx coppice${flag} status`)
 }

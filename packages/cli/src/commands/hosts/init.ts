@@ -3,26 +3,23 @@ import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
-import { refuseSecondSetup, refuseUsed, runHost, withDirectory, writeMachine } from '@coppice/server/internal/host'
+import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import { beginHostRestore, discardUnfinishedRestore, endHostRestore } from '@coppice/server/internal/host'
 import { FIRST_SERVERS, hasUnfinishedRestore } from '@coppice/server/internal/host'
 import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
 import type { Command } from 'commander'
-import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
-import { refuseTaken } from '../../base/free-ports.js'
-import { countOption, logLevelOption, type LogLevel } from '../../base/options.js'
+import { countOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
-import { addTlsOptions, checkTlsSettings, withTlsVersion } from '../../security/tls-options.js'
-import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
 import { newMachine } from '../../host/new-machine.js'
-import { placeOption } from '../../host/place.js'
+import { placeOption, refuseTakenPlace } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
+import { addServerSettings } from '../../settings/flags.js'
+import { hostSettingsOf } from '../../settings/host-settings.js'
 
-interface InitFlags extends MachineFlags {
+interface InitFlags {
   readonly listen: Place
-  readonly logLevel?: LogLevel
   readonly restore?: string[]
   readonly above?: number
   readonly force?: boolean
@@ -30,14 +27,14 @@ interface InitFlags extends MachineFlags {
 }
 
 export function addInit(program: Command): void {
-  addTlsOptions(addMachineOptions(program.command('init')))
+  const initCommand = program
+    .command('init')
     .description('set up the first host of a new cluster, and run its servers')
     .requiredOption(
       '--listen <host>',
       'the address at which others reach this host; use HOST:PORT for ports other than 7101 and 7111',
       placeOption,
     )
-    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .option(
       '--restore <file>',
       'start from a backup file: a path, s3://BUCKET/KEY, a directory of scheduled backups, or - for stdin; may be repeated',
@@ -62,19 +59,24 @@ Examples:
     )
     .action(async (flags: InitFlags, command: Command) => {
       const settings = settingsFor(command)
-      await checkTlsSettings(settings, command)
+      const { runOptions, save } = await hostSettingsOf(command, settings)
       const dataDir = resolve(settings.data)
       if (!hasUnfinishedRestore(dataDir)) refuseSecondSetup(dataDir)
       await withDirectory(dataDir, 'coppice init', async () => {
         discardUnfinishedRestore(dataDir)
         refuseUsed(dataDir)
         const { listen } = flags
-        await refuseTaken([listen.configServer, listen.replica], 'choose other ports with --listen HOST:PORT')
-        const machine = withTlsVersion(withMachines(newMachine(settings, listen, FIRST_SERVERS), flags), command)
+        await refuseTakenPlace(listen, settings.bind)
+        const machine = newMachine(listen, FIRST_SERVERS)
         if (flags.restore !== undefined) {
           const { restoreHost } = await import('../../backup/restore-host.js')
           beginHostRestore(dataDir)
-          await restoreHost(settings, dataDir, machine, { ...flags, paths: flags.restore }).catch((error: unknown) => {
+          await restoreHost(
+            settings,
+            dataDir,
+            { ...machine, zone: settings.zone },
+            { ...flags, paths: flags.restore },
+          ).catch((error: unknown) => {
             discardUnfinishedRestore(dataDir)
             throw error
           })
@@ -88,13 +90,10 @@ Examples:
           'closed',
           settings.tlsSan,
         )
-        writeMachine(dataDir, machine)
+        const host = save(machine)
         endHostRestore(dataDir)
-        await runHost(dataDir, machine, {
-          commandFile: COMMAND_FILE,
-          logLevel: flags.logLevel,
-          holdVersion: settings.holdVersion,
-          tls: settings,
+        await runHost(dataDir, host, {
+          ...runOptions,
           isNew: true,
           whenReady: async (admin) => {
             const url = urlOf([listen.configServer], credentials!)
@@ -116,6 +115,7 @@ Examples:
         })
       })
     })
+  addServerSettings(initCommand)
 }
 
 async function linesFor(

@@ -2,28 +2,25 @@
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
-import { refuseSecondSetup, refuseUsed, runHost, withDirectory, writeMachine } from '@coppice/server/internal/host'
+import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
-import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
-import { refuseTaken } from '../../base/free-ports.js'
-import { logLevelOption, type LogLevel } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { joinLineFrom } from '../../security/join-line.js'
-import { addTlsOptions, checkTlsSettings, withTlsVersion } from '../../security/tls-options.js'
-import { addMachineOptions, withMachines, type MachineFlags } from '../../host/machine-options.js'
 import { newMachine } from '../../host/new-machine.js'
-import { EVERYWHERE, placeAt, placeOption } from '../../host/place.js'
+import { EVERYWHERE, placeAt, placeOption, refuseTakenPlace } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
+import { addServerSettings } from '../../settings/flags.js'
+import { hostSettingsOf } from '../../settings/host-settings.js'
 
-interface JoinFlags extends MachineFlags {
+interface JoinFlags {
   readonly from?: string
   readonly listen?: Place
-  readonly logLevel?: LogLevel
 }
 
 export function addJoin(program: Command): void {
-  addTlsOptions(addMachineOptions(program.command('join')))
+  const joinCommand = program
+    .command('join')
     .description('add this host to a cluster, and run its servers')
     .option(
       '--from <file>',
@@ -34,7 +31,6 @@ export function addJoin(program: Command): void {
       'the address at which others reach this host (default: the one from which it connects to them)',
       placeOption,
     )
-    .option('--log-level <level>', 'log level of the servers (default: info, or warn on a terminal)', logLevelOption)
     .addHelpText(
       'after',
       `
@@ -48,14 +44,14 @@ Examples:
     )
     .action(async (flags: JoinFlags, command: Command) => {
       const settings = settingsFor(command)
-      await checkTlsSettings(settings, command)
+      const { runOptions, save } = await hostSettingsOf(command, settings)
       const dataDir = resolve(settings.data)
       refuseSecondSetup(dataDir)
       const line = await joinLineFrom(flags.from)
       await withDirectory(dataDir, 'coppice join', async () => {
         refuseUsed(dataDir)
         const place = flags.listen ?? (await placeTowards(line.configServers))
-        await refuseTaken([place.configServer, place.replica], 'choose other ports with --listen HOST:PORT')
+        await refuseTakenPlace(place, settings.bind)
         const { enrol } = await import('@coppice/authority')
         const host = parseHostPort(place.replica)!.host
         const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: [host] }))
@@ -63,25 +59,19 @@ Examples:
           throw new ExitError(EXIT.error, `this host cannot join: ${error.message}`)
         })
         const [configServer, replica] = ids as [string, string]
-        const machine = withTlsVersion(
-          withMachines(newMachine(settings, place, [configServer, replica], configServers), flags),
-          command,
-        )
-        writeMachine(dataDir, machine)
+        const machine = save(newMachine(place, [configServer, replica], configServers))
         const whenReady = (): void => {
           if (settings.output === 'json') printJson({ configServer, replica, address: host })
           else print(`joined as ${replica}, at ${host}`)
         }
         await runHost(dataDir, machine, {
-          commandFile: COMMAND_FILE,
-          logLevel: flags.logLevel,
-          holdVersion: settings.holdVersion,
-          tls: settings,
+          ...runOptions,
           isNew: true,
           whenReady,
         })
       })
     })
+  addServerSettings(joinCommand)
 }
 
 async function placeTowards(others: readonly string[]): Promise<Place> {

@@ -6,24 +6,22 @@ import type { ConfigServerAddress, ServerOptions } from '@coppice/server'
 import { ExitError, removeCrashReason, EXIT, writeCrashReason } from '@coppice/server/internal/base'
 import { attachToParent, LEAVE_MS, supervisorOfProcess } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
-import { COMMAND_FILE } from '../../base/command-file.js'
 import { settingsFor } from '../../base/context.js'
 import {
   AFFINITY_MODES,
-  LOG_LEVELS,
   addressOption,
   affinityOption,
   countOption,
   idOption,
-  logLevelOption,
   namedAddress,
   namedAddresses,
   someAddresses,
 } from '../../base/options.js'
-import type { AffinityMode, LogLevel } from '../../base/options.js'
+import type { AffinityMode } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
-import { BACKUP_KEEP, type Settings } from '../../base/settings.js'
-import { addTlsOptions } from '../../security/tls-options.js'
+import type { Settings } from '../../base/settings.js'
+import { addServerSettings } from '../../settings/flags.js'
+import { configOptionsOf, replicaOptionsOf } from '../../settings/server-options.js'
 
 interface Running {
   readonly address: string
@@ -40,17 +38,15 @@ interface ServerFlags {
   readonly wanted?: number
   readonly restoredFrom?: string
   readonly affinity?: AffinityMode
-  readonly logLevel: LogLevel
   readonly ca?: string
   readonly cert?: string
   readonly key?: string
-  readonly allowOrigin?: string
 }
 
 export function addServer(program: Command): void {
   const server = program.command('server').description('run one server in this process')
   const common = (command: Command): Command =>
-    addTlsOptions(command)
+    command
       .requiredOption('--id <id>', 'id of this server, unique in the cluster', idOption)
       .requiredOption('--listen <host:port>', 'the address to listen on', addressOption)
       .option(
@@ -61,11 +57,8 @@ export function addServer(program: Command): void {
       .option('--ca <file>', 'trusted CAs, if you supply your own certificates; needs --cert and --key')
       .option('--cert <file>', 'certificate chain of this server, for the name coppice://CLUSTER/ROLE/ID')
       .option('--key <file>', 'the private key of that certificate')
-      .option('--allow-origin <url,…>', 'origins of web pages that may connect to this server: https://HOST')
-      .option('--hold-version <release>', 'refuse operations that would end a downgrade to this release, such as 0.3.0')
-      .option('--log-level <level>', LOG_LEVELS.join(', '), logLevelOption, 'info')
 
-  common(server.command('configsvc'))
+  addServerSettings(common(server.command('configsvc')), 'config')
     .description('run a config server')
     .option('--peers <id=host:port,…>', 'all config servers of a new cluster, this one included', namedAddresses)
     .option(
@@ -104,34 +97,18 @@ Example:
             'either --peers (for a new cluster) or --join (for a running cluster) is required',
           )
         return serveConfig({
+          ...configOptionsOf(settings),
           ...common,
           ...(peers === undefined ? { join: join!.map(configServerOf) } : { peers }),
           wanted,
           affinity,
           restoredFrom: flags.restoredFrom,
-          holdVersion: settings.holdVersion,
         })
       })
     })
 
-  common(server.command('replica'))
+  addServerSettings(common(server.command('replica')), 'replica')
     .description('run a replica that hosts the key-value store')
-    .option('--clock-error <duration>', "maximum error of this host's clock; lets clients ask for the time")
-    .option('--mergeables <file>', 'module with your own types and rules for mergeable values')
-    .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
-    .option('--machines <dir>', 'directory with the state machines of additional groups (see "coppice group create")')
-    .option('--accept-machine-change <ids>', 'accept changed code of a state machine without a new version')
-    .option('--no-adopt-groups', 'do not start hosting the additional groups that the other replicas host')
-    .option('--backup-to <dir>', 'write backups of the cluster into DIR/ID; DIR may be s3://BUCKET/PREFIX')
-    .option(
-      '--backup-encrypt-to <age1…>',
-      "encrypt them for these public keys, and include the key of the cluster's CA",
-    )
-    .option('--backup-plaintext-ca-key', 'include the key of the CA although they are not encrypted')
-    .option('--backup-every <duration>', 'interval between backups (default 1h)')
-    .option('--backup-keep <n>', `the number of backup files to keep (default ${BACKUP_KEEP})`)
-    .option('--history <size>', 'past values to keep, which take twice that on disk; 0 for none (default: 512MiB)')
-    .option('--etcd-version <version>', 'the etcd release that the etcd API reports (default: 3.5.33)')
     .addHelpText(
       'after',
       `
@@ -147,33 +124,18 @@ Example:
         const { serveReplica } = await import('@coppice/server')
         const { createLogger } = await import('@coppice/runtime/server')
         const common = commonOptions(settings, flags, logger)
-        const { zone, clockErrorMs, historyBytes, machine, machines, acceptedChanges, backups } = settings
-        const { encryptTo, plaintextCaKey } = settings
-        const mergeables =
-          settings.mergeables === undefined
-            ? undefined
-            : await (await import('@coppice/server/internal/machines')).loadMergeables(settings.mergeables)
+        const options = await replicaOptionsOf(settings)
         if (settings.config === undefined)
           throw new ExitError(
             EXIT.usage,
             '--config is required: give the addresses of the config servers as HOST:PORT,…',
           )
         return serveReplica({
+          ...options,
           ...common,
           configServers: settings.config.map(configServerOf),
-          zone,
-          clockErrorMs,
-          historyBytes,
-          holdVersion: settings.holdVersion,
-          etcdVersion: settings.etcdVersion,
-          mergeables,
-          machine,
-          machines,
-          acceptedChanges,
-          adoptGroups: command.opts<{ adoptGroups: boolean }>().adoptGroups,
-          backups:
-            backups === undefined ? undefined : { ...backups, encryptTo, plaintextCaKey, commandFile: COMMAND_FILE },
-          groupLogger: (group) => createLogger({ id: flags.id, role: 'replica', level: flags.logLevel, group }),
+          groupLogger: (group) =>
+            createLogger({ id: flags.id, role: 'replica', level: settings.logLevel ?? 'info', group }),
         })
       })
     })
@@ -185,9 +147,8 @@ function commonOptions(settings: Settings, flags: ServerFlags, logger: Logger): 
   const certificates = ca !== undefined && cert !== undefined && key !== undefined ? { ca, cert, key } : undefined
   if (certificates === undefined && (ca ?? cert ?? key) !== undefined)
     throw new ExitError(EXIT.usage, '--ca, --cert and --key must be given together')
-  const allowOrigins = flags.allowOrigin?.split(',')
-  const { data: dataDir, group, tlsMinVersion, tlsSan } = settings
-  return { id, listen, advertise, dataDir, group, logger, certificates, allowOrigins, tlsMinVersion, tlsSan }
+  const { data: dataDir, group } = settings
+  return { id, listen, advertise, dataDir, group, logger, certificates }
 }
 
 /** Parses HOST:PORT or ID=HOST:PORT. */
@@ -231,7 +192,7 @@ async function runServer(
   queueStandardStreams()
   tuneCollector()
   const group = role === 'replica' ? { group: settings.group } : {}
-  const logger = createLogger({ id: flags.id, role, level: flags.logLevel, ...group })
+  const logger = createLogger({ id: flags.id, role, level: settings.logLevel ?? 'info', ...group })
   const running = await start(settings, flags, logger).catch((error: unknown) => {
     // The message of a RangeError starts with the name of the invalid option.
     if (error instanceof RangeError) throw new ExitError(EXIT.usage, `--${error.message}`)

@@ -1,0 +1,42 @@
+// Translates server settings into the options of `serveConfig` and `serveReplica`.
+import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
+import { COMMAND_FILE } from '../base/command-file.js'
+import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
+
+function commonOptionsOf({ bind, allowOrigin, tlsMinVersion, tlsSan, holdVersion }: ServerSettings) {
+  return { bind, allowOrigins: allowOrigin, tlsMinVersion, tlsSan, holdVersion }
+}
+
+export function configOptionsOf(settings: ServerSettings): Partial<ServeConfigOptions> {
+  return commonOptionsOf(settings)
+}
+
+export async function replicaOptionsOf(settings: ServerSettings): Promise<Partial<ServeReplicaOptions>> {
+  const { mergeables, backupTo } = settings
+  return {
+    ...commonOptionsOf(settings),
+    zone: settings.zone,
+    clockErrorMs: settings.clockError,
+    historyBytes: settings.history,
+    etcdVersion: settings.etcdVersion,
+    mergeables:
+      mergeables === undefined
+        ? undefined
+        : await (await import('@coppice/server/internal/machines')).loadMergeables(mergeables),
+    machine: settings.machine,
+    machines: settings.machines,
+    acceptedChanges: settings.acceptMachineChange,
+    adoptGroups: settings.adoptGroups,
+    backups:
+      backupTo === undefined
+        ? undefined
+        : {
+            dir: backupTo,
+            everyMs: settings.backupEvery ?? BACKUP_EVERY_MS,
+            keep: settings.backupKeep ?? BACKUP_KEEP,
+            encryptTo: settings.backupEncryptTo,
+            plaintextCaKey: settings.backupPlaintextCaKey ?? false,
+            commandFile: COMMAND_FILE,
+          },
+  }
+}

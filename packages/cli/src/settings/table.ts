@@ -1,0 +1,233 @@
+// The settings of servers. A row gives a setting its flag in every command that runs servers, its environment variable,
+// its field in coppice.json, its Helm value and its line in the manual.
+//
+// To add a setting, add a row, pass its value on in server-options.ts, and run "npm run docs:settings".
+import { EARLIER_RELEASES, MAX_ZONE_CHARS } from '@coppice/protocol'
+import { z } from 'zod'
+import {
+  booleanSchema,
+  durationSchema,
+  hostSchema,
+  itemsSchema,
+  listOf,
+  originsSchema,
+  sizeSchema,
+  textSchema,
+} from './values.js'
+
+export const BACKUP_EVERY_MS = 3_600_000
+export const BACKUP_KEEP = 24
+const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
+
+export type Role = 'config' | 'replica'
+
+interface Setting {
+  /**
+   * The placeholder of the flag's value; a switch has none. `file` and `dir` are paths. A placeholder that ends in `,…`
+   * is a list, whose flag may be repeated.
+   */
+  readonly value?: string
+  readonly schema: z.ZodType
+  readonly help: string
+  /** The default, for display. A switch whose default is `true` has the flag `--no-NAME`, which `help` describes. */
+  readonly default?: string
+  /** The one kind of server that uses the setting, unless both do. */
+  readonly only?: Role
+  /** Whether a host stores the flag's value for its later starts. */
+  readonly isStored: boolean
+  /** The page that explains the setting, relative to docs/. */
+  readonly page: string
+}
+
+const TABLE = {
+  bind: {
+    value: 'host',
+    schema: hostSchema,
+    help: 'the local address to bind, such as 0.0.0.0; the ports and the advertised address stay the same',
+    isStored: true,
+    page: 'operating/network.md#the-address-to-bind',
+  },
+  allowOrigin: {
+    value: 'url,…',
+    schema: originsSchema,
+    help: 'origins of web pages that may connect, such as https://shop.example.com',
+    isStored: true,
+    page: 'operating/network.md#web-pages',
+  },
+  tlsSan: {
+    value: 'name,…',
+    schema: listOf('a name'),
+    help: "more host names or IP addresses for the servers' certificates, such as a proxy's",
+    // The cluster keeps the names.
+    isStored: false,
+    page: 'operating/network.md#host-names',
+  },
+  tlsMinVersion: {
+    value: 'version',
+    schema: z.coerce.string().pipe(z.enum(['1.2', '1.3'], 'must be 1.2 or 1.3')),
+    help: 'the oldest TLS that clients may use: 1.2 or 1.3',
+    default: '1.3',
+    isStored: true,
+    page: 'operating/network.md#tls-12',
+  },
+  logLevel: {
+    value: 'level',
+    schema: z.enum(LOG_LEVELS, `must be one of ${LOG_LEVELS.join(', ')}`),
+    help: `the log level: ${LOG_LEVELS.join(', ')}`,
+    default: 'info, or warn for a host on a terminal',
+    isStored: false,
+    page: 'operating/troubleshooting.md',
+  },
+  holdVersion: {
+    value: 'release',
+    schema: z.enum(EARLIER_RELEASES, `must be one of ${EARLIER_RELEASES.join(', ')}`),
+    help: 'refuse operations that would prevent a downgrade to this release, such as 0.5.0',
+    isStored: false,
+    page: 'operating/upgrade.md#hold-the-version',
+  },
+  zone: {
+    value: 'name',
+    schema: textSchema.max(MAX_ZONE_CHARS, `must have at most ${MAX_ZONE_CHARS} characters`),
+    help: 'the data centre or rack of the replica',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/zones-and-clocks.md',
+  },
+  clockError: {
+    value: 'duration',
+    schema: durationSchema,
+    help: "the maximum error of this host's clock, which lets clients ask for the time",
+    only: 'replica',
+    isStored: true,
+    page: 'operating/zones-and-clocks.md',
+  },
+  history: {
+    value: 'size',
+    schema: sizeSchema,
+    help: 'past values to keep, which take twice that on disk; 0 for none',
+    default: '512MiB',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/history.md#retention',
+  },
+  etcdVersion: {
+    value: 'version',
+    schema: z.string().regex(/^\d+\.\d+\.\d+$/, 'must be a version such as "3.5.33"'),
+    help: 'the etcd release that the etcd API reports',
+    default: '3.5.33',
+    only: 'replica',
+    isStored: true,
+    page: 'etcd-api.md#services',
+  },
+  mergeables: {
+    value: 'file',
+    schema: textSchema,
+    help: 'the module with your own types and rules for mergeable values',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/custom-code.md#mergeable-types-and-rules',
+  },
+  machine: {
+    value: 'file',
+    schema: textSchema,
+    help: 'host the state machine that this module defines, instead of the key-value store',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/custom-code.md#user-defined-state-machines',
+  },
+  machines: {
+    value: 'dir',
+    schema: textSchema,
+    help: 'the directory with the state machines of additional groups',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/groups.md',
+  },
+  acceptMachineChange: {
+    value: 'id,…',
+    schema: itemsSchema,
+    help: 'accept changed code of a state machine without a new version',
+    only: 'replica',
+    isStored: false,
+    page: 'operating/custom-code.md#user-defined-state-machines',
+  },
+  adoptGroups: {
+    schema: booleanSchema,
+    help: 'do not start hosting the additional groups that the other replicas host',
+    default: 'true',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/groups.md',
+  },
+  backupTo: {
+    value: 'dir',
+    schema: textSchema,
+    help: 'write backups of the cluster into DIR/ID; DIR may be s3://BUCKET/PREFIX',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/backups.md',
+  },
+  backupEvery: {
+    value: 'duration',
+    schema: durationSchema,
+    help: 'the interval between backups',
+    default: `${BACKUP_EVERY_MS / 3_600_000}h`,
+    only: 'replica',
+    isStored: true,
+    page: 'operating/backups.md',
+  },
+  backupKeep: {
+    value: 'n',
+    schema: z.coerce.number('must be a number').int('must be an integer').min(1, 'must be at least 1'),
+    help: 'the number of backup files to keep',
+    default: String(BACKUP_KEEP),
+    only: 'replica',
+    isStored: true,
+    page: 'operating/backups.md',
+  },
+  backupEncryptTo: {
+    value: 'key,…',
+    schema: listOf('a public key'),
+    help: "encrypt backups for these age public keys, and include the key of the cluster's CA",
+    only: 'replica',
+    isStored: true,
+    page: 'operating/backups.md',
+  },
+  backupPlaintextCaKey: {
+    schema: booleanSchema,
+    help: 'include the key of the CA in backups that are not encrypted',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/backups.md',
+  },
+} satisfies Record<string, Setting>
+
+export type SettingName = keyof typeof TABLE
+
+/** The rows, each with its name in coppice.json, its flag and its environment variable. */
+export const SERVER_SETTINGS = Object.entries<Setting>(TABLE).map(([name, setting]) => ({
+  ...setting,
+  name: name as SettingName,
+  flag: `--${setting.default === 'true' ? 'no-' : ''}${hyphened(name)}`,
+  variable: variableOf(name),
+}))
+
+export const serverSettingsSchema = z
+  .object(
+    Object.fromEntries(SERVER_SETTINGS.map(({ name, schema }) => [name, schema])) as {
+      [Name in SettingName]: (typeof TABLE)[Name]['schema']
+    },
+  )
+  .partial()
+
+/** The values that have been set, with durations in ms and sizes in bytes. */
+export type ServerSettings = Readonly<z.infer<typeof serverSettingsSchema>>
+
+/** The environment variable of a setting, such as COPPICE_CLOCK_ERROR for `clockError`. */
+export function variableOf(name: string): string {
+  return `COPPICE_${hyphened(name).replaceAll('-', '_').toUpperCase()}`
+}
+
+export function hyphened(name: string): string {
+  return name.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+}
