@@ -5,6 +5,7 @@ import { CoppiceError } from '@coppice/protocol'
 import { nodeBytes, nodeText } from '@coppice/runtime'
 import { runSeed, type RunOptions } from '@coppice/sim'
 import { Db, type HeldLock, type Mirror, type Registration } from '@coppice/vkv/core'
+import { OP_ACQUIRE_PERMIT } from '../../packages/vkv/src/core/wire/operations.js'
 import { rounds } from '../kit/rounds.mjs'
 
 const SEEDS = Array.from({ length: rounds(4, 200) }, (_, i) => i + 1)
@@ -22,6 +23,14 @@ async function persist<T>(sleep: Sleep, call: () => Promise<T>): Promise<T> {
       if (!(error instanceof CoppiceError) || !(error.retryable || error.code === 'SESSION_EXPIRED')) throw error
     }
   }
+}
+
+/** Makes a client count the permits itself, like one of 0.5.0. */
+function refusePermits({ clerk }: Db): void {
+  const submit = clerk.submit.bind(clerk)
+  const refusal = new CoppiceError('unknown operation', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+  clerk.submit = (operation, options) =>
+    operation[0] === OP_ACQUIRE_PERMIT ? Promise.reject(refusal) : submit(operation, options)
 }
 
 function stageOf(...[cluster, , { tasks }]: Parameters<NonNullable<RunOptions['scenario']>>) {
@@ -195,6 +204,7 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
       const holders = new Map<number, { weight: number; permit: HeldLock }>()
       for (let i = 0; i < 6; i++) {
         const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
+          if (i % 2 === 1 && seed % 2 === 1) refusePermits(db)
           const semaphore = db.semaphore('pool', { limit: LIMIT })
           while (!isOver()) {
             const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }

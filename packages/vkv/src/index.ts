@@ -67,7 +67,8 @@ export type { Mirror, MirrorChange, MirrorOptions } from './client/recipes/mirro
 export type { RegisterOptions, Registration } from './client/recipes/registration.js'
 export type { PermitOptions, Semaphore, SemaphoreOptions } from './client/recipes/semaphore.js'
 export type { LockOptions } from './client/locks/lock.js'
-export type { LockInfo } from './client/locks/list-locks.js'
+export type { ListLocksOptions } from './client/locks/list-locks.js'
+export type { LockInfo, SemaphoreInfo } from './client/locks/lock-info.js'
 export type { ReleaseOptions } from './client/locks/take-over.js'
 
 /** Options of `connect`. */

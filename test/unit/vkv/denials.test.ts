@@ -4,6 +4,7 @@ import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
 import type { Allowed } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import {
@@ -128,6 +129,12 @@ const OPERATIONS: readonly Case[] = [
     make: (n) => encodeIncrement(n('a'), -3, 9, [{ lock: n('l'), fence: 3 }]),
   },
   { of: 'acquire', needs: ['lock'], make: (n) => encodeAcquire(n('l'), owner, 1_000, 0) },
+  {
+    of: 'permit',
+    needs: ['lock'],
+    make: (n) =>
+      encodeAcquire(n(`s/permit/${'1-of-1-'.padEnd(40, 'x')}`), owner, 1_000, 0, undefined, OP_ACQUIRE_PERMIT),
+  },
   { of: 'renew', needs: ['lock'], make: (n) => encodeRenew(n('l'), owner, 3, 1_000) },
   { of: 'release', needs: ['lock'], make: (n) => encodeRelease(n('l'), owner, 3) },
   { of: 'open session', needs: ['lock'], make: () => encodeOpenSession(1_000, bytes('host:1')) },

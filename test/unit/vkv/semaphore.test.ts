@@ -1,12 +1,24 @@
 // The order, the fencing and the cost of the semaphore. test/simulation/recipes.test.ts checks it under faults.
 import { expect, test, vi } from 'vitest'
+import { CoppiceError } from '@coppice/protocol'
 import { Db, type PermitOptions } from '@coppice/vkv/core'
 import { World } from './memory-clerk.js'
 
-function setUp(limit: number) {
+/** Before vkv/9, the clients count the permits themselves. */
+const VERSIONS = ['vkv/8', 'vkv/9']
+const REFUSED = { code: 'INVALID_ARGUMENT', outcome: 'not-applied' } as const
+
+function setUp(limit: number, version = 'vkv/9') {
   const world = new World(1)
+  const { machine } = world.driven
+  machine.use(version)
+  const group = { maySwitch: false }
   const join = (own = limit) => {
     const clerk = world.client()
+    clerk.onSubmit = (operation) => {
+      const problem = machine.validateOperation(operation, 0, operation.length)
+      return problem === undefined ? undefined : new CoppiceError(problem, { ...REFUSED, unsupported: group.maySwitch })
+    }
     const db = new Db(clerk, world.ports)
     return { clerk, db, acquire: (options?: PermitOptions) => db.semaphore('s', { limit: own }).acquire(options) }
   }
@@ -15,11 +27,11 @@ function setUp(limit: number) {
     for await (const { name } of join().db.locks()) names.push(name)
     return names
   }
-  return { world, join, locks }
+  return { world, join, locks, group }
 }
 
-test('a waiting writer is not overtaken by readers that would fit', async () => {
-  const { world, join } = setUp(10)
+test.each(VERSIONS)('a waiting writer is not overtaken by readers that would fit (%s)', async (version) => {
+  const { world, join } = setUp(10, version)
   const first = await world.run(join().acquire())
   const order: number[] = []
   const waiters = []
@@ -37,14 +49,14 @@ test('a waiting writer is not overtaken by readers that would fit', async () => 
   expect(order).toEqual([10, 1, 2, 9, 3])
 })
 
-test('callers that do not wait get exactly the free permits', async () => {
-  const { world, join } = setUp(5)
+test.each(VERSIONS)('callers that do not wait get exactly the free permits (%s)', async (version) => {
+  const { world, join } = setUp(5, version)
   const results = await world.run(Promise.allSettled(Array.from({ length: 8 }, () => join().acquire({ wait: 0 }))))
   expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(5)
 })
 
-test('a release wakes two of fifty waiters: the new holder and the next in line', async () => {
-  const { world, join } = setUp(1)
+test.each(VERSIONS)('a release wakes only the new holder, and before vkv/9 the next in line (%s)', async (version) => {
+  const { world, join } = setUp(1, version)
   const held = await world.run(join().acquire())
   const waiters = Array.from({ length: 50 }, () => join())
   for (const { acquire } of waiters) void acquire()
@@ -52,43 +64,126 @@ test('a release wakes two of fifty waiters: the new holder and the next in line'
   const calls = waiters.map(({ clerk }) => [vi.spyOn(clerk, 'read'), vi.spyOn(clerk, 'submit')])
   await world.run(held.release())
   await world.pass(1_000)
-  expect(calls.filter((spies) => spies.some(({ mock }) => mock.calls.length > 0))).toHaveLength(2)
+  expect(calls.filter((spies) => spies.some(({ mock }) => mock.calls.length > 0))).toHaveLength(
+    version === 'vkv/9' ? 1 : 2,
+  )
 })
 
-test('the permit of a stopped holder passes on, is fenced, and leaves no record', async () => {
-  const { world, join, locks } = setUp(1)
-  const stopped = join()
-  const old = await world.run(stopped.acquire({ ttl: '1s' }))
-  stopped.clerk.sleep()
-  const next = await world.run(join().acquire())
-  stopped.clerk.wake(() => expect(old.signal.aborted).toBe(true))
-  expect(next.token).toBeGreaterThan(old.token)
-  await expect(world.run(old.kv.put('k', 'late'))).rejects.toMatchObject({ code: 'FENCED' })
-  await world.run(next.release())
-  await world.pass(200)
-  expect(await world.run(locks())).toEqual([])
-})
+test.each(VERSIONS)(
+  'the permit of a stopped holder passes on, is fenced, and leaves no record (%s)',
+  async (version) => {
+    const { world, join, locks } = setUp(1, version)
+    const stopped = join()
+    const old = await world.run(stopped.acquire({ ttl: '1s' }))
+    stopped.clerk.sleep()
+    const next = await world.run(join().acquire())
+    stopped.clerk.wake(() => expect(old.signal.aborted).toBe(true))
+    expect(next.token).toBeGreaterThan(old.token)
+    await expect(world.run(old.kv.put('k', 'late'))).rejects.toMatchObject({ code: 'FENCED' })
+    await world.run(next.release())
+    await world.pass(200)
+    expect(await world.run(locks())).toEqual([])
+  },
+)
 
-test('a waiter that gives up leaves nothing behind, at the head of the queue or further back', async () => {
-  const { world, join, locks } = setUp(2)
-  await world.run(join().acquire({ weight: 2 }))
-  for (const code of ['LOCK_BUSY', 'TIMEOUT', 'ABORTED'] as const) {
-    const stop = new AbortController()
-    world.after(1_000, () => stop.abort())
-    const options = { LOCK_BUSY: { wait: '1s' }, TIMEOUT: { timeout: '1s' }, ABORTED: { signal: stop.signal } }[code]
-    // The holder's lower limit applies.
-    const waiters = [join(100), join(100)]
-    const results = await world.run(Promise.allSettled(waiters.map(({ acquire }) => acquire(options))))
-    expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }])
-    await world.pass(500)
-    expect(await world.run(locks())).toHaveLength(1)
-    expect(waiters.map(({ clerk }) => clerk.watches)).toEqual([0, 0])
-  }
-})
+test.each(VERSIONS)(
+  'a waiter that gives up leaves nothing behind, at the head of the queue or further back (%s)',
+  async (version) => {
+    const { world, join, locks } = setUp(2, version)
+    await world.run(join().acquire({ weight: 2 }))
+    for (const code of ['LOCK_BUSY', 'TIMEOUT', 'ABORTED'] as const) {
+      const stop = new AbortController()
+      world.after(1_000, () => stop.abort())
+      const options = { LOCK_BUSY: { wait: '1s' }, TIMEOUT: { timeout: '1s' }, ABORTED: { signal: stop.signal } }[code]
+      // The holder's lower limit applies.
+      const waiters = [join(100), join(100)]
+      const results = await world.run(Promise.allSettled(waiters.map(({ acquire }) => acquire(options))))
+      expect(results).toMatchObject([{ reason: { code } }, { reason: { code } }])
+      await world.pass(500)
+      expect(await world.run(locks())).toHaveLength(1)
+      expect(waiters.map(({ clerk }) => clerk.watches)).toEqual([0, 0])
+    }
+  },
+)
 
 test('a limit or a weight that cannot work is rejected', async () => {
   const { db, acquire } = setUp(2).join()
   for (const options of [undefined, { limit: 0 }, { limit: 1.5 }])
     expect(() => db.semaphore('s', options as never)).toThrow('limit must be an integer')
   for (const weight of [0, 3, NaN]) await expect(acquire({ weight })).rejects.toThrow('weight must be an integer')
+})
+
+test.each(VERSIONS)('a dead waiter does not hold up the others for its ttl (%s)', async (version) => {
+  const { world, join } = setUp(2, version)
+  const options = { ttl: '5m', weight: 2 }
+  const held = await world.run(join().acquire(options))
+  const dead = join()
+  for (let i = 0; i < 20; i++) void dead.acquire(options)
+  await world.pass(1_000)
+  dead.clerk.crash()
+  await world.run(held.release())
+  const next = await world.run(join().acquire({ ...options, wait: '14s' }))
+  expect(next.leftMs).toBeGreaterThan(240_000)
+})
+
+test('a thousand simultaneous callers get a permit with one request each, also as the first use of a group', async () => {
+  const { world, join, group } = setUp(1_000, 'vkv/3')
+  group.maySwitch = true
+  const { clerk, acquire } = join()
+  const reads = vi.spyOn(clerk, 'read')
+  world.after(50, () => world.driven.machine.use('vkv/9'))
+  const permits = await world.run(Promise.all(Array.from({ length: 1_000 }, () => acquire({ wait: 0 }))))
+  expect(new Set(permits.map(({ token }) => token)).size).toBe(1_000)
+  expect(clerk.submitted).toBeLessThanOrEqual(1_004)
+  expect(reads).not.toHaveBeenCalled()
+  await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+})
+
+test('all readers that wait for a writer are admitted after it, with distinct tokens', async () => {
+  const { world, join } = setUp(200)
+  const { acquire } = join()
+  const writer = await world.run(acquire({ weight: 200 }))
+  const readers = Promise.all(Array.from({ length: 200 }, () => acquire({ wait: '1s' })))
+  await world.pass(500)
+  const [permits] = await world.run(Promise.all([readers, writer.release()]))
+  expect(new Set(permits.map(({ token }) => token)).size).toBe(200)
+  await world.run(Promise.all(permits.map(({ kv }) => kv.put('k', 'v'))))
+})
+
+test('a call with a short timeout succeeds while the group cannot switch, and later calls notice the switch', async () => {
+  const { world, join, group } = setUp(2, 'vkv/8')
+  group.maySwitch = true
+  const { clerk, acquire } = join()
+  await world.run(acquire({ timeout: '1s', ttl: '1h' }))
+  world.driven.machine.use('vkv/9')
+  await world.pass(6_000)
+  const before = clerk.submitted
+  await world.run(acquire())
+  expect(clerk.submitted - before).toBe(1)
+  await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+})
+
+test.each(VERSIONS)('the list of locks can show a semaphore as one entry (%s)', async (version) => {
+  const { world, join } = setUp(3, version)
+  const { db, acquire } = join()
+  for (const name of ['mail/queue', 's/pool', 'z']) await world.run(db.lock(name))
+  await world.run(acquire({ owner: 'a', weight: 2 }))
+  await world.run(acquire({ owner: 'b' }))
+  for (let i = 0; i < 3; i++) void acquire()
+  await world.pass(1_000)
+  const list = async () => {
+    const entries = []
+    for await (const entry of db.locks({ semaphores: true })) entries.push(entry)
+    return entries
+  }
+  const holders = [
+    { owner: 'a', weight: 2 },
+    { owner: 'b', weight: 1 },
+  ]
+  expect(await world.run(list())).toMatchObject([
+    { name: 'mail/queue' },
+    { name: 's/pool' },
+    { name: 's', waiters: 3, semaphore: { limit: 3, weight: 3, holders } },
+    { name: 'z' },
+  ])
 })

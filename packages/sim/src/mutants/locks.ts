@@ -69,13 +69,20 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'permit granted without room',
+    rule: 'PROTOCOL 9',
+    edits: [{ file: TABLE, find: 'if (!this.#weights.fits(permit.name))', replace: 'if (false)' }],
+    scenario: 'permits-pass-a-dead-waiter',
+    seeds: 1,
+  },
+  {
     name: 'grant not confirmed',
     rule: 'PROTOCOL 9',
     edits: [
       {
         file: 'vkv/dist/client/locks/lock.js',
-        find: 'if (!decodeDone(await this.#clerk.submit(renewal, options)))',
-        replace: 'if (renewal.length === 0)',
+        find: 'decodeConfirmation(await this.#clerk.submit(renewal, options), grant.fence)',
+        replace: 'grant.fence',
       },
       // This second edit is needed because the holder would otherwise confirm the lock with its first renewal.
       {

@@ -17,7 +17,8 @@ import { elect, leaderOf, observeLeader, type ElectOptions, type Leader, type Le
 import { checkOptions, KNOWN } from './calls/known-options.js'
 import { textKv, type Kv } from './kv/kv.js'
 import { acquireLock, withLock, type HeldLock, type LockOptions } from './locks/lock.js'
-import { listLocks, type LockInfo } from './locks/list-locks.js'
+import { listLocks, type ListLocksOptions } from './locks/list-locks.js'
+import type { LockInfo } from './locks/lock-info.js'
 import { releaseLock, type ReleaseOptions } from './locks/take-over.js'
 import type { KvPorts } from './ports.js'
 import type { Session } from './sessions/session.js'
@@ -99,7 +100,7 @@ export class Db {
    * Lists locks in the order of their names. A lock is listed if it is held, if a client is waiting for it, or if its
    * last holder did not release it.
    */
-  locks(options?: Options & { readonly prefix?: string | undefined }): AsyncGenerator<LockInfo, void, undefined> {
+  locks(options?: ListLocksOptions): AsyncGenerator<LockInfo, void, undefined> {
     return listLocks(this.clerk, this.ports, options)
   }
 

@@ -533,7 +533,7 @@ export class KvMachine implements StateMachine {
       store.elapsedMs = marks.elapsedMs
       store.once.bytes = marks.onceBytes
       store.expiries.loaded()
-      store.locks.abandoned.loaded()
+      store.locks.loaded()
       store.etcd.lastChange = lastChange
       store.etcd.readSettings()
       this.#resumeHistory()

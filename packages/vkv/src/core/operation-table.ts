@@ -22,7 +22,7 @@ import { OP_ONCE } from './wire/idempotency.js'
 import { hasTtl, OP_INCREMENT } from './wire/increment.js'
 import { OP_MERGE } from './wire/merge-operations.js'
 import { OP_ACQUIRE, OP_COND_PUT, OP_DELETE, OP_PUT, OP_RELEASE, OP_RENEW, writeHasTtl } from './wire/operations.js'
-import type { ParsedOperation } from './wire/operations.js'
+import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations.js'
 import { QUERY_NAMES } from './wire/query-names.js'
 import { WRITE_OK } from './wire/replies.js'
 import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
@@ -105,6 +105,15 @@ const ROWS: Readonly<Record<number, Operation>> = {
       locks.at(index, elapsedMs, changes).acquire(op, b, out)
     },
     denial: denials.lockDenial,
+  },
+  [OP_ACQUIRE_PERMIT]: {
+    name: 'permit',
+    readsTime: always,
+    apply(op, index, b, { locks, sessions, elapsedMs }, out, changes) {
+      op.session = sessions.owners.own(op.session)
+      locks.at(index, elapsedMs, changes).acquirePermit(op, b, out)
+    },
+    denial: denials.permitDenial,
   },
   [OP_RENEW]: {
     name: 'renew',

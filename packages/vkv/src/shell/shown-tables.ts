@@ -1,31 +1,67 @@
 // The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
 import type { ReadAs } from '@coppice/replica/server'
-import { sendJson, sendText, type Route } from '@coppice/lookout'
-import { EMPTY_BYTES } from '@coppice/protocol'
+import { sendJson, type Route } from '@coppice/lookout'
+import { nodeText } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
+import { readLocks } from '../client/locks/list-locks.js'
+import { lockInfoOf, withSemaphores, type LockInfo } from '../client/locks/lock-info.js'
 import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { decodeLock } from '../core/store/locks/lock-record.js'
-import { encodeRange, TABLE_LOCKS, TABLE_SESSIONS, type RangeQuery } from '../core/wire/queries.js'
+import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
 
 /** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100
 
-/** Returns the routes. `?prefix=TEXT` restricts /locks to names with that prefix. */
-export function shownTables(read: ReadAs): ReadonlyMap<string, Route> {
-  const route = (table: RangeQuery['table'], show: (entry: RangeEntry) => object): Route => ({
+type Read = (query: Uint8Array) => Promise<Uint8Array>
+
+/**
+ * Returns the routes. `?prefix=TEXT` restricts /locks to names with that prefix, and `?semaphores=true` makes each
+ * semaphore one entry.
+ */
+export function shownTables(readAs: ReadAs): ReadonlyMap<string, Route> {
+  const route = (list: (read: Read, parameters: URLSearchParams) => Promise<object>): Route => ({
     for: 'readers',
     answer: async ({ response, url, who }) => {
-      const prefix = table === TABLE_LOCKS ? Buffer.from(url.searchParams.get('prefix') ?? '') : EMPTY_BYTES
-      const answer = await read(who, encodeRange({ table, prefix, limit: MOST }))
-      if ('status' in answer) return sendText(response, answer.words, answer.status)
-      const { more, entries } = decodeRangeReply(answer)
-      sendJson(response, { more, entries: entries.map(show) })
+      const read: Read = async (query) => {
+        const answer = await readAs(who, query)
+        if ('status' in answer) throw new HttpError(answer.status, answer.words)
+        return answer
+      }
+      sendJson(response, await list(read, url.searchParams))
     },
   })
   return new Map([
-    ['/locks', route(TABLE_LOCKS, lockShown)],
-    ['/sessions', route(TABLE_SESSIONS, sessionShown)],
+    ['/locks', route(locksShown)],
+    ['/sessions', route(sessionsShown)],
   ])
+}
+
+async function locksShown(read: Read, parameters: URLSearchParams): Promise<object> {
+  const prefix = parameters.get('prefix') ?? ''
+  const locks = readLocks(read, Buffer.from(prefix), (entry) => ({ ...lockInfoOf(entry, nodeText), entry }))
+  const entries: object[] = []
+  for await (const lock of parameters.get('semaphores') === 'true' ? withSemaphores(locks, prefix) : locks) {
+    if (entries.length === MOST) return { more: true, entries }
+    entries.push('entry' in lock ? lockShown(lock.entry) : semaphoreShown(lock))
+  }
+  return { more: false, entries }
+}
+
+async function sessionsShown(read: Read): Promise<object> {
+  const { more, entries } = decodeRangeReply(await read(encodeRange({ table: TABLE_SESSIONS, limit: MOST })))
+  return { more, entries: entries.map(sessionShown) }
+}
+
+/** `held` is the number of permits, of which `holders` has the oldest. Each holder has the fields of a lock. */
+function semaphoreShown(lock: LockInfo): object {
+  const { limit, weight, holders } = lock.semaphore!
+  const shown = holders.slice(0, MOST).map((each) => ({ ...heldShown(each), weight: each.weight }))
+  return { ...heldShown(lock), semaphore: { limit, weight, held: holders.length, holders: shown } }
+}
+
+function heldShown({ name, token, waiters, owner }: LockInfo): object {
+  return { name, token, state: 'held', waiters, says: owner, hex: Buffer.from(name).toString('hex') }
 }
 
 function lockShown({ key, value }: RangeEntry): object {

@@ -33,7 +33,7 @@ export const KNOWN = {
   releaseLock: new Set([...CALL, 'token']),
   elect: new Set([...LOCK, 'value']),
   session: new Set([...CALL, 'ttl', 'name']),
-  locks: new Set([...CALL, 'prefix']),
+  locks: new Set([...CALL, 'prefix', 'semaphores']),
   mirror: new Set([...CALL, 'onInvalid']),
   register: new Set([...CALL, 'ttl']),
   semaphore: new Set(['limit']),

@@ -1,29 +1,18 @@
 // Lists locks with their holders and waiters.
-import { copyOf, EMPTY_BYTES, utf8Of, type Index } from '@coppice/protocol'
+import { copyOf, EMPTY_BYTES, utf8Of } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { decodeLock } from '../../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_LOCKS } from '../../core/wire/queries.js'
-import { decodeRangeReply } from '../../core/wire/replies.js'
+import { decodeRangeReply, type RangeEntry } from '../../core/wire/replies.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KvPorts } from '../ports.js'
+import { lockInfoOf, withSemaphores, type LockInfo } from './lock-info.js'
 
-/** A lock as the store sees it. */
-export interface LockInfo {
-  readonly name: string
-  /**
-   * The holder's fencing token, or 0 if the lock is free. A free lock is listed only if it has waiters or if its last
-   * holder did not release it.
-   */
-  readonly token: Index
-  /**
-   * The time at which the current holder's lock expires, in ms of the log's elapsed time. After that time, the next
-   * client that requests the lock gets it.
-   */
-  readonly expiry: number
-  readonly waiters: number
-  /** The holder's description: the `owner` of a lock, or the `value` of a leader. */
-  readonly owner: string
+/** Options of the list of locks. */
+export interface ListLocksOptions extends Options {
+  readonly prefix?: string | undefined
+  /** Lists each semaphore as one entry, in place of the locks of its permits and its queue. Default false. */
+  readonly semaphores?: boolean | undefined
 }
 
 const PAGE = 1_000
@@ -35,25 +24,25 @@ const PAGE = 1_000
 export async function* listLocks(
   clerk: ClerkLike,
   ports: KvPorts,
-  options: Options & { readonly prefix?: string | undefined } = {},
+  options: ListLocksOptions = {},
 ): AsyncGenerator<LockInfo, void, undefined> {
   checkOptions(options, KNOWN.locks, 'locks')
   const prefix = options.prefix === undefined ? EMPTY_BYTES : utf8Of(options.prefix, 'prefix', ports.text)
-  let after: Uint8Array = EMPTY_BYTES
-  for (;;) {
-    const query = encodeRange({ table: TABLE_LOCKS, prefix, after, limit: PAGE })
-    const page = decodeRangeReply(await clerk.read(query, new Budget(clerk, ports, options).next('locks')))
-    for (const entry of page.entries) {
-      const lock = decodeLock(entry.value)
-      yield {
-        name: ports.text.decode(entry.key),
-        token: lock.fence,
-        expiry: lock.expiry,
-        waiters: lock.waiters,
-        owner: ports.text.decode(lock.value),
-      }
-    }
-    const last = page.entries[page.entries.length - 1]
+  const read = (query: Uint8Array) => clerk.read(query, new Budget(clerk, ports, options).next('locks'))
+  const locks = readLocks(read, prefix, (entry) => lockInfoOf(entry, ports.text))
+  yield* options.semaphores === true ? withSemaphores(locks, options.prefix) : locks
+}
+
+/** Reads the records of the locks with a prefix, one page at a time. */
+export async function* readLocks<T>(
+  read: (query: Uint8Array) => Promise<Uint8Array>,
+  prefix: Uint8Array,
+  convert: (entry: RangeEntry) => T,
+): AsyncGenerator<T, void, undefined> {
+  for (let after: Uint8Array = EMPTY_BYTES; ;) {
+    const page = decodeRangeReply(await read(encodeRange({ table: TABLE_LOCKS, prefix, after, limit: PAGE })))
+    for (const entry of page.entries) yield convert(entry)
+    const last = page.entries.at(-1)
     if (!page.more || last === undefined) return
     after = copyOf(last.key)
   }

@@ -4,8 +4,8 @@
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
-import { MAX_LOCK_VALUE_BYTES } from '../../core/wire/operations.js'
-import { decodeAcquireReply, decodeDone } from '../../core/wire/replies.js'
+import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
+import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
@@ -57,34 +57,59 @@ export async function acquireLock(
   options: LockOptions = {},
   value?: Uint8Array,
 ): Promise<HeldLock> {
-  const lock = nameBytes(name, 'lock name', ports.text)
   checkOptions(options, value === undefined ? KNOWN.lock : KNOWN.elect, value === undefined ? 'lock' : 'elect')
+  const request = lockRequest(clerk, ports, name, options, value)
+  if (options.token === undefined) return requestLock(clerk, ports, request, options)
+  return heldResourcesOf(clerk).track(takeOver(clerk, ports, request, options.token, options, request.value))
+}
+
+/** What one acquisition asks of the store. */
+export interface LockRequest extends Holding {
+  readonly value: Uint8Array | undefined
+  /** Default: an ordinary lock. */
+  readonly kind?: typeof OP_ACQUIRE_PERMIT
+}
+
+/** Validates the arguments of an acquisition, and draws its owner id. */
+export function lockRequest(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  name: string | Uint8Array,
+  options: LockOptions,
+  value?: Uint8Array,
+): LockRequest {
+  const lock = nameBytes(name, 'lock name', ports.text)
   const ownName = options.owner ?? ports.processName
   if (value === undefined && ownName !== undefined) value = textBytes(ownName, 'owner', ports.text)
   if (value !== undefined && value.length > MAX_LOCK_VALUE_BYTES) {
     throw invalid(`a value of ${value.length} bytes is above the limit of ${MAX_LOCK_VALUE_BYTES}`)
   }
   const ttlMs = lockTtlMs(options.ttl)
-  const what = `lock ${shown(lock, ports.text)}`
-  if (options.token !== undefined)
-    return heldResourcesOf(clerk).track(takeOver(clerk, ports, { lock, ttlMs, what }, options.token, options, value))
-  const waitMs = options.wait === undefined ? Infinity : durationMs(options.wait, 'wait')
   const owner = new Uint8Array(OWNER_BYTES)
-  for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
-  const holding = { lock, owner, ttlMs, what }
-  const attempt = new Attempt(clerk, ports, holding, options, waitMs, value)
-  return heldResourcesOf(clerk).track(attempt.run())
+  // A takeover keeps the id of the former holder.
+  if (options.token === undefined) for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
+  return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, value }
+}
+
+/** Acquires the lock of a request, within the `wait`, the `timeout` and the `signal` of the options. */
+export function requestLock(
+  clerk: ClerkLike,
+  ports: KvPorts,
+  request: LockRequest,
+  options: LockOptions,
+): Promise<HeldLock> {
+  const waitMs = options.wait === undefined ? Infinity : durationMs(options.wait, 'wait')
+  return heldResourcesOf(clerk).track(new Attempt(clerk, ports, request, options, waitMs).run())
 }
 
 /** One acquisition, from its first request to the held lock. */
 class Attempt {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
-  readonly #holding: Holding
+  readonly #holding: LockRequest
   readonly #budget: Budget
   readonly #waitMs: Millis
   readonly #waitUntil: Millis
-  readonly #value: Uint8Array | undefined
   readonly #waiting: WaitingSession
   readonly #held: HeldResources
   /** The session under which this attempt may be in the lock's queue, or 0. */
@@ -92,21 +117,13 @@ class Attempt {
   /** Whether the store may have recorded this attempt, either as the lock's holder or as a waiter in its queue. */
   #unsure = false
 
-  constructor(
-    clerk: ClerkLike,
-    ports: KvPorts,
-    holding: Holding,
-    options: LockOptions,
-    waitMs: Millis,
-    value: Uint8Array | undefined,
-  ) {
+  constructor(clerk: ClerkLike, ports: KvPorts, holding: LockRequest, options: LockOptions, waitMs: Millis) {
     this.#clerk = clerk
     this.#ports = ports
     this.#holding = holding
     this.#budget = new Budget(clerk, ports, options, waitMs === Infinity ? 0 : waitMs)
     this.#waitMs = waitMs
     this.#waitUntil = clerk.clock.now() + waitMs
-    this.#value = value
     this.#waiting = waitingOf(clerk, ports)
     this.#held = heldResourcesOf(clerk)
   }
@@ -155,14 +172,14 @@ class Attempt {
 
   /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
-    const { lock, owner, ttlMs, what } = this.#holding
+    const { lock, owner, ttlMs, what, value, kind } = this.#holding
     // The session under which this client waits has changed. The client gives up a session before the store ends it, so
     // this attempt may still be queued under the old session. Remove that queue entry first, or the lock would later be
     // granted to a waiter that no longer listens.
     if (this.#unsure && this.#session !== 0 && session !== this.#session)
       await this.#clerk.submit(encodeLeave(lock, owner, this.#session), this.#budget.next(what))
     const sentAt = latestOf(this.#clerk.clock)
-    const operation = encodeAcquire(lock, owner, ttlMs, session, this.#value)
+    const operation = encodeAcquire(lock, owner, ttlMs, session, value, kind)
     this.#unsure = true
     this.#session = session
     const reply = decodeAcquireReply(await this.#clerk.submit(operation, this.#budget.next(what)))
@@ -194,13 +211,14 @@ class Attempt {
   }
 
   async #confirm(grant: Grant): Promise<HeldLock | undefined> {
-    const { lock, owner, ttlMs, what } = this.#holding
+    const { lock, owner, ttlMs, what, value } = this.#holding
     const sentAt = latestOf(this.#clerk.clock)
-    const renewal = encodeRenew(lock, owner, grant.fence, ttlMs, this.#value)
+    const renewal = encodeRenew(lock, owner, grant.fence, ttlMs, value)
     const options = { ...this.#budget.next(what), renewal: true }
+    const fence = decodeConfirmation(await this.#clerk.submit(renewal, options), grant.fence)
     // The confirmation fails if it came too late and the next waiter has the lock.
-    if (!decodeDone(await this.#clerk.submit(renewal, options))) return undefined
-    return this.#hold(grant.fence, grant.inherited ? 'expired' : 'free', sentAt)
+    if (fence === 0) return undefined
+    return this.#hold(fence, grant.inherited ? 'expired' : 'free', sentAt)
   }
 
   #hold(fence: Index, taken: Taken, sentAt: Millis): HeldLock | undefined {

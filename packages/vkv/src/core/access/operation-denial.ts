@@ -7,6 +7,7 @@ import type { Allowed, NotAllowed } from '@coppice/replica'
 import { END_REVOKED } from '../wire/changes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { OP_COND_PUT, OP_DELETE, type ParsedOperation } from '../wire/operations.js'
+import { PERMIT_SUFFIX_CHARS } from '../wire/permit-names.js'
 import { eachRevokedKey } from '../wire/revoke-leases.js'
 import { STEP_GET } from '../wire/step-cursor.js'
 import { operandBytes, RANGE_UNCHANGED, type ParsedTxn } from '../wire/txn-operations.js'
@@ -24,6 +25,12 @@ export function incrementDenial(op: ParsedOperation, b: Uint8Array, allowed: All
 
 export function lockDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   return scopeDenial(allowed, 'a lock', 'lock') ?? nameDenial(allowed, 'lock', b, op.keyStart, op.keyEnd)
+}
+
+/** A permit affects its whole semaphore, so the token must cover `NAME/`, with which all of its locks begin. */
+export function permitDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  const end = op.keyEnd - PERMIT_SUFFIX_CHARS + 1
+  return scopeDenial(allowed, 'a semaphore', 'lock') ?? nameDenial(allowed, 'semaphore', b, op.keyStart, end)
 }
 
 export function sessionDenial(_op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {

@@ -1,7 +1,7 @@
 // Encoders for lock operations. Their layouts and their parser are in operations.ts.
 import { Writer, type Index } from '@coppice/protocol'
 import { writeKey } from './operation-parts.js'
-import { OP_ACQUIRE, OP_RELEASE, OP_RENEW } from './operations.js'
+import { OP_ACQUIRE, OP_RELEASE, OP_RENEW, type OP_ACQUIRE_PERMIT } from './operations.js'
 
 /**
  * Encodes the operation that acquires a lock. `owner` is an ID of 1–64 bytes for this one acquisition, by which the
@@ -14,8 +14,9 @@ export function encodeAcquire(
   ttlMs: number,
   session: Index,
   value?: Uint8Array,
+  kind: typeof OP_ACQUIRE | typeof OP_ACQUIRE_PERMIT = OP_ACQUIRE,
 ): Uint8Array {
-  const w = lockOperation(OP_ACQUIRE, lock, owner)
+  const w = lockOperation(kind, lock, owner)
   w.u53(session)
   w.u32(ttlMs)
   writeValue(w, value)

@@ -2,7 +2,7 @@
 //
 //   put, delete, condPut:  u8 kind · u8 flags · u8 n · n × guard · u16 n · key · [u53 ifVersion] · [u53 ttlMs] · [u53 session] ·
 //                          [u32 n · expected] · [next …]                with FLAG_KEEP the key keeps its expiry time
-//   acquire:               u8 kind · u16 n · name · u8 n · owner · u53 session · u32 ttlMs · u8 has · [value …]
+//   acquire, permit:       u8 kind · u16 n · name · u8 n · owner · u53 session · u32 ttlMs · u8 has · [value …]
 //   renew:                 u8 kind · u16 n · name · u8 n · owner · u53 fence · u32 ttlMs · u8 has · [value …]
 //   release:               u8 kind · u16 n · name · u8 n · owner · u53 fence · u53 session
 //
@@ -17,9 +17,10 @@ import { OP_ONCE, parseOnce } from './idempotency.js'
 import { OP_INCREMENT, parseIncrement } from './increment.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
+import { latin1Of, parsePermit } from './permit-names.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
 import { isSessionOperation, parseSessionOperation } from './session-operations.js'
-import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS } from './since.js'
+import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS, SINCE_PERMITS } from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
 import { wholeNumber } from './whole-number.js'
@@ -30,7 +31,9 @@ export const OP_COND_PUT = 3
 export const OP_ACQUIRE = 4
 export const OP_RENEW = 5
 export const OP_RELEASE = 6
-const OP_NAMES = ['', 'put', 'delete', 'condPut', 'acquire', 'renew', 'release']
+/** Like OP_ACQUIRE, for the lock of a semaphore's permit. The store grants it only if the semaphore has room. */
+export const OP_ACQUIRE_PERMIT = 7
+const OP_NAMES = ['', 'put', 'delete', 'condPut', 'acquire', 'renew', 'release', 'permit']
 
 const FLAG_IF_VERSION = 1
 const FLAG_EXPECTED = 2
@@ -212,6 +215,9 @@ export class ParsedOperation {
       case OP_RENEW:
       case OP_RELEASE:
         return this.#parseLock(b, start, end)
+      case OP_ACQUIRE_PERMIT:
+        this.since = SINCE_PERMITS
+        return this.#parseLock(b, start, end) ?? permitProblem(b.subarray(this.keyStart, this.keyEnd))
       case OP_TXN:
       case OP_TXN_TIMED: {
         const problem = this.txn.parse(b, start, end)
@@ -350,12 +356,13 @@ export class ParsedOperation {
     this.ownerStart = at + 1
     at += 1 + ownerLength
     this.ownerEnd = at
+    const acquires = this.kind === OP_ACQUIRE || this.kind === OP_ACQUIRE_PERMIT
     const rest = this.kind === OP_RELEASE ? 16 : 13
     if (at + rest > end) return `${name} is truncated`
     if (readU32(b, at + 4) > 0x1f_ffff) {
-      return `${name}: ${this.kind === OP_ACQUIRE ? 'session' : 'fence'} is above 2^53`
+      return `${name}: ${acquires ? 'session' : 'fence'} is above 2^53`
     }
-    if (this.kind === OP_ACQUIRE) this.session = readU53(b, at)
+    if (acquires) this.session = readU53(b, at)
     else this.fence = readU53(b, at)
     if (this.kind === OP_RELEASE) {
       if (at + rest < end) return `${name}: ${end - at - rest} unexpected trailing bytes`
@@ -365,7 +372,7 @@ export class ParsedOperation {
     }
     this.ttlMs = readU32(b, at + 8)
     // With a TTL of zero, the lock would be granted to every caller in turn and never be held.
-    if (this.kind === OP_ACQUIRE && this.ttlMs === 0) return 'acquire: ttl is zero'
+    if (acquires && this.ttlMs === 0) return `${name}: ttl is zero`
     if (b[at + 12]! > 1) return `${name}: the value flag must be 0 or 1, not ${b[at + 12]}`
     this.hasNext = b[at + 12] === 1
     this.nextStart = at + rest
@@ -381,6 +388,10 @@ export class ParsedOperation {
 /** Returns whether the valid put, delete or condPut at `start` sets a TTL. */
 export function writeHasTtl(b: Uint8Array, start: number): boolean {
   return (b[start + 1]! & FLAG_TTL) !== 0
+}
+
+function permitProblem(name: Uint8Array): string | undefined {
+  return parsePermit(latin1Of(name)) === undefined ? 'permit: the lock name is not the name of a permit' : undefined
 }
 
 function tooLong(what: string, bytes: number): string {

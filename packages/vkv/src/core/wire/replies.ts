@@ -247,3 +247,13 @@ export function decodeRangeReply(bytes: Uint8Array, ttls = false): RangeReply {
 export function decodeCountReply(bytes: Uint8Array): number {
   return new Reader(bytes).u53()
 }
+
+/**
+ * Decodes the reply to the renewal that confirms a grant with the token `granted`. Returns the holder's token, which the
+ * reply states for a permit, or 0 if the confirmation came too late.
+ */
+export function decodeConfirmation(bytes: Uint8Array, granted: Index): Index {
+  const r = new Reader(bytes)
+  if (r.u8() === 0) return 0
+  return bytes.length > 1 ? r.u53() : granted
+}

@@ -15,6 +15,8 @@ export const SINCE_ETCD = 7
 export const SINCE_MERGE_PATCHES = 7
 /** The store forgets the oldest abandoned locks when there are too many. */
 export const SINCE_FORGOTTEN_LOCKS = 8
+/** The store grants the permits of semaphores. */
+export const SINCE_PERMITS = 9
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 9

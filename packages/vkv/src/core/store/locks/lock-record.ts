@@ -10,6 +10,7 @@ export const BANK_LOCK_PREFIX = 'bank/'
 
 const FLAG_INHERITED = 1
 const FLAG_GRANTED = 2
+const FLAG_PERMIT = 4
 
 export interface LockRecord {
   /** The fencing token: the index of the entry that gave the lock to its owner, or 0 if the lock is free. */
@@ -26,6 +27,8 @@ export interface LockRecord {
    * confirming.
    */
   readonly granted: boolean
+  /** True if the store granted the lock as a permit of a semaphore (vkv/9). */
+  readonly isPermit: boolean
   /** The length of the queue, including waiters whose session has ended but that have not been swept yet. */
   readonly waiters: number
   readonly owner: Uint8Array
@@ -38,6 +41,7 @@ export const FREE: LockRecord = {
   expiry: 0,
   inherited: false,
   granted: false,
+  isPermit: false,
   waiters: 0,
   owner: EMPTY_BYTES,
   value: EMPTY_BYTES,
@@ -55,14 +59,15 @@ export function decodeLock(record: Uint8Array): LockRecord {
   const owner = record.slice(at, at + ownerBytes)
   const value = copyOf(r.rest())
   const inherited = (flags & FLAG_INHERITED) !== 0
-  return { fence, expiry, inherited, granted: (flags & FLAG_GRANTED) !== 0, waiters, owner, value }
+  const isPermit = (flags & FLAG_PERMIT) !== 0
+  return { fence, expiry, inherited, granted: (flags & FLAG_GRANTED) !== 0, isPermit, waiters, owner, value }
 }
 
 export function encodeLock(lock: LockRecord, w: Writer): void {
   w.reset()
   w.u53(lock.fence)
   w.u53(lock.expiry)
-  w.u8((lock.inherited ? FLAG_INHERITED : 0) | (lock.granted ? FLAG_GRANTED : 0))
+  w.u8((lock.inherited ? FLAG_INHERITED : 0) | (lock.granted ? FLAG_GRANTED : 0) | (lock.isPermit ? FLAG_PERMIT : 0))
   w.u32(lock.waiters)
   w.u8(lock.owner.length)
   w.raw(lock.owner)

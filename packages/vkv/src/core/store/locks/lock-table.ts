@@ -3,6 +3,9 @@
 // abandonment or expiry) also grants it to the first waiter. The fencing token is the index of the entry that gave the
 // lock to its owner, and renewals do not change the token. A waiter holds the lock only after it has confirmed the
 // grant with a renewal. A lock that was granted to a crashed waiter therefore soon passes to the next waiter.
+//
+// A semaphore's permit is a lock that is granted only while the semaphore has room (permits.ts). Its waiters share the
+// queue of the lock NAME/queue with clients of 0.5.0, which wait for that lock itself, so neither kind starves.
 import { EMPTY_BYTES as EMPTY, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { ChangeSink } from '@coppice/replica'
 import { EXPIRY_LOCK, EXPIRY_PLACES, ID_BYTES, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
@@ -28,8 +31,9 @@ import {
   TAKEN_OWN,
 } from '../../wire/replies.js'
 import { AbandonedLocks } from './abandoned-locks.js'
-import { LockQueue, type Waiter } from './lock-queue.js'
+import { LockQueue, type Membership, type Waiter } from './lock-queue.js'
 import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.js'
+import { awaitedPermit, mayBePermit, PermitWeights, queueOf, waiterFor } from './permits.js'
 
 /** Maximum number of waiters for all locks together. */
 export const MAX_WAITERS = 100_000
@@ -42,11 +46,16 @@ export const GRANT_MS = 3_000
 const MAX_PASSED_OVER = 256
 /** Maximum number of an ended session's waiters that one tick removes from the lock queues. */
 const MAX_SWEPT = 256
+/** Maximum number of permits that are granted together. The confirmation or the end of each one grants more. */
+const MAX_ADMITTED = 64
+/** The expiry of a free lock whose first waiter needs room in a semaphore, for which no tick has to check. */
+const AWAITS_ROOM = Number.MAX_SAFE_INTEGER
 
 export class LockTable {
   readonly table: Table
   readonly abandoned: AbandonedLocks
   readonly #queue: LockQueue
+  readonly #weights = new PermitWeights()
   /** Returns whether a session is alive. A waiter whose session has ended is never granted the lock. */
   readonly #lives: (session: Index) => boolean
   readonly #expiries: ExpiryIndex
@@ -81,6 +90,12 @@ export class LockTable {
     return this.#queue.table
   }
 
+  /** Rebuilds what is derived from the records, after a snapshot has been loaded. */
+  loaded(): void {
+    this.abandoned.loaded()
+    this.#weights.loaded(this.table)
+  }
+
   /** Sets the log entry to which the following calls belong. */
   at(index: Index, now: Millis, changes: ChangeSink): this {
     this.#index = index
@@ -100,13 +115,34 @@ export class LockTable {
       this.#hold(name, lock, op, b, until)
       return acquired(out, lock.fence, taken)
     }
-    if (lock.fence === 0 && lock.waiters === 0) {
+    if (!isInUse(lock)) {
       const taken = { ...lock, fence: this.#index, expiry: until, owner: me, value: valueOf(op, b) }
       this.#save(name, lock, taken)
       this.#publish(CHANGE_LOCK_HELD, name, taken)
       return acquired(out, this.#index, lock.inherited ? TAKEN_EXPIRED : TAKEN_FREE)
     }
     this.#wait(name, lock, me, op.session, out)
+  }
+
+  /** Acquires a permit, or joins the queue of its semaphore. */
+  acquirePermit(op: ParsedOperation, b: Uint8Array, out: Writer): void {
+    const name = b.slice(op.keyStart, op.keyEnd)
+    const me = b.slice(op.ownerStart, op.ownerEnd)
+    const lock = this.#settled(name)
+    const until = this.#now + op.ttlMs
+    if (lock.fence !== 0 && sameBytes(lock.owner, me))
+      return acquired(out, this.#holdPermit(name, lock, op, b), TAKEN_FREE)
+    if (isInUse(lock)) return refused(out, ACQUIRE_BUSY, lock.fence)
+    const queue = this.#load(queueOf(name)!)
+    if (queue.waiters > 0 || !this.#weights.fits(name)) {
+      const waiter = waiterFor(name, me)
+      const record = isInUse(queue) ? queue : { ...queue, expiry: AWAITS_ROOM }
+      return this.#wait(waiter.name, record, waiter.owner, op.session, out)
+    }
+    const permit = { ...FREE, isPermit: true, fence: this.#index, expiry: until, owner: me, value: valueOf(op, b) }
+    this.#save(name, lock, permit)
+    this.#publish(CHANGE_LOCK_HELD, name, permit)
+    acquired(out, this.#index, TAKEN_FREE)
   }
 
   /** Adds the owner `me` to the lock's queue. If the request has no session, the reply reports a busy lock instead. */
@@ -131,7 +167,10 @@ export class LockTable {
     const lock = this.#settled(name)
     const mine = lock.fence !== 0 && lock.fence === op.fence && isOwner(lock.owner, op, b)
     if (mine && op.ttlMs === 0) this.#pass(name, lock, lock.granted ? lock.inherited : true)
-    else if (mine) this.#hold(name, lock, op, b, this.#now + op.ttlMs)
+    else if (mine && lock.isPermit && lock.granted) {
+      out.u8(1)
+      return out.u53(this.#holdPermit(name, lock, op, b))
+    } else if (mine) this.#hold(name, lock, op, b, this.#now + op.ttlMs)
     out.u8(mine ? 1 : 0)
   }
 
@@ -142,7 +181,11 @@ export class LockTable {
     // `inherited` means that an earlier holder did not release the lock. A caller that never learned that it held the
     // lock has not seen that flag, so the flag must be passed on to the next holder.
     if (mine) this.#pass(name, lock, lock.inherited && (op.fence === 0 || lock.granted))
-    else if (op.session !== 0) this.#leave(name, lock, op.session, b.slice(op.ownerStart, op.ownerEnd))
+    else if (op.session !== 0) {
+      const me = b.slice(op.ownerStart, op.ownerEnd)
+      this.#leave({ name, owner: me }, op.session)
+      if (mayBePermit(name)) this.#leave(waiterFor(name, me), op.session)
+    }
     out.u8(mine ? 1 : 0)
   }
 
@@ -169,7 +212,7 @@ export class LockTable {
     for (let swept = 0; swept < MAX_SWEPT; swept++) {
       const waiter = this.#queue.someOf(session)
       if (waiter === undefined) return swept
-      this.#leave(waiter.name, this.#load(waiter.name), session, waiter.owner)
+      this.#leave(waiter, session)
     }
     this.endSession(this.#index, session)
     return MAX_SWEPT
@@ -181,7 +224,7 @@ export class LockTable {
    */
   #settled(name: Uint8Array): LockRecord {
     const lock = this.#load(name)
-    if ((lock.fence === 0 && lock.waiters === 0) || this.#now < lock.expiry) return lock
+    if (!isInUse(lock) || this.#now < lock.expiry) return lock
     // A waiter that did not confirm its grant never held the lock. In that case `inherited` (an earlier holder did not
     // release the lock) keeps its value.
     this.#pass(name, lock, lock.fence === 0 || lock.granted ? lock.inherited : true)
@@ -200,11 +243,62 @@ export class LockTable {
     if (lock.granted || op.hasNext) this.#publish(CHANGE_LOCK_HELD, name, held)
   }
 
-  /** Ends the hold and, in the same entry, grants the lock to the first waiter whose session is alive. */
+  /** Confirms or extends the hold of a permit, and returns its final fencing token. */
+  #holdPermit(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array): Index {
+    // Permits that were granted in one entry get distinct tokens here. But a client of 0.5.0 that waits for room counts
+    // only the tokens below its own, so the token must stay while there is such a client.
+    const fence = lock.granted && this.#weights.fits(name, true) ? this.#index : lock.fence
+    this.#hold(name, { ...lock, fence }, op, b, this.#now + op.ttlMs)
+    this.#admit(name)
+    return fence
+  }
+
+  /** Ends the hold and, in the same entry, serves the waiters that it has held up. */
   #pass(name: Uint8Array, lock: LockRecord, inherited: boolean): void {
+    // The name of a permit is never used again, so there is no next holder to warn.
+    this.#grantNext(name, lock, inherited && !lock.isPermit)
+    this.#admit(name)
+  }
+
+  /** If the lock belongs to a semaphore, serves that semaphore's waiters in order for as long as there is room. */
+  #admit(changed: Uint8Array): void {
+    const name = this.#queue.count === 0 ? undefined : queueOf(changed)
+    if (name === undefined) return
+    for (let admitted = 0; admitted < MAX_ADMITTED;) {
+      const waiter = this.#queue.first(name)
+      // The sweep of an ended session continues from here.
+      if (waiter === undefined || !this.#lives(waiter.session)) return
+      const queue = this.#load(name)
+      const permit = awaitedPermit(name, waiter.owner)
+      if (permit === undefined) {
+        if (queue.expiry !== AWAITS_ROOM) return
+        this.#grantNext(name, queue, queue.inherited)
+        continue
+      }
+      if (!this.#weights.fits(permit.name)) return
+      this.#queue.remove(this.#index, name, waiter)
+      this.#save(name, queue, { ...queue, waiters: queue.waiters - 1 })
+      const old = this.#load(permit.name)
+      // An owner that was queued under two sessions already has its permit.
+      if (isInUse(old)) continue
+      const expiry = this.#now + GRANT_MS
+      const grant = { ...FREE, isPermit: true, granted: true, expiry, fence: this.#index, owner: permit.owner }
+      this.#save(permit.name, old, grant)
+      this.#publish(CHANGE_LOCK_GRANTED, permit.name, grant)
+      admitted++
+    }
+  }
+
+  /** Grants the lock to the first waiter whose session is alive, or frees it. */
+  #grantNext(name: Uint8Array, lock: LockRecord, inherited: boolean): void {
     let { waiters } = lock
+    let retryAt = this.#now + 1
     for (let passed = 0; waiters > 0; passed++) {
       const waiter = this.#queue.first(name)!
+      if (awaitedPermit(name, waiter.owner) !== undefined) {
+        retryAt = AWAITS_ROOM
+        break
+      }
       const lives = this.#lives(waiter.session)
       if (!lives && passed === MAX_PASSED_OVER) break
       waiters--
@@ -219,16 +313,18 @@ export class LockTable {
       return this.#publish(CHANGE_LOCK_GRANTED, name, next)
     }
     // If waiters remain, a later entry tries again.
-    this.#save(name, lock, { ...FREE, expiry: this.#now + 1, inherited, waiters })
+    this.#save(name, lock, { ...FREE, expiry: retryAt, inherited, waiters })
     if (lock.fence !== 0) this.#publish(CHANGE_LOCK_FREE, name, { ...lock, inherited })
   }
 
   /** Removes the owner from the lock's queue. */
-  #leave(name: Uint8Array, lock: LockRecord, session: Index, owner: Uint8Array): void {
+  #leave({ name, owner }: Membership, session: Index): void {
     const place = this.#queue.placeOf(session, name, owner)
     if (place === 0) return
     this.#drop(name, { place, session, owner })
+    const lock = this.#load(name)
     this.#save(name, lock, { ...lock, waiters: lock.waiters - 1 })
+    this.#admit(name)
   }
 
   #drop(name: Uint8Array, waiter: Waiter): void {
@@ -243,6 +339,7 @@ export class LockTable {
 
   #save(name: Uint8Array, old: LockRecord, next: LockRecord): void {
     this.abandoned.changed(name, old, next)
+    this.#weights.changed(name, old, next)
     const oldDue = dueOf(old)
     const nextDue = dueOf(next)
     if (oldDue !== nextDue) {
@@ -267,7 +364,8 @@ export class LockTable {
   }
 
   #publishPlace(kind: number, name: Uint8Array, owner: Uint8Array): void {
-    this.#change(kind, name, owner, 0)
+    const awaited = awaitedPermit(name, owner) ?? { name, owner }
+    this.#change(kind, awaited.name, awaited.owner, 0)
   }
 
   #change(kind: number, name: Uint8Array, owner: Uint8Array, payloadEnd: number): void {
@@ -280,7 +378,11 @@ export class LockTable {
 
 /** Returns the log time at which the lock needs a tick, or Infinity if it needs none. */
 function dueOf(lock: LockRecord): Millis {
-  return lock.fence !== 0 || lock.waiters > 0 ? lock.expiry : Infinity
+  return isInUse(lock) && lock.expiry !== AWAITS_ROOM ? lock.expiry : Infinity
+}
+
+function isInUse(lock: LockRecord): boolean {
+  return lock.fence !== 0 || lock.waiters > 0
 }
 
 function valueOf(op: ParsedOperation, b: Uint8Array): Uint8Array {
