@@ -3,13 +3,16 @@
 import { createSocket } from 'node:dgram'
 import dns from 'node:dns'
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
+import { createServer, isIP, type AddressInfo } from 'node:net'
 import { plainConnect, wsDialer } from '@coppice/runtime'
+import { wsTransport } from '@coppice/runtime/server'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 
 const THREADS = 2
 /** The look-ups that the system's resolver has been given and has not finished. */
 let pending: { name: string; done: (error: Error | null, found?: dns.LookupAddress[]) => void }[]
+/** While true, the system's resolver answers no name. */
+let isStalled: boolean
 let port: number
 
 const isDead = (name: string) => name.startsWith('dead')
@@ -21,7 +24,7 @@ const reach = (name: string) =>
 
 function runThreads(): void {
   const next = pending.slice(0, THREADS).find(({ name }) => !isDead(name))
-  if (next === undefined) return
+  if (next === undefined || isStalled) return
   pending.splice(pending.indexOf(next), 1)
   next.done(null, [{ address: '127.0.0.1', family: 4 }])
   runThreads()
@@ -32,10 +35,10 @@ function timeOut(): void {
 }
 
 /** Answers A queries for healthy names with 127.0.0.1, and nothing for dead ones. */
-async function nameServer(): Promise<string> {
+async function nameServer(isSilent = false): Promise<string> {
   const socket = createSocket('udp4', (query, from) => {
     const end = query.indexOf(0, 12) + 5
-    if (isDead(query.toString('latin1', 13))) return
+    if (isSilent || isDead(query.toString('latin1', 13))) return
     const answer = query.readUInt16BE(end - 4) === 1 ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1] : []
     const head = [query[0]!, query[1]!, 0x81, 0x80, 0, 1, 0, Math.sign(answer.length), 0, 0, 0, 0]
     socket.send(Buffer.from([...head, ...query.subarray(12, end), ...answer]), from.port, from.address)
@@ -50,13 +53,21 @@ beforeEach(async () => {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   port = (server.address() as AddressInfo).port
   pending = []
+  isStalled = false
   vi.spyOn(dns, 'getServers').mockReturnValue([await nameServer()])
-  vi.spyOn(dns, 'lookup').mockImplementation(((name: string, _: unknown, done: never) => {
+  const { lookup } = dns
+  vi.spyOn(dns, 'lookup').mockImplementation(((name: string, options: never, done: never) => {
+    // Node also looks up the address to which a socket binds.
+    if (isIP(name) !== 0) return lookup(name, options, done)
     pending.push({ name, done })
     setImmediate(runThreads)
   }) as never)
-  return () => {
-    timeOut()
+  return async () => {
+    // A look-up that waits for the shared thread begins when the one before it has ended.
+    while (pending.length > 0) {
+      timeOut()
+      await new Promise(setImmediate)
+    }
     server.close()
     vi.restoreAllMocks()
   }
@@ -88,4 +99,46 @@ test('names that have timed out share one thread', async () => {
   for (const name of names) void reach(name)
   expect(await reach('healthy.test')).toBe('connected')
   expect(pending.map(({ name }) => name)).toEqual(['dead-5.test'])
+})
+
+async function answer(address: string): Promise<void> {
+  pending.shift()!.done(null, [{ address, family: 4 }])
+  await new Promise(setImmediate)
+}
+
+test('a name keeps its last good addresses while look-ups hang or fail', async () => {
+  wsTransport.prefetch!(`dead-7.test:${port}`)
+  await answer('127.0.0.1')
+  const failing = reach('dead-7.test')
+  timeOut()
+  expect(await failing).toBe('connected')
+  expect(await reach('dead-7.test')).toBe('connected')
+  expect(pending).toHaveLength(1)
+})
+
+test('a late answer replaces the last good addresses, and a prompt one is used at once', async () => {
+  wsTransport.prefetch!(`dead-8.test:${port}`)
+  await answer('127.0.0.1')
+  expect(await reach('dead-8.test')).toBe('connected')
+  const moved = createServer((socket) => socket.destroy())
+  await once(moved.listen(port, '127.0.0.2'), 'listening')
+  onTestFinished(() => void moved.close())
+  const dial = async () => {
+    const socket = await plainConnect(`dead-8.test:${port}`)
+    onTestFinished(() => void socket.destroy())
+    return socket.remoteAddress
+  }
+  await answer('127.0.0.2')
+  expect(await dial()).toBe('127.0.0.2')
+  await answer('127.0.0.2')
+  const dialing = dial()
+  await answer('127.0.0.1')
+  expect(await dialing).toBe('127.0.0.1')
+})
+
+test('new names are resolved while the system waits for a dead name server, and only the first takes a thread', async () => {
+  vi.mocked(dns.getServers).mockReturnValue([await nameServer(true), await nameServer()])
+  isStalled = true
+  for (const name of ['new-1.test', 'new-2.test', 'new-3.test']) expect(await reach(name)).toBe('connected')
+  expect(pending.map(({ name }) => name)).toEqual(['new-1.test'])
 })

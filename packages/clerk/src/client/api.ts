@@ -18,6 +18,7 @@ import type {
   Outcome,
   Random,
   ReplicaToClient,
+  ServerList,
   RequestId,
 } from '@coppice/protocol'
 
@@ -302,6 +303,11 @@ export interface ClerkPorts {
   readonly random: Random
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
+  /**
+   * Set for a client inside a server.
+   * @internal
+   */
+  readonly servers?: ServerList | undefined
   /**
    * Called with true when the clerk is created and with false when it is closed. The I/O layer keeps the process alive
    * between these two calls.

@@ -107,6 +107,7 @@ export class Clerk implements ClerkLike {
         pace: this.#pace,
         configDialer: ports.configDialer,
         replicaDialer: ports.replicaDialer,
+        servers: ports.servers,
         group,
         awaitGroup: options.awaitGroup ?? true,
         zone,

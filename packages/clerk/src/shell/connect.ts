@@ -65,7 +65,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       silenceMs: optionalMs(options.silence),
       zone: options.zone,
     },
-    { clock: systemClock, random: systemRandom, diagnostics, ...dialers, hold: newHold() },
+    { clock: systemClock, random: systemRandom, diagnostics, ...dialers, servers: dial?.servers, hold: newHold() },
   )
   choice.quietMs = () => clerk.quietMs
   return clerk
@@ -77,7 +77,10 @@ export function connectAdmin(url?: ClusterUrl, options: ConnectOptions = {}, dia
   const { configServers, group } = target
   const dialers = dialersFor(group, target.token, target.dial, false, target.routes, choiceOf(target, dial))
   const ports = { clock: systemClock, random: systemRandom, hold: newHold(), secrets, diagnostics, ...dialers }
-  return new AdminClient({ configServers, group, timeoutMs: optionalMs(options.timeout) }, ports)
+  return new AdminClient(
+    { configServers, group, timeoutMs: optionalMs(options.timeout) },
+    { ...ports, servers: dial?.servers },
+  )
 }
 
 const secrets = { create: randomSecret, hash: tokenHash }

@@ -91,7 +91,7 @@ class ConfigHost implements LivingServer {
   readonly #early: ConfigInput[] = []
 
   constructor(options: HostConfigServerOptions) {
-    const { id, store, peers, transport = wsTransport } = options
+    const { id, store, transport = wsTransport } = options
     const lookout = new Lookout({
       role: 'config',
       id,
@@ -108,7 +108,7 @@ class ConfigHost implements LivingServer {
       guard: () => this.#wire.guard,
       ask: (who, question) => this.#wire.ask(who, question),
       askGroup: (who, group) => this.#wire.ask(who, { kind: 'getGroup', requestId: 1, group }),
-      configServers: () => peers.filter((peer) => peer.id !== id).map(({ address }) => address),
+      configServers: () => this.#configServers.filter((peer) => peer.id !== id).map(({ address }) => address),
       connect: transport.connect,
     })
     this.#lookout = lookout
@@ -258,6 +258,13 @@ class ConfigHost implements LivingServer {
     const address = this.#reached ?? advertise ?? peers.find((p) => p.id === id)?.address ?? listen
     return { id, peers, address, confirmed: this.#wire.guard?.confirmed }
   }
+
+  /** The current config servers, or those of the command line until this server has accepted a value. */
+  get #configServers(): Given['peers'] {
+    return this.#usableMain?.configServers ?? this.#options.peers
+  }
+
+  readonly configServers = (): string[] => this.#configServers.map(({ address }) => address)
 
   #peerAddresses(): string[] {
     const { configServers = [], servers = [] } = this.#usableMain ?? {}

@@ -112,7 +112,7 @@ export class LeaderMonitor {
     } catch (error) {
       // A group that does not know the query yet has answered nevertheless.
       if (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') return true
-      // The next attempt connects again, because the config servers may have been replaced.
+      // The next attempt connects again, because this clerk may have failed permanently.
       await this.#clerk?.close()
       this.#clerk = undefined
       return false

@@ -111,6 +111,14 @@ export interface Dialer<Out, In> {
   dial(address: string, id?: string): ClientLink<Out, In>
 }
 
+/** @internal What a server knows about its cluster now. All clients in the server's process share it. */
+export interface ServerList {
+  /** The addresses of the config servers. */
+  configServers(): readonly string[]
+  /** The address of the group's replica in this process, which is reached in memory. */
+  localReplica?(group: string): string | undefined
+}
+
 /** UTF-8 conversion, injected by the runtime because pure code has no TextEncoder. */
 export interface TextPort {
   encode(text: string): Uint8Array

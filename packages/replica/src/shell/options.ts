@@ -1,7 +1,16 @@
 // The options for starting a replica, and the resulting handles.
-import type { BytesPort, ClusterId, GroupName, ListHistory, NodeId, Release } from '@coppice/protocol'
+import type {
+  BytesPort,
+  ClusterId,
+  Configuration,
+  GroupName,
+  ListHistory,
+  NodeId,
+  Release,
+  ServerAddress,
+} from '@coppice/protocol'
 import type { HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
-import type { Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
+import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
   HostedServer,
@@ -79,7 +88,12 @@ export interface GroupAccess {
   readonly door: () => AuthMode
   /** Returns the addresses of the currently known config servers. */
   readonly configServers: () => readonly string[]
-  /** Connects to servers on behalf of a caller, whose token alone determines its permissions. */
+  /** Returns the newest configuration that this replica has received, without any network traffic. */
+  readonly configuration: () => Promise<Configuration | undefined>
+  /**
+   * Connects to servers on behalf of a caller, whose token alone determines its permissions. A clerk with this dial, or
+   * with `dialAsServer`, gets its configuration from this replica, which also checks the token.
+   */
   readonly dial: Dial
   /**
    * Connects to servers with this replica's certificate. Use it only for a caller that has authenticated with a client
@@ -198,6 +212,16 @@ export interface SharedHost {
   readonly lookout?: Lookout | undefined
   /** The age of the process's list of config servers (M4). */
   readonly listHistory?: () => ListHistory
+  /**
+   * The config servers that the process knows now.
+   * @internal
+   */
+  readonly configServers?: () => readonly ServerAddress[]
+  /**
+   * Connects a client to this process in memory.
+   * @internal
+   */
+  readonly connectLocally?: (asServer: boolean) => Channel
   /** Attaches a group to the connections of the process. */
   join(group: GroupOnWire<'replica'>): HostWire<'replica'>
 }

@@ -1,5 +1,6 @@
 // The layer below a link: one connection that carries whole frames in both directions, in order. Over TCP it is a
 // WebSocket (ws-channel.ts).
+import type { ServerList } from '@coppice/protocol'
 import type { Connect } from '../http/client.js'
 import type { PortState } from '../websocket/probe-port.js'
 import type { CertificateName } from '../tls/certificate-name.js'
@@ -77,7 +78,14 @@ export interface ChannelOwner {
  * Starts to connect. Failures are reported through `onError` and `onClose`. Throws for an invalid address. `path` is
  * the path of the WebSocket's URL; default `/`.
  */
-export type Dial = (address: string, path?: string) => Channel
+export type Dial = {
+  (address: string, path?: string): Channel
+  /**
+   * Set on the dials that a server gives to its internal clients. Every client with such a dial follows this list.
+   * @internal
+   */
+  readonly servers?: ServerList
+}
 
 /**
  * Returns the addresses to try when a client asks this server to relay to `address`. Returns `self` if `address` is
@@ -122,6 +130,8 @@ export interface Transport {
   readonly dialForCallers?: Dial | undefined
   /** Connects to other servers for HTTP. Undefined if the transport does not support this. */
   readonly connect?: Connect | undefined
+  /** Prepares for dialing an address later, by resolving its host name. */
+  readonly prefetch?: ((address: string) => void) | undefined
   /** Probes whether a process listens at an address. Undefined if the transport does not support this. */
   readonly knock?: ((address: string) => Promise<PortState>) | undefined
   /**

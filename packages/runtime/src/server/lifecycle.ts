@@ -21,6 +21,11 @@ export interface RunningServer {
   /** The host:port that the server advertises to clients and other servers. */
   readonly advertised?: string | undefined
   /**
+   * Returns the addresses of the config servers, as the server knows them now.
+   * @internal
+   */
+  readonly configServers?: (() => readonly string[]) | undefined
+  /**
    * Asks the cluster to continue without this server. Resolves when the cluster has done so, when no change is needed,
    * or after `withinMs`. Call `stop` afterwards. If a server stops without leaving, the cluster waits for it until the
    * failure detector notices that it is gone.
@@ -58,6 +63,7 @@ export interface LivingServer {
   readonly store: { close(): Promise<void>; abandon(): Promise<void> }
   /** The address that the server advertises; undefined until the server has started. */
   readonly advertised?: string | undefined
+  readonly configServers?: RunningServer['configServers']
   /** Starts to listen and to take part in the cluster. Resolves to the bound address. */
   start(): Promise<string>
   /**
@@ -153,6 +159,7 @@ export class ServerLife {
     return {
       address,
       advertised: this.#server.advertised,
+      configServers: this.#server.configServers,
       stopped: this.stopped,
       leave: (withinMs) => this.#leave(withinMs),
       stop: () => this.stop(),

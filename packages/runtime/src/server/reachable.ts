@@ -3,6 +3,7 @@
 import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { addressesOf } from '../dns/lookup.js'
 import { StartupError } from '../process/startup-error.js'
 import { monotonicMs, setTimeout } from '../time/timers.js'
 
@@ -45,19 +46,21 @@ function unknown(bound: string, why: string): StartupError {
 
 /** The source address of the route to `host`, or undefined if there is no route. */
 async function addressTowards(host: string, port: number): Promise<string | undefined> {
-  for (const type of ['udp4', 'udp6'] as const) {
+  // The caller reports a name that cannot be resolved as a missing route.
+  const found = await addressesOf(host, 0).catch(() => [])
+  for (const { address: theirs, family } of found.toSorted((a, b) => a.family - b.family)) {
     const own = await new Promise<string | undefined>((resolve) => {
-      const socket = createSocket(type)
+      const socket = createSocket(family === 4 ? 'udp4' : 'udp6')
       const end = (address: string | undefined): void => {
         socket.removeAllListeners()
-        // A late error from the resolver no longer matters.
+        // A late error no longer matters.
         socket.on('error', () => undefined)
         socket.close()
         resolve(address)
       }
       socket.once('error', () => end(undefined))
       socket.once('connect', () => end(socket.address().address))
-      socket.connect(port === 0 ? 1 : port, host)
+      socket.connect(port === 0 ? 1 : port, theirs)
     })
     if (own !== undefined && !isEveryInterface(own)) return own
   }

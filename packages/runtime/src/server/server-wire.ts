@@ -139,6 +139,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   setAddress(id: NodeId, address: string, dial = false): void {
     if (id === this.#options.id || address === UNKNOWN_ADDRESS || this.#closed) return
     const peer = this.#peer(id)
+    if (address !== peer.state.address) this.#transport.prefetch?.(address)
     peer.setAddress(address)
     if (dial && this.guard?.isWaiting !== true) peer.connect()
   }
@@ -269,7 +270,9 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     })
   }
 
-  #onLinked({ theirs }: Link): void {
+  #onLinked({ theirs, dialed }: Link): void {
+    // A server that connects may have restarted, with a new address behind its name.
+    if (!dialed) this.#transport.prefetch?.(this.#peer(theirs!.id).state.address)
     this.guard?.onLinked(theirs!)
     if (theirs?.role === 'replica') void this.#prober?.onLinked(theirs.id, theirs.address)
   }

@@ -14,6 +14,7 @@ import type { TlsVersion } from '../tls/client-handshakes.js'
 import { rateLimited } from './refusal-log.js'
 import type { Server, ServerResponse, Socket } from '../process/node-types.js'
 import { accepted } from '../process/open-files.js'
+import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
 import { divertHttp2 } from '../http2/preface.js'
 import { isOwnName, originRefusal } from './origin.js'
@@ -267,6 +268,7 @@ export function plainTransport(options: ListenOptions = {}): Transport {
     dialForCallers: dialWs,
     connect: plainConnect,
     knock: probePort,
+    prefetch: prefetchAddress,
     listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
       listenOn(address, onChannel, onRefused, options, onRequest, itself, new Relay(relayTargets)),
   }

@@ -3,6 +3,7 @@
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
+import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
 import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
@@ -24,6 +25,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
     dialForCallers: secureDialForCallers(credentials),
     connect: (address) => secureConnect(address, { credentials }),
     knock: probePort,
+    prefetch: prefetchAddress,
     doorkeeper: credentials,
     credentials,
     listen: (address, onChannel, onRefused, onRequest, relayTargets) =>

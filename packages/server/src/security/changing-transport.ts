@@ -48,6 +48,8 @@ export class ChangingTransport implements Transport {
   /** Both the plain and the secure transport implement `knock`. */
   readonly knock: NonNullable<Transport['knock']> = (address) => this.#now.knock!(address)
 
+  readonly prefetch = (address: string): void => this.#now.prefetch?.(address)
+
   readonly connect = (address: string): ReturnType<typeof plainConnect> => (this.#now.connect ?? plainConnect)(address)
 
   async listen(address: string, ...accept: Accept): Promise<Listener> {

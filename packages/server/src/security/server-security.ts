@@ -3,8 +3,9 @@
 import { finished } from 'node:stream/promises'
 import { describeFinding } from '@coppice/lookout/diagnostics'
 import type { KeptCertificates } from '@coppice/authority'
+import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort } from '@coppice/protocol'
-import { Credentials, type CertificateName, type Transport } from '@coppice/runtime'
+import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
 import {
   HttpError,
   jsonEndpoint,
@@ -22,7 +23,6 @@ import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
 import { isReachable, openTo } from './auth-mode-findings.js'
-import { OwnCluster } from './own-cluster.js'
 import { PendingRequest } from './pending-request.js'
 import { recordExternalCertificates } from './external-certificates.js'
 import { checkTlsSan } from './first-certificates.js'
@@ -40,6 +40,7 @@ export interface ServerSecurityOptions extends Pick<
 interface Running {
   readonly address: string
   readonly advertised?: string | undefined
+  readonly configServers?: (() => readonly string[]) | undefined
   readonly stopped: Promise<unknown>
 }
 
@@ -51,7 +52,9 @@ export class ServerSecurity {
   /** The certificate request of a server that has no certificate yet. */
   #pending: Promise<PendingRequest> | undefined
   #kept: KeptCertificates | undefined
-  #cluster: OwnCluster | undefined
+  /** The server's client of its own cluster, which authenticates with the server's certificate. */
+  #cluster: AdminClient | undefined
+  #running: Running | undefined
   /** The host of the address that the server advertises; undefined until it runs. */
   #host: string | undefined
 
@@ -85,6 +88,7 @@ export class ServerSecurity {
     })
     // The server has locked its data directory by now.
     recordExternalCertificates(this.#options.dataDir, this.#options.certificates)
+    this.#running = running
     this.#host = parseHostPort(running.advertised ?? '')?.host
     this.#kept?.check()
     void running.stopped.then(() => this.#close())
@@ -107,17 +111,17 @@ export class ServerSecurity {
 
   async #keep(credentials: Credentials): Promise<void> {
     const { keepCertificates } = await import('@coppice/authority')
-    const { dataDir, configServers, logger } = this.#options
-    const cluster = await OwnCluster.open(
-      configServers.map(({ address }) => address),
-      credentials,
-    )
+    const { connectAdmin } = await import('@coppice/clerk')
+    const { dataDir, logger } = this.#options
+    const given = this.#options.configServers.map(({ address }) => address)
+    const configServers = (): readonly string[] => this.#running?.configServers?.() ?? given
+    const cluster = connectAdmin(given, {}, Object.assign(secureDial({ credentials }), { servers: { configServers } }))
     this.#cluster = cluster
     this.#kept = await keepCertificates({
       dataDir,
       credentials,
       cluster,
-      configServers: () => cluster.configServers,
+      configServers,
       addNames: this.#options.tlsSan,
       host: () => this.#host,
       log: (message) => logger.warn(message),

@@ -90,16 +90,10 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
     ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
   }
   const parts = own === undefined ? store() : { machine: own, routes: workRoutes }
-  let usableAddresses = (): readonly string[] => []
   let clusterAtStart = ''
   const replica = await security.through((transport) =>
     startReplica({
       ...parts,
-      // Backups use the same config servers as the replica, which may have replaced the ones on the command line.
-      routes: (read, access) => {
-        usableAddresses = access.configServers
-        return parts.routes?.(read, access) ?? new Map()
-      },
       dataDir,
       id,
       group,
@@ -125,6 +119,6 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
     }),
   )
   const { address, advertised = address, stopped } = replica
-  void backups?.run({ address: advertised, stopped }, clusterAtStart, usableAddresses, placement)
+  void backups?.run({ address: advertised, stopped }, clusterAtStart, replica.configServers!, placement)
   return replica
 }

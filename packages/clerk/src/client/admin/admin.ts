@@ -21,6 +21,7 @@ import type {
   ProcessStatus,
   Random,
   ReplicaToClient,
+  ServerList,
   TokenChange,
 } from '@coppice/protocol'
 import { noGroupMessage } from '../no-group.js'
@@ -48,6 +49,11 @@ export interface AdminPorts {
   readonly random: Random
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
+  /**
+   * Set for a client inside a server.
+   * @internal
+   */
+  readonly servers?: ServerList | undefined
   /**
    * Called with true when the first call starts and with false when the last call ends. The I/O layer keeps the process
    * alive between these two calls.
@@ -363,7 +369,8 @@ export class AdminClient {
     question: (requestId: number) => ConfigQuestion,
     read: (answer: ConfigReply, address: string) => Taken<T> | undefined,
   ): Promise<T> {
-    const { random, configDialer } = this.#ports
+    const { random, configDialer, servers } = this.#ports
+    if (servers !== undefined) this.#addresses = [...new Set([...servers.configServers(), ...this.#addresses])]
     const silenceByAddress = new Map<string, Silence>()
     let at = 0
     for (let tries = 0; !call.over; tries++) {

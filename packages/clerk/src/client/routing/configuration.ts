@@ -1,9 +1,11 @@
 // Finds the configuration of a group. The finder queries the config servers in turn (P6) until one returns a newer
-// configuration than the clerk has. If a server names the config leader, the finder asks the leader next.
+// configuration than the clerk has. If a server names the config leader, the finder asks the leader next. A clerk
+// inside a replica's process asks that replica first.
 import { ANY_SERVER, backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
   ClientToConfig,
+  ClientToReplica,
   Clock,
   ConfigToClient,
   Configuration,
@@ -13,6 +15,8 @@ import type {
   Millis,
   NodeId,
   Random,
+  ReplicaToClient,
+  ServerList,
 } from '@coppice/protocol'
 import { noGroupMessage } from '../no-group.js'
 import type { Pace } from './pace.js'
@@ -29,6 +33,9 @@ export interface FinderPorts {
   readonly random: Random
   readonly pace: Pace
   readonly dialer: Dialer<ClientToConfig, ConfigToClient>
+  readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
+  /** Set for a clerk inside a server. */
+  readonly servers?: ServerList | undefined
   readonly group: GroupName
   /** A newer configuration was learned. */
   readonly onConfiguration: (configuration: Configuration) => void
@@ -86,7 +93,9 @@ export class ConfigurationFinder {
     if (this.#needed || this.#closed) return
     this.#needed = true
     this.#fruitless = 0
-    this.#ask()
+    const local = this.#ports.servers?.localReplica?.(this.#ports.group)
+    if (local === undefined) this.#ask()
+    else this.#askLocal(local)
   }
 
   /** Ends the present wait between two polls. */
@@ -147,8 +156,30 @@ export class ConfigurationFinder {
     for (const server of this.#servers) dropLink(server)
   }
 
+  /** Asks the replica in this process, and goes on to the config servers unless it has a newer configuration. */
+  #askLocal(address: string): void {
+    const { clock, group, replicaDialer } = this.#ports
+    const link = replicaDialer.dial(address)
+    link.onClose = () => this.#ask()
+    const cancelWait = clock.after(ANSWER_WAIT_MS, () => this.#ask())
+    this.#cancel = () => {
+      cancelWait()
+      link.close()
+    }
+    link.onMessage = (message) => {
+      if (message.kind === 'denied') return this.#onDenied(serverAt(address), message.message)
+      if (message.kind !== 'config') return
+      const { configuration } = message
+      if (configuration !== null && configuration.version > (this.configuration?.version ?? 0))
+        this.#adopt(configuration)
+      else this.#ask()
+    }
+    link.send({ kind: 'getConfig', requestId: ++this.#requestId, group })
+  }
+
   #ask(): void {
     this.#cancel?.()
+    if (this.#ports.servers !== undefined) this.#follow()
     const server = this.#servers[this.#at % this.#servers.length]!
     const link = server.link ?? this.#dial(server)
     const now = this.#ports.clock.now()
@@ -245,17 +276,18 @@ export class ConfigurationFinder {
   #adopt(configuration: Configuration): void {
     this.configuration = configuration
     this.enough()
-    this.#follow(configuration)
+    this.#follow()
     this.#ports.onConfiguration(configuration)
   }
 
   // Updates the list of config servers. The addresses from the configuration come first, followed by the addresses that
   // the user gave. The user's addresses are kept because they may be DNS names that stay valid when servers are
-  // replaced.
-  #follow(configuration: Configuration): void {
+  // replaced. Inside a server, its live list takes their place.
+  #follow(): void {
     const current = this.#servers[this.#at % this.#servers.length]
     const byAddress = new Map(this.#servers.map((s) => [s.address, s]))
-    const wanted = new Set([...configuration.configServers.map((s) => s.address), ...this.#seeds])
+    const seeds = this.#ports.servers?.configServers() ?? this.#seeds
+    const wanted = new Set([...(this.configuration?.configServers ?? []).map((s) => s.address), ...seeds])
     this.#servers = [...wanted].map((address) => byAddress.get(address) ?? serverAt(address))
     for (const [address, server] of byAddress) if (!wanted.has(address)) dropLink(server)
     this.#at = Math.max(0, current === undefined ? 0 : this.#servers.indexOf(current))

@@ -17,6 +17,7 @@ import type {
   Random,
   ReplicaToClient,
   ServerEntry,
+  ServerList,
 } from '@coppice/protocol'
 import { refusedCall } from '../calls/failures.js'
 import { ConfigurationFinder } from './configuration.js'
@@ -58,6 +59,8 @@ export interface RoutingPorts {
   readonly pace: Pace
   readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
+  /** Set for a clerk inside a server. */
+  readonly servers?: ServerList | undefined
   readonly group: GroupName
   /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
@@ -118,6 +121,8 @@ export class Routing {
         random,
         pace,
         dialer: ports.configDialer,
+        replicaDialer: ports.replicaDialer,
+        servers: ports.servers,
         group,
         onConfiguration: (configuration) => this.#onConfiguration(configuration),
         onFruitless: () => this.#onFruitless(),

@@ -21,6 +21,7 @@ export class GroupRefused extends Error {}
 export class ReplicaProcess implements RunningServer {
   readonly address: string
   readonly advertised: string | undefined
+  readonly configServers: RunningServer['configServers']
   readonly stopped: Promise<ServerStopped>
   readonly #options: StartReplicaOptions
   readonly #make: MakeGroup
@@ -43,6 +44,7 @@ export class ReplicaProcess implements RunningServer {
     this.#first = first
     this.address = first.address
     this.advertised = first.advertised
+    this.configServers = first.configServers
     this.stopped = first.stopped
     this.#specs = new Map(groupsIn(options.dataDir).map((group) => [group, undefined]))
     // Without the first group's port and links, no other group is reachable.

@@ -1,7 +1,7 @@
 // Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
 // runs.
 import type { Rights } from '@coppice/lookout'
-import { clearTimeout, plainConnect, setTimeout, type Channel, type AuthMode } from '@coppice/runtime'
+import { clearTimeout, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { HostedCore } from '../groups/core-thread.js'
 import type { GroupAccess, HostReplicaOptions } from '../options.js'
@@ -20,6 +20,9 @@ export class CallersAccess {
       GroupAccess,
       | 'authMode'
       | 'configServers'
+      | 'configuration'
+      | 'dial'
+      | 'dialAsServer'
       | 'whyNotReady'
       | 'backup'
       | 'audit'
@@ -28,24 +31,14 @@ export class CallersAccess {
       | 'visit'
       | 'rightsOf'
     >,
-    /** Returns a connection in memory if `address` is the replica's own. */
-    dialSelf: (address: string, asServer: boolean) => Channel | undefined,
   ): GroupAccess {
-    const { dialForCallers } = transport
     return {
       id,
       group,
       clusterId: () => store.meta.clusterId,
       ...host,
       door: host.authMode,
-      dialAsServer: (address) => dialSelf(address, true) ?? transport.dial(address),
       connect: transport.connect ?? plainConnect,
-      dial: (address) => {
-        // Do not fall back to the replica's own certificate, because that would give these clients unrestricted access.
-        if (dialForCallers === undefined)
-          throw new Error(`the transport of ${id} cannot open connections on behalf of callers`)
-        return dialSelf(address, false) ?? dialForCallers(address)
-      },
       countWatchers: (change) => void (this.watchers += change),
       beforeStop: (run) => void this.#beforeStop.push(run),
       atEnd: (run) => void this.#atEnd.push(run),

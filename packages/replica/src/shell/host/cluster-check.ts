@@ -27,6 +27,11 @@ export class ClusterCheck {
     this.#stored = new Set(stored.map((c) => c.id))
   }
 
+  /** Whether a config server has sent a message since the start. */
+  get isConfirmed(): boolean {
+    return this.#belongs
+  }
+
   onMessageFrom(id: NodeId): void {
     if (!this.#belongs && (this.#configServers.has(id) || this.#stored.has(id))) this.#belongs = true
   }

@@ -44,6 +44,7 @@ import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
 import { FinalSnapshot } from './final-snapshot.js'
 import { LoadingInbox, type ClientInput } from '../../core/parts/inbox/loading-inbox.js'
+import { internalDials } from './internal-dials.js'
 import { Leadership } from './leadership.js'
 import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
 import { executeJournal, loadCore } from './load-core.js'
@@ -124,11 +125,13 @@ export class ReplicaHost implements LivingServer {
     const { id, group, store, supervisor, routes, transport = wsTransport } = options
     const shared = {
       authMode: () => this.#wire.authMode,
-      configServers: () => this.#configServers,
+      configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials) =>
         (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
     }
+    const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
+    const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
     const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
     const visit: GroupAccess['visit'] = (who, onAnswer) => this.#wire.visit(who, onAnswer)
     const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.authMode)
@@ -161,11 +164,16 @@ export class ReplicaHost implements LivingServer {
           ['/backup/code', machineCodeRoute(options.dataDir, (who) => this.refusalOfAll(who))],
           ...(routes?.(
             (who, query) => readAs(this.#wire, who, query),
-            this.#access.within(
-              options,
-              { ...shared, audit, isCutOff, isMemberInContact, visit, rightsOf },
-              (address, asServer) => (address === this.#reached ? this.#own?.wire.connectLocally(asServer) : undefined),
-            ),
+            this.#access.within(options, {
+              ...shared,
+              ...dials,
+              configuration,
+              audit,
+              isCutOff,
+              isMemberInContact,
+              visit,
+              rightsOf,
+            }),
           ) ?? []),
         ]),
       },
@@ -180,8 +188,8 @@ export class ReplicaHost implements LivingServer {
     this.#times = new TimeKeeper(options.times ?? timesIn(this.#options))
     this.#leadership = new Leadership(options.machine, {
       group,
-      configServers: () => this.#configServers,
-      dial: transport.dial,
+      configServers: this.configServers,
+      dial: dials.dialAsServer,
       warn: (message) => logger.warn(message),
     })
     this.#cluster = new ClusterCheck(options.configServers, store.meta.configServers ?? [])
@@ -225,7 +233,8 @@ export class ReplicaHost implements LivingServer {
     // still loading.
     this.#address = await this.#wire.listen()
     const { advertise, sharedHost } = this.#options
-    this.#reached = sharedHost?.reached ?? advertise ?? (await reachableAddress(this.#address, this.#configServers))
+    const towards = new Set([...this.#options.configServers.map(({ address }) => address), ...this.configServers()])
+    this.#reached = sharedHost?.reached ?? advertise ?? (await reachableAddress(this.#address, [...towards]))
     const { configServers: stored = [] } = this.store.meta
     if (isRelocation(stored, this.#options.configServers, this.#listHistory)) this.#own?.successors.onRelocated(stored)
     this.#own?.wire.guard?.start()
@@ -271,6 +280,8 @@ export class ReplicaHost implements LivingServer {
       machine: watch.forOthers,
       lookout: this.#lookout,
       listHistory: () => this.#listHistory,
+      configServers: () => this.#configServers,
+      connectLocally: (asServer) => wire.connectLocally(asServer),
       join: (group) => wire.join(group),
       fenceForked: (fields) => successors.fenceForked(fields),
     }
@@ -288,7 +299,13 @@ export class ReplicaHost implements LivingServer {
       dataDir,
       transport: transport ?? wsTransport,
       clusterId: () => store.meta.clusterId,
-      peers: () => [...new Set([...this.#configServers, ...this.#wire.links.flatMap(({ address }) => address || [])])],
+      peers: () => [
+        ...new Set(
+          [...this.#options.configServers, ...this.#configServers, ...this.#wire.links].flatMap(
+            ({ address }) => address || [],
+          ),
+        ),
+      ],
       announces: false,
       onDismiss: () => this.#own?.wire.guard?.dismissCopies(),
       logger: this.logger,
@@ -326,12 +343,20 @@ export class ReplicaHost implements LivingServer {
     this.#own?.wire.guard?.confirm(stored, this.#options.configServers)
   }
 
-  /** The configured and the stored addresses of the config servers. */
-  get #configServers(): string[] {
-    const given = this.#options.configServers
-    const known = [...given, ...usableConfigServers(this.store.meta.configServers, given, this.#listHistory)]
-    return [...new Set(known.map(({ address }) => address))]
+  /**
+   * The process's list of config servers: those that its first group has stored, followed by the configured ones. Once
+   * the cluster has answered, configured servers that it has replaced are left out.
+   */
+  get #configServers(): readonly ServerAddress[] {
+    const { configServers: given, sharedHost } = this.#options
+    if (sharedHost?.configServers !== undefined) return sharedHost.configServers()
+    const stored = this.store.meta.configServers
+    const usable = usableConfigServers(stored, given, this.#listHistory)
+    const current = usable.filter(({ id }) => stored?.some((each) => each.id === id))
+    return this.#cluster.isConfirmed && current.length > 0 ? current : usable
   }
+
+  readonly configServers = (): string[] => [...new Set(this.#configServers.map(({ address }) => address))]
 
   get advertised(): string | undefined {
     return this.#reached
@@ -494,6 +519,9 @@ export class ReplicaHost implements LivingServer {
 
   #coreOptions(): ReplicaOptions {
     const { id, zone, configServers, snapshotEveryBytes, minLogBytesKept, clockErrorMs, wanted } = this.#options
+    // An additional group may be created or started after the config servers that it knows have been replaced.
+    const known = new Set([...configServers, ...(this.store.meta.configServers ?? [])].map((each) => each.id))
+    const newer = this.#configServers.filter((each) => !known.has(each.id))
     return {
       id,
       address: this.#reached!,
@@ -504,7 +532,7 @@ export class ReplicaHost implements LivingServer {
       ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       holdVersion: this.#options.holdVersion,
       counts: this.#counts,
-      configServers,
+      configServers: [...configServers, ...newer],
       listHistory: this.#listHistory,
       pid: process.pid,
       startedAt: this.#startedAt,
