@@ -27,7 +27,6 @@ export type {
   Keeper,
   ServerToLookAt,
 } from './observed-server.js'
-export { isOwnPage } from './dashboard-api/actions.js'
 export type { Formats } from './routes/formats.js'
 export type { ReplicaVitals } from './findings/inspection.js'
 export type { StartedBy } from './findings/server-summary.js'

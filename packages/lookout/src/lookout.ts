@@ -10,7 +10,7 @@ import type {
   OnRequest,
   CallerCredentials,
 } from '@coppice/runtime/server'
-import { HttpError, router, statusOf, type Exchange } from '@coppice/runtime/server'
+import { HttpError, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -77,7 +77,13 @@ export class Lookout {
     const routes = this.#routes()
     const requests = router((path) => {
       const route = routes.get(path) ?? (path.startsWith('/page/') ? fileRoute : undefined)
-      return route && { methods: [route.method ?? 'GET'], handle: (exchange) => this.#answer(route, exchange) }
+      return (
+        route && {
+          methods: [route.method ?? 'GET'],
+          isStream: route.isStream,
+          handle: (exchange) => this.#answer(route, exchange),
+        }
+      )
     })
     const http2 = (connection: Http2Connection): boolean => {
       const taking = routes.get(HTTP2_PATH)?.http2?.(connection)
@@ -190,7 +196,8 @@ export class Lookout {
   }
 
   /** Authorises a request, runs its route and audits the outcome. */
-  async #answer(route: Route, { request, response, url, asker }: Exchange): Promise<void> {
+  async #answer(route: Route, exchange: Exchange): Promise<void> {
+    const { request, response, url, asker } = exchange
     const server = this.#server
     const who = shownBy(request, asker, groupOf(server, url))
     const actor = actorOf(who, `${request.socket.remoteAddress}:${request.socket.remotePort}`)
@@ -209,13 +216,12 @@ export class Lookout {
       if (route.for === 'readers') {
         if (!asker.byOwnName && server.door() !== 'closed') throw new HttpError(403, unknownHost(request.headers.host))
         const refusal = await refusalOf(who, server)
-        if (refusal?.status === 401)
-          response.setHeader('www-authenticate', 'Basic realm="Coppice: the password is a token"')
         if (refusal !== undefined) throw new HttpError(refusal.status, refusal.words)
         asker.authenticated?.()
         if (actor.kind === 'token' && server.door() === 'closed')
           this.#clients.visit({ group: who.group, actor, trusts: null })
       }
+      if (route.isPageAction === true) requireOwnPage(exchange)
       const other = groupElsewhere(server, url)
       // Reject a request for a group that is not hosted here, except on /livez, which reports on the whole process.
       if (other !== undefined && route !== liveRoute)

@@ -51,7 +51,17 @@ export type { PeerLink } from './link/peer.js'
 export { plainTransport, wsTransport, type ListenOptions } from './websocket/listener.js'
 export { connectionOf, type Asker, type Http2Connection, type OnRequest } from './http/request.js'
 export { sendJson, sendText } from './http/responses.js'
-export { HttpError, jsonEndpoint, router, serve, statusOf, type Endpoint, type Exchange } from './http/router.js'
+export {
+  HttpError,
+  jsonEndpoint,
+  requireOwnPage,
+  router,
+  serve,
+  statusOf,
+  type Endpoint,
+  type Exchange,
+} from './http/router.js'
+export { mediaTypeOf } from './http/request.js'
 export { urlOf } from './http/url.js'
 export type { ClientObserver, ObservedClient } from './server/client-observer.js'
 export { callerWho, type CallerCredentials, type Shown } from './server/caller.js'

@@ -161,7 +161,7 @@ test('every kind of caller gets the same answers over HTTP/1.1 and HTTP/2, at re
   const ofServer = (extension: string) => readFileSync(join(cluster.dev.dataDir, 'c1', 'tls', `server.${extension}`))
   const callers = [
     ['no token', '', {}, '200 401 401 400 400 401 401 403'],
-    ['a wrong token', 'wrong', {}, '200 403 403 401 401 403 403 403'],
+    ['a wrong token', 'wrong', {}, '200 401 401 401 401 401 401 403'],
     ['metrics', await tokenOf('metrics'), {}, '200 200 403 403 403 200 200 403'],
     ['read', await tokenOf('read'), {}, '200 200 403 200 403 200 200 403'],
     ['admin', await tokenOf('read,write,admin'), {}, '200 200 403 200 200 200 200 403'],
@@ -175,6 +175,7 @@ test('every kind of caller gets the same answers over HTTP/1.1 and HTTP/2, at re
       const answers = await Promise.all(
         routes.map(([at, route]) => ask(at, { ...route, headers }, tls && { ca, ...tls })),
       )
+      for (const answer of answers) expect('www-authenticate' in answer.headers).toBe(answer.status === 401)
       expect.soft(answers.map(({ status }) => status).join(' '), `${caller} ${ask.name}`).toBe(expected)
     }
 })

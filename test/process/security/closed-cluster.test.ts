@@ -138,7 +138,7 @@ test('HTTP accepts a token from programs and from browsers', async () => {
   const way = { trust: { ca: [ca.fingerprint] } }
   const ask = (shown: HttpWay) => askHttp(address, '/status', { ...way, ...shown }, { withinMs: 30_000 })
   expect(await ask({})).toMatchObject({ status: 401 })
-  expect(await ask({ token: 'cop_guessed' })).toMatchObject({ status: 403, body: expect.stringContaining('token') })
+  expect(await ask({ token: 'cop_guessed' })).toMatchObject({ status: 401, body: expect.stringContaining('token') })
   expect(JSON.parse((await ask({ token })).body)).toMatchObject({ id: 'c1' })
 })
 

@@ -232,6 +232,8 @@ async function* stringifyInParts(json: unknown): AsyncGenerator<string> {
 
 function sendJson(response: ServerResponse, status: number, json: string): void {
   const text = `${json}\n`
+  // Unlike the dashboard, this API takes no basic authentication.
+  if (status === 401) response.setHeader('www-authenticate', 'Bearer realm="Coppice"')
   response.writeHead(status, { ...HEADERS, 'content-length': Buffer.byteLength(text) }).end(text)
 }
 

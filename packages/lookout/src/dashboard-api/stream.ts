@@ -11,6 +11,7 @@ const ASK_AGAIN = 30
 export function streamRoute(server: ObservedServer, views: Views): Route {
   return {
     for: 'readers',
+    isStream: true,
     answer: async ({ request, response, who }) => {
       const view = views.of(who.group)
       const { carryOut } = supervisorOf(server) ?? {}

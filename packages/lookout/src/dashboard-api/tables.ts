@@ -7,7 +7,6 @@ import type { Views } from '../cluster/views.js'
 import { sendText, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
 import { askingFor } from '../http/callers.js'
-import { isOwnPage } from './actions.js'
 
 const TIMEOUT_MS = 3_000
 /** Holds the largest value that the key browser edits, in hexadecimal. */
@@ -29,6 +28,7 @@ export function tableRoute(
         return sendText(response, 'no member of the group answers', 503)
       const asked = { headers: askingFor(who), withinMs: path === '/keys' ? CHANGE_TIMEOUT_MS : TIMEOUT_MS }
       const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
+      if (status === 401) throw new HttpError(status, body.trim())
       // Only a user-defined state machine has pending work, and only the key-value store has keys.
       if (status === 404 && (path === '/work' || path === '/keys')) return void response.writeHead(204).end()
       response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
@@ -45,6 +45,7 @@ export function changeRoute(
   return {
     for: 'readers',
     method: 'POST',
+    isPageAction: true,
     answer: async ({ request, response, url, who }) => {
       const question = await readPageRequest(request)
       const { connect } = server
@@ -53,14 +54,14 @@ export function changeRoute(
         return sendText(response, 'no member of the group answers', 503)
       const asked = { headers: askingFor(who), question, withinMs: CHANGE_TIMEOUT_MS }
       const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
+      if (status === 401) throw new HttpError(status, body.trim())
       sendText(response, body.trim(), status)
     },
   }
 }
 
-/** @internal Returns the JSON body of a request for a change. Refuses a request that another site has caused. */
+/** @internal Returns the JSON body of a request for a change. */
 export async function readPageRequest(request: IncomingMessage): Promise<Record<string, unknown>> {
-  if (!isOwnPage(request)) throw new HttpError(403, 'only the dashboard of this server may request this action')
   const body = await readBody(request, MAX_REQUEST_BYTES)
   if (body === undefined) throw new HttpError(413, 'the value is too large for the dashboard; use "coppice kv put"')
   try {

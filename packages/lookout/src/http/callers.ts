@@ -21,7 +21,7 @@ const FOR = 'coppice-for'
 export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, group: GroupName): CallerCredentials {
   const other = headers[FOR]
   if (typeof other === 'string') return { peer: undefined, secure, group, token: other }
-  const [kind = '', secret = ''] = (headers.authorization ?? '').split(' ')
+  const [kind = '', secret = ''] = (headers.authorization ?? '').split(/ +/)
   return { peer, secure, group, token: tokenIn(kind.toLowerCase(), secret) }
 }
 
@@ -34,7 +34,7 @@ function tokenIn(kind: string, secret: string): string {
   if (kind === 'bearer') return secret
   if (kind !== 'basic') return ''
   const pair = Buffer.from(secret, 'base64').toString()
-  return pair.slice(pair.indexOf(':') + 1)
+  return pair.slice(pair.indexOf(':') + 1).trim()
 }
 
 /** @internal Whether the caller is a server of the cluster, or an operator on its host. */
@@ -47,7 +47,8 @@ export async function refusalOf(who: CallerCredentials, server: ObservedServer):
   if (server.door() !== 'closed') return undefined
   if (!isServer(who) && who.token === '') return { status: 401, words: NO_TOKEN }
   const answer = await server.ask(who, { kind: 'status', requestId: 1 })
-  if (answer.kind === 'denied') return { status: 403, words: answer.message }
+  // Every valid token may read the status, so this one is unknown, revoked or expired.
+  if (answer.kind === 'denied') return { status: 401, words: answer.message }
   // An empty `version` marks the placeholder status that is returned when no member can currently verify the token. An
   // empty id would not identify this case, because a config server includes its id even in the placeholder.
   if (answer.kind === 'statusAnswer' && answer.status.version === '') return { status: 503, words: answer.status.note }

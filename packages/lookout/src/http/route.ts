@@ -24,6 +24,10 @@ export interface Route {
   readonly for: 'anybody' | 'readers'
   /** Default: GET. */
   readonly method?: 'GET' | 'POST'
+  /** Whether the response is a stream, which a HEAD request must not start. */
+  readonly isStream?: boolean
+  /** Whether the route is an action of the dashboard. It takes JSON, and no other web page may call it. */
+  readonly isPageAction?: boolean
   /**
    * If set, every request to this route is recorded in the audit log under this action name. By default, only refusals
    * are recorded.

@@ -11,6 +11,7 @@ const BYTES_PER_MS = 8 * 1024
 export function backupRoute(server: ObservedServer, taken: () => void): Route {
   return {
     for: 'readers',
+    isStream: true,
     audit: 'backup.download',
     answer: async ({ response, who }) => {
       const backup = await server.backup?.(who)

@@ -17,6 +17,11 @@ export function isGrpc(method: string | undefined, contentType = ''): boolean {
   return method === 'POST' && contentType.startsWith('application/grpc')
 }
 
+/** @internal The media type of a request's body, in lower case and without parameters such as the charset. */
+export function mediaTypeOf({ headers }: IncomingMessage): string {
+  return (headers['content-type'] ?? '').split(';', 1)[0]!.trim().toLowerCase()
+}
+
 /** @internal The socket of a request's connection. Over HTTP/2, `request.socket` is only the request's stream. */
 export function connectionOf({ socket }: IncomingMessage): Socket {
   return (socket as { readonly connectionSocket?: Socket }).connectionSocket ?? socket
@@ -32,6 +37,8 @@ export interface Asker {
    * DNS rebinding attack, in which a malicious web page reaches this server through a user's browser.
    */
   readonly byOwnName: boolean
+  /** Whether the request comes from a web page that this server has not served. */
+  readonly isOtherPage?: boolean
   /** Reports that the caller has shown a valid token or needs none, which lifts the limits on anonymous connections. */
   readonly authenticated?: (() => void) | undefined
 }

@@ -1,10 +1,10 @@
-// The dispatcher of all HTTP endpoints on a server's port: it finds the endpoint of a path, checks the method, and turns
-// an error into a response.
+// The dispatcher of all HTTP endpoints on a server's port: it finds the endpoint of a path, applies the rules of
+// RFC 9110 for methods and for status 401, and turns an error into a response.
 import type { IncomingMessage, ServerResponse } from '../process/node-types.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import { readBody } from './body.js'
 import { jsonShapeProblem } from './json-shape.js'
-import type { Asker, OnRequest } from './request.js'
+import { mediaTypeOf, type Asker, type OnRequest } from './request.js'
 import { sendJson, sendText } from './responses.js'
 import { urlOf } from './url.js'
 
@@ -13,6 +13,8 @@ const MAX_JSON_BYTES = 100_000
 /** The same for a caller without a server's certificate, such as a host that asks to join. */
 const MAX_ANONYMOUS_JSON_BYTES = 16_000
 const MAX_JSON_SHAPE = { depth: 32, tokens: 10_000 }
+/** Makes a browser ask for a password, and ask again after a wrong one. */
+const CHALLENGE = 'Basic realm="Coppice: the password is a token"'
 
 /** @internal An error that rejects an HTTP request with a status and a message. */
 export class HttpError extends Error {
@@ -39,8 +41,10 @@ export interface Exchange {
  * @internal
  */
 export interface Endpoint {
-  /** The HTTP methods that the endpoint accepts. Any other method gets status 405. */
+  /** The HTTP methods that the endpoint handles. GET includes HEAD, and the router answers OPTIONS. */
   readonly methods: readonly string[]
+  /** Whether a GET starts a stream. HEAD is then refused, because it would start the stream only to discard it. */
+  readonly isStream?: boolean | undefined
   /** A thrown HttpError is sent with its status, and any other error with status 500. */
   handle(exchange: Exchange): void | Promise<void>
   /** Sends an error response. By default, the message is sent as plain text. */
@@ -67,17 +71,32 @@ export function router(find: (path: string) => Endpoint | undefined): OnRequest 
  * @internal
  */
 export async function serve(endpoint: Endpoint, exchange: Exchange): Promise<void> {
-  const { methods, sendError = sendText } = endpoint
+  const { methods, isStream = false, sendError = sendText } = endpoint
   const { request, response } = exchange
   try {
-    if (!methods.includes(request.method ?? ''))
+    const handled = methods.includes('GET') && !isStream ? [...methods, 'HEAD'] : methods
+    if (!handled.includes(request.method ?? '')) {
+      response.setHeader('allow', [...handled, 'OPTIONS'].join(', '))
+      if (request.method === 'OPTIONS') return void response.writeHead(204).end()
       throw new HttpError(405, `this path accepts only ${methods.join(' and ')}`)
+    }
     await endpoint.handle(exchange)
   } catch (error) {
     // A truncated response must not look complete.
-    if (response.headersSent) response.destroy()
-    else sendError(response, error instanceof Error ? error.message : String(error), statusOf(error))
+    if (response.headersSent) return void response.destroy()
+    if (statusOf(error) === 401) response.setHeader('www-authenticate', CHALLENGE)
+    sendError(response, error instanceof Error ? error.message : String(error), statusOf(error))
   }
+}
+
+/**
+ * Refuses a request that a page of another origin may have caused. Before a browser sends JSON to another origin, it
+ * asks for permission with a CORS preflight request, which no server grants.
+ * @internal
+ */
+export function requireOwnPage({ request, asker }: Exchange): void {
+  if (asker.isOtherPage === true || mediaTypeOf(request) !== 'application/json')
+    throw new HttpError(403, 'only the dashboard of this server may request this action')
 }
 
 /**

@@ -17,7 +17,7 @@ import { accepted } from '../process/open-files.js'
 import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
 import { divertHttp2 } from '../http2/preface.js'
-import { isOwnName, originRefusal } from './origin.js'
+import { isOwnName, originRefusal, senderOf } from '../http/origin.js'
 import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
 import { StartupError } from '../process/startup-error.js'
 import { unauthenticated } from './unauthenticated.js'
@@ -123,11 +123,12 @@ export async function listenOn(
   void accepted.limits
   server.on('connection', takePlace)
   const upgrader = new WebSocketServer({ ...SOCKETS, noServer: true })
-  const refusalOf = ({ headers }: IncomingMessage, socket: Socket): string | undefined => {
+  const policy = { allowOrigins, hasName, needsToken }
+  const refusalOf = (request: IncomingMessage, socket: Socket): string | undefined => {
     const refusal = refuse(socket)
-    if (refusal !== undefined) return refusal
-    const foreign = originRefusal(headers, allowOrigins, hasName)
-    if (foreign !== undefined) report(nameOf(socket), foreign)
+    if (refusal !== undefined || senderOf(request, policy) !== 'foreign') return refusal
+    const foreign = originRefusal(request)
+    report(nameOf(socket), foreign)
     return foreign
   }
   const route = (request: IncomingMessage, response: ServerResponse, onAdmitted: () => void): void => {
@@ -139,11 +140,13 @@ export async function listenOn(
     }
     abortIfLate(request, () => isAdmitted)
     const refusal = refusalOf(request, socket)
-    if (refusal !== undefined) return void response.writeHead(403, refusal).end(`${refusal}\n`)
+    if (refusal !== undefined)
+      return void response.writeHead(403, refusal, { 'content-type': 'text/plain; charset=utf-8' }).end(`${refusal}\n`)
     if (relay.takeRequest(request, response)) return
     const proof = proofOf(socket)
-    const byOwnName = isOwnName(request.headers, allowOrigins, hasName)
-    const asker = { peer: proof?.name, secure: proof !== undefined, byOwnName, authenticated }
+    const byOwnName = isOwnName(request, policy)
+    const isOtherPage = senderOf(request, policy) !== 'own'
+    const asker = { peer: proof?.name, secure: proof !== undefined, byOwnName, isOtherPage, authenticated }
     if (requests(request, response, asker) || onRequest(request, response, asker)) return
     if (isGrpc(request.method, request.headers['content-type']))
       report(nameOf(socket), GRPC_OVER_HTTP1, 'GRPC_OVER_HTTP1')

@@ -1,6 +1,6 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
-import { isOwnPage, isServer, sendJson, sendText, type Route } from '@coppice/lookout'
+import { isServer, sendJson, sendText, type Route } from '@coppice/lookout'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 
@@ -36,9 +36,9 @@ function changeRoute({ group, configServers, dial, dialAsServer }: GroupAccess, 
   return {
     for: 'readers',
     method: 'POST',
+    isPageAction: true,
     audit: `work.${action}`,
-    answer: async ({ request, response, url, who, auditDetails = {} }) => {
-      if (!isOwnPage(request)) return sendText(response, 'only the dashboard may request this action', 403)
+    answer: async ({ response, url, who, auditDetails = {} }) => {
       const id = url.searchParams.get('id')
       if (id === null) return sendText(response, 'the parameter "id" must name the work', 400)
       auditDetails['id'] = id.slice(0, 200)

@@ -141,7 +141,7 @@ export class ServerSecurity {
   readonly #ownRequests = router((path) => {
     switch (path) {
       case '/door':
-        return { methods: ['GET', 'HEAD', 'POST'], handle: ({ response }) => sendJson(response, this.#state) }
+        return { methods: ['GET', 'POST'], handle: ({ response }) => sendJson(response, this.#state) }
       case '/request':
         return jsonEndpoint(() => this.#requestCertificate())
       case '/certificate':

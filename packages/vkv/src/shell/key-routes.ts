@@ -71,7 +71,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
   }
   return new Map<string, Route>([
     ['/keys', { for: 'readers', answer: async (call) => sendJson(call.response, await query(call)) }],
-    ['/keys/change', { for: 'readers', method: 'POST', audit: 'key.change', answer: answerChange }],
+    ['/keys/change', { for: 'readers', method: 'POST', isPageAction: true, audit: 'key.change', answer: answerChange }],
   ])
 }
 

@@ -3,7 +3,7 @@
 import { readBody } from '@coppice/runtime'
 import { sendJson, sendText, type HttpRefusal, type Route } from '@coppice/lookout'
 import { groupToDropIn, groupToHostIn, isName } from '@coppice/protocol'
-import type { CallerCredentials } from '@coppice/runtime/server'
+import { mediaTypeOf, type CallerCredentials } from '@coppice/runtime/server'
 import { GroupRefused, type ReplicaProcess } from './replica-process.js'
 
 const MAX_BYTES = 10_000
@@ -29,7 +29,7 @@ export function groupRoutes(
     answer: async (call) => {
       const { response, who } = call
       // A browser must send a CORS preflight for this content type, which prevents cross-site requests.
-      if (call.request.headers['content-type'] !== 'application/json')
+      if (mediaTypeOf(call.request) !== 'application/json')
         return sendText(response, 'the request must have the content type application/json', 415)
       const refusal = await refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
@@ -52,7 +52,7 @@ export function groupRoutes(
     for: 'readers',
     method: 'POST',
     answer: async ({ request, response, url, who }) => {
-      if (request.headers['content-type'] !== 'application/octet-stream')
+      if (mediaTypeOf(request) !== 'application/octet-stream')
         return sendText(response, 'an upload must be of the type application/octet-stream', 415)
       const refusal = await refusalOf(who)
       if (refusal !== undefined) return sendText(response, refusal.words, refusal.status)
