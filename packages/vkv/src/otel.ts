@@ -1,6 +1,6 @@
 // @coppice/vkv/otel: OpenTelemetry spans for the calls of all clients in this process. It needs @opentelemetry/api.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { CallEvent } from '@coppice/protocol'
+import { parseHostPort, type CallEvent } from '@coppice/protocol'
 import { SpanKind, SpanStatusCode, trace, type Span } from '@opentelemetry/api'
 
 /** Options of `traceCalls`. */
@@ -23,10 +23,13 @@ export function traceCalls({ keys = true, ...others }: TraceOptions = {}): () =>
   if (unknown !== undefined) throw new TypeError(`traceCalls: unknown option "${unknown}"; the only option is keys`)
   const onStart = (message: unknown): void => {
     const call = message as Traced
+    const server = parseHostPort(call.server ?? '')
     const attributes = {
       'db.system.name': 'coppice',
       'db.operation.name': call.operation,
       'db.namespace': call.group,
+      'server.address': server?.host,
+      'server.port': server?.port,
       'coppice.key': keys ? call.key : undefined,
     }
     call[SPAN] ??= trace.getTracer('coppice').startSpan(call.operation, { kind: SpanKind.CLIENT, attributes })
@@ -37,7 +40,11 @@ export function traceCalls({ keys = true, ...others }: TraceOptions = {}): () =>
     call[SPAN] = undefined
     if (error !== undefined)
       span
-        ?.setAttributes({ 'error.type': error.code ?? error.name, 'coppice.outcome': error.outcome })
+        ?.setAttributes({
+          'error.type': error.code ?? error.name,
+          'db.response.status_code': error.code,
+          'coppice.outcome': error.outcome,
+        })
         .setStatus({ code: SpanStatusCode.ERROR })
     span?.end()
   }

@@ -67,6 +67,14 @@ test('each call is one client span below the active span, without values', async
   ])
   for (const span of spans.slice(0, -1)) expect([span.kind, span.parentSpanContext]).toEqual([SpanKind.CLIENT, parent])
   expect([spans[1]!.status.code, spans[1]!.attributes['error.type']]).toEqual([SpanStatusCode.ERROR, 'INVALID_VALUE'])
+  expect(spans.slice(0, 2).map(({ attributes }) => attributes['db.response.status_code'])).toEqual([
+    undefined,
+    'INVALID_VALUE',
+  ])
+  for (const { attributes } of spans)
+    expect(`${attributes['server.address']}:${attributes['server.port']}`).toBe(
+      db.clerk.configuration!.configServers[0]!.address,
+    )
   expect(inspect(spans, { depth: 5 })).not.toContain('SECRET')
 })
 

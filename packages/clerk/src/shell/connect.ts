@@ -65,7 +65,14 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       silenceMs: optionalMs(options.silence),
       zone: options.zone,
     },
-    { clock: systemClock, random: systemRandom, diagnostics, ...dialers, servers: dial?.servers, hold: newHold() },
+    {
+      clock: systemClock,
+      random: systemRandom,
+      diagnostics: diagnostics.of(configServers[0]),
+      ...dialers,
+      servers: dial?.servers,
+      hold: newHold(),
+    },
   )
   choice.quietMs = () => clerk.quietMs
   return clerk
@@ -76,7 +83,14 @@ export function connectAdmin(url?: ClusterUrl, options: ConnectOptions = {}, dia
   const target = targetOf(url, options, dial)
   const { configServers, group } = target
   const dialers = dialersFor(group, target.token, target.dial, false, target.routes, choiceOf(target, dial))
-  const ports = { clock: systemClock, random: systemRandom, hold: newHold(), secrets, diagnostics, ...dialers }
+  const ports = {
+    clock: systemClock,
+    random: systemRandom,
+    hold: newHold(),
+    secrets,
+    diagnostics: diagnostics.of(configServers[0]),
+    ...dialers,
+  }
   return new AdminClient(
     { configServers, group, timeoutMs: optionalMs(options.timeout) },
     { ...ports, servers: dial?.servers },

@@ -133,6 +133,11 @@ export interface CallEvent {
   readonly key: string | undefined
   /** The group, once the client has connected. */
   readonly group: string | undefined
+  /**
+   * The first address in the client's URL, as HOST:PORT. Another server of that cluster may serve the call. The
+   * property is not enumerable.
+   */
+  readonly server?: string
   /** Set if the call has failed. The error's message is left out, because it can quote a value. */
   error?: { readonly name: string; readonly code: string | undefined; readonly outcome: string | undefined }
 }
@@ -143,4 +148,6 @@ export interface Diagnostics {
   readonly isTracing: boolean
   trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T>
   warn(message: string): void
+  /** The diagnostics of one client, whose events have this `server`. */
+  of(server: string | undefined): Diagnostics
 }

@@ -12,6 +12,7 @@ export const environment = (): Readonly<Record<string, string | undefined>> => (
 
 /** A page has no tracing channel, and warns on its console. */
 export const diagnostics: Diagnostics = {
+  of: () => diagnostics,
   isTracing: false,
   trace: (_event, run) => run(),
   // oxlint-disable-next-line no-console

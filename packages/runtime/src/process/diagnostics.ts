@@ -37,4 +37,25 @@ export const diagnostics: Diagnostics = {
     }
   },
   warn: (message) => process.emitWarning(message, 'CoppiceWarning'),
+  of: (server) => new ClientDiagnostics(server),
+}
+
+/** A class, so that the hot path's check of `isTracing` sees one object shape for all clients. */
+class ClientDiagnostics implements Diagnostics {
+  readonly warn = diagnostics.warn
+  readonly of = diagnostics.of
+  readonly #server: string | undefined
+
+  constructor(server: string | undefined) {
+    this.#server = server
+  }
+
+  get isTracing(): boolean {
+    return diagnostics.isTracing
+  }
+
+  trace<T>(event: CallEvent, run: () => Promise<T>): Promise<T> {
+    // Subscribers that compare or serialize whole events see the same fields as in earlier releases.
+    return diagnostics.trace(Object.defineProperty(event, 'server', { value: this.#server }), run)
+  }
 }
