@@ -74,7 +74,7 @@ export { forkKeyOf, noticesIn, readSuccession, writeSuccession } from './disk/su
 export { askSuccession, type SuccessionAnswer } from './server/ask-succession.js'
 export { signStatement } from './tls/statements.js'
 export { SuccessorCheck, type SuccessorCheckOptions } from './server/successor-check.js'
-export { certificateProblem, keyProblem, orderProblem } from './tls/pem-problems.js'
+export { certificateProblem, keyProblem, orderProblem, pairProblem } from './tls/pem-problems.js'
 export { jsonShapeProblem } from './http/json-shape.js'
 export { IN_PROCESS } from './link/local-channel.js'
 export { PacedReads } from './time/paced-reads.js'

@@ -51,6 +51,16 @@ test.skipIf(findTool('openssl') === undefined).for([
   ['cert', 'holds a private key', 'cat key'],
   ['cert', 'line ends', `awk '{ printf "%s\\\\n", $0 }' cert`],
   ['ca', 'DER', 'openssl x509 -in ca -outform DER'],
+  ...(['ca', 'cert', 'key'] as const).flatMap(
+    (part) =>
+      [
+        [part, 'is damaged', `sed 3d ${part}`],
+        [part, 'is cut off', `head -n 3 ${part}`],
+        [part, 'is indented', `sed 's/^/  /' ${part}`],
+        [part, 'lost its line ends', `echo $(cat ${part})`],
+      ] as const,
+  ),
+  ['cert', 'certificate 2 is damaged', 'openssl x509 -in cert && sed 3d ca'],
 ] as const)('a server and an import name the cause in the %s file: %s', async ([part, cause, command]) => {
   writeFileSync(at('odd'), sh(command))
   const paths = { ...good, [part]: at('odd') }
@@ -61,6 +71,7 @@ test.skipIf(findTool('openssl') === undefined).for([
   )
   expect(message).toContain(at('odd'))
   expect(message).toContain(cause)
+  expect(message).not.toContain('routines')
 
   const advice = /"(openssl .*)"/.exec(message)?.[1]
   if (advice === undefined) return
@@ -68,6 +79,18 @@ test.skipIf(findTool('openssl') === undefined).for([
   sh(advice.replace('FILE', 'odd').replace('NEW', 'converted') + passphrase)
   expect(Credentials.ofFiles({ ...good, [part]: at('converted') }).name.id).toBe('r1')
 })
+
+test.skipIf(findTool('openssl') === undefined)(
+  'a key that is too short or belongs to another certificate is named',
+  async () => {
+    const name = '-subj /CN=r1 -addext subjectAltName=URI:coppice://one/replica/r1'
+    sh(`openssl req -x509 -newkey rsa:512 -nodes -keyout short.key -out short.crt ${name}`)
+    const paths = { ...good, cert: at('short.crt'), key: at('short.key') }
+    expect(() => Credentials.ofFiles(paths)).toThrow('short.crt cannot be used: a key in the chain is too short')
+    await expect(importWith(paths)).rejects.toThrow('too short')
+    await expect(importWith({ ...good, key: paths.key })).rejects.toThrow('does not belong')
+  },
+)
 
 const identity = await newIdentity()
 const read = (file: string, identities: string) => buffer(decrypted(createReadStream(at(file)), file, identities))

@@ -6,7 +6,7 @@ import { StartupError } from '../process/startup-error.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { CredentialFiles, filesBelow, type CredentialPaths, type CredentialTexts } from './credential-files.js'
 import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.js'
-import { certificateProblem, keyProblem, orderProblem } from './pem-problems.js'
+import { certificateProblem, contextProblem, keyProblem, orderProblem } from './pem-problems.js'
 
 /**
  * A server's authentication mode. `open` admits everyone. `both` admits everyone, and counts the clients that `closed`
@@ -247,8 +247,16 @@ function load(texts: CredentialTexts, paths: CredentialPaths): Loaded {
     notAfterMs: Date.parse(leaf.validTo),
     rootFingerprints: roots.map(fingerprintOf),
     contextOptions,
-    context: createSecureContext(contextOptions),
+    context: contextOf(contextOptions, paths.chain),
     callerContext: createSecureContext({ ca, minVersion: 'TLSv1.3' }),
+  }
+}
+
+function contextOf(options: SecureContextOptions, path: string): SecureContext {
+  try {
+    return createSecureContext(options)
+  } catch (error) {
+    throw unusable(`${path} cannot be used: ${contextProblem(error)}`)
   }
 }
 

@@ -1,5 +1,7 @@
 // Explains why a file that an operator has supplied is not a usable certificate or key. No message quotes the file.
-import { certificatesIn, keyFor } from './pem.js'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { createSecureContext } from 'node:tls'
+import { certificatesIn, keyFor, parsed } from './pem.js'
 
 const LABEL = /-----BEGIN ([A-Z0-9 ]+)-----/g
 const labelsIn = (text: string): string[] => [...text.matchAll(LABEL)].map(([, label]) => label!)
@@ -7,7 +9,8 @@ const labelsIn = (text: string): string[] => [...text.matchAll(LABEL)].map(([, l
 /** @internal The reason why the content of a file holds no certificate in PEM, or undefined if it holds one. */
 export function certificateProblem(text: string): string | undefined {
   const labels = labelsIn(text)
-  if (labels.some((label) => label.endsWith('CERTIFICATE'))) return lineEndProblem(text)
+  if (labels.some((label) => label.endsWith('CERTIFICATE')))
+    return blockProblem('the first certificate', text, 'CERTIFICATE', (pem) => new X509Certificate(pem))
   if (labels.some((label) => label.endsWith('PRIVATE KEY'))) return 'it holds a private key'
   if (labels.some((label) => label.endsWith('REQUEST'))) return 'it holds a signing request, which a CA has yet to sign'
   if (labels.includes('PKCS7')) return 'it is PKCS #7; convert it with "openssl pkcs7 -print_certs -in FILE -out NEW"'
@@ -18,11 +21,12 @@ export function certificateProblem(text: string): string | undefined {
 export function keyProblem(text: string): string | undefined {
   const labels = labelsIn(text)
   // A file may hold several keys.
-  if (labels.includes('PRIVATE KEY')) return lineEndProblem(text)
+  if (labels.includes('PRIVATE KEY')) return blockProblem('the key', text, 'PRIVATE KEY', createPrivateKey)
   if (labels.includes('ENCRYPTED PRIVATE KEY') || /^Proc-Type: *4,ENCRYPTED/m.test(text))
     return 'the key is protected by a passphrase; remove it with "openssl pkey -in FILE -out NEW"'
   if (labels.includes('OPENSSH PRIVATE KEY')) return 'it holds an SSH key'
-  if (labels.some((label) => label.endsWith('PRIVATE KEY'))) return lineEndProblem(text)
+  if (labels.some((label) => label.endsWith('PRIVATE KEY')))
+    return blockProblem('the key', text, 'PRIVATE KEY', createPrivateKey)
   if (labels.some((label) => label.endsWith('PUBLIC KEY'))) return 'it holds only a public key'
   if (labels.includes('CERTIFICATE')) return 'it holds only a certificate'
   return formatProblem(text, 'pkey', '-nocerts -nodes')
@@ -35,15 +39,49 @@ export function orderProblem(chain: string, key: string): string | undefined {
     certificates = certificatesIn(chain)
     at = certificates.findIndex((certificate) => keyFor(certificate, key) !== undefined)
   } catch (error) {
-    return `a certificate or the key is damaged (${(error as Error).message})`
+    return (error as Error).message
   }
   if (at <= 0) return undefined
   const order = at === certificates.length - 1 ? 'reverse' : 'the wrong'
   return `the chain is in ${order} order: the certificate of the key is number ${at + 1}, but must come first, followed by its CAs`
 }
 
-function lineEndProblem(text: string): string | undefined {
-  return text.includes('-----\\n') ? 'its line ends are written as "\\n"; replace them with real line ends' : undefined
+/** @internal The reason why TLS cannot use a readable chain with a readable key, or undefined if it can. */
+export function pairProblem(cert: string, key: string): string | undefined {
+  if (keyFor(new X509Certificate(firstBlock(cert, 'CERTIFICATE')), key) === undefined)
+    return 'the key does not belong to the certificate'
+  try {
+    createSecureContext({ cert, key })
+    return undefined
+  } catch (error) {
+    return contextProblem(error)
+  }
+}
+
+/** Explains an error of `createSecureContext`. */
+export function contextProblem(error: unknown): string {
+  const { code = 'no error code' } = error as { readonly code?: string }
+  if (code.endsWith('KEY_TOO_SMALL')) return 'a key in the chain is too short; use RSA with 2048 bits or more, or ECDSA'
+  if (code.endsWith('MD_TOO_WEAK')) return 'a certificate is signed with a weak hash; have it signed with SHA-256'
+  if (code.includes('_PEM_')) return 'a block is incomplete or misplaced; copy the file again'
+  return `TLS does not support this kind of certificate or key (${code})`
+}
+
+function blockProblem(what: string, text: string, label: string, parse: (pem: string) => unknown): string | undefined {
+  if (text.includes('-----\\n')) return 'its line ends are written as "\\n"; replace them with real line ends'
+  try {
+    parsed(what, firstBlock(text, label), parse)
+    return undefined
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** The first unencrypted block whose label ends in `label`, or '' if none is complete. */
+function firstBlock(text: string, label: string): string {
+  return (
+    new RegExp(`-----BEGIN (?!ENCRYPTED)[A-Z0-9 ]*${label}-----[^]*?-----END [A-Z0-9 ]+-----`).exec(text)?.[0] ?? ''
+  )
 }
 
 /** `command` and `options` are those with which OpenSSL converts DER and PKCS #12. */

@@ -1,5 +1,5 @@
 // Certificates and keys in PEM format.
-import { createPrivateKey, X509Certificate as Certificate, type KeyObject } from 'node:crypto'
+import { createPrivateKey, X509Certificate as Certificate } from 'node:crypto'
 import type { X509Certificate } from '../process/node-types.js'
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g
@@ -7,16 +7,30 @@ const KEY = /-----BEGIN ([A-Z ]*)PRIVATE KEY-----[^-]+-----END \1PRIVATE KEY----
 
 /** @internal All certificates in a text, in their order. Throws for one that cannot be read. */
 export function certificatesIn(text: string): X509Certificate[] {
-  return (text.match(CERTIFICATE) ?? []).map((each) => new Certificate(each))
+  return (text.match(CERTIFICATE) ?? []).map((each, i) =>
+    parsed(`certificate ${i + 1}`, each, (pem) => new Certificate(pem)),
+  )
 }
 
 /** @internal Returns the private key in the PEM `text` that matches the certificate, or undefined if no key matches. */
 export function keyFor(certificate: X509Certificate, text: string): string | undefined {
-  return (text.match(KEY) ?? []).find((each) => certificate.checkPrivateKey(keyOf(each)))
+  return (text.match(KEY) ?? []).find((each) => certificate.checkPrivateKey(parsed('the key', each, createPrivateKey)))
 }
 
-function keyOf(pem: string): KeyObject {
-  return createPrivateKey(pem)
+/** Replaces OpenSSL's errors, which name one of its routines and no cause. */
+export function parsed<T>(what: string, pem: string, parse: (pem: string) => T): T {
+  try {
+    return parse(pem)
+  } catch (cause) {
+    throw new Error(`${what} ${damageOf(pem)}`, { cause })
+  }
+}
+
+function damageOf(pem: string): string {
+  if (!/-----END [A-Z ]+-----/.test(pem)) return 'is cut off before the end of its END line; copy the file again'
+  if (!pem.trim().includes('\n')) return 'has lost its line ends; the BEGIN and END markers need lines of their own'
+  if (/^[ \t]+-----/m.test(pem)) return 'is indented; remove the spaces at the start of its lines'
+  return 'is damaged between its BEGIN and END lines; copy the file again'
 }
 
 /** @internal The SHA-256 fingerprint of a certificate. A cluster URL identifies a CA by this fingerprint. */

@@ -110,7 +110,7 @@ async function sourceOf({ from, fromCacert, fromCert, fromKey }: ImportFlags): P
 }
 
 async function checkTlsFiles(ca?: string, cert?: string, key?: string): Promise<void> {
-  const { certificateProblem, keyProblem, orderProblem } = await import('@coppice/runtime/server')
+  const { certificateProblem, keyProblem, orderProblem, pairProblem } = await import('@coppice/runtime/server')
   const check = (flag: string, problem: string | undefined): void => {
     if (problem !== undefined) throw new ExitError(EXIT.usage, `the file of ${flag} cannot be used: ${problem}`)
   }
@@ -118,7 +118,7 @@ async function checkTlsFiles(ca?: string, cert?: string, key?: string): Promise<
   if (cert === undefined || key === undefined) return
   check('--from-cert', certificateProblem(cert))
   check('--from-key', keyProblem(key))
-  check('--from-cert', orderProblem(cert, key))
+  check('--from-cert', orderProblem(cert, key) ?? pairProblem(cert, key))
 }
 
 function unescaped(text: string): string {
