@@ -1,5 +1,6 @@
 // Checks the rules of "coppice alerts" with Prometheus: no alert fires on a quiet day, and each fault fires its alert
-// until it ends. It needs promtool, which is in Debian's package "prometheus":
+// until it ends, beside a healthy cluster.
+// It needs promtool, which is in Debian's package "prometheus":
 //
 //   PROMTOOL=/path/to/promtool node test/oracles/alerts.mjs
 import { spawnSync } from 'node:child_process'
@@ -164,22 +165,23 @@ const KNOWN_AFTER = 65 * MINUTE
 const FORGOTTEN_AFTER = 70 * MINUTE
 
 function testOf({ what, alerts, change, after = false, lasts = KNOWN_AFTER, forgotten = FORGOTTEN_AFTER }) {
-  const series = well().map((each) => {
+  const healthy = well().map((each) => ({ ...each, labels: { ...each.labels, cluster: 'staging' } }))
+  const series = [...well(), ...healthy].map((each) => {
     const values = Array.from({ length: END }, (_, i) => {
-      const isWrong = i >= FROM && (after || i < TO)
+      const isWrong = each.labels.cluster === 'abc' && i >= FROM && (after || i < TO)
       const changed = isWrong ? change(each, i) : undefined
       return changed === null ? '_' : (changed ?? each.at(i))
     })
     const labels = Object.entries(each.labels).map(([label, value]) => `${label}="${value}"`)
     return { series: `${each.name}{${labels.join(',')}}`, values: values.join(' ') }
   })
-  const expectedAlerts = alerts.map((alert) => ({ labels: `{alertname="${alert}"}`, value: 1 }))
+  const expectedAlerts = alerts.map((alert) => ({ labels: `{alertname="${alert}",cluster="abc"}`, value: 1 }))
   const looks = []
   for (let i = 0; i < END; i += 2 * MINUTE) {
     const isFiring = i >= FROM + lasts && i < TO
     // In these periods the alert may or may not be firing.
     if (!isFiring && i >= FROM && i < TO + forgotten) continue
-    const expr = 'sum by (alertname) (ALERTS{alertstate="firing"})'
+    const expr = 'sum by (alertname, cluster) (ALERTS{alertstate="firing"})'
     looks.push({ expr, eval_time: `${i * EVERY_S}s`, exp_samples: isFiring ? expectedAlerts : [] })
   }
   return { name: what, interval: `${EVERY_S}s`, input_series: series, promql_expr_test: looks }

@@ -70,13 +70,18 @@ export function checkAlerts(promtool: string, rules: string, phases: readonly Ph
     eval_time: `${(end += minutes) - 1}m`,
     exp_samples: firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 })),
   }))
+  return testRules(promtool, rules, '1m', [{ input_series: input, promql_expr_test: checks }])
+}
+
+/** Runs test groups in promtool's format, with one scrape and one evaluation in each `interval`. */
+export function testRules(promtool: string, rules: string, interval: string, groups: readonly object[]): string {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-promtool-'))
   try {
     writeFileSync(join(dir, 'rules.yml'), rules)
-    const tests = [{ interval: '1m', input_series: input, promql_expr_test: checks }]
+    const tests = groups.map((group) => ({ interval, ...group }))
     writeFileSync(
       join(dir, 'test.yml'),
-      JSON.stringify({ rule_files: ['rules.yml'], evaluation_interval: '1m', tests }),
+      JSON.stringify({ rule_files: ['rules.yml'], evaluation_interval: interval, tests }),
     )
     const { status, stdout, stderr } = spawnSync(promtool, ['test', 'rules', join(dir, 'test.yml')], {
       encoding: 'utf8',

@@ -98,6 +98,37 @@ test('the rules and the Grafana dashboard use only metrics that servers expose',
   for (const name of new Set(asked)) expect([...names, 'coppice_fsync_seconds']).toContain(name)
 })
 
+/** The parts of a PromQL expression through which the series of one cluster could affect the result of another. */
+function clusterBlindParts(expr: string): string[] {
+  const parts = expr
+    // This fallback can only add an alert, for a Prometheus that knows no cluster.
+    .replaceAll(/(unless on \(cluster\) (\w+)\)) or on \(\) absent\(\2\)/g, '$1')
+    .matchAll(/\b(\w+) ?\((?=([^)]*))/g)
+  return [...parts]
+    .filter(([, word, labels]) => {
+      // A target belongs to one cluster.
+      if (word === 'by' || word === 'on')
+        return !/\bcluster\b/.test(labels!) && `${word} ${labels}` !== 'on job, instance'
+      if (word === 'without' || word === 'ignoring') return /\bcluster\b/.test(labels!)
+      return /^(sum|min|max|avg|group|count|count_values|stddev|stdvar|topk|bottomk|quantile|absent\w*|scalar|vector)$/.test(
+        word!,
+      )
+    })
+    .map(([, word, labels]) => `${word} (${labels})`)
+}
+
+test('every alert rule holds for each cluster', () => {
+  for (const blind of [
+    'absent(a)',
+    'max(a)',
+    'max by (group) (a)',
+    'a unless on (server) b',
+    'sum without (cluster) (a)',
+  ])
+    expect(clusterBlindParts(blind)).toHaveLength(1)
+  for (const { alert, expr } of alertRules(stateWith())) expect(clusterBlindParts(expr), alert).toEqual([])
+})
+
 test('text is quoted in YAML', () => {
   const text = rulesYaml(alertRules(stateWith()))
   expect(text).toContain(

@@ -1,6 +1,7 @@
 // The Prometheus alert rules for a cluster. Their thresholds follow the cluster's timing parameters and the
 // duration of its past epoch changes. They name no cluster, group or server, so they keep working for new
-// groups and hosts, and after a restore.
+// groups and hosts, and after a restore. One Prometheus may scrape several clusters, so every aggregation and every
+// match keeps the label `cluster`.
 import type { ConfigState } from '@coppice/protocol'
 
 export interface AlertRule {
@@ -80,13 +81,13 @@ function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
         `max ${BY_GROUP} (coppice_uncommitted_seconds) > ${failS * 3}`,
         // An idle group has no waiting write that would reveal a failed member, so check the members directly.
         `max ${BY_GROUP} (coppice_members{state="silent"}) > 0`,
-        'absent(coppice_has_primary)',
+        missing('coppice_has_primary'),
       ].join(' or '),
       summary: '{{ with $labels.group }}Group {{ . }}{{ else }}The cluster{{ end }} accepts no writes',
       description: 'There is no primary, or the primary waits for a member that is down. Run: coppice doctor',
     }),
     rule('CoppiceNoConfigLeader', 'critical', `${failoverS}s`, {
-      expr: 'max by (cluster) (coppice_config_leader) < 1 or absent(coppice_config_leader)',
+      expr: `max by (cluster) (coppice_config_leader) < 1 or ${missing('coppice_config_leader')}`,
       summary: 'The config service has no leader',
       description:
         'A quorum of the config servers is down or unreachable, so a replica that fails is not replaced. Run: coppice doctor',
@@ -99,6 +100,18 @@ function availabilityRules({ failS, failoverS }: Timing): AlertRule[] {
       description: 'Each failover pauses writes for a moment. To see what failed and why, run: coppice epochs',
     }),
   ]
+}
+
+/** The clusters in which no server reports `metric`. Prometheus's `absent` is silent while any cluster reports it. */
+function missing(metric: string): string {
+  const known = [
+    'coppice_heap_bytes{cluster!=""}',
+    // Service discovery may have dropped the targets. A target that serves a new cluster no longer counts for the old one.
+    `(last_over_time(${metric}{cluster!=""}[1d]) unless on (job, instance) coppice_heap_bytes)`,
+    `(last_over_time(${metric}{cluster!=""}[7d]) and on (job, instance) up == 0)`,
+  ].join(' or ')
+  // The last operand covers a Prometheus that knows no cluster at all.
+  return `((group by (cluster) (${known}) unless on (cluster) ${metric}) or on () absent(${metric}))`
 }
 
 function redundancyRules({ returnS }: Timing): AlertRule[] {
@@ -130,8 +143,8 @@ function redundancyRules({ returnS }: Timing): AlertRule[] {
       description: 'A single failure stops the config service. Add a host with: coppice join',
     }),
     rule('CoppiceScrapeFailing', 'warning', wait, {
-      // The second operand selects the targets that were Coppice servers, whatever their job is called.
-      expr: 'up == 0 and on (job, instance) last_over_time(coppice_heap_bytes[1d])',
+      // The first operand selects the targets that were Coppice servers, whatever their job is called.
+      expr: 'group without (server, group) (last_over_time(coppice_heap_bytes[1d])) and on (job, instance) up == 0',
       summary: 'Prometheus cannot scrape {{ $labels.instance }}',
       description: 'The server is down, or it refuses the token or cannot verify it. Run: coppice doctor',
     }),
