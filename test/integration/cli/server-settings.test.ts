@@ -74,6 +74,11 @@ test('the manual and the chart list the settings of the table', async () => {
   }
 })
 
+test('the chart has the version of the packages, so each release has a new one', () => {
+  const read = (file: string): string => readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8')
+  expect(read('deploy/helm/coppice/Chart.yaml')).toContain(`\nversion: ${JSON.parse(read('package.json')).version}\n`)
+})
+
 test('a host keeps its flags until they are replaced or unset', async () => {
   const lists = '--allow-origin https://a.test --allow-origin https://b.test'
   const kept = {

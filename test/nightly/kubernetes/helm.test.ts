@@ -186,6 +186,37 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     )
   })
 
+  test('the values set server settings, labels, a priority class and security contexts', async () => {
+    const render = (values: object): Promise<string> =>
+      run(
+        ['helm', 'template', 'other', CHART, '--show-only', 'templates/statefulset.yaml', '--values', '-'],
+        JSON.stringify(values),
+      )
+    const manifest = await render({
+      settings: { allowOrigin: ['https://a.test', 'https://b.test'], history: 2 ** 30, adoptGroups: false },
+      podLabels: { tier: 1 },
+      priorityClassName: 'high',
+      podSecurityContext: { runAsUser: null, fsGroup: 0 },
+      securityContext: { readOnlyRootFilesystem: false },
+    })
+    const created = await run(['kubectl', 'create', '--dry-run=server', '-o', 'json', '-f', '-'], manifest)
+    const { metadata, spec } = JSON.parse(created).spec.template
+    expect(metadata.labels).toMatchObject({ tier: '1', 'app.kubernetes.io/name': 'coppice' })
+    expect(spec).toMatchObject({ priorityClassName: 'high', securityContext: { fsGroup: 0, runAsNonRoot: true } })
+    expect(spec.securityContext).not.toHaveProperty('runAsUser')
+    for (const { securityContext } of spec.containers)
+      expect(securityContext).toMatchObject({ readOnlyRootFilesystem: false, allowPrivilegeEscalation: false })
+    expect(spec.containers[0].env).toEqual(
+      expect.arrayContaining([
+        { name: 'COPPICE_ALLOW_ORIGIN', value: 'https://a.test,https://b.test' },
+        { name: 'COPPICE_HISTORY', value: '1073741824' },
+        { name: 'COPPICE_ADOPT_GROUPS', value: 'false' },
+      ]),
+    )
+    await expect(render({ settings: { allowOrigins: 'https://a.test' } })).rejects.toThrow('allowOrigins')
+    await expect(render({ podLabels: { 'app.kubernetes.io/name': 'db' } })).rejects.toThrow('podLabels cannot set')
+  })
+
   test('the pods form a cluster, and publish credentials without logging them', async () => {
     await preparePods()
     for (const pod of pods) pod.start()

@@ -28,7 +28,7 @@ function runsServers(pod) {
 /** Throws the reason why this pod has to wait. */
 async function nextStep() {
   if (hasData && existsSync(join(dirname(COPPICE_DATA), REQUEST))) return 'run'
-  // A new pod's DNS record appears a moment after the pod, and the servers listen under that name.
+  // A new pod's DNS record appears a moment after the pod, and the servers advertise that name.
   await lookup(POD_HOST)
   const secret = await readSecret('join')
   if (REQUEST === undefined || REQUEST in secret) {
