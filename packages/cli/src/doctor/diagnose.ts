@@ -61,7 +61,7 @@ export function ofOtherCluster(address: string, id: string, clusterId: string): 
   return {
     name: 'other-cluster',
     words: `${id} of the cluster ${clusterId} answers at ${address}`,
-    next: 'Start it on an address of its own: --listen HOST:PORT',
+    next: 'Start it on an address of its own, with --listen HOST:PORT of "coppice run" or "coppice server"',
   }
 }
 
@@ -178,7 +178,7 @@ async function ofPort(silent: Silent, pid: number | undefined): Promise<Diagnosi
       return {
         name: 'address',
         words: `the name in ${address} does not resolve on this host`,
-        next: 'Correct the name (--advertise where the server is started, --config here), or the DNS',
+        next: 'Correct the name (--listen of "coppice run", --advertise of "coppice server", --config here), or the DNS',
       }
     case 'silent':
     case 'EHOSTUNREACH':

@@ -37,7 +37,7 @@ export function endingSoon(seen: readonly Seen[], nowMs: number): Finding[] {
       name: NAME,
       cause: `the certificate of ${id} expires on ${new Date(endsMs).toISOString().slice(0, 10)} and has not been renewed`,
       effect: 'After that, clients and other servers refuse it',
-      next: `The log of ${id} says why. If it was started with --cert and --key, replace those files: it reloads them immediately`,
+      next: `The log of ${id} says why. If "coppice server" was started with --cert and --key, replace those files: it reloads them immediately`,
     }))
 }
 

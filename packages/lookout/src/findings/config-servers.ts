@@ -107,7 +107,9 @@ export function configRedundancyFindings({ ids, up }: Count, replicasUp: number,
   if (ids.length > 2 || up.length < ids.length || context.by === 'dev') return []
   const remedy =
     context.by !== 'run'
-      ? manually('Start another config server with --join, and add it: coppice configsvc add ID=HOST:PORT')
+      ? manually(
+          'Start another config server with "coppice server configsvc --join", and add it: coppice configsvc add ID=HOST:PORT',
+        )
       : replicasUp >= 3
         ? manually('Wait: the hosts that have joined add their config servers automatically')
         : run('Bring the cluster to three hosts with "coppice join", using the line from', commandOf(context, 'invite'))
@@ -165,7 +167,9 @@ export function unknownGroup(all: readonly ServerSummary[], context: Context, is
     )
   if (silent.length === 0) return [ELECTION]
   if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
-    const moved = manually('If they run at other addresses now, start all of them with --peers ID=HOST:PORT,…')
+    const moved = manually(
+      'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"',
+    )
     const remedy = together(restart, moved, recovery(silent, seen, context, []))
     return found(
       `the config service has no leader, because it lacks a quorum. ${missing}`,

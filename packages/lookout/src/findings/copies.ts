@@ -17,7 +17,7 @@ export function copyFindings({ servers }: InspectedCluster, context: Context): F
       cause: `a data directory was copied: ${[...new Set(pairs)].join('; ')}`,
       effect: 'A refused server takes no part, but it replaces the other one if it starts while that one is down',
       next:
-        'Disable the refused servers, or make them a test cluster with a complete new list in --peers. ' +
+        'Disable the refused servers, or make them a test cluster with a complete new list in --peers of "coppice run" or "coppice server". ' +
         `This finding ends 15 minutes after the last refusal, or with: ${commandOf(context, 'recover --dismiss')}`,
     },
   ]

@@ -56,6 +56,6 @@ function cutFinding({ to, from, link }: Cut): Finding {
       : 'Lease renewals and votes on that path are delayed or lost',
     next:
       `Check the network and firewalls between them; on the host of ${from[0]!.id}: nc -vz ${port}. ` +
-      `If that address is wrong, start ${to.id} with the address at which the others can reach it: --advertise HOST:PORT`,
+      `If that address is wrong, start ${to.id} with the address at which the others can reach it: --listen HOST of "coppice run", or --advertise HOST:PORT of "coppice server"`,
   }
 }

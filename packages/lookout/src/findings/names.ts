@@ -40,7 +40,7 @@ export function misaddressed(servers: readonly InspectedServer[]): Finding[] {
         name: 'address',
         cause: `${address} is registered as the address of ${id}, but ${status.id} answers there`,
         effect: `${id} cannot be reached`,
-        next: `Start ${id} at an address of its own, and set that address with ${option}`,
+        next: `Start ${id} at an address of its own, and set that address with --listen of "coppice run", or ${option} of "coppice server"`,
       },
     ]
   })
@@ -66,7 +66,7 @@ function twice({ state, servers }: InspectedCluster): Finding[] {
         effect: takesTurns
           ? 'Each keeps replacing the other, so neither can serve'
           : 'The process that started later is refused',
-        next: `Stop the wrong process, or start it with an id and a data directory of its own: --id NAME --data DIR`,
+        next: `Stop the wrong process, or start it with an id and a data directory of its own: "coppice join --data DIR", or --id NAME --data DIR of "coppice server"`,
       },
     ]
   })

@@ -41,7 +41,10 @@ export async function reachableAddress(bound: string, others: readonly string[])
 
 function unknown(bound: string, why: string): StartupError {
   const what = `the listen address ${bound} does not determine where others reach this server, and ${why}`
-  return new StartupError('ADDRESS_UNUSABLE', `${what}; give this host's address with --advertise HOST:PORT`)
+  return new StartupError(
+    'ADDRESS_UNUSABLE',
+    `${what}; give this host's address with --listen HOST of "coppice join", or --advertise HOST:PORT of "coppice server"`,
+  )
 }
 
 /** The source address of the route to `host`, or undefined if there is no route. */

@@ -206,6 +206,6 @@ function copyMessage(id: NodeId, dataDir: string, address: string, other: string
     `${id} already runs at ${other} with another copy of the data directory ${dataDir}, so this server at ${address} has stopped. ` +
     'To replace the running server, stop it first, and then start this one again. ' +
     'To make a test cluster, copy all hosts, and start each copy with its own --listen and with the new addresses of all ' +
-    'config servers in --peers (--config ID=HOST:PORT,… for "coppice server replica"), and without the backup settings of the original'
+    'config servers in --peers of "coppice run" or "coppice server configsvc" (--config ID=HOST:PORT,… for "coppice server replica"), and without the backup settings of the original (see --unset)'
   )
 }

@@ -57,7 +57,9 @@ Examples:
       const groups = restored.map((each) => each.group)
       if (settings.output === 'json') return printJson({ id, directory, cluster, group, backupIndex, index, groups })
       print(`${directory}: ${describeRestored(restored)}`)
-      note(`Start the new config servers with --restored-from ${cluster}, so that metrics keep their cluster label.`)
+      note(
+        `Start the new config servers ("coppice server configsvc") with --restored-from ${cluster}, so that metrics keep their cluster label.`,
+      )
       note('Start this replica before the others, which copy the data from it.')
     })
 }

@@ -77,7 +77,7 @@ Examples:
 async function placeTowards(others: readonly string[]): Promise<Place> {
   const { reachableAddress } = await import('@coppice/runtime/server')
   const found = await reachableAddress(EVERYWHERE, others).catch((error: Error) => {
-    throw new ExitError(EXIT.error, error.message.replace('--advertise HOST:PORT', '--listen HOST'))
+    throw new ExitError(EXIT.error, error.message)
   })
   return placeAt(parseHostPort(found)!.host)
 }

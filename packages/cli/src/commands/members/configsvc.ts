@@ -34,14 +34,18 @@ Example:
     .command('replace')
     .description('replace a config server with a new one')
     .argument('<old-id>', 'the config server to remove; it may be down', idOption)
-    .requiredOption('--with <id=host:port>', 'the new config server, started with --join', namedAddress)
+    .requiredOption(
+      '--with <id=host:port>',
+      'the new config server, started with "coppice server configsvc --join"',
+      namedAddress,
+    )
     .action(async (remove: string, flags: { with: { id: string; address: string } }, command: Command) =>
       change(command, { add: flags.with, remove }),
     )
   configsvc
     .command('add')
     .description('add a config server; an even number tolerates no more failures than one less')
-    .argument('<id=host:port>', 'the new config server, started with --join', namedAddress)
+    .argument('<id=host:port>', 'the new config server, started with "coppice server configsvc --join"', namedAddress)
     .action(async (add: { id: string; address: string }, _flags, command: Command) =>
       change(command, { add, remove: null }),
     )
