@@ -86,7 +86,7 @@ test('copies of all data directories are served again, and clients that saw newe
   expect(await fresh.kv.get('a')).toBe('old')
 })
 
-test('the printed advice works when all members have older data and one returns with newer data', async () => {
+test('when all members have older data and one returns with newer data, the other copies it without an operator', async () => {
   const [first, second] = cluster.replicas as [ServerProcess, ServerProcess]
   const config = ['--config', cluster.addresses.join(',')]
   const printed = (message: RegExp): Promise<RegExpExecArray> =>
@@ -106,9 +106,6 @@ test('the printed advice works when all members have older data and one returns 
   rmSync(second.dataDir, { recursive: true })
   cpSync(newer, second.dataDir, { recursive: true })
   await second.start()
-  const [, ...commands] = await printed(/coppice (reconfigure --to r2), then .*: coppice (replica add r1)/)
-  for (const command of commands)
-    expect(await runCommand([...command.split(' '), ...config])).toMatchObject({ code: 0 })
   await cluster.whole(['r2', 'r1'])
   expect(await (await cluster.connect()).kv.get('a')).toBe('newest')
 })

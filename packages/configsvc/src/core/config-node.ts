@@ -37,9 +37,10 @@ import type { LeadershipHost } from './leadership.js'
 import { OwnHealth } from './liveness/own-health.js'
 import { MemberQuestions } from './member-questions.js'
 import { Outbox } from './outbox.js'
+import { VoterAddresses } from './voter-addresses.js'
 import type { ConfigView } from './view.js'
 import { Recall, RECALL_ROUND } from './register/recall.js'
-import { registeredAddress, relocated, usable } from './register/relocation.js'
+import { relocated, usable } from './register/relocation.js'
 
 /**
  * The pure core of a config server (PROTOCOL 1–3). For all groups, it implements the Paxos register that stores the
@@ -54,6 +55,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   readonly #acceptor: Acceptor
   readonly #election: Election
   readonly #recall: Recall
+  readonly #addresses: VoterAddresses
   #leadership: Leadership | undefined
   readonly #learned = new Learned()
   readonly #leaving = new Leaving()
@@ -78,6 +80,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     this.#now = now
     this.#self = { id: options.id, storeId: recovered.storeId, version: NEWEST_PROTOCOL, address: options.address }
     this.#out = new Outbox(options.id)
+    this.#addresses = new VoterAddresses(this.#out)
     this.#acceptor = new Acceptor(recovered)
     this.#recall = new Recall(this.#self, this.#acceptor, options.election, this.#out)
     this.#election = this.#makeElection(now)
@@ -166,7 +169,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       case 'slept':
         return
       case 'moved':
-        return this.#beginRecall(true)
+        return this.#beginRecall()
       case 'leave':
         return this.#leaving.begin(this.#now)
       default:
@@ -177,19 +180,19 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #onMessage(from: Sender, message: ToConfigServer): void {
     // P6: the store id identifies a server, whatever its current address is.
     if (from.address !== undefined && this.#voters.formed && isVoter(this.#voters, from))
-      this.#out.address(from.id, from.address)
+      this.#addresses.onCalled({ id: from.id, storeId: from.storeId, address: from.address })
     if (message.kind === 'preVote' || message.kind === 'prepare' || message.kind === 'confirm')
       this.#recall.onCalled(from)
     if (this.#recall.isPending && (message.kind === 'prepare' || message.kind === 'stand')) return // M3
-    if (this.#recall.ignoresLeaders && (message.kind === 'propose' || message.kind === 'confirm')) return
     switch (message.kind) {
       case 'preVote':
         if (message.held !== undefined) {
           const newer = { promised: this.#acceptor.promised, accepted: this.#recall.newerThan(message.held) }
-          return this.#out.send(from.id, { kind: 'preVoteReply', round: RECALL_ROUND, granted: false, newer })
+          return this.#answerPreVote(from, { round: RECALL_ROUND, granted: false, newer })
         }
         return this.#onPreVote(from, message.round, message.standing)
       case 'preVoteReply':
+        if (isVoter(this.#voters, from)) this.#addresses.onTold(message.addresses ?? [])
         if (message.round === RECALL_ROUND) return this.#onRecalled(from, message.newer)
         return this.#election.onPreVoteReply(this.#now, from, message.round, message.granted)
       case 'prepare':
@@ -258,11 +261,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
 
   // ---- acceptor
 
-  /** A relocated cluster has no original among its voters, so a majority of them is enough (M4). */
-  #beginRecall(hasMoved: boolean): void {
-    const main = this.#accepted?.value
-    if (main !== undefined)
-      this.#recall.begin(this.#now, hasMoved && relocated(main, this.#options, main) === undefined)
+  #beginRecall(): void {
+    if (this.#accepted !== undefined) this.#recall.begin(this.#now)
   }
 
   #onRecalled(from: Sender, newer: Pick<RecoveredRegister, 'promised' | 'accepted'> | undefined): void {
@@ -275,11 +275,16 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
 
   #onPreVote(from: Sender, round: number, latestVoters: LatestVoters): void {
     this.#meet(latestVoters?.configServers ?? [])
-    this.#election.onPreVote(this.#now, from, round, latestVoters)
+    this.#answerPreVote(from, { round, granted: this.#election.wouldVote(this.#now, from, latestVoters) })
     // P6: if the sender is not a voter, send it the current list of voters, because the sender may not know that it has
     // no vote.
     if (!isVoter(this.#votersBy(latestVoters), from))
       this.#send(from.id, this.#learned.refusal(this.#election.leaderHint(this.#now)))
+  }
+
+  #answerPreVote(to: Sender, reply: Omit<Extract<ConfigToConfig, { kind: 'preVoteReply' }>, 'kind'>): void {
+    const addresses = this.#addresses.knownFor(to.id)
+    this.#out.send(to.id, { kind: 'preVoteReply', ...reply, ...(addresses.length > 0 && { addresses }) })
   }
 
   #onPrepare(from: Sender, ballot: Ballot, latestVoters: LatestVoters): void {
@@ -434,7 +439,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     }
     // Addresses in the options take precedence over stored ones.
     for (const p of this.#options.peers) this.#out.dial(p.id, p.address)
-    this.#beginRecall(registeredAddress(this.#accepted?.value, this.#self) !== this.#options.address)
+    this.#beginRecall()
   }
 
   // ---- parts

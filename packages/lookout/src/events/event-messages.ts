@@ -91,6 +91,8 @@ const FORMATTERS: Readonly<Record<LoggedEvent['name'], Formatter>> = {
     `failed to run the timer command ${textOf(command)} at index ${textOf(index)}: ${textOf(reason)}`,
   statesDiffer: ({ id, command, index }) =>
     `has diverged from ${textOf(id)} at index ${textOf(index)}, in the command ${textOf(command)}`,
+  tailSetAside: ({ from, to }) =>
+    `saved the log entries from ${textOf(from)} up to ${textOf(to)} in set-aside/, because the group has continued without them`,
   dataLossSuspected: ({ id, reason }) =>
     `suspects that ${id === undefined ? 'it' : textOf(id)} has lost data${reason === undefined ? '' : `: ${textOf(reason)}`}`,
 }

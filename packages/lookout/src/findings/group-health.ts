@@ -2,6 +2,7 @@
 import {
   shortageOf,
   type ConfigState,
+  type GroupLiveness,
   type GroupName,
   type Liveness,
   type NodeId,
@@ -26,6 +27,7 @@ export interface GroupHealth {
   readonly eligible: readonly NodeId[]
   /** The servers that the config leader finds clearly slower than the other members. */
   readonly slow: readonly SlowServer[]
+  readonly waiting: GroupLiveness['waiting']
   /** The group's replicas as the inspecting client saw them, corrected by the config leader's view of which are up. */
   readonly seen: readonly ServerSummary[]
 }
@@ -92,6 +94,7 @@ function healthOf(
     spares,
     eligible,
     slow: leaderView?.slow ?? [],
+    waiting: leaderView?.waiting,
     seen,
   }
 }
@@ -100,6 +103,6 @@ function healthOf(
  * Whether the group accepts writes. A write needs every member of the epoch, so a group with a failed member accepts no
  * writes until it has failed over.
  */
-export function acceptsWrites({ members }: GroupHealth): boolean {
-  return members.ids.length > 0 && members.up.length === members.ids.length
+export function acceptsWrites({ members, waiting }: GroupHealth): boolean {
+  return members.ids.length > 0 && members.up.length === members.ids.length && waiting?.isStopped !== true
 }

@@ -11,12 +11,21 @@ export function memberFindings(health: GroupHealth, context: Context): Finding[]
 }
 
 function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
-  const { group, members, spares, wanted, minReplicas, eligible, seen } = health
+  const { group, members, spares, wanted, minReplicas, eligible, seen, waiting } = health
   const size = members.ids.length
   if (size === 0) return []
   // All members are needed while the config service lacks a quorum, because a failed member cannot be removed then.
   const needed = context.hasQuorum ? Math.min(minReplicas, size) : size
   if (members.up.length < needed) return [stopped(health, needed, context)]
+  if (waiting?.isStopped === true && members.empty.length === 0)
+    return [
+      {
+        name: NAME,
+        cause: `group ${group} is stopped, although ${describeCount(members, 'member')}`,
+        effect: `It accepts no writes${leaderSays(waiting)}`,
+        ...manually('If this lasts, follow that report, and start any replica that is down'),
+      },
+    ]
   const failed = (ids: readonly string[], name: string, effect: string): Finding[] =>
     byRemedy(ids, seen).map((some) => ({
       name,
@@ -37,20 +46,31 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
           ? 'stops accepting writes if one more fails'
           : 'tolerates fewer failures'
     if (eligible.length > 0 && context.hasQuorum) {
-      const effect = `It ${risk} until ${haveCopied(eligible)}`
+      const effect = `It ${risk} until ${haveCopied(eligible)}${leaderSays(waiting)}`
       return [{ name: NAME, cause: `group ${group} ${has}`, effect, next: 'Wait: the spare is added automatically' }]
     }
     // The finding about a slow server explains why the group is short of it.
     if (spares.gone.length === 0 && health.slow.some(({ id }) => spares.up.includes(id))) return []
     if (spares.gone.length > 0) return failed(spares.gone, NAME, `Group ${group} ${has} and ${risk}`)
     const why = spares.up.length === 0 ? 'no spare' : `cannot add ${listOf(spares.up)} now`
-    return [{ name: NAME, cause: `group ${group} ${has} and ${why}`, effect: `It ${risk}`, ...addReplica(context) }]
+    return [
+      {
+        name: NAME,
+        cause: `group ${group} ${has} and ${why}`,
+        effect: `It ${risk}${spares.up.length === 0 ? '' : leaderSays(waiting)}`,
+        ...addReplica(context),
+      },
+    ]
   }
   if (members.empty.length > 0) return []
   const has = `Group ${group} has all of its ${size === 1 ? 'members' : `${size} members`}`
   if (eligible.length === 0) return failed(spares.gone, 'spares', `${has}, but no spare can replace one that fails`)
   const effect = `${has}, and ${listOf(eligible)} can replace one that fails`
   return failed(spares.gone, 'spares', effect).map((finding) => ({ ...finding, isAdvice: true }))
+}
+
+function leaderSays(waiting: GroupHealth['waiting']): string {
+  return waiting === undefined ? '' : `. The config leader reports: ${waiting.reason}`
 }
 
 function haveCopied(spares: readonly string[]): string {
@@ -95,7 +115,7 @@ export function silentReplicas(seen: readonly ServerSummary[], context: Context)
   }))
 }
 
-function stopped({ group, members, eligible, seen }: GroupHealth, needed: number, context: Context): Finding {
+function stopped({ group, members, eligible, seen, waiting }: GroupHealth, needed: number, context: Context): Finding {
   const { up, gone, empty } = members
   const isCuredBySpares = context.hasQuorum && up.length > 0 && up.length + eligible.length >= needed
   const kept =
@@ -103,7 +123,9 @@ function stopped({ group, members, eligible, seen }: GroupHealth, needed: number
       ? 'No member has its data any more'
       : `Every member ${empty.length === 0 ? '' : 'that still has its data '}holds all acknowledged writes` +
         (context.hasQuorum ? '' : ', unless the servers that do not answer here have continued without it')
-  const cure = isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : ''
+  // A config leader of an earlier release gives no reason.
+  const cure =
+    leaderSays(waiting) || (isCuredBySpares ? `. The group resumes automatically when ${haveCopied(eligible)}` : '')
   // Do not suggest removing hosts if a member has lost its data, because a separate finding gives the remedy for that
   // case.
   const giveUp = up.length === 0 || empty.length > 0 ? undefined : removeHosts(gone, context, seen)

@@ -143,7 +143,15 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older replica knows no views. The clerk ends such a watch, and its caller reads the changes with queries.
     watch: (message) => (message.view === undefined ? message : undefined),
   },
-  11: {},
+  11: {
+    // An older config leader compares only epochs. The replica itself then notices entries that the group lacks.
+    report: without('committedIn', 'restarted'),
+    answer: without('forkedAt'),
+    // An older learner truncates its log one epoch at a time.
+    fetchRefused: without('lineage'),
+    // An older config server learns the new address of another only from that server or from a leader.
+    preVoteReply: without('addresses'),
+  },
 }
 
 /**

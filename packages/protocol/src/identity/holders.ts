@@ -48,6 +48,10 @@ export class Holders {
     return this.#copies.flatMap(({ copy, at }) => (this.#host.now() - at < REPORTED_MS ? [copy] : []))
   }
 
+  get linked(): ServerProcess[] {
+    return [...this.#linked.values()].map(({ process }) => process)
+  }
+
   dismissCopies(): void {
     this.#copies = []
   }

@@ -15,6 +15,8 @@ const FRESH_MS = 1_000
 const UNOPPOSED_MS = 500
 /** A process is alive if this many answers in a row report its link. A dead process's link closes in half that time. */
 const LINKED_ANSWERS = 24
+/** The address of a voter that has called without getting a link is remembered for this long, in ms. */
+const CALLER_MS = 5_000
 
 /** @internal The process that answered an inquiry. Releases before 0.5.0 give no testimony. */
 export interface InquiryAnswer {
@@ -59,6 +61,7 @@ export class StoreGuard {
   #movingFrom: Residence | undefined
   /** The inquiries by address, while there are any. */
   #asked: Map<string, Asked> | undefined
+  readonly #callers = new Map<string, { readonly process: ServerProcess; readonly at: Millis }>()
   #unopposedSince: Millis | undefined
   #hasTakenPart = false
   #isStopped = false
@@ -108,14 +111,20 @@ export class StoreGuard {
     if (JSON.stringify(this.#confirmed) !== JSON.stringify(before)) this.#store()
   }
 
+  /** Called when another server makes an inquiry, or asks for a link while this one waits. */
+  onCalled(process: ServerProcess): void {
+    if (this.#isVoter(process)) this.#callers.set(process.storeId, { process, at: this.#host.now() })
+  }
+
   testify({ from, yieldsTo }: Inquiry): Testimony {
     if (yieldsTo !== undefined) this.holders.noteCopy(from, yieldsTo)
-    const { isLeader, isRelocated, configServers } = this.#host.facts()
+    this.onCalled(from)
+    const { isLeader, isRelocated } = this.#host.facts()
     return {
       isWaiting: this.isWaiting,
       isLeader,
       isRelocated,
-      configServers: configServers.map(({ id, address }) => ({ id, address })),
+      configServers: this.#configServers.map(({ id, address }) => ({ id, address })),
       residence: this.holders.residenceOf(from),
       linked: this.holders.rivalOf(from),
     }
@@ -138,13 +147,23 @@ export class StoreGuard {
     return this.#asked !== undefined && [...this.#asked.values()].some(({ opposed }) => opposed > 0)
   }
 
+  /** The known addresses of the config servers. Two that have moved find each other through a third in this way. */
+  get #configServers(): ServerAddress[] {
+    const callers = [...this.#callers.values()].filter(({ at }) => this.#host.now() - at < CALLER_MS)
+    const running = [...this.holders.linked, ...callers.map(({ process }) => process)]
+    return [
+      ...this.#host.facts().configServers,
+      ...running.filter((each) => each.address !== '' && this.#isVoter(each)),
+    ]
+  }
+
   /** The config servers, and the address at which the original of this store would answer. */
   get #witnesses(): ServerAddress[] {
     const { id } = this.#self
-    const { configServers, isRelocated } = this.#host.facts()
+    const { isRelocated } = this.#host.facts()
     const named = [...(this.#asked?.values() ?? [])].flatMap(({ answer }) => answer?.testimony?.configServers ?? [])
     const original = isRelocated ? [] : [{ id, address: (this.#movingFrom ?? this.#self).address }] // M4
-    return [...[...configServers, ...named].filter((each) => each.id !== id), ...original]
+    return [...[...this.#configServers, ...named].filter((each) => each.id !== id), ...original]
   }
 
   #ask(server: ServerAddress, all: Map<string, Asked>): void {
@@ -208,18 +227,19 @@ export class StoreGuard {
     this.#host.onMoved(from.address)
   }
 
-  /** M2: whether an original that is serving would have a link to one of the servers that have answered. */
+  /** M2: whether the config leader has answered, or enough voters to make a majority together with this one. */
   #isMoveProved(answers: readonly InquiryAnswer[]): boolean {
-    const { voters, isRelocated } = this.#host.facts()
-    const { storeId } = this.#self
+    const { voters } = this.#host.facts()
     if (answers.some(({ testimony }) => testimony?.isLeader === true)) return true
     // A config server of an earlier release does not say whether it leads.
-    if (!voters.some((voter) => voter.storeId === storeId)) return answers.some(({ testimony }) => !testimony)
-    const others = voters.filter((voter) => voter.storeId !== storeId)
-    const heard = others.flatMap((voter) => answers.find(({ from }) => from.storeId === voter.storeId) ?? [])
-    const relocated = heard.filter(({ testimony }) => testimony?.isRelocated === true)
-    if (isRelocated && 2 * (relocated.length + 1) > voters.length) return true
-    return meetsEveryQuorum(heard.length, voters.length)
+    if (!this.#isVoter(this.#self)) return answers.some(({ testimony }) => !testimony)
+    const running = [this.#self, ...answers.map(({ from }) => from)]
+    const heard = voters.filter((voter) => running.some(({ storeId }) => storeId === voter.storeId))
+    return 2 * heard.length > voters.length
+  }
+
+  #isVoter({ storeId }: Pick<ServerProcess, 'storeId'>): boolean {
+    return this.#host.facts().voters.some((voter) => voter.storeId === storeId)
   }
 
   /** Tells the other servers, which report the copy to the operator, and then stops. */
@@ -240,9 +260,4 @@ export class StoreGuard {
     const own = { ...this.#own, storeId: this.#self.storeId }
     this.#host.store({ own, others: this.holders.moved, confirmed: [...this.#confirmed] })
   }
-}
-
-/** @internal Whether every quorum that includes one voter also includes one of `others` of the other voters. */
-export function meetsEveryQuorum(others: number, voters: number): boolean {
-  return voters === 1 || 2 * others >= voters
 }

@@ -67,7 +67,7 @@ export const strandedReportSchema = z.object({
 export interface StrandedReport {
   /** The id of the replaced cluster. */
   readonly clusterId: string
-  /** Set if the replica holds another history of this same cluster (M6). `writes` then counts log entries. */
+  /** Set if the replica holds another history of this same cluster (M6). `writes` may then count log entries. */
   readonly isForked?: boolean | undefined
   /** The id of the fenced replica. */
   readonly id: string
@@ -120,6 +120,8 @@ export const successionFileSchema = z.object({
   replacedBy: z.object({ clusterId, addresses: z.array(address) }).optional(),
   /** Set when this replica is fenced because it holds another history of its own cluster (M6): the reason. */
   forked: z.string().optional(),
+  /** With `forked`: the group, the first index that it lacks if that is known, and the servers to report to. */
+  fork: z.object({ group: z.string(), from: index.optional(), addresses: z.array(address) }).optional(),
   reports: z.array(strandedReportSchema.extend({ isDismissed: z.boolean() })).default([]),
 })
 /** @internal */

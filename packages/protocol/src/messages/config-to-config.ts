@@ -46,6 +46,8 @@ const preVoteReply = z.strictObject({
   granted: z.boolean(),
   /** The answer to `held`. Since protocol 10. */
   newer: z.strictObject({ promised: ballotSchema, accepted: z.array(acceptedSchema) }).optional(),
+  /** The addresses from which the other voters have last called the sender (M2). Since protocol 11. */
+  addresses: z.array(configServerSchema).optional(),
 })
 const prepare = z.strictObject({ kind: z.literal('prepare'), ballot: ballotSchema, standing })
 /**

@@ -35,6 +35,8 @@ const answer = z.strictObject({
   ended: z.literal(true).optional(),
   /** The checkpoint of the replica's epoch, if that belongs to another history of the group (M6). Since protocol 10. */
   forked: tag.optional(),
+  /** With `forked`: the first index at which the two histories differ, if the leader knows it. Since protocol 11. */
+  forkedAt: index.optional(),
 })
 /** Announces the activation of an epoch as soon as it is chosen (PROTOCOL 2.7). */
 const activate = z.strictObject({ kind: z.literal('activate'), group, configuration: configurationSchema })

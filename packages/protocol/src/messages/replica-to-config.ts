@@ -75,6 +75,10 @@ export const reportSchema = z.strictObject({
   checkpointId: tag,
   /** The start of `epoch`, if the log has entries of it, which proves that it was active (M6). Since protocol 10. */
   entriesFrom: index.optional(),
+  /** The epoch of the last committed entry, and the start of that epoch (M6). Since protocol 11. */
+  committedIn: z.tuple([index, index]).optional(),
+  /** Set from a restart until a primary or a new epoch has confirmed the replica's log (M7). Since protocol 11. */
+  restarted: z.literal(true).optional(),
   sealedFor: index,
   /**
    * True if the replica was already the primary of this epoch, according to its durable claim, before its process

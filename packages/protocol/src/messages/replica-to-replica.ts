@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../cluster/limits.js'
 import { access, askAccess } from './access.js'
-import { group, index, tag, versions } from './fields.js'
+import { group, index, lineage, tag, versions } from './fields.js'
 
 const fetchLog = z.strictObject({
   kind: z.literal('fetchLog'),
@@ -42,6 +42,8 @@ const fetchRefused = z.strictObject({
    * answer to the first request.
    */
   reason: z.enum(['compacted', 'mismatch', 'noSnapshot', 'notServing', 'onItsWay']),
+  /** With `mismatch`: the source's lineage, which shows where the two logs part. Since protocol 11. */
+  lineage: lineage.optional(),
 })
 /**
  * Announces that the primary hashes its state at this index. Each member hashes its own state when it reaches the

@@ -59,6 +59,7 @@ export const EVENT_NAMES = [
   'spaceAgain',
   'leaving',
   'dataLossSuspected',
+  'tailSetAside',
   'statesDiffer',
   'timerFailed',
   'groupEnded',

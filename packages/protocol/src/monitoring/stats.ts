@@ -104,6 +104,8 @@ export interface GroupLiveness extends ServerLiveness {
   readonly timeoutMs?: Millis
   /** The servers that are clearly slower than the members: those that delay writes, and those that are kept out. */
   readonly slow?: readonly SlowServer[]
+  /** What keeps the leader from repairing the group, and whether the group accepts no writes meanwhile. */
+  readonly waiting?: { readonly reason: string; readonly isStopped: boolean }
 }
 
 /** @internal A server that is clearly slower than the other members of its group. */

@@ -115,7 +115,11 @@ export interface KeptTime {
    * restart.
    */
   readonly sure: boolean
+  readonly commit?: CommitPoint | undefined
 }
+
+/** @internal A commit index, and the epoch of the entry before it. */
+export type CommitPoint = readonly [index: Index, epoch: Epoch]
 
 /** @internal Identifies another replica's snapshot that is being copied here. */
 export type SnapshotOrigin = Omit<SnapshotHeader, 'digest' | 'journal' | 'summaries'>
@@ -149,11 +153,20 @@ export interface Rebuilt {
  * @internal
  */
 export type DiskWrite =
-  /** Append a whole record. */
-  | { readonly kind: 'record'; readonly firstIndex: Index; readonly entries: number; readonly bytes: Uint8Array }
+  /** Append a whole record. The store keeps the highest `commitIndex` for the next start, in the same write (M9). */
+  | {
+      readonly kind: 'record'
+      readonly firstIndex: Index
+      readonly entries: number
+      readonly bytes: Uint8Array
+      readonly commitIndex?: Index
+    }
   | { readonly kind: 'meta'; readonly meta: ReplicaMeta }
-  /** Drop all records at or above `from` (a record boundary). */
-  | { readonly kind: 'cutSuffix'; readonly from: Index }
+  /**
+   * Drop all records at or above `from` (a record boundary). A store on disk first saves a copy of the records from
+   * `setAsideFrom` on (M10).
+   */
+  | { readonly kind: 'cutSuffix'; readonly from: Index; readonly setAsideFrom?: Index | undefined }
   /**
    * Drop records that lie wholly below `below`. The log must already be durable up to `below`, because this write does
    * not wait for earlier records (disk-lanes.ts).
@@ -273,9 +286,9 @@ export type ReplicaEffect =
   | { readonly kind: 'readSnapshot'; readonly token: number; readonly snapshotId: string; readonly chunk: number }
   /**
    * Asks the host to save the current estimate of the log's time, together with the readings of the host's clocks. The
-   * host need not wait until the data is on disk.
+   * host need not wait until the data is on disk. `commit` covers the last record, which no later one confirms (M9).
    */
-  | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis }
+  | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis; readonly commit: CommitPoint }
   /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
   /** The answer to `stop`: all writes of the last snapshot have been started, or that snapshot cannot be completed. */
@@ -341,6 +354,8 @@ export interface ReplicaOptions {
    * snapshot names. Without it, the journal stays in memory, and snapshots hold the history.
    */
   readonly journalStart?: Position
+  /** The highest commit index that the store has kept with a record. Default: none. */
+  readonly storedCommitIndex?: Index | undefined
   /** The statistics of the previous core, which this one continues. Default: new statistics. */
   readonly counts?: Counts
   /** The maximum error of this host's wall clock in milliseconds, or undefined if no bound is guaranteed. */

@@ -1,6 +1,7 @@
 // The entries of a data directory that hold a replica's data.
 import { GROUPS_DIR } from './groups/group-file.js'
 import { isStoreFile } from './store/open-store.js'
+import { SET_ASIDE_DIR } from './store/set-aside.js'
 import { TIME_FILE } from './store/time-notes.js'
 
 /**
@@ -8,5 +9,5 @@ import { TIME_FILE } from './store/time-notes.js'
  * @internal
  */
 export function isReplicaFile(name: string): boolean {
-  return isStoreFile(name) || name === TIME_FILE || name === GROUPS_DIR
+  return isStoreFile(name) || [TIME_FILE, GROUPS_DIR, SET_ASIDE_DIR].includes(name)
 }

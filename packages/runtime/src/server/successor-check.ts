@@ -180,7 +180,9 @@ export class SuccessorCheck {
     // The fenced replica has a certificate of the CA under which the notices were signed.
     const formerCas = this.#file.notices.map(({ chain = '' }) => chain).join('')
     const isBelieved = this.#believes(signed, ({ roots }) => ({ roots: roots + formerCas }))
-    if (report === undefined || !isBelieved || !supersedes(this.#options.clusterId(), report.clusterId))
+    const own = this.#options.clusterId()
+    const isRelated = report?.isForked === true ? report.clusterId === own : supersedes(own, report?.clusterId ?? own)
+    if (report === undefined || !isBelieved || !isRelated)
       throw new HttpError(403, 'the report is not from a replica of a cluster that this one has replaced')
     this.#keepReport(report)
   }
@@ -194,15 +196,16 @@ export class SuccessorCheck {
     }
   }
 
-  /** M6: fences this replica, whose log has an epoch that its cluster's history lacks. */
-  fenceForked({ group, epoch }: LogFields): void {
-    const { dataDir, halt } = this.#options
+  /** M6: fences this replica, whose log has entries that its cluster's history lacks. */
+  fenceForked({ group, epoch, from }: LogFields): void {
+    const { dataDir, halt, peers } = this.#options
     if (this.#isStopped) return
     let reason =
-      `it holds epoch ${String(epoch)} of group ${String(group)}, but the cluster has continued with another history, ` +
+      `it holds entries of epoch ${String(epoch)} of group ${String(group)}, but the cluster has continued with another history, ` +
       'because a server was started with an outdated or foreign copy of its data directory'
     try {
-      this.#store({ forked: reason })
+      const fork = { group: String(group), from: typeof from === 'number' ? from : undefined, addresses: [...peers()] }
+      this.#store({ forked: reason, fork })
       if (dataDir !== undefined) setFence(dataDir, reason)
     } catch (error) {
       reason += ` (the fence could not be stored: ${(error as Error).message})`

@@ -58,8 +58,8 @@ export class WireGuard {
     const explain = (): void => {
       if (this.movingFrom === undefined) return
       this.#wire.logger.warn(
-        `this data directory was last used at ${this.movingFrom}. The server takes part once the config leader, or the other ` +
-          'config servers, confirm that it no longer runs there. If all config servers have moved, give it their new addresses',
+        `this data directory was last used at ${this.movingFrom}. The server takes part once a majority of the ` +
+          'config servers confirms that it no longer runs there. If all config servers have moved, give it their new addresses',
       )
     }
     if (guard.isWaiting) setTimeout(explain, SLOW_MOVE_MS).unref()
@@ -106,7 +106,10 @@ export class WireGuard {
 
   /** Judges the handshake of another server. */
   refuse(theirs: Hello, isDialed: boolean): Refusal | undefined {
-    if (this.isWaiting) return { code: 'NOT_JOINED', reason: 'the server has not been admitted at its address yet' }
+    if (this.isWaiting) {
+      this.#guard?.onCalled(processOf(theirs))
+      return { code: 'NOT_JOINED', reason: 'the server has not been admitted at its address yet' }
+    }
     const reason = this.#guard!.holders.refusalOf(processOf(theirs))
     return reason === undefined ? undefined : { code: isDialed ? 'WRONG_SERVER' : 'STORE_IN_USE', reason }
   }

@@ -3,6 +3,7 @@
 import { createReadStream, readFileSync, statSync } from 'node:fs'
 import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import type { S3Location } from './s3.js'
 
@@ -159,11 +160,4 @@ function holdsPrivateKey(path: string): boolean {
     stats.size <= MAX_KEY_FILE_BYTES &&
     /^AGE-SECRET-KEY-/m.test(readFileSync(path, 'latin1'))
   )
-}
-
-/** Flushes a directory to disk, so that newly created or renamed entries survive a crash. */
-export async function syncDirectory(path: string): Promise<void> {
-  if (process.platform === 'win32') return
-  const directory = await open(path, 'r')
-  await directory.sync().finally(() => directory.close())
 }

@@ -8,9 +8,10 @@ import { EMPTY_BYTES, type GroupName, type Index } from '@coppice/protocol'
 import { loadChanges, readMachineCode } from '@coppice/replica/server'
 import { nodeBytes } from '@coppice/runtime'
 import { CHANGE_DELETE, KvMachine, STREAM_KEYS, type Mergeable } from '@coppice/vkv/core'
+import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { codeInUse } from '../machines/archive.js'
-import { syncDirectory, UNFINISHED } from './backup-file.js'
+import { UNFINISHED } from './backup-file.js'
 import type { StrandedGroup } from './stranded-writes.js'
 
 export interface ExportedGroup {

@@ -8,11 +8,18 @@ import { ancestryOf, bodyOf, forkOf, INDEXES_OF_A_LIFE, noticeSchema, successorI
 import type { ClusterId, Signed, SuccessionNotice } from '@coppice/protocol'
 import { isReplicaFile } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
-import { forkKeyOf, lockDataDir, noticesIn, setFence, signStatement, writeSuccession } from '@coppice/runtime/server'
+import {
+  syncDirectory,
+  forkKeyOf,
+  lockDataDir,
+  noticesIn,
+  setFence,
+  signStatement,
+  writeSuccession,
+} from '@coppice/runtime/server'
 import { z } from 'zod'
 import { readStateFile, writeStateFile } from '../base/state-file.js'
 import { serverCredentials } from '../security/external-certificates.js'
-import { syncDirectory } from './backup-file.js'
 import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.js'
 import { foundedGroups, moveStaged, restoreGroups } from './restore-groups.js'
 import type { GroupSource, RestoredGroup, RestoreOptions } from './restore-groups.js'

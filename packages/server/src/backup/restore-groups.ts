@@ -11,12 +11,12 @@ import { writeGroup, type GroupSection, type MakeMachine } from '@coppice/replic
 import { makeDirectory } from '@coppice/runtime'
 import type { Mergeable } from '@coppice/vkv/core'
 import { vkvParts } from '@coppice/vkv/server'
+import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../machines/archive.js'
 import { fileIn } from '../machines/make-group.js'
 import { loadMachine } from '../machines/own-machine.js'
-import { syncDirectory } from './backup-file.js'
 
 /**
  * The subdirectory into which a restore writes first, so that a corrupt backup file leaves the data directory

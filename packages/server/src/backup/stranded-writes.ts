@@ -74,13 +74,17 @@ export async function findStranded(
   const { replacedBy, notices: signed } = successionOf([replicaDir, configDir])
   const notices = noticesIn([...signed, ...(seen?.notices ?? [])])
   const successor = seen?.successor ?? replacedBy?.clusterId ?? ''
+  const fork = successor === '' ? readSuccession(replicaDir).fork : undefined
   const found: StrandedGroup[] = []
   for (const directory of [replicaDir, ...groupsIn(replicaDir).map((group) => groupDirectory(replicaDir, group))]) {
     const store = await readStoppedStore(directory)
     if (store?.hasState !== true) continue
     const { clusterId, group, lineage } = store.meta
     const key = forkKeyOf(group)
-    const known = firstStrandedIndex({ clusterId, key, lineage, end: store.end }, successor, notices)
+    const known =
+      fork?.group === group
+        ? fork.from
+        : firstStrandedIndex({ clusterId, key, lineage, end: store.end }, successor, notices)
     const from = known ?? GENESIS_NEXT
     if (from >= store.end) continue
     const { writes, countedFrom } = await countWrites(directory, store, from)
@@ -114,7 +118,7 @@ export async function explainFence(host: FencedHost): Promise<FenceExplanation |
   const fence = dirs.map(fenceOf).find(Boolean)
   if (fence === undefined || dirs.some(isInterrupted)) return undefined
   const { replacedBy } = successionOf(dirs)
-  const { forked } = readSuccession(replicaDir)
+  const { forked, fork } = readSuccession(replicaDir)
   const cause =
     replacedBy === undefined
       ? `${replicaDir} is fenced: ${forked ?? 'a restore or a recovery has replaced its cluster'}`
@@ -133,9 +137,10 @@ export async function explainFence(host: FencedHost): Promise<FenceExplanation |
       effect: 'It holds no acknowledged write that the new cluster lacks',
       next: `To use this host again, ${rejoin}`,
     }
-  const report = replacedBy && reporterOf(host, groups, replacedBy.addresses)
-  // The config leader has itself recorded a replica of another history.
-  const isReported = forked !== undefined || (await report?.()) === true
+  const addresses = (replacedBy ?? fork)?.addresses
+  const report = addresses && reporterOf(host, groups, addresses, replacedBy === undefined)
+  // A fence of 0.5.0 names no addresses, and only the config leader has recorded it.
+  const isReported = report === undefined ? forked !== undefined : await report()
   const survive = configDir === undefined ? `CONFIG_DIR ${dataWord}` : dataOption
   return {
     cause,
@@ -164,14 +169,19 @@ export function describeStranded(groups: readonly StrandedGroup[]): string {
 }
 
 /** The result sends the report, and resolves with whether a server of the successor has taken it. It opens no store. */
-function reporterOf(host: FencedHost, groups: readonly StrandedGroup[], addresses: string[]): () => Promise<boolean> {
+function reporterOf(
+  host: FencedHost,
+  groups: readonly StrandedGroup[],
+  addresses: string[],
+  isForked: boolean,
+): () => Promise<boolean> {
   const { clusterId, id } = groups[0]!.store.meta
   // An unknown number must still raise the alert.
   const writes = Math.max(
     1,
     groups.reduce((sum, group) => sum + group.writes, 0),
   )
-  const content: StrandedReport = { clusterId, id, address: host.address ?? id, writes }
+  const content: StrandedReport = { clusterId, id, address: host.address ?? id, writes, ...(isForked && { isForked }) }
   const question = {
     clusterId,
     notices: [],
@@ -182,6 +192,6 @@ function reporterOf(host: FencedHost, groups: readonly StrandedGroup[], addresse
     const answers = await Promise.all(
       addresses.map((each) => askSuccession(each, question, connect, REPORT_TIMEOUT_MS)),
     )
-    return answers.some((answer) => answer !== undefined && answer.notices.length > 0)
+    return answers.some((answer) => answer !== undefined && (isForked || answer.notices.length > 0))
   }
 }

@@ -1,7 +1,7 @@
 // Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
 // disk, reloads and health reports.
 import { NEWEST_PROTOCOL, replicaFactsOf } from '@coppice/protocol'
-import type { BytesPort, ClusterFacts, Epoch, ListHistory, Message, NodeId } from '@coppice/protocol'
+import type { BytesPort, ClusterFacts, ListHistory, Message, NodeId } from '@coppice/protocol'
 import { MachineWaits, ReplicaLoader } from '@coppice/replica'
 import type {
   JournalDone,
@@ -58,7 +58,7 @@ export class ReplicaHost extends Host {
    * The log's time as the replica last saved it, which survives a restart. `by` is the incarnation of the process that
    * saved it.
    */
-  #noted: { readonly epoch: Epoch; readonly elapsedMs: number; readonly at: number; readonly by: number } | undefined
+  #noted: (Omit<KeptTime, 'agoMs' | 'sure'> & { readonly at: number; readonly by: number }) | undefined
 
   constructor(
     options: Omit<ReplicaOptions, 'seed'>,
@@ -227,6 +227,7 @@ export class ReplicaHost extends Host {
     const options: ReplicaOptions = {
       ...this.#options,
       listHistory: this.#listHistory,
+      storedCommitIndex: store.commitIndex,
       seed: this.around.random.int(0x7fff_ffff),
       ...(this.speaks === NEWEST_PROTOCOL && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
       ...(this.speaks === NEWEST_PROTOCOL &&
@@ -286,8 +287,8 @@ export class ReplicaHost extends Host {
 
   #keptTime(): KeptTime | undefined {
     if (this.#noted === undefined) return undefined
-    const { epoch, elapsedMs, at, by } = this.#noted
-    return { epoch, elapsedMs, agoMs: this.clock.machine() - at, sure: by === this.incarnation }
+    const { at, by, ...noted } = this.#noted
+    return { ...noted, agoMs: this.clock.machine() - at, sure: by === this.incarnation }
   }
 
   protected override lose(): void {
@@ -360,7 +361,13 @@ export class ReplicaHost extends Host {
         return this.#later(execute, () => this.input(result))
       }
       case 'keepTime':
-        this.#noted = { epoch: own.epoch, elapsedMs: own.elapsedMs, at: this.clock.machine(), by: this.incarnation }
+        this.#noted = {
+          epoch: own.epoch,
+          elapsedMs: own.elapsedMs,
+          commit: own.commit,
+          at: this.clock.machine(),
+          by: this.incarnation,
+        }
         return
       case 'left':
         this.onLeft?.()

@@ -9,6 +9,7 @@ import { Violation } from '../kernel/violation.js'
 export interface StoreImage {
   readonly meta: ReplicaMeta
   readonly records: readonly StoredRecord[]
+  readonly commitIndex: Index
   readonly snapshot: SnapshotHeader | undefined
   readonly chunks: readonly (readonly [string, Uint8Array[]])[]
   readonly journals: readonly (readonly [number, JournalExtent[]])[]
@@ -37,7 +38,14 @@ export class ReplicaStore extends StoreContent {
   save(): StoreImage {
     const chunks = [...this.chunksBySnapshot].map(([id, list]) => [id, list.slice()] as const)
     const journals = [...this.journal.extentsById].map(([id, extents]) => [id, copyOf(extents)] as const)
-    return { meta: this.meta, records: this.records.slice(), snapshot: this.snapshot, chunks, journals }
+    return {
+      meta: this.meta,
+      records: this.records.slice(),
+      commitIndex: this.commitIndex,
+      snapshot: this.snapshot,
+      chunks,
+      journals,
+    }
   }
 
   /**
@@ -47,6 +55,7 @@ export class ReplicaStore extends StoreContent {
   restore(image: StoreImage): void {
     this.meta = image.meta
     this.records = image.records.slice()
+    this.commitIndex = image.commitIndex
     this.snapshot = image.snapshot
     this.chunksBySnapshot.clear()
     for (const [id, list] of image.chunks) this.chunksBySnapshot.set(id, list.slice())

@@ -79,7 +79,10 @@ export class Switchboard implements Router {
     const host = this.at(address)
     if (host?.id !== id || !this.#canTalk(from.host, host)) return false
     const to = this.#running.get(host)!
-    if (to.guard?.isWaiting === true) return false
+    if (to.guard?.isWaiting === true) {
+      to.guard.onCalled(from.process())
+      return false
+    }
     if (to.guard?.holders.refusalOf(from.process()) !== undefined) {
       from.guard?.inquire({ id, address })
       return false

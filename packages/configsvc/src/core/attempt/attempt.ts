@@ -37,8 +37,8 @@ export interface AttemptPlan {
    * members return.
    */
   readonly bySpares?: boolean
-  /** M8: the member in `next` that has lost data, and copies the state like a spare. */
-  readonly rebuilds?: NodeId | undefined
+  /** M8: the members in `next` that have lost data, and copy the state like spares. */
+  readonly rebuilds?: readonly NodeId[]
   /** A failover that rests on timeouts alone. The attempt is abandoned if they no longer hold after RESERVE. */
   readonly byTimeout?: boolean
   /** The members that go on probation once the new epoch is active without them. */

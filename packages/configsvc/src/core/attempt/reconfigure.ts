@@ -29,7 +29,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   // 1 RESERVE: reserve an epoch number that no other attempt can use.
   env.stage('reserve', { cause: plan.cause, next: plan.next })
   const prev = yield* choose((s) =>
-    s.epoch === from && areRegistered(s, plan.next) ? { ...s, reservedEpoch: s.reservedEpoch + 1 } : undefined,
+    s.epoch === from && areRegistered(s, plan.next) ? { ...s, reservedEpoch: highestEpoch(env, s) + 1 } : undefined,
   )
   if (prev === undefined) return abandoned('the epoch changed during the reconfiguration')
   // RESERVE has shown that the leader, its disk and its links work. A suspect that was held up by the same cause as they
@@ -95,6 +95,10 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   // 5 RELINQUISH: from now on, no lease is granted for the old epoch.
   yield* relinquish(env, prev, r, [...next, ...outlasted, ...entered.released])
 
+  // M6: a replica that has returned since SEAL may have shown that the sealed logs are outdated.
+  if (prev.epoch > 0 && env.detector.committed(prev.epoch) > start)
+    return giveUp(abandoned('another replica has committed entries that the sealed members lack'))
+
   // 6 ACTIVATE: propose the new configuration. The proposal cannot be withdrawn, and the proposer resends it until it
   // is chosen.
   env.stage('activate', { epoch: r })
@@ -121,6 +125,11 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   for (const id of prev.members)
     if (!next.includes(id)) env.out.send(id, { kind: 'activate', group: prev.group, configuration })
   return { kind: 'activated', state: chosen }
+}
+
+/** A replica has promised an epoch that the register has not reserved only if the register was rolled back. */
+function highestEpoch({ detector }: AttemptEnv, { reservedEpoch, servers }: ConfigState): Epoch {
+  return Math.max(reservedEpoch, ...servers.map(({ id }) => detector.report(id)?.sealedFor ?? 0))
 }
 
 /**
@@ -152,8 +161,8 @@ function* sealPrevious(
 ): Step<Beginning | (AttemptResult & { kind: 'abandoned' })> {
   env.stage('seal', { epoch: r, prev: prev.epoch, members: prev.members })
   const byDrain = drained === undefined ? undefined : sealedByDrain(env, prev, drained)
-  const intact = plan.next.filter((id) => id !== plan.rebuilds)
-  const sealed = byDrain ?? (yield* seal(env, prev, r, intact, plan.least))
+  const intact = plan.next.filter((id) => plan.rebuilds?.includes(id) !== true)
+  const sealed = byDrain ?? (yield* seal(env, prev, r, intact))
   if (sealed.kind === 'abandoned') return sealed
   const unfit = intact.filter((id) => sealed.unfit.includes(id))
   const able = plan.next.filter((id) => !unfit.includes(id))

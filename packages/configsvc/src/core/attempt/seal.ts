@@ -45,19 +45,16 @@ export function sealedByDrain(env: AttemptEnv, prev: ConfigState, answer: SealRe
 }
 
 /**
- * Seals the previous epoch. `next` lists the intended members of the new epoch, and `least` is the minimum number of
- * members. The leader waits longer for an old member that is also in `next`, because the attempt needs that member for
- * ENTER anyway.
+ * Seals the previous epoch. `next` lists the intended members of the new epoch. The leader waits longer for an old
+ * member that is also in `next`, because the attempt needs that member for ENTER anyway.
  */
 export function* seal(
   env: AttemptEnv,
   prev: ConfigState,
   r: Epoch,
   next: readonly NodeId[],
-  least: number,
 ): Step<Sealed | (AttemptResult & { kind: 'abandoned' })> {
   const begun = env.now
-  const needed = Math.min(least, Math.floor(prev.members.length / 2) + 1)
   const answers = new Map<NodeId, SealReply>()
   const replies = new Map<NodeId, TimedReply>()
   const overAt = begun + prev.params.sealWaitMs
@@ -88,7 +85,7 @@ export function* seal(
         const untilAt = next.includes(id) ? nextOverAt : overAt
         return answers.get(id)?.ok === true || env.detector.silent(env.now, id) || env.now >= untilAt
       })
-      return waited && ranked(env, prev, answers).length > 0 && canDetermineTime(answers, needed)
+      return waited && ranked(env, prev, answers).length > 0
     },
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
   })
@@ -102,26 +99,11 @@ export function* seal(
     const reasons = [...answers].map(([id, a]) => `${id}: ${a.ok ? 'has lost data' : a.reason}`)
     return abandoned(`no member of epoch ${prev.epoch} could be sealed (${reasons.join('; ') || 'no answer'})`)
   }
-  if (!canDetermineTime(answers, needed))
-    return abandoned(
-      `only ${[...answers.keys()].join(', ')} restarted so far; start more members of epoch ${prev.epoch}, ` +
-        'or remove the lost ones with "coppice host remove"',
-    )
   const answer = answers.get(source)!
   const shippers = fit
     .filter((id) => order(answers.get(id)!, answer) === 0)
     .map((id) => ({ id, base: answers.get(id)!.base }))
   return { kind: 'sealed', source, answer, shippers, fit, unfit, time: vouchedTime(prev, answer, replies, env.now) }
-}
-
-/**
- * Whether the answers suffice to estimate the log's time. After an outage of all members, the first member to return
- * cannot determine the length of the outage alone (vouched-time.ts). The leader therefore waits for `least` answers.
- * Spares do not end that wait, because the one member might have been rolled back without anybody noticing.
- */
-function canDetermineTime(answers: ReadonlyMap<NodeId, SealReply>, least: number): boolean {
-  const wasAway = ({ time }: SealReply): boolean => time !== undefined && time.keptMs > time.sureMs
-  return answers.size >= least || ![...answers.values()].every(wasAway)
 }
 
 /**

@@ -107,6 +107,10 @@ export class GroupController {
    */
   #greetAt: Millis
   #failures = 0
+  /** Why the last attempt was abandoned, until an epoch is activated or none is needed. */
+  #lastFailure = ''
+  /** Whether the current epoch cannot commit. */
+  #isStopped = false
   /** Whether the last attempt was a planned change, and has failed. */
   #wasPlanned = false
   #tooFewSince: Millis | undefined
@@ -158,7 +162,9 @@ export class GroupController {
 
   /** The failure detector's current verdict on each registered server. */
   get liveness(): GroupLiveness {
-    return livenessOf(this.detector, this.#slow)
+    const reason = [this.note, this.#lastFailure].filter(Boolean).join('; ')
+    const waiting = reason === '' ? {} : { waiting: { reason, isStopped: this.#isStopped } }
+    return { ...livenessOf(this.detector, this.#slow), ...waiting }
   }
 
   get attempt(): string | undefined {
@@ -429,6 +435,8 @@ export class GroupController {
     this.#planAgainAt = Infinity
     const planned = nextPlan(this.#situation())
     this.note = planned.note
+    this.#isStopped = planned.stoppedAt !== undefined
+    if (!this.#isStopped && planned.plan === undefined && chosen.members.length >= chosen.wanted) this.#lastFailure = ''
     this.#noteTooFew(planned)
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
     if (planned.answer !== undefined) {
@@ -497,6 +505,7 @@ export class GroupController {
     this.leases.closed = false
     if (result.kind === 'activated') {
       const { group, epoch, members, start } = result.state
+      this.#lastFailure = ''
       this.#affinity.activated(now, result.state)
       this.#endBackoff()
       this.#leftOut.clear()
@@ -518,6 +527,7 @@ export class GroupController {
       reason: result.reason,
       failed: result.failed,
     })
+    if (!result.overtaken) this.#lastFailure = `the last attempt at a new epoch failed: ${result.reason}`
     for (const id of result.failed) {
       if (chosen.members.includes(id)) this.#leftOut.add(id)
       // A member that was left out of a failover may rejoin as soon as it can. A server that failed to join must wait.

@@ -11,7 +11,7 @@ import { backupsByWait, delayOf } from '../liveness/delays.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { partlyOldNote, rebuildNote, tooFewNote, tooOldNote } from './stopped-notes.js'
+import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
   failoverTrigger,
@@ -216,8 +216,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
     const tooOld = tooOldNote(chosen, detector)
     if (tooOld !== undefined) return { ...NOTHING, tooFew: true, note: tooOld }
     const planned = bySpares(at, trigger, next, least)
-    const remedy = partlyOldNote(chosen, detector, now) ?? tooFewNote(chosen, detector, next, least, trigger)
-    const note = rebuildNote(chosen, planned.plan) ?? remedy
+    const note =
+      copyNote(chosen, planned.plan, next) ?? tooFewNote(chosen, detector, next, least, trigger, planned.note)
     return { ...planned, tooFew: true, note }
   }
   // After a shortage of members, the leader waits briefly so that several returning members can join in the same epoch.
@@ -241,14 +241,18 @@ function failover(at: Situation, trigger: Trigger): Planned {
 function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
   const usable = healthyServers(chosen, detector, now).filter((id) => machineMismatch(detector, left, id) === undefined)
-  const healthy = usable.filter((id) => !chosen.members.includes(id))
-  // M8: the last resort is to rebuild a member that has lost data. All other members must be present, because an absent
-  // one may be the only one that was not rolled back too.
-  const isOneMissing = left.length === chosen.members.length - 1
-  const rebuilds = usable.filter((id) => isOneMissing && chosen.members.includes(id) && detector.lostData(now, id))
+  const others = usable.filter((id) => !chosen.members.includes(id))
+  const healthy = others.filter((id) => detector.report(id)!.epoch > 0 || mayUseEmptySpares(at, left))
+  // M8: the last resort is to rebuild the members that have lost data.
+  const rebuilds = usable.filter((id) => chosen.members.includes(id) && detector.lostData(now, id))
   // A server that may be slow is better than a group that stands still.
   const spares = [...trusted(at, healthy), ...healthy.filter((id) => at.probation.until(id) === Infinity), ...rebuilds]
-  if (left.length === 0 || left.length + spares.length < least) return NOTHING
+  if (left.length === 0) return NOTHING
+  if (left.length + spares.length < least)
+    return {
+      ...NOTHING,
+      note: healthy.length < others.length ? 'after a restart, a majority of the replicas must run' : '',
+    }
   const waitUntil = (at.tooFewSince ?? now) + SPARE_AFTER_FACTOR * chosen.params.failMs
   const ready = healthy.filter((id) => spares.includes(id) && detector.report(id)!.epoch > 0)
   const isVacant = least - left.length <= chosen.wanted - chosen.members.length
@@ -261,10 +265,19 @@ function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly No
     least,
     planned: false,
     bySpares: true,
-    rebuilds: rebuilds.find((id) => next.includes(id)),
+    rebuilds: rebuilds.filter((id) => next.includes(id)),
     removes,
     wanted: chosen.wanted,
   })
+}
+
+/**
+ * A restarted member may have been rolled back, and a spare that never was a member cannot tell. Such a spare therefore
+ * helps restarted members only as part of a majority of the group's replicas.
+ */
+function mayUseEmptySpares({ chosen, detector, now }: Situation, left: readonly NodeId[]): boolean {
+  const running = chosen.servers.filter(({ id }) => detector.alive(now, id))
+  return 2 * running.length > chosen.servers.length || left.some((id) => detector.report(id)?.restarted !== true)
 }
 
 /**
@@ -275,6 +288,11 @@ function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
   const healthy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
+  // M6: a replica cannot copy from an epoch below its own. It has such an epoch only if the register was rolled back.
+  const ahead = healthy.find(
+    (id) => at.detector.report(id)!.sealedFor > chosen.epoch || at.detector.report(id)!.epoch === chosen.epoch,
+  )
+  if (ahead !== undefined) return cure(at, { next: members, detail: `${ahead} can only join a later epoch` })
   // Members that are expected back are not replaced by spares.
   const away = [
     ...[...at.expected].filter(([id]) => !members.includes(id) && !healthy.includes(id)),

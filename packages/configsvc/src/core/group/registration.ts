@@ -5,7 +5,7 @@ import type { ConfigState, Epoch, GroupName, NodeId, Report, ServerEntry } from 
 import { MAX_SERVERS } from '../tuning.js'
 import type { Outbox } from '../outbox.js'
 import { hasEnded } from './ended.js'
-import { hasOtherHistory } from '../register/forks.js'
+import { forkIndexOf, hasOtherHistory } from '../register/forks.js'
 
 export type Registration =
   | { readonly kind: 'known' }
@@ -82,10 +82,20 @@ export function refuseOtherHistory(
   host.afterRound(() => {
     if (!hasOtherHistory(host.chosen, report, reportOf)) return
     const { group, nonce, epoch, server, checkpointId: forked } = report
-    const entries = report.nextIndex - report.entriesFrom!
+    const forkedAt = forkIndexOf(host.chosen, report)
+    const entries = report.nextIndex - (forkedAt ?? report.entriesFrom ?? report.committedIn![1])
     host.out.event('historyForked', { group, id: server.id, address: server.address, epoch, entries })
-    const reason = `its epoch ${epoch} belongs to another history of the group`
-    host.out.send(server.id, { kind: 'answer', group, nonce, reason, leader: host.id, configuration: null, forked })
+    const reason = 'its log belongs to another history of the group'
+    host.out.send(server.id, {
+      kind: 'answer',
+      group,
+      nonce,
+      reason,
+      leader: host.id,
+      configuration: null,
+      forked,
+      forkedAt,
+    })
   })
   return true
 }

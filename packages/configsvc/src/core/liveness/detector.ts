@@ -142,6 +142,11 @@ export class Detector implements Evidence {
     const behind = report.epoch < chosen.epoch && isMember
     k.behindSince = behind ? (k.behindSince ?? now) : undefined
     if (report.cut !== undefined) this.mayCut(report.cut.epoch, report.server.id, report.cut.at)
+    // A replica that has copied entries of this epoch, or has left it, knows of its commits too.
+    if (report.epoch === chosen.epoch || report.committedIn?.[0] === chosen.epoch) {
+      this.#commitIndex = Math.max(this.committed(chosen.epoch), report.commitIndex)
+      this.#commitEpoch = chosen.epoch
+    }
     if (report.epoch !== chosen.epoch) return
     if (k.durableEpoch !== report.epoch) {
       k.durableEpoch = report.epoch
@@ -154,11 +159,9 @@ export class Detector implements Evidence {
     const shrunk = report.durableIndex < k.durableIndex && report.sealedFor <= report.epoch
     k.shrunkSince = shrunk ? (k.shrunkSince ?? now) : undefined
     k.durableIndex = Math.max(k.durableIndex, report.durableIndex)
-    if (this.#commitEpoch !== report.epoch) {
-      this.#commitEpoch = report.epoch
-      this.#commitIndex = 0
-    }
-    this.#commitIndex = Math.max(this.#commitIndex, report.commitIndex)
+    // The member may have returned with its newer data directory. If it has not, the next SEAL shows that again.
+    if (report.restarted === true && report.durableIndex >= this.leastNext(report.epoch, report.server.id))
+      k.lostData = false
   }
 
   /** Records a report from a store that is waiting to be registered under this id. */

@@ -157,10 +157,6 @@ export class Election {
     if (this.#role.kind !== 'leader' && isVoter(this.#host.voters, this.#host.self)) this.#campaign(now)
   }
 
-  onPreVote(now: Millis, from: Sender, round: number, latestVoters: LatestVoters): void {
-    this.#host.out.send(from.id, { kind: 'preVoteReply', round, granted: this.#wouldVote(now, from, latestVoters) })
-  }
-
   onPreVoteReply(now: Millis, from: Sender, round: number, granted: boolean): void {
     if (this.#role.kind !== 'preCandidate' || this.#role.round !== round) return
     // Count only votes from voters. A server whose store differs from the recorded one has lost its promises, so it is
@@ -181,7 +177,8 @@ export class Election {
     this.#host.onElected(ballot, won)
   }
 
-  #wouldVote(now: Millis, from: Sender, latestVoters: LatestVoters): boolean {
+  /** The answer to a pre-vote. */
+  wouldVote(now: Millis, from: Sender, latestVoters: LatestVoters): boolean {
     if (this.#role.kind === 'leader') return false
     // Deny the pre-vote to a server that was wiped or removed, so that it cannot disturb the voters with an election.
     if (!isVoter(this.#host.votersBy(latestVoters), from)) return false

@@ -1,6 +1,6 @@
 // Recognizes two histories of one group (PROTOCOL M6). They arise only if an outdated copy of a store took part while
 // no server that knew better could be reached.
-import type { Accepted, ConfigState, EpochSummary, NodeId, Report } from '@coppice/protocol'
+import type { Accepted, ConfigState, EpochSummary, Index, NodeId, Report } from '@coppice/protocol'
 import { compareAccepted } from './ballot.js'
 
 /** Whether `value` cannot have been derived from `earlier`, because it lacks an epoch that was active there. */
@@ -22,17 +22,56 @@ export function areForked(ours: readonly Accepted[], theirs: readonly Accepted[]
   })
 }
 
+type ReportOf = (id: NodeId) => Report | undefined
+
 /**
- * Whether a replica has entries of an epoch that the register's history does not have. `reportOf` returns a server's
- * current report. The result is certain only at a leader that a quorum has confirmed since the report arrived.
+ * Whether a replica has entries that the register's history does not have. `reportOf` returns a server's current
+ * report. The result is certain only at a leader that a quorum has confirmed since the report arrived.
  */
-export function hasOtherHistory(s: ConfigState, report: Report, reportOf: (id: NodeId) => Report | undefined): boolean {
+export function hasOtherHistory(s: ConfigState, report: Report, reportOf: ReportOf): boolean {
+  return wroteInOtherEpoch(s, report, reportOf) || committedInOtherEpoch(s, report, reportOf)
+}
+
+/** The first index at which the two histories differ, if they part within an epoch of which the replica was a member. */
+export function forkIndexOf(s: ConfigState, { committedIn, commitIndex, server }: Report): Index | undefined {
+  const shared = s.history.find(({ epoch, start }) => epoch === committedIn?.[0] && start === committedIn[1])
+  const end = shared?.members.includes(server.id) === true ? endOf(s, shared.epoch) : Infinity
+  return commitIndex > end ? end : undefined
+}
+
+/** The group's log has no entry of `epoch` from this index on. */
+function endOf({ history }: ConfigState, epoch: number): Index {
+  return history.find((e) => e.epoch > epoch)?.start ?? Infinity
+}
+
+/** Judges the replica's own epoch. Its entries prove that it was active. */
+function wroteInOtherEpoch(s: ConfigState, report: Report, reportOf: ReportOf): boolean {
   const { epoch, entriesFrom, server } = report
   if (entriesFrom === undefined || !remembers(s, epoch)) return false
   if (epoch === s.epoch) return report.checkpointId !== s.checkpointId
-  if (epoch < s.epoch)
-    return !s.history.some((e) => e.epoch === epoch && e.start === entriesFrom && e.members.includes(server.id))
-  // The replica is ahead of the register. Unless the group runs without it, the next epoch continues from its log.
+  if (epoch > s.epoch) return runsWithout(s, report, reportOf)
+  return !s.history.some((e) => e.epoch === epoch && e.start === entriesFrom && e.members.includes(server.id))
+}
+
+/** Judges the epoch of the last committed entry, which the replica may have left, or only have copied. */
+function committedInOtherEpoch(s: ConfigState, report: Report, reportOf: ReportOf): boolean {
+  const { committedIn, server } = report
+  if (committedIn === undefined || !remembers(s, committedIn[0])) return false
+  const [epoch, start] = committedIn
+  if (epoch > s.epoch) return runsWithout(s, report, reportOf)
+  if (report.commitIndex > endOf(s, epoch)) return true
+  const summary = s.history.find((e) => e.epoch === epoch)
+  // The group's log may have an epoch that a rolled-back register lacks. The replica compares the logs when it joins.
+  if (summary === undefined) return false
+  if (summary.start !== start) return true
+  if (summary.members.includes(server.id)) return false
+  // Two histories can give an epoch the same number and start. The replica's own epoch shows to which one it belongs.
+  if (report.epoch > s.reservedEpoch) return !s.members.includes(server.id)
+  return s.history.some((e) => e.epoch === report.epoch && !e.members.includes(server.id))
+}
+
+/** For a replica that is ahead of the register. Unless the group runs without it, the next epoch continues its log. */
+function runsWithout(s: ConfigState, { server }: Report, reportOf: ReportOf): boolean {
   const isAtHome = s.servers.some(({ id, address }) => id === server.id && address === server.address)
   const others = s.members.filter((id) => id !== server.id || isAtHome)
   const runs = (id: NodeId): boolean => id !== server.id && reportOf(id)?.checkpointId === s.checkpointId

@@ -1,6 +1,6 @@
 // A config server cannot know whether its store is an outdated copy. After each start it therefore asks the other
 // voters what it may have forgotten, before it takes part in an election (PROTOCOL M3).
-import { DEFAULT_GROUP, meetsEveryQuorum } from '@coppice/protocol'
+import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { Accepted, ConfigToConfig, ElectionParams, GroupName, Millis } from '@coppice/protocol'
 import type { NodeId, ServerStore, StoreId } from '@coppice/protocol'
 import type { Outbox } from '../outbox.js'
@@ -22,7 +22,7 @@ export class Recall {
   readonly #borrowed = new Map<GroupName, Accepted>()
   /** The servers that have called since the last question, without having answered one. */
   readonly #callers = new Set<NodeId>()
-  #pending: { readonly hasMoved: boolean; readonly answered: Set<StoreId>; askAt: Millis; endAt: Millis } | undefined
+  #pending: { readonly answered: Set<StoreId>; askAt: Millis; endAt: Millis } | undefined
 
   constructor(self: ServerStore, acceptor: Acceptor, params: ElectionParams, out: Outbox) {
     this.#self = self
@@ -36,11 +36,6 @@ export class Recall {
     return this.#pending !== undefined
   }
 
-  /** A store that has moved does not even follow a leader, whom its original may have helped to depose. */
-  get ignoresLeaders(): boolean {
-    return this.#pending?.hasMoved === true
-  }
-
   get wakeAt(): Millis {
     return this.#pending === undefined ? Infinity : Math.min(this.#pending.askAt, this.#pending.endAt)
   }
@@ -51,8 +46,8 @@ export class Recall {
     return [...groups].map((group) => this.#valueOf(group)!)
   }
 
-  begin(now: Millis, hasMoved: boolean): void {
-    this.#pending = { hasMoved, answered: new Set(), askAt: now, endAt: Infinity }
+  begin(now: Millis): void {
+    this.#pending = { answered: new Set(), askAt: now, endAt: Infinity }
     this.advance(now)
   }
 
@@ -84,12 +79,14 @@ export class Recall {
     const others = voters.filter(({ storeId }) => storeId !== this.#self.storeId)
     const missing = others.filter(({ storeId }) => !pending.answered.has(storeId))
     const answers = others.length - missing.length
-    if (others.length === voters.length || meetsEveryQuorum(answers, voters.length) || now >= pending.endAt) {
+    // Every quorum that includes this server then includes one that has answered.
+    const meetsEveryQuorum = voters.length === 1 || 2 * answers >= voters.length
+    if (others.length === voters.length || meetsEveryQuorum || now >= pending.endAt) {
       this.#pending = undefined
       return
     }
-    // A restart at the same address must work while another server is down.
-    if (!pending.hasMoved && answers > 0) pending.endAt = Math.min(pending.endAt, now + this.#params.timeoutMs / 2)
+    // A majority must be able to elect a leader while the other servers are down.
+    if (answers > 0) pending.endAt = Math.min(pending.endAt, now + this.#params.timeoutMs / 2)
     if (now < pending.askAt) return
     pending.askAt = now + this.#params.heartbeatMs
     const held = this.values.map(({ ballot, version, value }) => ({ group: value.group, ballot, version }))

@@ -11,6 +11,7 @@ import { Lifecycle } from './lifecycle.js'
 import type { KeptTime, ReplicaMeta, ReplicaOptions, UnfinishedSnapshot } from '../io.js'
 import type { JournalIo } from '../journal/journal-io.js'
 import type { Journal } from '../journal/journal.js'
+import { knownCommit } from '../storage/log/known-commit.js'
 import type { Log } from '../storage/log/log.js'
 import { ReplicaTime } from './time/replica-time.js'
 import { Scheduler } from './scheduler.js'
@@ -89,6 +90,7 @@ export function createServices(
   const scheduler = new Scheduler()
   const activity = new Activity(options)
   const role = new EpochState(recovered.meta, log, () => scheduler.review())
+  role.commitUpTo(knownCommit(recovered.meta.lineage, log.nextIndex, options.storedCommitIndex, recovered.time?.commit))
   const step = new Step(role, now)
   const disk = new DiskQueue({ role, step }, log.nextIndex, counts.fsyncs)
   const due = new DueEntries(applier, options.sliceWork)

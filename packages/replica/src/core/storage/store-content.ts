@@ -17,6 +17,8 @@ export class StoreContent {
   meta: ReplicaMeta
   /** The log records, in ascending order and without gaps. */
   records: StoredRecord[] = []
+  /** The highest commit index that was written with a record. */
+  commitIndex: Index = 0
   /** The snapshot used at recovery. */
   snapshot: SnapshotHeader | undefined
   readonly chunksBySnapshot = new Map<string, Uint8Array[]>()
@@ -63,6 +65,7 @@ export class StoreContent {
   copy(): StoreContent {
     const copy = new StoreContent(this.meta)
     copy.records = [...this.records]
+    copy.commitIndex = this.commitIndex
     copy.snapshot = this.snapshot
     for (const [id, chunks] of this.chunksBySnapshot) copy.chunksBySnapshot.set(id, [...chunks])
     return copy
@@ -75,6 +78,7 @@ export class StoreContent {
         const { firstIndex, entries, bytes } = write
         assert(firstIndex === this.end, `record at ${firstIndex} continues the log, which ends at ${this.end}`)
         this.records.push({ firstIndex, entries, bytes })
+        this.commitIndex = Math.max(this.commitIndex, write.commitIndex ?? 0)
         return
       }
       case 'meta':

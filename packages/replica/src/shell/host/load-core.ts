@@ -59,7 +59,11 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
     thread === undefined
       ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
       : undefined
-  const options = { ...loading.options, ...(store.journal && { journalStart: await store.journal.start() }) }
+  const options = {
+    ...loading.options,
+    storedCommitIndex: store.commitIndex,
+    ...(store.journal && { journalStart: await store.journal.start() }),
+  }
   const loader: CoreLoader<HostedCore> =
     thread?.loader(options, store.meta) ?? new ReplicaLoader(options, store.meta, rebuilt ?? machine!, nodeBytes)
   const cost = { snapshotBytes: 0, logBytes: 0, records: 0 }

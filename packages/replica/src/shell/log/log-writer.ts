@@ -4,7 +4,7 @@
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
 import { DurableWriter } from './durable-write.js'
-import { FRAME_BYTES, writeFrameHead } from './segment-format.js'
+import { FRAME_BYTES, TRAILER_BYTES, writeFrameHead, writeTrailer } from './segment-format.js'
 import type { Segment } from './segment.js'
 
 /**
@@ -33,6 +33,9 @@ interface Waiting {
 }
 
 export class LogWriter {
+  /** The commit index that the next write stores after its records (M9). */
+  commitIndex: Index = 0
+  readonly #trailer = new Uint8Array(TRAILER_BYTES)
   readonly #ports: WriterPorts
   readonly #disk = new DurableWriter()
   #segment: Segment
@@ -105,7 +108,7 @@ export class LogWriter {
       const size = FRAME_BYTES + record.length
       // Stop when the segment is full. The exception is a record that is larger than a whole segment: it goes into an
       // empty segment, whose file then grows.
-      if (at + bytes + size > segment.capacity && !(segment.empty && bytes === 0)) break
+      if (at + bytes + size + TRAILER_BYTES > segment.capacity && !(segment.empty && bytes === 0)) break
       if (bytes > 0 && bytes + size > MAX_GROUP_BYTES) break
       const head = this.#heads[to - from]!
       writeFrameHead(head, segment.tag, at, marks, record.length)
@@ -124,7 +127,9 @@ export class LogWriter {
       return
     }
     this.#writing = true
-    this.#disk.write(segment.fd, buffers, bytes, at, (error) => {
+    writeTrailer(this.#trailer, segment.tag, this.commitIndex)
+    buffers.push(this.#trailer)
+    this.#disk.write(segment.fd, buffers, bytes + TRAILER_BYTES, at, (error) => {
       this.#writing = false
       if (this.#stopped) this.#whenWritten?.()
       else if (error === null) this.#onWritten(from, to)

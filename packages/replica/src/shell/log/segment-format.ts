@@ -4,6 +4,7 @@
 //
 //   header, at 0, HEADER_BYTES:   8 bytes magic · u32 number · u32 tag · u32 CRC of the 16 bytes before · u32 store
 //   frames, from HEADER_BYTES on: u32 tag · u32 group · u32 marks · u32 length · u32 CRC of the 16 bytes before · record
+//   trailer, after the last frame: u53 commit index · u32 CRC of the 8 bytes before, starting from the tag
 //
 // - `store` is the CRC of the storeId, which detects a file copied from another store. It is 0 in older files.
 // - `tag` is chosen randomly each time a file is reused, so that frames from the file's earlier use are ignored.
@@ -11,13 +12,15 @@
 // durable, which lets recovery distinguish corruption from an incomplete last write.
 // - `marks` is 0 for a record that was written without metadata. Otherwise it is the sequence number of the write, and
 // the record counts only once lmdb has stored that number together with the metadata.
+// - Each write ends with the trailer, and the next write overwrites it. Releases before 0.6.0 take it for leftovers.
 import { crc32 } from 'node:zlib'
-import { readU32, writeU32 } from '@coppice/protocol'
+import { readU32, readU53, writeU32, writeU53, type Index } from '@coppice/protocol'
 
 /** @internal The size of a log segment's file header, in bytes. */
 export const HEADER_BYTES = 4_096
 /** @internal The size of the header that precedes each record in a log segment, in bytes. */
 export const FRAME_BYTES = 20
+export const TRAILER_BYTES = 12
 const CHECKED_BYTES = 16
 const MAGIC = Buffer.from('COPLOG2\n', 'latin1')
 
@@ -68,4 +71,14 @@ export function frameHeadAt(b: Uint8Array, at: number, tag: number): FrameHead |
   if (at + FRAME_BYTES > b.length || readU32(b, at) !== tag) return undefined
   if (readU32(b, at + CHECKED_BYTES) !== crc32(b.subarray(at, at + CHECKED_BYTES))) return undefined
   return { group: readU32(b, at + 4), marks: readU32(b, at + 8), length: readU32(b, at + 12) }
+}
+
+export function writeTrailer(target: Uint8Array, tag: number, commitIndex: Index): void {
+  writeU53(target, 0, commitIndex)
+  writeU32(target, 8, crc32(target.subarray(0, 8), tag))
+}
+
+/** Returns the commit index, or 0 if the bytes are not a trailer of the segment with this `tag`. */
+export function readTrailer(b: Uint8Array, tag: number): Index {
+  return b.length === TRAILER_BYTES && readU32(b, 8) === crc32(b.subarray(0, 8), tag) ? readU53(b, 0) : 0
 }

@@ -77,6 +77,7 @@ export class SegmentLog {
     if (segments.length === 0) opened(await next(marks.prepared + 1))
     isOpen = true
     const writer = new LogWriter(segments.at(-1)!, { next, opened, failed: ports.failed })
+    for (const segment of segments) writer.commitIndex = Math.max(writer.commitIndex, segment.readCommitIndex())
     writer.goOnAt(lastGeneration(marks.manifest))
     return new SegmentLog(path, files, segments, ready, writer)
   }

@@ -17,6 +17,7 @@ import { SegmentLog } from '../log/segment-log.js'
 import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
 import { verifyChecksum } from './checksummed-bytes.js'
+import { setAside } from './set-aside.js'
 import { sliceLog } from './slice-log.js'
 import type {
   HeldStore,
@@ -136,6 +137,10 @@ export class DiskStore implements ReplicaStorage {
 
   get meta(): ReplicaMeta {
     return this.#durable.meta
+  }
+
+  get commitIndex(): Index {
+    return this.#segments.writer.commitIndex
   }
 
   get unfinished(): UnfinishedSnapshot | undefined {
@@ -296,13 +301,24 @@ export class DiskStore implements ReplicaStorage {
       if (!marked) this.#append(records, 0, written)
       else {
         this.#alone = true
-        this.#writeMarked(writes, records, () => {
-          this.#alone = false
-          written()
-          this.#pump()
-        })
+        this.#afterSettingAside(writes, () =>
+          this.#writeMarked(writes, records, () => {
+            this.#alone = false
+            written()
+            this.#pump()
+          }),
+        )
       }
     }
+  }
+
+  #afterSettingAside(writes: readonly DiskWrite[], write: () => void): void {
+    const from = writes.find((w) => w.kind === 'cutSuffix')?.setAsideFrom
+    if (from === undefined) return write()
+    setAside(dirname(this.path), this.#segments.records(this.#durable.manifest, from)).then(
+      () => this.#failure === undefined && write(),
+      (error: Error) => this.fail(`${this.path}: the end of the log could not be set aside: ${error.message}`),
+    )
   }
 
   #writeMarked(writes: readonly DiskWrite[], records: readonly RecordWrite[], done: () => void): void {
@@ -332,8 +348,10 @@ export class DiskStore implements ReplicaStorage {
   #append(records: readonly RecordWrite[], mixed: number, durable: () => void): void {
     const last = records.length - 1
     this.#recordsUnderWay++
-    for (const [i, { firstIndex, entries, bytes }] of records.entries()) {
-      this.#segments.writer.append(firstIndex, entries, bytes, mixed, i < last ? undefined : this.#appended(durable))
+    const { writer } = this.#segments
+    for (const [i, { firstIndex, entries, bytes, commitIndex = 0 }] of records.entries()) {
+      writer.commitIndex = Math.max(writer.commitIndex, commitIndex)
+      writer.append(firstIndex, entries, bytes, mixed, i < last ? undefined : this.#appended(durable))
     }
   }
 

@@ -68,6 +68,8 @@ export interface ReplicaStorage {
   readonly path: string
   /** The metadata that is on the disk now. */
   readonly meta: ReplicaMeta
+  /** The highest commit index that was written with a record, if the store keeps it. */
+  readonly commitIndex?: Index
   /**
    * The part of a fetched snapshot that is stored here, including queued writes. It is kept until it is dropped or
    * another snapshot is committed.

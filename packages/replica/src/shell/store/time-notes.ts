@@ -1,12 +1,13 @@
 // Preserves the log's time across restarts (PROTOCOL 6). A small file next to the store records the log's time and the
 // host's clock readings at that moment. The file is overwritten in place and is not flushed. If it is stale, corrupt or
-// missing, the log's time merely stalls during an outage; it never runs ahead.
+// missing, the log's time merely stalls during an outage; it never runs ahead. The file also has the commit
+// index, as a lower bound for the next start (M9).
 import { closeSync, constants, openSync, readFileSync, write } from 'node:fs'
 import { join } from 'node:path'
 import type { Epoch, Millis, StoreId } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import { machineTime, msBetween, type Logger, type MachineTime } from '@coppice/runtime/server'
-import type { KeptTime } from '../../core/io.js'
+import type { CommitPoint, KeptTime } from '../../core/io.js'
 import { verifyChecksum, withChecksum } from './checksummed-bytes.js'
 
 /** The file's name in a data directory. Older releases ignore it. */
@@ -19,6 +20,7 @@ const FILE_BYTES = 400
 export interface NotedTime {
   readonly epoch: Epoch
   readonly elapsedMs: Millis
+  readonly commit?: CommitPoint | undefined
 }
 
 /** @internal Saves readings of the log's time, and returns the last reading that an earlier process saved. */
@@ -65,11 +67,16 @@ export class TimeFile implements TimeNotes {
       return undefined
     }
     if (note.format !== FORMAT || note.storeId !== this.#storeId) return undefined
-    return { epoch: note.epoch, elapsedMs: note.elapsedMs, agoMs: msBetween(note.clocks, machineTime()) }
+    return {
+      epoch: note.epoch,
+      elapsedMs: note.elapsedMs,
+      commit: note.commit,
+      agoMs: msBetween(note.clocks, machineTime()),
+    }
   }
 
-  write({ epoch, elapsedMs }: NotedTime): void {
-    this.#next = { format: FORMAT, storeId: this.#storeId, epoch, elapsedMs, clocks: machineTime() }
+  write({ epoch, elapsedMs, commit }: NotedTime): void {
+    this.#next = { format: FORMAT, storeId: this.#storeId, epoch, elapsedMs, commit, clocks: machineTime() }
     this.#writeNext()
   }
 
@@ -128,14 +135,20 @@ export class TimeKeeper {
   get time(): KeptTime | undefined {
     const own = this.#own
     if (own !== undefined)
-      return { epoch: own.epoch, elapsedMs: own.elapsedMs, agoMs: systemClock.now() - own.at, sure: true }
+      return {
+        epoch: own.epoch,
+        elapsedMs: own.elapsedMs,
+        commit: own.commit,
+        agoMs: systemClock.now() - own.at,
+        sure: true,
+      }
     const kept = this.#notes?.read()
     return kept === undefined ? undefined : { ...kept, sure: false }
   }
 
-  keep({ epoch, elapsedMs }: NotedTime): void {
-    this.#own = { epoch, elapsedMs, at: systemClock.now() }
-    this.#notes?.write({ epoch, elapsedMs })
+  keep({ epoch, elapsedMs, commit }: NotedTime): void {
+    this.#own = { epoch, elapsedMs, commit, at: systemClock.now() }
+    this.#notes?.write({ epoch, elapsedMs, commit })
   }
 
   close(): void {

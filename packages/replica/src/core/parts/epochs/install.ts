@@ -11,6 +11,7 @@ import type { Lease } from '../lease.js'
 import { lineageBelow } from '../../storage/log/lineage.js'
 import { planDelta } from '../../storage/log/plan-delta.js'
 import type { DeltaPlan } from '../../storage/log/plan-delta.js'
+import { truncation } from './divergence.js'
 import type { Membership } from './membership.js'
 import type { Sealing } from './seal.js'
 import type { Services } from '../../services/services.js'
@@ -143,13 +144,7 @@ export class Install {
           lineage: lineageBelow(s.role.meta.lineage, plan.d),
           cut: lowerCut(s.role.meta, m.prev, plan.d),
         })
-        s.disk.write(
-          [
-            { kind: 'cutSuffix', from: plan.d },
-            { kind: 'meta', meta: s.role.meta },
-          ],
-          -1,
-        )
+        s.disk.write([truncation(s, plan.d, plan.d), { kind: 'meta', meta: s.role.meta }], -1)
         return s.lifecycle.reloadWhenDurable()
       case 'full':
         return this.#bringSnapshot(m, plan.why)

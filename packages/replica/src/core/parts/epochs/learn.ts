@@ -1,11 +1,12 @@
 // LEARN (PROTOCOL 2.2): a future member copies the committed log of the running epoch before writes are paused, so that
 // ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
 // A removed member does the same as a standby (S5), but copies no snapshot, because it may be too sick ever to finish.
-import { SHORT_ROUND_MS } from '@coppice/protocol'
-import type { ConfigToReplica, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
+import { lastOf, SHORT_ROUND_MS } from '@coppice/protocol'
+import type { ConfigToReplica, Lineage, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
-import { lineageBelow } from '../../storage/log/lineage.js'
+import { reportFork, truncation } from './divergence.js'
+import { commonEnd, lineageBelow } from '../../storage/log/lineage.js'
 import { refusalOfRestored } from '../../storage/restored.js'
 import { segmentStart } from '../../storage/log/plan-delta.js'
 import type { Membership } from './membership.js'
@@ -124,11 +125,11 @@ export class Learning {
         if (isClose) this.#state = 'ready'
         this.#count()
       },
-      failed: (reason, detail) => {
+      failed: (reason, detail, lineage) => {
         this.#running = false
         this.#count()
         if (reason === 'compacted') this.#bringSnapshot(source)
-        else if (reason === 'mismatch') this.#cutBack()
+        else if (reason === 'mismatch') this.#cutBack(lineage)
         else this.#fail(detail)
       },
     })
@@ -162,13 +163,22 @@ export class Learning {
 
   /**
    * Called when the end of this log differs from the source's log, which happens when only some of an epoch's entries
-   * survived a reconfiguration. Removes the last epoch's entries from this log. The next LEARN shows whether more must
-   * be removed. The log is never truncated below the known commit index, because that would hide a data loss (D4).
+   * survived a reconfiguration. Truncates this log where it parts from `theirs`, the source's lineage. A source of an
+   * earlier release gives none, so the last epoch's entries are removed, and the next LEARN shows whether more must be.
+   * The log is never truncated below the known commit index, because that would hide a data loss (D4).
    */
-  #cutBack(): void {
+  #cutBack(theirs: Lineage | undefined): void {
     const s = this.#s
-    const to = Math.max(segmentStart(s.role.meta.lineage, s.log.nextIndex - 1), s.role.commitIndex)
-    if (to >= s.log.nextIndex) {
+    const { meta, commitIndex } = s.role
+    const end = s.log.nextIndex
+    const to =
+      theirs === undefined
+        ? Math.max(segmentStart(meta.lineage, end - 1), commitIndex)
+        : commonEnd(meta.lineage, theirs, end)
+    if (theirs !== undefined && (to === end || lastOf(theirs)[0] < s.role.epochAt(end - 1)))
+      return this.#fail('the log of the source is older than that of this replica')
+    if (to < commitIndex) reportFork(s, to)
+    if (to < commitIndex || to === end) {
       s.step.event('dataLossSuspected', {
         reason: 'divergence below a committed index',
         commitIndex: s.role.commitIndex,
@@ -177,13 +187,7 @@ export class Learning {
       return this.#fail('divergence below a committed index: data loss suspected')
     }
     s.role.updateMeta({ lineage: lineageBelow(s.role.meta.lineage, to), rewoundIn: s.role.meta.epoch })
-    s.disk.write(
-      [
-        { kind: 'cutSuffix', from: to },
-        { kind: 'meta', meta: s.role.meta },
-      ],
-      -1,
-    )
+    s.disk.write([truncation(s, to, to), { kind: 'meta', meta: s.role.meta }], -1)
     s.lifecycle.reloadWhenDurable()
   }
 

@@ -5,7 +5,7 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { REPORTS } from '../../tuning.js'
 
-type Needs = Pick<Services, 'options' | 'role' | 'step'>
+type Needs = Pick<Services, 'options' | 'role' | 'step' | 'time'>
 
 export class Leaving implements Task {
   readonly #s: Needs
@@ -48,6 +48,7 @@ export class Leaving implements Task {
   #end(reason: string): void {
     if (this.#ended) return
     this.#ended = true
+    if (!this.#s.role.reloading) this.#s.time.save()
     this.#s.step.effects.push({ kind: 'left', reason })
   }
 }

@@ -2,6 +2,8 @@
 // A replica sends its reports to the config leader, or to all config servers until the leader is known.
 import { backoffMs, IDLE_REPORTS_PER_FAIL_MS, SLOWEST_BYTES_PER_MS, epochAt } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, Report } from '@coppice/protocol'
+import { segmentStart } from '../../storage/log/plan-delta.js'
+import { reportFork } from '../epochs/divergence.js'
 import { type Lease } from '../lease.js'
 import type { Replication } from '../writes/replication.js'
 import type { Task } from '../../services/scheduler.js'
@@ -119,8 +121,7 @@ export class Reporter implements Task {
   }
 
   onAnswer(from: NodeId, m: Answer): void {
-    const { checkpointId, epoch, start } = this.#s.role.meta
-    if (m.forked === checkpointId) this.#s.step.event('historyForked', { group: m.group, epoch, start }) // M6
+    if (m.forked === this.#s.role.meta.checkpointId) reportFork(this.#s, m.forkedAt) // M6
     if (m.ended === true && !this.#knowsEnd) {
       this.#knowsEnd = true
       this.#s.step.event('groupEnded', { group: m.group })
@@ -205,6 +206,7 @@ export class Reporter implements Task {
     const entered = meta.epoch > 0 && meta.epoch === s.role.meta.epoch
     const hasEntries =
       entered && s.log.nextIndex > meta.start && epochAt(s.role.meta.lineage, meta.start) === meta.epoch
+    const lastCommitted = s.role.commitIndex - 1
     this.#wentWithoutLease = !this.#lease.isNeeded
     const asks =
       (this.#lease.isNeeded || singleLeaseMs !== undefined) &&
@@ -232,6 +234,8 @@ export class Reporter implements Task {
       epoch: meta.epoch,
       checkpointId: meta.checkpointId,
       ...(hasEntries ? { entriesFrom: meta.start } : {}),
+      committedIn: [s.role.epochAt(lastCommitted), segmentStart(s.role.meta.lineage, lastCommitted)],
+      ...(s.recovered.meta.epoch > 0 && !s.role.acceptedByPrimary ? { restarted: true as const } : {}),
       sealedFor: meta.sealedFor,
       cannotLead: meta.epoch > 0 && s.recovered.meta.claim === meta.epoch,
       activated: s.role.activated,

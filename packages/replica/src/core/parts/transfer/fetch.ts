@@ -18,7 +18,8 @@ import { haveSameState } from './offer.js'
 import { PIECE_JOURNAL } from '../../journal/pieces.js'
 import { IncomingSnapshot } from './incoming-snapshot.js'
 import type { DiskWrite, Rebuilt, UnfinishedSnapshot } from '../../io.js'
-import { agreeBelow, lineageBelow, lineageWith } from '../../storage/log/lineage.js'
+import { reportFork, truncation } from '../epochs/divergence.js'
+import { agreeBelow, commonEnd, lineageBelow, lineageWith } from '../../storage/log/lineage.js'
 import { checkedRecords } from '../../storage/log/log-chunk.js'
 import type { CheckedRecord } from '../../storage/log/log-chunk.js'
 import { Rebuild } from './rebuild.js'
@@ -76,7 +77,8 @@ export interface Goal {
   readonly minIndex?: Index | undefined
   /** Called when the log has been fetched up to `to`. A snapshot transfer ends with a `reload` effect instead. */
   readonly done: () => void
-  readonly failed: (reason: Refused['reason'] | 'invalid', detail: string) => void
+  /** With `mismatch`, `lineage` is that of the source, unless it runs an earlier release. */
+  readonly failed: (reason: Refused['reason'] | 'invalid', detail: string, lineage?: Lineage) => void
 }
 
 const INVALID = 'invalid'
@@ -179,7 +181,8 @@ export class Fetch implements Task {
       s.due.record(header, bytes)
       s.log.appended(firstIndex, firstIndex + entries, bytes.length, header.elapsedMs)
       lineage = lineageWith(lineage, header.epoch, firstIndex)
-      writes.push({ kind: 'record', firstIndex, entries, bytes })
+      const commitIndex = goal.committedOnly ? s.log.nextIndex : s.role.commitIndex
+      writes.push({ kind: 'record', firstIndex, entries, bytes, commitIndex })
       this.bytes += bytes.length
     }
     if (lineage !== before) {
@@ -220,6 +223,13 @@ export class Fetch implements Task {
     if (crc !== m.crc) return this.#fail(INVALID, `the CRC of snapshot chunk ${m.chunk} does not match`)
     const isFirst = this.#incoming === undefined
     if (isFirst) {
+      // M6: a snapshot holds only committed entries, so it can contradict this replica's only in another history.
+      const committed = Math.min(s.role.commitIndex, m.index)
+      const common = commonEnd(s.role.meta.lineage, m.lineage, committed)
+      if (common < committed) {
+        reportFork(s, common)
+        return this.#fail(INVALID, 'the snapshot lacks entries that this replica has committed')
+      }
       // Reject a snapshot whose index is beyond the end of the requested log, or that is so old that fetching the log
       // would be cheaper.
       if (m.index > goal.to || (m.index < (goal.minIndex ?? s.log.nextIndex + 1) && goal.lineage === undefined)) {
@@ -326,7 +336,7 @@ export class Fetch implements Task {
     }
     // The source has replaced the snapshot with a newer one, so the transfer starts again with the new snapshot.
     if (m.reason === 'noSnapshot') this.#dropIncoming()
-    this.#nextSource(m.reason)
+    this.#nextSource(m.reason, m.lineage)
   }
 
   /** R6: a source whose link makes progress is neither asked again nor given up. */
@@ -471,21 +481,21 @@ export class Fetch implements Task {
   }
 
   /** Moves on to the next source. If no source can serve, the transfer fails with the last source's reason. */
-  #nextSource(reason: Refused['reason']): void {
+  #nextSource(reason: Refused['reason'], lineage?: Lineage): void {
     const goal = this.#goal!
     this.#refusals++
     // Do not fail the transfer, because a source that cannot serve now may be able to serve shortly.
     if (reason === 'notServing') return
     if (this.#refusals >= goal.sources.length)
-      return this.#fail(reason, `no other replica can supply the data (${reason})`)
+      return this.#fail(reason, `no other replica can supply the data (${reason})`, lineage)
     this.#source++
     this.#ask()
   }
 
-  #fail(reason: Refused['reason'] | 'invalid', detail: string): void {
+  #fail(reason: Refused['reason'] | 'invalid', detail: string, lineage?: Lineage): void {
     const goal = this.#goal!
     this.stop()
-    goal.failed(reason, detail)
+    goal.failed(reason, detail, lineage)
   }
 
   /**
@@ -502,6 +512,8 @@ export class Fetch implements Task {
     let rebuilt: Rebuilt | undefined
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
     this.#incoming = this.#journal = undefined
+    const goal = this.#goal!
+    const common = commonEnd(s.role.meta.lineage, goal.lineage ?? lineage, goal.lineage === undefined ? index : goal.to)
     this.stop()
     s.role.updateMeta({ lineage, rewoundIn: s.role.meta.epoch })
     if (s.role.meta.diverged !== undefined && index > s.role.meta.diverged.index)
@@ -509,7 +521,7 @@ export class Fetch implements Task {
     s.disk.write(
       [
         { kind: 'snapshotCommit', header },
-        { kind: 'cutSuffix', from: 0 },
+        truncation(s, 0, Math.max(common, s.role.commitIndex)),
         { kind: 'meta', meta: s.role.meta },
       ],
       -1,

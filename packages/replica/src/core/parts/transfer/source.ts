@@ -279,6 +279,10 @@ export class TransferSource {
 
   #refuse(to: NodeId, token: number, reason: Reason): void {
     if (reason !== 'onItsWay') this.#asked.get(to)?.delete(token)
-    this.#s.step.send(to, { kind: 'fetchRefused', group: this.#s.role.meta.group, token, reason })
+    const { group, lineage } = this.#s.role.meta
+    const epochs = reason === 'mismatch' && {
+      lineage: lineage.map(([epoch, start]): [number, number] => [epoch, start]),
+    }
+    this.#s.step.send(to, { kind: 'fetchRefused', group, token, reason, ...epochs })
   }
 }

@@ -19,6 +19,7 @@ interface Early {
   readonly header: RecordHeader
   readonly bytes: Uint8Array
   readonly prevEntryEpoch: number
+  readonly commitIndex: Index
 }
 
 export class Backup {
@@ -152,7 +153,12 @@ export class Backup {
     // continues the log is always accepted.
     const full = early && this.#earlyBytes + m.record.length > MAX_OUT_OF_ORDER_BYTES
     if (!full && this.#received.add(firstIndex, firstIndex + entries)) {
-      this.#early.set(firstIndex, { header, bytes: ownBytes(m.record), prevEntryEpoch: m.prevEntryEpoch })
+      this.#early.set(firstIndex, {
+        header,
+        bytes: ownBytes(m.record),
+        prevEntryEpoch: m.prevEntryEpoch,
+        commitIndex: m.commitIndex,
+      })
       this.#earlyBytes += m.record.length
     }
     if (early) this.#ackDue = true
@@ -186,7 +192,9 @@ export class Backup {
       s.due.record(header, bytes)
       const end = header.firstIndex + header.entries
       s.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
-      const write = { kind: 'record', firstIndex: header.firstIndex, entries: header.entries, bytes } as const
+      const { firstIndex, entries } = header
+      const commitIndex = Math.max(s.role.commitIndex, Math.min(next.commitIndex, end))
+      const write = { kind: 'record', firstIndex, entries, bytes, commitIndex } as const
       s.disk.write([write], end, () => (this.#ackDue = true))
       this.#hash.reached(end)
     }

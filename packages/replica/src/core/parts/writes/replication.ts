@@ -155,7 +155,7 @@ export class Replication implements Task {
     const end = firstIndex + entries
     const bytes = this.#open.close(s.role.meta.epoch)
     s.log.appended(firstIndex, end, bytes.length, elapsedMs)
-    s.disk.write([{ kind: 'record', firstIndex, entries, bytes }], end)
+    s.disk.write([{ kind: 'record', firstIndex, entries, bytes, commitIndex: s.role.commitIndex }], end)
     const closed = { firstIndex, end, bytes, openedAt }
     if (this.#unsent.length === 0 && this.#chains.length === 0) return this.#send(closed)
     this.#unsent.push(closed)

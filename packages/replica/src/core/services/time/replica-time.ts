@@ -93,6 +93,7 @@ export class ReplicaTime {
     const { role, step } = this.#s
     if (!clock.hasNews) return
     const elapsedMs = Math.floor(role.leading ? clock.elapsed(step.now) : this.logTimes.sure)
-    step.effects.push({ kind: 'keepTime', epoch: clock.epoch, elapsedMs })
+    const commit = [role.commitIndex, role.epochAt(role.commitIndex - 1)] as const
+    step.effects.push({ kind: 'keepTime', epoch: clock.epoch, elapsedMs, commit })
   }
 }

@@ -24,6 +24,12 @@ export function lineageWith(lineage: Lineage, epoch: Epoch, next: Index): Lineag
 
 /** Whether two lineages (lists of epochs with their start indexes) assign the same epoch to every index below `end`. */
 export function agreeBelow(a: Lineage, b: Lineage, end: Index): boolean {
-  for (const [, start] of [...a, ...b]) if (start < end && epochAt(a, start) !== epochAt(b, start)) return false
-  return true
+  return commonEnd(a, b, end) === end
+}
+
+/** The first index to which two lineages assign different epochs, or `end` if there is none below it. */
+export function commonEnd(a: Lineage, b: Lineage, end: Index): Index {
+  let common = end
+  for (const [, start] of [...a, ...b]) if (start < common && epochAt(a, start) !== epochAt(b, start)) common = start
+  return common
 }
