@@ -48,9 +48,12 @@ export default defineConfig({
       onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
       onBuild('smoke', 'smoke', withServers),
       onBuild('simulation', 'simulation', timeouts(rounds(10, 90))),
-      onBuild('long-simulation', 'nightly/{simulation,mutants}', timeouts(90)),
+      onBuild('long-simulation', 'nightly/{simulation,mutants,majority}', timeouts(90)),
       onSources('integration', '{integration,conformance}'),
-      onSources('process', '{process,nightly}', { ...withServers, exclude: ['test/nightly/{simulation,mutants}/**'] }),
+      onSources('process', '{process,nightly}', {
+        ...withServers,
+        exclude: ['test/nightly/{simulation,mutants,majority}/**'],
+      }),
     ],
   },
 })

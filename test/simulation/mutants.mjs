@@ -153,18 +153,19 @@ async function copyPackages(dir) {
  */
 const PLAY = `
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { runSeed, MUTANT_SCENARIOS, MUTANTS } from '@coppice/sim'
+import { runSeed, runSequence, MUTANT_SCENARIOS, MUTANTS, NAMED_SEQUENCES } from '@coppice/sim'
 const { list, scenario: name, first = 1, seeds } = JSON.parse(process.argv[2])
 if (list) {
   console.log(JSON.stringify(MUTANTS))
   process.exit(0)
 }
 const scenario = name === undefined ? undefined : MUTANT_SCENARIOS.find((s) => s.name === name)
-if (name !== undefined && scenario === undefined) throw new Error('no scenario named ' + name)
+const sequence = NAMED_SEQUENCES[name]
+if (name !== undefined && (scenario ?? sequence) === undefined) throw new Error('no scenario named ' + name)
 const options = { ports: { bytes: nodeBytes, text: nodeText }, quick: true, plan: scenario?.plan, scenario: scenario?.play }
 for (let seed = first; seed <= seeds; seed++) {
-  const { ok, violation } = await runSeed(seed, options)
-  if (ok) continue
+  const { violation } = await (sequence ? runSequence(sequence, { ports: options.ports, seed }) : runSeed(seed, options))
+  if (violation === undefined) continue
   const message = violation.message.split('\\n')[0]
   console.log(JSON.stringify({ scenario: name, seed, invariant: violation.invariant, message }))
   process.exit(0)

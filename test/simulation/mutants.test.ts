@@ -1,6 +1,6 @@
 // The list of mutants is complete and current, and the simulator catches those of the central safety rules.
 import { readFileSync } from 'node:fs'
-import { MUTANT_SCENARIOS, MUTANTS } from '@coppice/sim'
+import { MUTANT_SCENARIOS, MUTANTS, NAMED_SEQUENCES } from '@coppice/sim'
 import { expect, test } from 'vitest'
 import { CENTRAL_MUTANTS, testMutants } from './mutant-tests.js'
 
@@ -21,7 +21,7 @@ test('the central safety rules keep their mutants', () => {
 })
 
 test('every scenario for mutants is used by one', () => {
-  const used = new Set(MUTANTS.map((m) => m.scenario))
+  const used = new Set(MUTANTS.map((m) => m.scenario).filter((name) => !(name in NAMED_SEQUENCES)))
   expect([...used].sort()).toEqual(MUTANT_SCENARIOS.map((s) => s.name).sort())
 })
 

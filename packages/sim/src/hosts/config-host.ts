@@ -5,7 +5,7 @@ import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
 import type { NodeClock } from '../kernel/clock.js'
 import { WriteQueue } from '../kernel/disk.js'
-import type { Oracle } from '../oracle/oracle.js'
+import type { HostObserver } from './observer.js'
 import { Host } from './host.js'
 import type { Placement, Surroundings } from './host.js'
 
@@ -17,8 +17,8 @@ export class ConfigHost extends Host {
   storeId: string
   readonly disk: WriteQueue<RegisterWrite>
   #register: RecoveredRegister
-  readonly #options: ConfigOptions
-  readonly #oracle: Oracle
+  #options: ConfigOptions
+  readonly #oracle: HostObserver
   readonly #diskMs: number
   #node: ConfigNode | undefined
   #stores = 1
@@ -30,7 +30,7 @@ export class ConfigHost extends Host {
     storeId: string,
     clock: NodeClock,
     diskMs: number,
-    oracle: Oracle,
+    oracle: HostObserver,
     around: Surroundings,
   ) {
     super(
@@ -61,12 +61,23 @@ export class ConfigHost extends Host {
     const end = (): void => {
       if (this.incarnation === incarnation) this.crash('orderly end')
     }
-    this.#onLeft = () => {
+    this.around.kernel.after(withinMs, end)
+    this.askToLeave(() => {
       this.#onLeft = undefined
       this.around.kernel.after(0, end)
-    }
-    this.around.kernel.after(withinMs, end)
+    })
+  }
+
+  /** The first step of `leave`, for a caller that ends the process itself. */
+  askToLeave(onLeft: () => void): void {
+    this.#onLeft = onLeft
     this.input({ kind: 'leave' })
+  }
+
+  /** Changes the command line of the next start. */
+  configure(options: Pick<ConfigOptions, 'address' | 'peers' | 'wanted'>): void {
+    this.#options = { ...this.#options, ...options }
+    this.address = options.address
   }
 
   /** The host's disk is lost permanently. The server returns under its old name with an empty store. */

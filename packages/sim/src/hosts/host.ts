@@ -17,6 +17,7 @@ import { brief } from '../kernel/trace.js'
 import type { Trace } from '../kernel/trace.js'
 import { check, Violation } from '../kernel/violation.js'
 import type { TokenWitness } from '../oracle/token-witness.js'
+import type { ReplicaHost } from './replica-host.js'
 import type { Switchboard } from './switchboard.js'
 
 /** Where a host with a copied store runs. `peers` replaces the config servers on its command line. */
@@ -31,7 +32,11 @@ export interface Surroundings {
   readonly kernel: Kernel
   readonly network: Network
   /** Set in runs that copy stores. */
-  readonly board: Switchboard | undefined
+  readonly board: Pick<Switchboard, 'hosts' | 'guardOf' | 'onStart' | 'onEnd' | 'setAddress'> | undefined
+  /** Opens a link before there is a message for it. */
+  readonly dial?: (from: Host, to: NodeId) => void
+  /** Set for the replica of an additional group, which runs in the process of the replica `first`. */
+  readonly additional?: { readonly group: string; readonly first: () => ReplicaHost }
   readonly trace: Trace
   readonly random: Prng
   /**
@@ -66,7 +71,7 @@ export interface Surroundings {
 type CommonEffects =
   | { readonly kind: 'send'; readonly to: NodeId; readonly message: Message }
   | { readonly kind: 'reply'; readonly connection: ConnectionId; readonly message: Message }
-  | { readonly kind: 'address'; readonly id: NodeId; readonly address: string }
+  | { readonly kind: 'address'; readonly id: NodeId; readonly address: string; readonly dial?: true }
   | { readonly kind: 'event'; readonly name: string; readonly fields: Readonly<Record<string, unknown>> }
   | { readonly kind: 'halt'; readonly reason: string }
 
@@ -351,6 +356,7 @@ export abstract class Host implements LinkServer {
       case 'address':
         this.#reachable.add(common.id)
         this.around.board?.setAddress(this, common.id, common.address)
+        if (common.dial) this.around.dial?.(this, common.id)
         break
       case 'event':
         this.around.onEvent(this.id, common.name, common.fields)

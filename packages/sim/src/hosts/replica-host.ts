@@ -1,6 +1,6 @@
 // Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
 // disk, reloads and health reports.
-import { NEWEST_PROTOCOL, replicaFactsOf } from '@coppice/protocol'
+import { NEWEST_PROTOCOL, replicaFactsOf, storeIdWithin } from '@coppice/protocol'
 import type { BytesPort, ClusterFacts, ListHistory, Message, NodeId } from '@coppice/protocol'
 import { MachineWaits, ReplicaLoader } from '@coppice/replica'
 import type {
@@ -16,7 +16,7 @@ import type {
 import type { NodeClock } from '../kernel/clock.js'
 import { Prng } from '../kernel/prng.js'
 import { check } from '../kernel/violation.js'
-import type { Oracle } from '../oracle/oracle.js'
+import type { HostObserver } from './observer.js'
 import { JournalDisk } from './journal-disk.js'
 import { Host } from './host.js'
 import { OLD_LOG_FORMAT } from './operation-count.js'
@@ -44,8 +44,8 @@ export class ReplicaHost extends Host {
   freeDiskBytes = FREE_BYTES
   /** Incremented whenever this host gets a new replica core, which happens at a reload and at a restart. */
   generation = 0
-  readonly #options: Omit<ReplicaOptions, 'seed'>
-  readonly #oracle: Oracle
+  #options: Omit<ReplicaOptions, 'seed'>
+  readonly #oracle: HostObserver
   readonly #bytes: BytesPort
   readonly #diskMs: number
   /** Set while the replica is shutting down gracefully. */
@@ -65,7 +65,7 @@ export class ReplicaHost extends Host {
     clock: NodeClock,
     diskMs: number,
     bytes: BytesPort,
-    oracle: Oracle,
+    oracle: HostObserver,
     around: Surroundings,
   ) {
     super(
@@ -100,12 +100,23 @@ export class ReplicaHost extends Host {
     const end = (): void => {
       if (this.incarnation === incarnation) this.crash('orderly end')
     }
-    this.onLeft = () => {
+    this.around.kernel.after(withinMs, end)
+    this.askToLeave(() => {
       this.onLeft = undefined
       this.around.kernel.after(0, () => this.incarnation === incarnation && this.stop(withinMs))
-    }
-    this.around.kernel.after(withinMs, end)
+    })
+  }
+
+  /** The first step of `leave`, for a caller that ends the process itself. */
+  askToLeave(onLeft: () => void): void {
+    this.onLeft = onLeft
     this.input({ kind: 'leave' })
+  }
+
+  /** Changes the command line of the next start. */
+  configure(options: Pick<ReplicaOptions, 'address' | 'configServers'>): void {
+    this.#options = { ...this.#options, ...options }
+    this.address = options.address
   }
 
   /** Simulates SIGINT. The replica completes its last snapshot and exits. After `withinMs` it exits in any case. */
@@ -175,7 +186,8 @@ export class ReplicaHost extends Host {
   }
 
   get #listHistory(): ListHistory {
-    return { confirmed: this.residences?.confirmed, main: this.store.meta.configServers }
+    const { residences, store } = this.around.additional?.first() ?? this
+    return { confirmed: residences?.confirmed, main: store.meta.configServers }
   }
 
   #confirmList(): void {
@@ -188,8 +200,9 @@ export class ReplicaHost extends Host {
   }
 
   #format(): ReplicaStore {
-    const storeId = `${this.id}-store${++this.#stores}`
-    const store = new ReplicaStore(this.id, GROUP, storeId, (s, write) => this.#oracle.durable(s, write))
+    const { group = GROUP, first } = this.around.additional ?? {}
+    const storeId = first === undefined ? `${this.id}-store${++this.#stores}` : storeIdWithin(first().storeId, group)
+    const store = new ReplicaStore(this.id, group, storeId, (s, write) => this.#oracle.durable(s, write))
     // A copy has the id of its original.
     if (!this.#oracle.stores.has(storeId)) this.#oracle.stores.set(storeId, store)
     return store
@@ -209,7 +222,7 @@ export class ReplicaHost extends Host {
   protected override load(): void {
     this.#confirmList()
     this.#load(undefined)
-    if (this.#options.restAfterMs !== undefined) this.#speakForOthers()
+    if (this.#options.restAfterMs !== undefined && this.around.additional === undefined) this.#speakForOthers()
   }
 
   /** Simulates the reports of another group in the same process, as this group's config servers see them. */

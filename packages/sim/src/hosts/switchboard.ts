@@ -6,7 +6,7 @@ import type { NetworkNode, Router } from '../kernel/network.js'
 import type { Host, Surroundings } from './host.js'
 
 /** As in production, a silent link or inquiry ends after this many ms. */
-const DEAD_MS = 3_000
+export const DEAD_MS = 3_000
 const BEAT_MS = 250
 
 interface Running {
@@ -22,6 +22,10 @@ export class Switchboard implements Router {
   readonly hosts: Host[] = []
   onLinked: (a: Host, b: Host) => void = () => undefined
   onDialed: (from: Host, address: string) => void = () => undefined
+  /** Chooses which of a peer's known addresses are dialed now. The list is replaced when an address is added. */
+  toDial: (known: readonly string[]) => readonly string[] = (known) => known
+  /** The addresses at which a connection times out instead of being refused. */
+  readonly silent = new Set<string>()
   /** Called when a guard has stopped its process. */
   onStopped: (host: Host, mayRestart: boolean) => void = () => undefined
   readonly #around: Pick<Surroundings, 'kernel' | 'network' | 'onEvent'>
@@ -66,7 +70,7 @@ export class Switchboard implements Router {
     const from = this.#running.get(host)
     if (from === undefined) return undefined
     if (!from.links.has(id) && from.guard?.isWaiting !== true)
-      from.addresses.get(id)?.some((address) => this.#dial(from, id, address))
+      this.toDial(from.addresses.get(id) ?? []).some((address) => this.#dial(from, id, address))
     return from.links.get(id)?.to.host
   }
 
@@ -135,7 +139,7 @@ export class Switchboard implements Router {
   #inquire(from: Host, address: string, inquiry: Inquiry, done: (answer?: InquiryAnswer) => void): void {
     this.onDialed(from, address)
     const host = this.at(address)
-    if (host !== undefined && !this.#canTalk(from, host)) return from.later(DEAD_MS, done)
+    if (host === undefined ? this.silent.has(address) : !this.#canTalk(from, host)) return from.later(DEAD_MS, done)
     const to = host && this.#running.get(host)
     const answer = to && { from: to.process(), testimony: to.guard?.testify(inquiry) }
     from.later(4 * this.#around.network.latency(), () => done(answer))

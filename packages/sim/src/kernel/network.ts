@@ -31,7 +31,7 @@ export interface NetworkNode {
 
 /** Finds the process that an id stands for, in runs in which several processes may have one id. */
 export interface Router {
-  route(from: NetworkNode, to: NodeId): NetworkNode | undefined
+  route(from: NetworkNode, to: NodeId, message: Message): NetworkNode | undefined
   isLinked(from: NetworkNode, to: NetworkNode): boolean
 }
 
@@ -130,7 +130,7 @@ export class Network {
   send(from: NetworkNode, to: NodeId, message: Message): void {
     this.sent.set(message.kind, (this.sent.get(message.kind) ?? 0) + 1)
     const { router } = this
-    const target = router === undefined ? this.nodes.get(to) : router.route(from, to)
+    const target = router === undefined ? this.nodes.get(to) : router.route(from, to, message)
     if (target === undefined || !target.alive) return
     if (this.isBlocked(from.name ?? from.id, target.name ?? to) || (this.loss > 0 && this.#random.chance(this.loss))) {
       this.lost++

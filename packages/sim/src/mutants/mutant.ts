@@ -8,7 +8,7 @@ export interface Mutant {
   /** The disabled rule, as PROTOCOL numbers it. */
   readonly rule: string
   readonly edits: readonly Edit[]
-  /** The name of a directed scenario (scenarios/mutant-*.ts), which passes on the unpatched code. */
+  /** The name of a directed scenario (scenarios/mutant-*.ts) or sequence (majority/named.ts) that the real code passes. */
   readonly scenario: string
   /** @deprecated Use `scenario`. */
   readonly story: string

@@ -1,0 +1,135 @@
+// Checks two rules between the events of a sequence.
+//
+// 1. While an intact majority runs (condition.ts), each group serves reads and writes, with every acknowledged write.
+// 2. No replica removes an acknowledged write that its group lacks, and a running replica that has one reports it.
+import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
+import { observerOf } from '../hosts/observer.js'
+import { check } from '../kernel/violation.js'
+import { Condition } from './condition.js'
+import type { Fleet } from './fleet.js'
+import type { SupervisedHost } from './supervised-host.js'
+import { Writes } from './writes.js'
+
+/** The time in which a group must serve, a replica must report, and hosts must learn each other's addresses, in ms. */
+const BOUND_MS = 20_000
+/** The time that a quorum gets for what no rule demands, such as serving from outdated disks, in ms. */
+const CHANCE_MS = 6_000
+/** The time that passes without a quorum, in ms. It exceeds the failure and election timeouts. */
+const OUTAGE_MS = 1_500
+
+export class Judge {
+  readonly condition: Condition
+  readonly groups: readonly Writes[]
+  /** How often rule 1 applied, and the longest time until the groups then served. */
+  readonly stats = { checks: 0, slowestMs: 0 }
+  readonly #fleet: Fleet
+
+  readonly observer = observerOf({
+    sentByConfig: (_, message) => {
+      if (message.kind === 'enter') this.#writesTo(message.group).onProgress()
+    },
+    // The disk is inspected after the whole transaction.
+    durable: ({ meta: { group, id } }) =>
+      void this.#fleet.kernel.after(0, () => this.#writesTo(group).onDiskChanged(this.#fleet.hostOf(id))),
+  })
+
+  constructor(fleet: Fleet) {
+    this.#fleet = fleet
+    this.condition = new Condition(fleet)
+    this.groups = fleet.groups.map((group) => new Writes(group, fleet, this.condition))
+  }
+
+  /** Checks both rules, and lets the cluster settle. Returns whether any group has served. */
+  async check(): Promise<boolean> {
+    const fleet = this.#fleet
+    const since = fleet.kernel.now
+    const isDue = this.groups.map(({ group }) => this.condition.holds(group))
+    const patienceMs = this.condition.isQuorum(fleet.running) ? CHANCE_MS : OUTAGE_MS
+    const probes = this.groups.map((writes, i) => writes.probe(isDue[i] ? BOUND_MS : patienceMs))
+    const served = await fleet.complete(Promise.all(probes))
+    for (const [i, { group, mayHaveForked }] of this.groups.entries())
+      check(served[i]! || !isDue[i] || !this.condition.holds(group), this.#kindOfOutage(mayHaveForked), () => {
+        return `hosts ${fleet.running.map(({ number }) => number).join(', ')} run, but ${group} does not serve`
+      })
+    if (isDue.every(Boolean) && served.every(Boolean)) {
+      this.stats.checks++
+      this.stats.slowestMs = Math.max(this.stats.slowestMs, fleet.kernel.now - since)
+    }
+    for (const writes of this.groups.filter((_, i) => served[i])) await this.#checkEvidence(writes)
+    if (served.every(Boolean)) await this.#settle()
+    if (!this.groups.some(({ mayHaveForked }) => mayHaveForked))
+      for (const { hasGivenUp, directory, number } of fleet.hosts)
+        check(
+          !hasGivenUp || this.condition.outdated.has(directory),
+          'fenced',
+          () => `intact host ${number} has stopped`,
+        )
+    return served.includes(true)
+  }
+
+  #writesTo(group: string): Writes {
+    return this.groups.find((writes) => writes.group === group)!
+  }
+
+  #kindOfOutage(mayHaveForked: boolean): string {
+    const { hosts } = this.#fleet
+    if (mayHaveForked) return 'down-after-fork'
+    if (hosts.some(({ directory }) => this.condition.outdated.has(directory))) return 'down-after-rollback'
+    return hosts.some(({ moves }) => moves > 0) ? 'down-after-move' : 'down'
+  }
+
+  async #checkEvidence(writes: Writes): Promise<void> {
+    const holders = this.#fleet.hosts.filter((host) => writes.on(host, writes.lacking).length > 0)
+    for (const { directory } of holders) this.condition.outdated.add(directory)
+    const silent = (): SupervisedHost | undefined =>
+      holders.find((host) => !host.directory.hasReported && this.condition.connected.includes(host))
+    await this.#fleet.until(BOUND_MS, () => silent() === undefined)
+    writes.checkKept()
+    const host = silent()
+    check(host === undefined, 'unreported', () => {
+      return `host ${host!.number} does not report ${writes.on(host!, writes.lacking).join(' ')}, which the group lacks`
+    })
+  }
+
+  /** The servers' state only shortens the waits: after them, the hosts are expected to know each other in any case. */
+  async #settle(): Promise<void> {
+    const fleet = this.#fleet
+    const { condition } = this
+    await fleet.until(BOUND_MS, () => this.#areAddressesStored(condition.connected))
+    condition.onMet(condition.connected)
+    const isWhole = (writes: Writes): boolean => {
+      const { connected } = condition
+      const members = connected.filter((host) => this.#isCurrentMember(host, writes))
+      return members.length >= Math.min(connected.length, fleet.layout.members)
+    }
+    await fleet.until(CHANCE_MS, () => this.groups.every(isWhole))
+    for (const host of fleet.running)
+      if (this.groups.every((writes) => this.#isCurrentMember(host, writes))) condition.outdated.delete(host.directory)
+  }
+
+  #areAddressesStored(hosts: readonly SupervisedHost[]): boolean {
+    const configs = hosts.filter(({ isVoter }) => isVoter).map(({ config }) => config)
+    const replicas = hosts.map((host) => host.replica(DEFAULT_GROUP))
+    const areIn = (servers: readonly ServerAddress[], list: readonly ServerAddress[] = []): boolean =>
+      servers.every(({ address }) => list.some((entry) => entry.address === address))
+    const values = configs.flatMap(({ register }) =>
+      register.accepted.filter(({ value }) => value.group === DEFAULT_GROUP),
+    )
+    return (
+      replicas.every(({ alive, store }) => alive && areIn(configs, store.meta.configServers)) &&
+      values.every(({ value }) => areIn(configs, value.configServers) && areIn(replicas, value.servers))
+    )
+  }
+
+  /** Whether the host's disk has the group's current epoch and its last write. */
+  #isCurrentMember(host: SupervisedHost, writes: Writes): boolean {
+    const { store, view } = host.replica(writes.group)
+    const current = this.#fleet.chosen(writes.group)?.checkpointId
+    return (
+      view?.activated === true &&
+      store.meta.checkpointId === current &&
+      (!host.isVoter || host.config.register.accepted.some(({ value }) => value.checkpointId === current)) &&
+      writes.on(host, writes.acknowledged.slice(-1)).length > 0
+    )
+  }
+}

@@ -1,0 +1,16 @@
+// Sequences that have found a fault or that catch a mutant. CI runs them all.
+
+/** @internal Sequences of events by name. A mutant may give such a name as its `scenario`. */
+export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
+  'first-two-return-after-a-shutdown': 'stop1 stop2 stop3 start1+ start2',
+  'first-and-last-return-after-a-shutdown': 'stop1 stop2 stop3 start1+ start3',
+  'last-two-return-after-a-shutdown': 'stop1 stop2 stop3 start2+ start3',
+  'evicted-host-completes-the-majority': 'crash3 crash1+ crash2 start2+ start3',
+  'two-hosts-return-at-new-addresses': 'crash1+ crash2+ crash3 move1+ move2+ start3',
+  'moved-host-completes-the-majority': 'crash1+ crash2 move1',
+  'primary-returns-to-two-older-disks': 'crash1+ crash2+ crash3 rollback2+ rollback3 start1',
+  'backup-returns-to-two-older-disks': 'crash1+ crash2+ crash3 rollback1+ rollback2 start3',
+  'two-older-disks-offer-a-snapshot': 'snapshotBytes=200 crash1+ crash2+ crash3 rollback2+ rollback3 start1',
+  'three-of-five-return-after-a-shutdown': 'hosts=5 members=5 stop1 stop2 stop3 stop4 stop5 start1+ start2+ start3',
+  'spare-takes-over-in-two-groups': 'hosts=4 groups=2 stall2 crash1 move1 stop3',
+}

@@ -1,0 +1,13 @@
+// Longer sequences with up to five hosts, spares, several groups and evictions. Every night tries new ones.
+import { randomSequence } from '@coppice/sim'
+import { test } from 'vitest'
+import { firstNewSeed, rounds } from '../../kit/index.mjs'
+import { runCleanSequences } from '../../simulation/majority-tests.js'
+
+test('random sequences keep both rules', async () => {
+  const first = firstNewSeed()
+  await runCleanSequences(
+    Array.from({ length: rounds(500, 5_000) }, (_, i) => randomSequence(first + i)),
+    first,
+  )
+})
