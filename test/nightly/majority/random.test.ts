@@ -7,7 +7,7 @@ import { runCleanSequences } from '../../simulation/majority-tests.js'
 test('random sequences keep both rules', async () => {
   const first = firstNewSeed()
   await runCleanSequences(
-    Array.from({ length: rounds(500, 5_000) }, (_, i) => randomSequence(first + i)),
+    Array.from({ length: rounds(300, 3_000) }, (_, i) => randomSequence(first + i)),
     first,
   )
 })

@@ -22,6 +22,8 @@ export class ConfigHost extends Host {
   readonly #diskMs: number
   #node: ConfigNode | undefined
   #stores = 1
+  /** The values at the last `#confirmList`. */
+  #compared: { register: RecoveredRegister; learned: ConfigState | undefined } | undefined
   #onLeft: (() => void) | undefined
   #learned: ConfigState | undefined
 
@@ -112,6 +114,7 @@ export class ConfigHost extends Host {
   }
 
   #confirmList(): void {
+    this.#compared = { register: this.#register, learned: this.view?.chosen(DEFAULT_GROUP) }
     this.around.board
       ?.guardOf(this)
       ?.confirm(...listsToConfirm(this.#main, this.view?.chosen(DEFAULT_GROUP), this.#options))
@@ -179,8 +182,8 @@ export class ConfigHost extends Host {
   }
   protected override replying(): void {}
   protected override observed(): void {
-    this.#confirmList()
     const learned = this.view?.chosen(DEFAULT_GROUP)
+    if (this.#compared?.register !== this.#register || this.#compared.learned !== learned) this.#confirmList()
     if (learned === undefined || learned === this.#learned) return
     this.#learned = learned
     this.#oracle.registers.learned(this.id, learned)

@@ -57,7 +57,7 @@ export class Judge {
     }
     for (const writes of this.groups.filter((_, i) => served[i])) await this.#checkEvidence(writes)
     if (served.every(Boolean)) await this.#settle()
-    if (!this.groups.some(({ mayHaveForked }) => mayHaveForked))
+    if (!this.groups.some(({ hasUsedOutdatedDisk }) => hasUsedOutdatedDisk))
       for (const { hasGivenUp, directory, number } of fleet.hosts)
         check(
           !hasGivenUp || this.condition.outdated.has(directory),
@@ -105,6 +105,8 @@ export class Judge {
     await fleet.until(CHANCE_MS, () => this.groups.every(isWhole))
     for (const host of fleet.running)
       if (this.groups.every((writes) => this.#isCurrentMember(host, writes))) condition.outdated.delete(host.directory)
+    if (fleet.hosts.some(({ directory }) => condition.outdated.has(directory))) return
+    for (const writes of this.groups) if (writes.lacking.length === 0) writes.mayHaveForked = false
   }
 
   #areAddressesStored(hosts: readonly SupervisedHost[]): boolean {

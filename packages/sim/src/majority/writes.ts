@@ -18,7 +18,9 @@ export class Writes {
   readonly acknowledged: string[] = []
   /** The acknowledged writes that the group lacked when it last served. */
   lacking: readonly string[] = []
-  /** True once the group has gone on without an intact majority. Only then may it lack writes. */
+  /** True once the group has gone on without an intact majority. */
+  hasUsedOutdatedDisk = false
+  /** Set with that, until all disks have caught up without a loss. Only meanwhile may the group lack writes. */
   mayHaveForked = false
   readonly #fleet: Fleet
   readonly #condition: Condition
@@ -76,7 +78,7 @@ export class Writes {
 
   /** Called when the group acknowledges a write or begins an epoch. */
   onProgress(): void {
-    this.mayHaveForked ||= this.#condition.dependsOnOutdatedDisk(this.group)
+    if (this.#condition.dependsOnOutdatedDisk(this.group)) this.mayHaveForked = this.hasUsedOutdatedDisk = true
   }
 
   /** What a replica has removed before a rollback, the group may still have had. */
