@@ -38,6 +38,8 @@ export const CENTRAL_MUTANTS = [
   'config servers change before the recommit',
   'empty store votes under its old id',
   'two config servers changed at once',
+  'a restart forgets the commit index',
+  'a tail is dropped without a copy',
 ]
 
 /** Each of these mutants must fail its scenario, and the real code must pass that scenario. */

@@ -1,6 +1,6 @@
 // One host of a cluster: `coppice init`, `join` or `run` in the foreground, and its output.
 import { type ChildProcess, spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, statSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -69,6 +69,13 @@ export class Host {
   async stop(): Promise<number | null> {
     this.#child?.kill('SIGTERM')
     return within('end of a host', this.#ended)
+  }
+
+  /** Sends a signal to the host and to its servers. Linux only. */
+  signalAll(signal: NodeJS.Signals): void {
+    const pid = this.#child!.pid!
+    const servers = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean)
+    for (const each of [pid, ...servers.map(Number)]) process.kill(each, signal)
   }
 
   /** Kills the host, so that its servers exit without leaving their groups. */

@@ -206,3 +206,20 @@ test('a group is called unknown only if the config leader has said so, and not a
   expect(problemsOf(undefined, seen, 'server')[0]).toContain('returned the state of this group in time')
   expect(problemsOf(undefined, seen, 'server', { isGroupUnknown: true })[0]).toContain('do not know this group')
 })
+
+test.each([[['r2', 'r3']], [[]]])(
+  'the config leader gives the reason for a stopped group, without %j',
+  (down: string[]) => {
+    const { members, servers } = state()
+    const up = servers.map(({ id }) => id).filter((id) => !down.includes(id))
+    const waiting = { reason: 'r4 refused to enter the new epoch', isStopped: true }
+    const liveness: Liveness = {
+      leader: 'c1',
+      configServers: { up: ['c1', 'c2', 'c3'], down: [] },
+      groups: { main: { members, wanted: 3, up, down, eligible: ['r4'], waiting } },
+    }
+    const [problem] = problemsOf(state(), without(...down), 'server', { liveness })
+    expect(problem).toMatch(/^group main is stopped.* The config leader reports: r4 refused to enter the new epoch/)
+    expect(problem).not.toContain('automatically')
+  },
+)

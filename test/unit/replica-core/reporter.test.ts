@@ -5,7 +5,7 @@ import { Reporter } from '../../../packages/replica/src/core/parts/health/report
 import { fakeServices } from './harness/fake-services.js'
 
 const configServers = ['c1', 'c2', 'c3'].map((id) => ({ id }))
-const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor: 0, claim: 0 }
+const meta = { group: 'g', storeId: 's', epoch: 1, checkpointId: 'x', sealedFor: 0, claim: 0, lineage: [[0, 0]] }
 
 /** A reporter of a replica in which nothing happens, and to whom it reports. */
 function quiescentReplica() {
@@ -17,6 +17,7 @@ function quiescentReplica() {
     activated: true,
     commitIndex: 1,
     meta,
+    epochAt: () => 0,
     params: NEW_GROUP_PARAMS,
     configuration: { configServers },
     options: { id: 'r1', address: 'r1:1', configServers, restAfterMs: 10_000 },

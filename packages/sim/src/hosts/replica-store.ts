@@ -10,6 +10,7 @@ export interface StoreImage {
   readonly meta: ReplicaMeta
   readonly records: readonly StoredRecord[]
   readonly commitIndex: Index
+  readonly setAside: readonly StoredRecord[]
   readonly snapshot: SnapshotHeader | undefined
   readonly chunks: readonly (readonly [string, Uint8Array[]])[]
   readonly journals: readonly (readonly [number, JournalExtent[]])[]
@@ -26,6 +27,8 @@ export class ReplicaStore extends StoreContent {
   destroyed = false
   /** The highest end index that the log has ever had. */
   highestEnd: Index = 1
+  /** The records that were saved before a truncation (M10). */
+  setAside: readonly StoredRecord[] = []
   journal = new JournalContent()
   readonly #observe: StoreObserver
 
@@ -42,6 +45,7 @@ export class ReplicaStore extends StoreContent {
       meta: this.meta,
       records: this.records.slice(),
       commitIndex: this.commitIndex,
+      setAside: this.setAside,
       snapshot: this.snapshot,
       chunks,
       journals,
@@ -56,6 +60,7 @@ export class ReplicaStore extends StoreContent {
     this.meta = image.meta
     this.records = image.records.slice()
     this.commitIndex = image.commitIndex
+    this.setAside = image.setAside
     this.snapshot = image.snapshot
     this.chunksBySnapshot.clear()
     for (const [id, list] of image.chunks) this.chunksBySnapshot.set(id, list.slice())
@@ -67,6 +72,8 @@ export class ReplicaStore extends StoreContent {
   override apply(write: DiskWrite): void {
     try {
       if (write.kind === 'cutPrefix') assert(write.below <= this.end, 'only durable records are compacted')
+      if (write.kind === 'cutSuffix' && write.setAsideFrom !== undefined)
+        this.setAside = [...this.setAside, ...this.records.slice(this.positionOf(write.setAsideFrom))]
       super.apply(write)
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error

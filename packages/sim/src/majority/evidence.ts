@@ -1,6 +1,6 @@
 // How the product keeps and reports writes that their group lacks.
 import type { BytesPort } from '@coppice/protocol'
-import type { StoreContent } from '@coppice/replica'
+import type { ReplicaStore } from '../hosts/replica-store.js'
 
 /** The events of a replica after which its host stops, and refuses to start again. */
 export const FENCING_EVENTS: readonly string[] = ['historyForked']
@@ -8,8 +8,8 @@ export const FENCING_EVENTS: readonly string[] = ['historyForked']
 export const REPORTING_EVENTS: readonly string[] = [...FENCING_EVENTS]
 
 /** Everything that this disk still holds, as text in which a written value can be found. */
-export function heldBy(store: StoreContent, bytes: BytesPort): string {
+export function heldBy(store: ReplicaStore, bytes: BytesPort): string {
   const snapshot = store.snapshot === undefined ? [] : store.chunksBySnapshot.get(store.snapshot.snapshotId)!
-  const parts = [...snapshot, ...store.records.map((record) => record.bytes)]
+  const parts = [...snapshot, ...[...store.records, ...store.setAside].map((record) => record.bytes)]
   return parts.map((part) => bytes.latin1(part, 0, part.length)).join('')
 }

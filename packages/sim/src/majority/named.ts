@@ -12,5 +12,7 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'backup-returns-to-two-older-disks': 'crash1+ crash2+ crash3 rollback1+ rollback2 start3',
   'two-older-disks-offer-a-snapshot': 'snapshotBytes=200 crash1+ crash2+ crash3 rollback2+ rollback3 start1',
   'three-of-five-return-after-a-shutdown': 'hosts=5 members=5 stop1 stop2 stop3 stop4 stop5 start1+ start2+ start3',
+  'two-of-five-move-and-meet-at-a-third': 'hosts=5 members=5 crash1+ crash2+ crash4+ crash5 move1+ move2',
+  'second-mover-knows-only-a-follower': 'crash1+ crash2+ crash3 move1+ start3 move2 crash3',
   'spare-takes-over-in-two-groups': 'hosts=4 groups=2 stall2 crash1 move1 stop3',
 }

@@ -25,21 +25,20 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a member that has lost data does not count as a spare',
     rule: 'M8',
-    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'isOneMissing &&', replace: 'false &&' }],
+    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'detector.lostData(now, id)', replace: 'false' }],
     scenario: 'member-without-a-spare-loses-entries',
-    seeds: 1,
-  },
-  {
-    name: 'a member is rebuilt while another is absent',
-    rule: 'M8',
-    edits: [{ file: 'configsvc/dist/core/group/planner.js', find: 'isOneMissing &&', replace: '' }],
-    scenario: 'two-members-are-rolled-back-while-the-third-is-down',
     seeds: 1,
   },
   {
     name: 'SEAL excludes the member that is to be rebuilt',
     rule: 'M8',
-    edits: [{ file: 'configsvc/dist/core/attempt/reconfigure.js', find: 'id !== plan.rebuilds', replace: 'true' }],
+    edits: [
+      {
+        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        find: 'plan.rebuilds?.includes(id) !== true',
+        replace: 'true',
+      },
+    ],
     scenario: 'member-without-a-spare-loses-an-epoch',
     seeds: 1,
   },
@@ -80,16 +79,16 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    name: 'one voter admits a move',
+    name: 'a voter admits its own move',
     rule: 'M2',
     edits: [
       {
         file: 'protocol/dist/identity/store-guard.js',
-        find: 'meetsEveryQuorum(heard.length, voters.length)',
-        replace: 'heard.length > 0',
+        find: '2 * heard.length > voters.length',
+        replace: 'true',
       },
     ],
-    scenario: 'copy-and-one-voter-are-cut-off',
+    scenario: 'copy-is-cut-off',
     seeds: 1,
   },
   {
@@ -102,24 +101,9 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
-    name: 'a moved acceptor votes after one answer',
-    rule: 'M3',
-    edits: [
-      {
-        file: 'configsvc/dist/core/register/recall.js',
-        find: '!pending.hasMoved && answers > 0',
-        replace: 'answers > 0',
-      },
-    ],
-    scenario: 'outdated-copy-moves-while-its-witness-is-silent',
-    seeds: 1,
-  },
-  {
     name: 'a restarted acceptor waits for all others',
     rule: 'M3',
-    edits: [
-      { file: 'configsvc/dist/core/register/recall.js', find: '!pending.hasMoved && answers > 0', replace: 'false' },
-    ],
+    edits: [{ file: 'configsvc/dist/core/register/recall.js', find: 'answers > 0', replace: 'false' }],
     scenario: 'config-server-restarts-while-another-is-down',
     seeds: 1,
   },
@@ -190,6 +174,7 @@ export const COPY_MUTANTS: readonly MutantDefinition[] = [
     rule: 'M6',
     edits: [
       { file: 'configsvc/dist/core/register/forks.js', find: 'entriesFrom === undefined ||', replace: 'true ||' },
+      { file: 'configsvc/dist/core/register/forks.js', find: 'committedIn === undefined ||', replace: 'true ||' },
     ],
     scenario: 'two-histories-meet',
     seeds: 1,

@@ -29,6 +29,7 @@ import { VERIFY_MUTANTS } from './verify.js'
 import { VERSION_MUTANTS } from './versions.js'
 import { WATCH_MUTANTS } from './watch.js'
 import { COPY_MUTANTS } from './copies.js'
+import { MAJORITY_MUTANTS } from './majority.js'
 
 /** @internal Each mutant disables one rule of the protocol. */
 export const MUTANTS: readonly Mutant[] = [
@@ -61,4 +62,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...ORDER_MUTANTS,
   ...PAXOS_MUTANTS,
   ...COPY_MUTANTS,
+  ...MAJORITY_MUTANTS,
 ].map((mutant) => ({ ...mutant, story: mutant.scenario }))

@@ -5,23 +5,28 @@ import type { Host } from '../hosts/host.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import type { Copies } from '../copies.js'
+import type { Plan } from '../plan.js'
 import { scripted, type Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
-type Three<H> = [H, H, H]
+export type Three<H> = [H, H, H]
 
 /** Longer than any decision of a `StoreGuard` takes, in ms. */
-const DECIDED_MS = 10_000
+export const DECIDED_MS = 10_000
 
-function withCopies(name: string, body: (s: Script, copies: Copies) => Promise<void>): Scenario {
+export function withCopies(
+  name: string,
+  body: (s: Script, copies: Copies) => Promise<void>,
+  plan: Partial<Plan> = {},
+): Scenario {
   const play = async (s: Script): Promise<void> => {
     await body(s, s.c.copies!)
     s.c.healNow()
   }
-  return scripted(name, play, { copies: true, zoned: false, healMs: 40_000 })
+  return scripted(name, play, { copies: true, zoned: false, healMs: 40_000, ...plan })
 }
 
-function expect(isTrue: boolean, what: string): void {
+export function expect(isTrue: boolean, what: string): void {
   check(isTrue, 'I20', () => `expected that ${what}`)
 }
 
@@ -30,7 +35,7 @@ function configsOf(s: Script): Three<ConfigHost> {
   return [s.leader, ...s.c.configs.filter((host) => host !== s.leader)] as Three<ConfigHost>
 }
 
-async function nextEpoch(s: Script): Promise<void> {
+export async function nextEpoch(s: Script): Promise<void> {
   const { epoch } = s.c.oracle.registers
   while (!(await s.until(() => s.running(epoch + 1), 300))) s.c.requestHandover(s.members[1]!)
 }
@@ -53,9 +58,9 @@ async function expectRefused(s: Script, copies: readonly Host[]): Promise<void> 
 }
 
 /** Returns a copy of the leader that lacks an epoch, which `stale` lacks too and only `witness` can tell them about. */
-async function outdatedCopy(s: Script, copies: Copies, isInPlace: boolean) {
+async function outdatedCopy(s: Script, copies: Copies) {
   const [leader, witness, stale] = configsOf(s)
-  const copy = copies.take(leader, isInPlace ? { address: leader.address } : {})
+  const copy = copies.take(leader, { address: leader.address })
   s.lose((from, to, { kind }) => from === leader.id && to === stale.id && kind === 'propose' && leader.alive)
   await nextEpoch(s)
   return { copy, witness }
@@ -92,11 +97,10 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
     await expectRefused(s, hosts)
   }),
 
-  withCopies('copy-and-one-voter-are-cut-off', async (s, copies) => {
-    const [leader, , lone] = configsOf(s)
+  withCopies('copy-is-cut-off', async (s, copies) => {
+    const { leader } = s
     const copy = copies.take(leader)
-    const others = s.c.names.filter((name) => name !== lone.name)
-    for (const { name } of [copy, lone]) s.cut(name, others)
+    s.cut(copy.name, s.c.names)
     copy.start()
     await s.sleep(6_000)
     await nextEpoch(s)
@@ -140,7 +144,7 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
   }),
 
   withCopies('config-server-is-rolled-back', async (s, copies) => {
-    const { copy, witness } = await outdatedCopy(s, copies, true)
+    const { copy, witness } = await outdatedCopy(s, copies)
     s.lose((from, _to, m) => from === witness.id && (m.kind === 'promise' || m.kind === 'preVote'))
     copies.startInstead(copy)
     await nextEpoch(s)
@@ -190,31 +194,6 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
       expect(typeof (await s.reader(copy).read('x', 1_000)) === 'string', 'the member has the lost writes again')
     }),
   ),
-
-  // The new config leader can see only the loss of a whole epoch.
-  withCopies('two-members-are-rolled-back-while-the-third-is-down', async (s, copies) => {
-    const [intact, second, third] = s.members as Three<ReplicaHost>
-    const older = copies.take(third, { address: third.address })
-    await nextEpoch(s)
-    const newer = copies.take(second, { address: second.address })
-    await s.client('writer').puts('x', 3)
-    const { epoch } = s.c.oracle.registers
-    s.crash(s.leader, ...s.c.replicas.filter((host) => host !== second && host !== third))
-    for (const copy of [older, newer]) copies.startInstead(copy)
-    await s.sleep(DECIDED_MS)
-    expect(s.c.oracle.registers.epoch === epoch, 'the group waits for its intact member')
-    intact.start()
-    await s.sleep(3_000)
-  }),
-
-  withCopies('outdated-copy-moves-while-its-witness-is-silent', async (s, copies) => {
-    const { copy, witness } = await outdatedCopy(s, copies, false)
-    const hear = s.lose((from) => from === witness.id)
-    copies.startInstead(copy)
-    await s.sleep(4_000)
-    hear()
-    await nextEpoch(s)
-  }),
 
   withCopies('config-server-restarts-while-another-is-down', async (s) => {
     const [leader, other] = configsOf(s)

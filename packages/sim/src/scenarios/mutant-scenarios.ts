@@ -35,6 +35,7 @@ import { VERSION_SCENARIOS } from './mutant-versions.js'
 import { WATCH_SCENARIOS } from './mutant-watches.js'
 import type { Scenario } from './scenarios.js'
 import { COPY_SCENARIOS } from './mutant-copies.js'
+import { EVIDENCE_SCENARIOS } from './mutant-evidence.js'
 
 /** @internal The scenarios that are needed to catch the mutants. */
 export const MUTANT_SCENARIOS: readonly Scenario[] = [
@@ -72,4 +73,5 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...ORDER_SCENARIOS,
   ...PAXOS_SCENARIOS,
   ...COPY_SCENARIOS,
+  ...EVIDENCE_SCENARIOS,
 ]

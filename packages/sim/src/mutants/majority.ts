@@ -1,0 +1,117 @@
+// Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M9, M10).
+import type { MutantDefinition } from './mutant.js'
+
+export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'a former member does not count towards the majority',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'detector.report(id).epoch > 0 || mayUseEmptySpares(at, left)',
+        replace: 'false',
+      },
+    ],
+    scenario: 'first-two-return-after-a-shutdown',
+    seeds: 1,
+  },
+  {
+    name: 'an empty spare vouches for a restarted member',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: 'detector.report(id)?.restarted !== true',
+        replace: 'true',
+      },
+    ],
+    scenario: 'older-disk-returns-with-an-empty-spare',
+    seeds: 1,
+  },
+  {
+    name: 'a move needs all voters',
+    rule: 'M2',
+    edits: [
+      {
+        file: 'protocol/dist/identity/store-guard.js',
+        find: '2 * heard.length > voters.length',
+        replace: 'heard.length === voters.length',
+      },
+    ],
+    scenario: 'moved-host-completes-the-majority',
+    seeds: 1,
+  },
+  {
+    name: 'a witness does not name the voters that call it',
+    rule: 'M2',
+    edits: [{ file: 'protocol/dist/identity/store-guard.js', find: "each.address !== ''", replace: 'false' }],
+    scenario: 'two-of-five-move-and-meet-at-a-third',
+    seeds: 1,
+  },
+  {
+    name: 'a pre-vote does not pass addresses on',
+    rule: 'M2',
+    edits: [{ file: 'configsvc/dist/core/voter-addresses.js', find: 'this.#out.dial(id, address)', replace: '' }],
+    scenario: 'second-mover-knows-only-a-follower',
+    seeds: 8,
+  },
+  {
+    name: 'a restart forgets the commit index',
+    rule: 'M9',
+    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'stored ?? 0', replace: '0' }],
+    scenario: 'power-cut-follows-the-last-write',
+    seeds: 1,
+  },
+  {
+    name: 'the commit of the last record is never saved',
+    rule: 'M9',
+    edits: [{ file: 'replica/dist/core/storage/log/known-commit.js', find: 'isOfThisLog ?', replace: 'false ?' }],
+    scenario: 'group-lacks-a-single-old-write',
+    seeds: 1,
+  },
+  {
+    name: 'the config leader compares only epochs',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/dist/core/register/forks.js', find: 'report.commitIndex > endOf(s, epoch)', replace: 'false' },
+    ],
+    scenario: 'power-cut-follows-the-last-write',
+    seeds: 1,
+  },
+  {
+    name: 'a learner keeps a fork to itself',
+    rule: 'M6',
+    edits: [{ file: 'replica/dist/core/parts/epochs/learn.js', find: 'reportFork(s, to)', replace: '' }],
+    scenario: 'learner-finds-the-fork-in-the-log',
+    seeds: 1,
+  },
+  {
+    name: 'a snapshot replaces committed entries',
+    rule: 'M6',
+    edits: [{ file: 'replica/dist/core/parts/transfer/fetch.js', find: 'common < committed', replace: 'false' }],
+    scenario: 'learner-finds-the-fork-in-a-snapshot',
+    seeds: 1,
+  },
+  {
+    name: 'an epoch is activated against the evidence',
+    rule: 'M6',
+    edits: [
+      {
+        file: 'configsvc/dist/core/attempt/reconfigure.js',
+        find: 'env.detector.committed(prev.epoch) > start',
+        replace: 'false',
+      },
+    ],
+    scenario: 'intact-member-returns-before-the-activation',
+    seeds: 1,
+  },
+  {
+    name: 'a tail is dropped without a copy',
+    rule: 'M10',
+    edits: [
+      { file: 'replica/dist/core/parts/epochs/divergence.js', find: 'sharedEnd >= log.nextIndex', replace: 'true' },
+    ],
+    scenario: 'group-lacks-a-write-of-unknown-outcome',
+    seeds: 1,
+  },
+]
