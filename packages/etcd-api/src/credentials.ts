@@ -2,12 +2,15 @@
 import type { TLSSocket } from 'node:tls'
 import type { GroupAccess } from '@coppice/replica/server'
 import { certificateFrom, certificateToken, isCertificateToken, type CertificateName } from '@coppice/runtime'
+import { certifiedUser, userCertificateToken, userOfToken } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import { invalidToken } from './errors.js'
 import type { Socket } from './node-types.js'
 
 /** Returns the access token that a connection's client certificate represents, or '' if there is none. */
 export function tokenOfConnection(socket: Socket, peer: CertificateName | undefined): string {
+  const user = certifiedUser(socket)
+  if (user !== undefined) return userCertificateToken(user)
   // `peer` is set only if the cluster's CA has signed the certificate. Only a client certificate counts as a token; a
   // server certificate grants no access here.
   return peer?.role === 'client' ? certificateToken(certificateFrom(socket as TLSSocket)!.publicKey) : ''
@@ -30,6 +33,11 @@ export function tokenOfHeader(header = ''): string {
   // from a public key, so anyone could send it. Only the TLS handshake proves that the caller has the private key.
   if (isCertificateToken(token)) throw invalidToken('this token is valid only as a client certificate')
   return token
+}
+
+/** Returns the user whose certificate the token stands for, or undefined for any other token. */
+export function certifiedUserOf(token: string): string | undefined {
+  return isCertificateToken(token) ? userOfToken(token) : undefined
 }
 
 /** Returns the credentials with which the gateway asks its own replica on behalf of a caller. */

@@ -25,6 +25,8 @@ const LOGIN_FAILED = 'etcdserver: authentication failed, invalid user ID or pass
 export class EtcdError extends Error {
   readonly code: number
   readonly details: string | undefined
+  /** Whether the method has already recorded this refusal in the audit log. */
+  isAudited = false
 
   constructor(code: number, message: string, details?: string) {
     super(message)
@@ -67,7 +69,7 @@ export const invalidToken = (details: string): EtcdError =>
   new EtcdError(Code.UNAUTHENTICATED, 'etcdserver: invalid auth token', details)
 export const timedOut = (details: string): EtcdError =>
   new EtcdError(Code.UNAVAILABLE, 'etcdserver: request timed out', details)
-export const noToken = (): EtcdError => invalidArgument(NO_USER, NO_TOKEN)
+export const noToken = (details = NO_TOKEN): EtcdError => invalidArgument(NO_USER, details)
 export const loginFailed = (details?: string): EtcdError => invalidArgument(LOGIN_FAILED, details)
 export const noLeader = (): EtcdError =>
   new EtcdError(Code.UNAVAILABLE, 'etcdserver: no leader', 'this replica cannot reach a working group')

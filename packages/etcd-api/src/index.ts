@@ -3,7 +3,7 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { HTTP2_PATH, sendJson, type Route } from '@coppice/lookout'
 import { withRoutes, type GroupAccess, type GroupParts, type ReadAs } from '@coppice/replica/server'
 import type { Servers } from './gateway.js'
-import type { EtcdImport, EtcdSource } from './import/types.js'
+import type { EtcdImport, EtcdSource, UsersTarget } from './import/types.js'
 import { DEFAULT_ETCD_VERSION, JSON_PATHS } from './paths.js'
 import { UNSUPPORTED_PATHS } from './services/unsupported.js'
 
@@ -22,7 +22,7 @@ const noLocalReads: ReadAs = async () => ({ status: 503, words: 'this server can
 
 /**
  * Returns the HTTP routes of the etcd API for a replica that hosts the KV store. `readLocal` queries that replica's own
- * copy of the state. HashKV needs it, and it spares the check of a token a connection to the group.
+ * copy of the state. HashKV needs it.
  * @internal
  */
 export function etcdRoutes(
@@ -85,8 +85,9 @@ export function withEtcdApi<Parts extends Pick<GroupParts, 'routes' | 'shows'>>(
 /**
  * Copies the keys and leases of a running etcd cluster into an empty group. Keys keep their revisions and versions, and
  * the group's later writes get higher revisions than the source had. Rejects if the group already has keys.
+ * With `users`, it also copies the users and roles.
  * @internal
  */
-export async function importFromEtcd(clerk: ClerkLike, source: EtcdSource): Promise<EtcdImport> {
-  return (await import('./import/copy.js')).copyFromEtcd(clerk, source)
+export async function importFromEtcd(clerk: ClerkLike, source: EtcdSource, users?: UsersTarget): Promise<EtcdImport> {
+  return (await import('./import/copy.js')).copyFromEtcd(clerk, source, users)
 }

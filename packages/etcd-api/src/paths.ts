@@ -17,6 +17,9 @@ export const JSON_PATHS: readonly string[] = [
   '/lock/lock',
   '/lock/unlock',
   '/cluster/member/list',
-  '/auth/authenticate',
-  '/auth/status',
+  ...['authenticate', 'status', 'enable', 'disable', 'user/changepw'].map((name) => `/auth/${name}`),
+  ...['add', 'get', 'list', 'delete', 'grant', 'revoke'].flatMap((name) => [
+    `/auth/user/${name}`,
+    `/auth/role/${name}`,
+  ]),
 ]

@@ -184,8 +184,14 @@ export class Lookout {
   }
 
   /** Records a call that arrived over a protocol other than HTTP/1.1. `from` is the caller's address. */
-  recordCall(who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed'): void {
-    this.#record({ group: who.group, actor: actorOf(who, from), action, outcome, details: {} })
+  recordCall(
+    who: CallerCredentials,
+    from: string,
+    action: string,
+    outcome: NewAuditEntry['outcome'],
+    details = {},
+  ): void {
+    this.#record({ group: who.group, actor: actorOf(who, from), action, outcome, details })
   }
 
   #record(entry: NewAuditEntry): void {

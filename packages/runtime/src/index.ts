@@ -44,10 +44,16 @@ export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
 export { Credentials, type AuthMode, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
-export { certificateFrom } from './tls/proof.js'
+export { certificateFrom, certifiedUser } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'
-export { certificateToken, isCertificateToken } from './tls/certificate-token.js'
+export {
+  certificateToken,
+  isCertificateToken,
+  loginToken,
+  userCertificateToken,
+  userOfToken,
+} from './tls/certificate-token.js'
 export { relayPath } from './http/relay-path.js'
 export { ClusterChoice } from './link/cluster-choice.js'
 export { Routes } from './link/routes.js'

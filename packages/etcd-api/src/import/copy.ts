@@ -5,14 +5,14 @@ import { monotonicMs } from '@coppice/runtime'
 import { EtcdStatus, OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT } from '@coppice/vkv/etcd'
 import { OP_ETCD_KEEP_ALIVE, OP_ETCD_TXN, type KeyValue, type RequestOp } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
-import { asBuffer, string } from '../schema/fields.js'
+import { asBuffer } from '../schema/fields.js'
 import * as pb from '../schema/kv.js'
-import { message, repeated } from '../schema/message.js'
 import { putOf } from '../services/queue.js'
 import { untilReady } from '../store/connections.js'
 import { Store } from '../store/store.js'
+import { prepareUsers } from './copy-users.js'
 import { SourceClient } from './source.js'
-import type { EtcdImport, EtcdSource } from './types.js'
+import type { EtcdImport, EtcdSource, UsersTarget } from './types.js'
 
 /**
  * The gap between the copied revision of the source and the group's first revision after the import. A client may have
@@ -32,9 +32,6 @@ const CONCURRENT_LEASES = 64
 const CHECKED_PAGE_KEYS = 16_384
 const ALL = Uint8Array.of(0)
 
-/** The response of Auth/UserList and of Auth/RoleList. */
-const NameList = message({ names: [2, repeated(string)] })
-
 const CODES_OF_ETCD: Readonly<Record<number, ErrorCode>> = {
   [Code.INVALID_ARGUMENT]: 'INVALID_ARGUMENT',
   [Code.FAILED_PRECONDITION]: 'INVALID_ARGUMENT',
@@ -42,10 +39,10 @@ const CODES_OF_ETCD: Readonly<Record<number, ErrorCode>> = {
   [Code.UNAUTHENTICATED]: 'UNAUTHORIZED',
 }
 
-export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource): Promise<EtcdImport> {
+export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource, target?: UsersTarget): Promise<EtcdImport> {
   const source = await SourceClient.connect(from)
   try {
-    return await copy(source, new Store(clerk))
+    return await copy(source, new Store(clerk), from, target)
   } catch (error) {
     throw error instanceof CoppiceError ? error : importError(error, '', 'not-applied')
   } finally {
@@ -53,15 +50,17 @@ export async function copyFromEtcd(clerk: ClerkLike, from: EtcdSource): Promise<
   }
 }
 
-async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
+async function copy(source: SourceClient, store: Store, from: EtcdSource, target?: UsersTarget): Promise<EtcdImport> {
   const range = (fields: { key: Uint8Array; revision?: number; limit: number }) =>
     source.call('KV/Range', pb.RangeRequest, pb.RangeResponse, { rangeEnd: ALL, ...fields })
   let page = await range({ key: ALL, limit: FIRST_PAGE_KEYS })
   const sourceRevision = page.header!.revision
   await checkKeys(source, sourceRevision)
-  const notCopied = { users: await namesOf(source, 'Auth/UserList'), roles: await namesOf(source, 'Auth/RoleList') }
+  const copyUsers = await prepareUsers(source, target, from.user)
   await untilReady(store, true)
   await store.write({ kind: OP_ETCD_BEGIN_IMPORT, revision: sourceRevision + REVISION_GAP })
+  // The users follow the check that the group is empty, so that an import into the wrong cluster grants no access.
+  const users = await copyUsers()
   const leases = new CopiedLeases(source, store)
   let keys = 0
   try {
@@ -90,17 +89,7 @@ async function copy(source: SourceClient, store: Store): Promise<EtcdImport> {
   const { revision } = await store.status()
   await store.write({ kind: OP_ETCD_COMPACT, revision }, EtcdStatus.COMPACTED)
   const laterRevisions = (await range({ key: ALL, limit: 1 })).header!.revision - sourceRevision
-  return { keys, leases: leases.count, sourceRevision, laterRevisions, revision, notCopied }
-}
-
-/** Returns null if etcd refuses, because only its role `root` may list users and roles. */
-async function namesOf(source: SourceClient, method: string): Promise<readonly string[] | null> {
-  try {
-    return (await source.call(method, pb.Empty, NameList, {})).names
-  } catch (error) {
-    if (!(error instanceof EtcdError)) throw error
-    return error.code === Code.UNIMPLEMENTED ? [] : null
-  }
+  return { keys, leases: leases.count, sourceRevision, laterRevisions, revision, ...users }
 }
 
 /** Checks, before anything is copied, that no key of the source is too long for the group. Throws if one is. */

@@ -4,7 +4,7 @@ import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node
 import { CoppiceError } from '@coppice/protocol'
 import { Code, EtcdError } from '../errors.js'
 import { encodeFrame, FrameReader } from '../grpc/frames.js'
-import { AuthenticateRequest, AuthenticateResponse } from '../schema/cluster.js'
+import { AuthenticateRequest, AuthenticateResponse } from '../schema/auth.js'
 import { decodeResponse, type Message } from '../schema/message.js'
 import type { EtcdSource } from './types.js'
 

@@ -1,5 +1,6 @@
 // The public types of an import from etcd. They have their own file, so that a user's compiler need not load the types
 // of protobufjs.
+import type { Tokens } from '@coppice/clerk/core'
 
 /** @internal The address of an etcd cluster, and the credentials for it. */
 export interface EtcdSource {
@@ -17,7 +18,7 @@ export interface EtcdSource {
 }
 
 /** @internal The outcome of an import. */
-export interface EtcdImport {
+export interface EtcdImport extends ImportedUsers {
   /** The number of copied keys. */
   readonly keys: number
   /** The number of copied leases. */
@@ -30,6 +31,22 @@ export interface EtcdImport {
   readonly laterRevisions: number
   /** The revision of the group after the import. */
   readonly revision: number
-  /** The users and roles of the source, which are not copied. Null if etcd refused to list them. */
+}
+
+/** @internal The group that receives the users and roles, and the passwords by user name. */
+export interface UsersTarget {
+  readonly tokens: Pick<Tokens, 'askUsers'>
+  readonly passwords: ReadonlyMap<string, string>
+}
+
+/** @internal The users and roles of an import. */
+export interface ImportedUsers {
+  readonly users: readonly string[]
+  readonly roles: readonly string[]
+  /** The copied users whose passwords were not supplied. */
+  readonly withoutPassword: readonly string[]
+  /** What it takes to copy the users and roles in `notCopied`. */
+  readonly whyNotCopied: string | null
+  /** The users and roles of the source that were not copied. Null if etcd refused to list them. */
   readonly notCopied: { readonly users: readonly string[] | null; readonly roles: readonly string[] | null }
 }

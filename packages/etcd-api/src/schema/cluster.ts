@@ -1,5 +1,5 @@
-// The messages of etcd's Lock, Election, Cluster, Maintenance and Auth services, and of gRPC's health service.
-import { bool, bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
+// The messages of etcd's Lock, Election, Cluster and Maintenance services, and of gRPC's health service.
+import { bytes, enumOf, int64, integer, string, uint32, uint64 } from './fields.js'
 import { header, KeyValue } from './kv.js'
 import { message, repeated } from './message.js'
 
@@ -43,10 +43,6 @@ export const HashKvRequest = message({ revision: [1, integer] })
 export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer] })
 
 export const SnapshotResponse = message({ header, blob: [3, bytes] })
-
-export const AuthenticateRequest = message({ name: [1, string], password: [2, string] })
-export const AuthenticateResponse = message({ header, token: [2, string] })
-export const AuthStatusResponse = message({ header, enabled: [2, bool] })
 
 export const SERVING = 1
 export const NOT_SERVING = 2

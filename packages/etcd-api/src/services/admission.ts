@@ -1,6 +1,7 @@
 // The checks before a request is read, over both protocols: the caller's token and, if the caller asks for that,
 // whether the group can be reached. The replica checks the token's scopes again for each operation.
-import { noLeader, noToken, type EtcdError } from '../errors.js'
+import { certifiedUserOf } from '../credentials.js'
+import { Code, hasCode, noLeader, noToken, permissionDenied, type EtcdError } from '../errors.js'
 import { MAX_REQUEST_BYTES } from '../request-budget.js'
 import type { Call, Method } from './method.js'
 
@@ -13,10 +14,12 @@ export function maxRequestBytes({ token = 'required' }: Method): number {
 
 /** Returns undefined if the call is admitted at once. Otherwise the promise rejects if the call is refused. */
 export function admit(call: Call, { token: need = 'required' }: Method): Promise<void> | undefined {
-  const { access, leader, tokens } = call.gateway
-  const isExempt = access.authMode() !== 'closed' || need === 'ignored' || (need === 'optional' && call.token === '')
+  const { access, connections, leader } = call.gateway
+  // A client may have a certificate only for TLS, and be about to log in with a password.
+  const mayLogIn = need === 'optional' && (call.token === '' || certifiedUserOf(call.token) !== undefined)
+  const isExempt = access.authMode() !== 'closed' || need === 'ignored' || mayLogIn
   // A method whose token is optional may not reach the replica, which would notice that the token has been revoked.
-  const isVerified = !isExempt && need === 'required' && tokens.isKnown(call.token)
+  const isVerified = !isExempt && need === 'required' && connections.has(call.token)
   if (isVerified || access.authMode() !== 'closed') call.onAuthenticated()
   const checkToken = (): Promise<void> | undefined => (isExempt || isVerified ? undefined : authenticate(call))
   if (!call.requiresLeader || leader.isConfirmed) return checkToken()
@@ -26,7 +29,13 @@ export function admit(call: Call, { token: need = 'required' }: Method): Promise
 /** Rejects unless the group accepts the token now. */
 export async function authenticate(call: Call, token = call.token): Promise<void> {
   if (token === '') throw noToken()
-  await call.gateway.tokens.verify(token)
+  await call.gateway.tokens.verify(token).catch((error: unknown) => {
+    const user = certifiedUserOf(token)
+    if (user === undefined || !hasCode(error, Code.UNAUTHENTICATED)) throw error
+    // etcd's JSON gateway takes no user from a certificate, so its clients expect to be asked for a login.
+    const details = `the certificate names the user ${JSON.stringify(user)}, who does not exist`
+    throw call.protocol === 'json' ? noToken(details) : permissionDenied(details)
+  })
   call.onAuthenticated()
 }
 
@@ -38,7 +47,7 @@ export function whileLeaderExists(call: Call, stream: Promise<void>): Promise<vo
 /** Records a refusal in the audit log. Only the gateway knows the address of the caller. */
 export function auditRefusal(
   { gateway: { access }, token, from }: Pick<Call, 'gateway' | 'token' | 'from'>,
-  { isRefusal }: EtcdError,
+  { isRefusal, isAudited }: EtcdError,
 ): void {
-  if (isRefusal) access.audit({ secure: true, token, group: access.group }, from, 'request', 'denied')
+  if (isRefusal && !isAudited) access.audit({ secure: true, token, group: access.group }, from, 'request', 'denied')
 }

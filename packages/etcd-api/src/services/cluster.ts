@@ -1,11 +1,10 @@
-// The Cluster, Maintenance and Auth services, and gRPC's health service.
+// The Cluster and Maintenance services, and gRPC's health service.
 import { createHash } from 'node:crypto'
 import { EMPTY_BYTES, type NodeId } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { isCertificateToken } from '@coppice/runtime'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
-import { Code, EtcdError, loginFailed, noLeader, noToken, permissionDenied } from '../errors.js'
+import { Code, EtcdError, noLeader, noToken, permissionDenied } from '../errors.js'
 import * as pb from '../schema/cluster.js'
 import { Empty, HeaderOnly } from '../schema/kv.js'
 import type { Encodable } from '../schema/message.js'
@@ -105,25 +104,6 @@ export const clusterMethods: readonly Method[] = [
     stream: (call, _requests, send) => sendBackup(call, send),
   }),
   method({
-    name: '/etcdserverpb.Auth/Authenticate',
-    paths: ['/auth/authenticate'],
-    token: 'ignored',
-    request: pb.AuthenticateRequest,
-    response: pb.AuthenticateResponse,
-    unary: (call, { password }) => logIn(call, password),
-  }),
-  method({
-    name: '/etcdserverpb.Auth/AuthStatus',
-    paths: ['/auth/status'],
-    token: 'optional',
-    request: Empty,
-    response: pb.AuthStatusResponse,
-    unary: async ({ gateway }) => ({
-      header: gateway.header(undefined, 0),
-      enabled: gateway.access.authMode() !== 'open',
-    }),
-  }),
-  method({
     name: '/grpc.health.v1.Health/Check',
     paths: [],
     token: 'ignored',
@@ -154,21 +134,6 @@ function memberAt(id: NodeId, address: string, { authMode }: GroupAccess): Encod
 
 async function healthOf({ gateway }: Call): Promise<number> {
   return (await gateway.access.whyNotReady()) === undefined ? pb.SERVING : pb.NOT_SERVING
-}
-
-/**
- * Implements etcd's login. The password is an access token, and the user name is ignored. If the token is valid, the
- * response returns the same token.
- */
-async function logIn(call: Call, token: string): Promise<Encodable<typeof pb.AuthenticateResponse>> {
-  const { gateway } = call
-  if (gateway.access.authMode() === 'open')
-    throw new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: authentication is not enabled')
-  if (isCertificateToken(token)) throw loginFailed()
-  await authenticate(call, token).catch((error: unknown) => {
-    throw error instanceof EtcdError && error.isRefusal ? loginFailed(error.details) : error
-  })
-  return { header: gateway.header(undefined, 0), token }
 }
 
 async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<typeof pb.StatusResponse>> {

@@ -1,19 +1,32 @@
 // The table of all methods, and the parts that their calls share.
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+import { Passwords } from '../auth/passwords.js'
+import { Users } from '../auth/users.js'
 import { Connections } from '../store/connections.js'
 import { KeepAlives } from '../store/keep-alives.js'
 import { LeaderMonitor } from '../store/leader-monitor.js'
 import { Tokens } from '../store/tokens.js'
+import { authMethods } from './auth.js'
 import { clusterMethods, numericId } from './cluster.js'
 import { concurrencyMethods } from './concurrency.js'
 import { kvMethods } from './kv.js'
 import { leaseMethods } from './lease.js'
 import type { Gateway, Method } from './method.js'
 
-export const METHODS: readonly Method[] = [...kvMethods, ...leaseMethods, ...concurrencyMethods, ...clusterMethods]
+export const METHODS: readonly Method[] = [
+  ...kvMethods,
+  ...leaseMethods,
+  ...concurrencyMethods,
+  ...clusterMethods,
+  ...authMethods,
+]
+
+/** All groups of a process share one limit for hashing. */
+const passwords = new Passwords()
 
 export function createGateway(access: GroupAccess, readLocal: ReadAs, version: string): Gateway {
-  const connections = new Connections(access)
+  const tokens = new Tokens(access)
+  const connections = new Connections(access, tokens)
   const memberId = numericId(access.id)
   let cluster = { name: '', id: numericId('') }
   return {
@@ -21,7 +34,9 @@ export function createGateway(access: GroupAccess, readLocal: ReadAs, version: s
     readLocal,
     connections,
     keepAlives: new KeepAlives(),
-    tokens: new Tokens(access, readLocal, connections),
+    tokens,
+    users: new Users(access, readLocal),
+    passwords,
     leader: new LeaderMonitor(access),
     version,
     header: (store, revision) => {

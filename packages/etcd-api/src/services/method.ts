@@ -1,6 +1,8 @@
 // A method of the API, independent of the protocol that carries it.
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Revision, TxnRequest } from '@coppice/vkv/etcd'
+import type { Passwords } from '../auth/passwords.js'
+import type { Users } from '../auth/users.js'
 import type { Header } from '../schema/kv.js'
 import type { Message } from '../schema/message.js'
 import type { Connections } from '../store/connections.js'
@@ -18,6 +20,8 @@ export interface Gateway {
   readonly connections: Connections
   readonly keepAlives: KeepAlives
   readonly tokens: Tokens
+  readonly users: Users
+  readonly passwords: Passwords
   readonly leader: LeaderMonitor
   /** The etcd release that the API reports. */
   readonly version: string

@@ -4,13 +4,15 @@ import { connectClerk } from '@coppice/clerk'
 import { CoppiceError, isPermanent } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { clearTimeout, isCertificateToken, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
-import { callerOf } from '../credentials.js'
-import { invalidToken, noToken, timedOut, toEtcdError, tooManyRequests, type EtcdError } from '../errors.js'
+import { callerOf, certifiedUserOf } from '../credentials.js'
+import { noToken, timedOut, toEtcdError, type EtcdError } from '../errors.js'
 import { LocalReads } from './local-reads.js'
 import { NotEnabled, pause, Store } from './store.js'
+import type { Tokens } from './tokens.js'
 
 const IDLE_TIMEOUT_MS = 60_000
-const MAX_TOKENS = 1_024
+/** While this many connections are open, idle ones are closed sooner. That time still exceeds a request's timeout. */
+const CROWDED = { connections: 256, idleTimeoutMs: 15_000 }
 /**
  * How long a request waits for the group to upgrade its state machine to version vkv/7, in ms. The upgrade normally
  * happens within a second of the first request that needs it.
@@ -34,10 +36,12 @@ export type Fallback = (store: Store) => Promise<boolean>
 
 export class Connections {
   readonly #access: GroupAccess
+  readonly #tokens: Tokens
   readonly #byToken = new Map<string, Connection>()
   readonly #closing = new AbortController()
 
-  constructor(access: GroupAccess) {
+  constructor(access: GroupAccess, tokens: Tokens) {
+    this.#tokens = tokens
     this.#access = access
     access.atEnd(() => this.#closeAll())
   }
@@ -76,11 +80,12 @@ export class Connections {
   /** Rejects with etcd's form of an error that `store` has caused, and closes that connection if it is of no more use. */
   async rethrow(error: unknown, token: string, store: Store | undefined): Promise<never> {
     const key = this.#keyOf(token)
-    const failure = await this.#explain(error, key, store)
+    const failure = await this.#explain(error, key)
     const connection = this.#byToken.get(key)
     if (store !== undefined && connection?.store === store && (isBroken(error) || failure.lacksToken))
       this.#close(key, connection)
-    throw failure
+    // A client with a user's certificate cannot log in again, so etcd reports a denial to it.
+    throw failure.lacksToken && certifiedUserOf(token) !== undefined ? toEtcdError(error) : failure
   }
 
   /** A cluster that is not secured ignores tokens, so all callers share one connection. */
@@ -89,8 +94,6 @@ export class Connections {
   }
 
   #open(token: string): Connection {
-    if (this.#byToken.size >= MAX_TOKENS)
-      throw tooManyRequests(`this replica has reached its limit of ${MAX_TOKENS} tokens in use`)
     const connecting = this.#connect(token)
     const connection: Connection = { connecting, store: undefined, users: 0, usedSinceCheck: true, timer: undefined }
     this.#byToken.set(token, connection)
@@ -102,7 +105,8 @@ export class Connections {
     const closeIfIdle = (): void => {
       if (connection.users === 0 && !connection.usedSinceCheck) return this.#close(token, connection)
       connection.usedSinceCheck = false
-      connection.timer = setTimeout(closeIfIdle, IDLE_TIMEOUT_MS).unref()
+      const timeoutMs = this.#byToken.size < CROWDED.connections ? IDLE_TIMEOUT_MS : CROWDED.idleTimeoutMs
+      connection.timer = setTimeout(closeIfIdle, timeoutMs).unref()
     }
     closeIfIdle()
     return connection
@@ -122,11 +126,11 @@ export class Connections {
    * Translates an error into etcd's error. An invalid token and a denied request get different errors, because clients
    * log in again only if the token is invalid.
    */
-  async #explain(error: unknown, token: string, store: Store | undefined): Promise<EtcdError> {
+  async #explain(error: unknown, token: string): Promise<EtcdError> {
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') return toEtcdError(error)
     if (token === '') return noToken()
-    const isValid = store !== undefined && (await isTokenValid(store))
-    return isValid ? toEtcdError(error) : invalidToken(error.message)
+    const invalid = await this.#tokens.verify(token).then(() => undefined, toEtcdError)
+    return invalid?.lacksToken === true ? invalid : toEtcdError(error)
   }
 
   #close(token: string, connection: Connection): void {
@@ -181,12 +185,4 @@ export async function untilReady(store: Store, forWrites: boolean, fallback?: Fa
 function isBroken(error: unknown): boolean {
   if (!(error instanceof CoppiceError) || error.code === 'UNAUTHORIZED') return false
   return error.code === 'SESSION_EXPIRED' || isPermanent(error)
-}
-
-/** Tests the token by asking for the time, which every valid token may do in every release. */
-function isTokenValid({ clerk }: Store): Promise<boolean> {
-  return clerk.time!().then(
-    () => true,
-    (error: unknown) => !(error instanceof CoppiceError && error.code === 'UNAUTHORIZED'),
-  )
 }

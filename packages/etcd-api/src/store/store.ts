@@ -188,6 +188,8 @@ function errorOf({ status, body }: EtcdReply): EtcdError {
       return keyNotFound()
     case EtcdStatus.LEASE_NOT_FOUND:
       return new EtcdError(Code.NOT_FOUND, 'etcdserver: requested lease not found')
+    case EtcdStatus.LEASE_DENIED:
+      return permissionDenied('the caller lacks the permission for the keys of a lease')
     case EtcdStatus.LEASE_EXISTS:
       return new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: lease already exists')
     case EtcdStatus.TOO_MANY_LEASES:

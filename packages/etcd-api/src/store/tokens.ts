@@ -1,28 +1,28 @@
-// Verifies access tokens, before the gateway spends memory or a connection on their requests.
-import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+// Verifies access tokens, before the gateway spends memory or a connection on their requests. The gateway's own replica
+// decides. A spare asks the members over the links that it already has.
+import type { GroupAccess } from '@coppice/replica/server'
+import { monotonicMs } from '@coppice/runtime'
 import { encodeEtcdRequest, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
-import { invalidToken } from '../errors.js'
-import type { Connections } from './connections.js'
+import { invalidToken, SERVER_STOPPED, timedOut } from '../errors.js'
+import { askReplica } from './ask-replica.js'
+import { pause } from './store.js'
+
+/** A check waits this long for a working group, like any other call. */
+const TIMEOUT_MS = 10_000
+const RETRY_MS = 50
 
 /** A query that every valid token may make. */
 export const STATUS_QUERY = encodeEtcdRequest({ kind: QUERY_ETCD_STATUS, asWriter: false })
 
 export class Tokens {
   readonly #access: GroupAccess
-  readonly #readLocal: ReadAs
-  readonly #connections: Connections
   readonly #verifying = new Map<string, Promise<void>>()
+  #isStopped = false
 
-  constructor(access: GroupAccess, readLocal: ReadAs, connections: Connections) {
+  constructor(access: GroupAccess) {
     this.#access = access
-    this.#readLocal = readLocal
-    this.#connections = connections
-  }
-
-  /** Whether the token is in use. The gateway closes a token's connection as soon as the group refuses the token. */
-  isKnown(token: string): boolean {
-    return this.#connections.has(token)
+    access.atEnd(async () => void (this.#isStopped = true))
   }
 
   /** Rejects if the token is invalid, or if the group cannot be reached. */
@@ -36,10 +36,15 @@ export class Tokens {
   }
 
   async #ask(token: string): Promise<void> {
-    const answer = await this.#readLocal(callerOf(this.#access, token), STATUS_QUERY).catch(() => undefined)
-    if (answer instanceof Uint8Array) return
-    if (answer?.status === 403) throw invalidToken(answer.words)
-    // This replica cannot tell, for example because it is a spare. Every valid token may ask the group for the time.
-    await this.#connections.use(token, ({ clerk }) => clerk.time!())
+    const access = this.#access
+    // Every valid token may ask for the configuration. A replica that cannot check the token answers with null.
+    const request = { kind: 'getConfig', requestId: 1, group: access.group } as const
+    for (const deadline = monotonicMs() + TIMEOUT_MS; monotonicMs() < deadline; await pause(RETRY_MS)) {
+      if (this.#isStopped) throw SERVER_STOPPED
+      const answer = await askReplica(access, callerOf(access, token), request)
+      if (answer?.kind === 'denied') throw invalidToken(answer.message)
+      if (answer?.kind === 'config' && answer.configuration !== null) return
+    }
+    throw timedOut('this replica cannot reach a working group to check the token')
   }
 }

@@ -2,7 +2,7 @@
 // notification for revision R is sent after all events up to R, and it is sent before any event with a revision above
 // R.
 import { CompactedError, type Index } from '@coppice/protocol'
-import { clearInterval, monotonicMs, setInterval, type Timer } from '@coppice/runtime'
+import { clearInterval, monotonicMs, setInterval, userOfToken, type Timer } from '@coppice/runtime'
 import {
   compareKeys,
   spanOf,
@@ -25,6 +25,7 @@ type CreateRequest = NonNullable<Request['createRequest']>
 /** The watch ID of a response that concerns the whole stream. */
 const NO_WATCH = -1n
 const REJECTED = { watchId: NO_WATCH, created: true, canceled: true }
+const DENIED = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
 /** The responses of several watchers are written together, up to about this size. */
 const WRITE_BYTES = 64 * 1024
 /** The interval, in ms, between the progress notifications that `progress_notify` requests. */
@@ -176,11 +177,11 @@ export class WatchStream {
     if (watchId !== 0n && this.#watchers.has(watchId)) return 'mvcc: duplicate watch ID provided on the WatchStream'
     if (read.status === 'rejected') {
       const failure = toEtcdError(read.reason)
-      // A JSON stream reports a denial as its HTTP status. A gRPC stream rejects only this watch, because its other
-      // watchers must continue.
-      if (this.#call.protocol === 'json' || failure.code !== Code.PERMISSION_DENIED) throw read.reason
+      // As in etcd, a denial rejects only this watch. Programs with an access token rely on an HTTP status over JSON.
+      const needsStatus = this.#call.protocol === 'json' && userOfToken(this.#call.token) === undefined
+      if (needsStatus || failure.code !== Code.PERMISSION_DENIED) throw read.reason
       auditRefusal(this.#call, failure)
-      return `rpc error: code = PermissionDenied desc = ${failure.message}`
+      return DENIED
     }
     const created = read.value
     const { revision, floor, offset, nextIndex } = created
@@ -236,6 +237,17 @@ export class WatchStream {
     return this.#responses.flush()
   }
 
+  /** Cancels a watcher whose user has lost the permission. Any other error, such as an invalid token, ends the stream. */
+  async #cancelDenied(watcher: Watcher, error: unknown): Promise<void> {
+    const failure = toEtcdError(error)
+    if (failure.code !== Code.PERMISSION_DENIED) throw error
+    const { revision } = await this.#store.status()
+    auditRefusal(this.#call, failure)
+    this.#remove(watcher)
+    this.#responses.queue(revision, { watchId: watcher.id, canceled: true, cancelReason: DENIED })
+    await this.#responses.flush()
+  }
+
   #remove(watcher: Watcher): void {
     watcher.subscription.close()
     this.#watchers.delete(watcher.id)
@@ -252,10 +264,11 @@ export class WatchStream {
       try {
         batch = watcher.subscription.peek(to, Math.min(to, watcher.created.nextIndex))
       } catch (error) {
-        if (!(error instanceof CompactedError)) throw error
         if (bytes > 0) break
         ready.delete(watcher)
-        return this.#cancelCompacted(watcher, error.floor)
+        return error instanceof CompactedError
+          ? this.#cancelCompacted(watcher, error.floor)
+          : this.#cancelDenied(watcher, error)
       }
       if (batch?.isLarge === true) {
         if (bytes > 0) break

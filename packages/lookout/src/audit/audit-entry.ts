@@ -1,5 +1,5 @@
 // The entries of the audit log. They contain no keys, values or secrets.
-import { isCertificateToken, tokenHash } from '@coppice/runtime'
+import { isCertificateToken, tokenHash, userOfToken } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
 
 /** @internal The identity of a caller. */
@@ -8,8 +8,8 @@ export interface Actor {
    * The kind of caller. `server` means that the caller presented a server's certificate, which an operator on that
    * server's host also uses.
    */
-  readonly kind: 'server' | 'token' | 'anonymous'
-  /** The calling server's id, or the name of the caller's token if the recording server knows that name. */
+  readonly kind: 'server' | 'token' | 'user' | 'anonymous'
+  /** The calling server's id, the name that a user has given, or the token's name if the recording server knows it. */
   readonly name?: string | undefined
   /** Identifies the secret of a token: the first 16 hex digits of its SHA-256. */
   readonly fingerprint?: string | undefined
@@ -48,6 +48,8 @@ export function actorOf({ peer, token }: Pick<CallerCredentials, 'peer' | 'token
   if (peer !== undefined && peer.role !== 'client' && !isCertificateToken(token))
     return { kind: 'server', name: peer.id, address }
   if (token === '') return { kind: 'anonymous', address }
+  const user = userOfToken(token)
+  if (user !== undefined) return { kind: 'user', name: user, address }
   return { kind: 'token', fingerprint: fingerprintOf(tokenHash(token)), address }
 }
 

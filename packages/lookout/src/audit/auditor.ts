@@ -1,5 +1,5 @@
 // Turns the admin requests and refusals of one client connection into audit entries.
-import { listedScopesOf, type Message } from '@coppice/protocol'
+import { auditDetailsOf, listedScopesOf, parseUsersRequest, type Message } from '@coppice/protocol'
 import { IN_PROCESS, type ClientObserver, type ObservedClient } from '@coppice/runtime/server'
 import { actorOf, type Actor } from './audit-entry.js'
 import type { NewAuditEntry } from './audit-log.js'
@@ -38,7 +38,7 @@ export class Auditor implements ClientObserver {
   }
 
   onAdminRequest(message: Message): void {
-    const action = actionOf(message, this.#client.shown.group)
+    const action = actionOf(message, this.#client.shown.group, this.#actor)
     if (action === undefined || !('requestId' in message)) return
     const earlier = this.#pending.get(message.requestId)
     if (earlier !== undefined) this.#finish(earlier, 'unknown')
@@ -55,6 +55,8 @@ export class Auditor implements ClientObserver {
     if (message.kind !== 'denied' && message.kind !== 'adminAnswer' && message.kind !== 'tokensAnswer') return
     const action = this.#pending.get(message.requestId)
     this.#pending.delete(message.requestId)
+    // A server is refused only on behalf of a caller of its gateway.
+    if (action === undefined && this.#actor.kind === 'server') return
     if (message.kind === 'denied') return this.#finish(action ?? request, 'denied', { reason: message.why })
     // A null result means that this server is not the leader. The client will repeat the request at the leader, and the
     // leader records the audit entry.
@@ -76,7 +78,7 @@ export class Auditor implements ClientObserver {
 }
 
 /** Returns the audit action for a request, or undefined if the request changes nothing. */
-function actionOf(message: Message, ownGroup: string): Action | undefined {
+function actionOf(message: Message, ownGroup: string, actor: Actor): Action | undefined {
   if (message.kind === 'changeConfigServers')
     return { group: ownGroup, action: 'config-servers.change', details: message.change }
   if (message.kind === 'admin') {
@@ -86,6 +88,13 @@ function actionOf(message: Message, ownGroup: string): Action | undefined {
     if (timeouts !== undefined) return { group, action: 'timeouts.set', details: timeouts }
     if (affinity !== undefined) return { group, action: 'affinity.set', details: { affinity } }
     return { group, action: message.handover === true ? 'primary.handover' : 'members.change', details: { to } }
+  }
+  if (message.kind === 'tokens' && message.users !== undefined) {
+    const request = parseUsersRequest(message.users)
+    if (typeof request === 'string' || request.kind !== 'change') return undefined
+    // The etcd gateway records the changes of its callers itself, with their addresses.
+    if (actor.kind === 'server' && request.onBehalfOf !== undefined) return undefined
+    return { group: ownGroup, action: request.change.kind, details: auditDetailsOf(request.change) }
   }
   if (message.kind !== 'tokens' || message.change === null) return undefined
   const { change } = message

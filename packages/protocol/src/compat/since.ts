@@ -151,6 +151,9 @@ const NEWS: Readonly<Record<number, News>> = {
     fetchRefused: without('lineage'),
     // An older config server learns the new address of another only from that server or from a leader.
     preVoteReply: without('addresses'),
+    // An older replica knows no users, and cannot give a token a new lifetime.
+    tokens: (m) => (m.users !== undefined || (m.change?.kind === 'rotate' && m.change.ttlMs) ? undefined : m),
+    tokensAnswer: without('result.users'),
   },
 }
 

@@ -57,8 +57,11 @@ export const tokenChangeSchema = z.discriminatedUnion('kind', [
     ttlMs: index.min(1).nullable(),
     uses: index.min(1).nullable(),
   }),
-  /** Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. */
-  z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash }),
+  /**
+   * Adds a new secret to the token. The previous secret stays valid, and any older secret becomes invalid. `ttlMs`, since
+   * protocol 11, gives the token a new lifetime.
+   */
+  z.strictObject({ kind: z.literal('rotate'), id: tokenId, hash, ttlMs: index.min(1).optional() }),
   /** Revokes the token. Once this request has been answered, no server accepts the token. */
   z.strictObject({ kind: z.literal('revoke'), id: tokenId }),
   /**
@@ -80,6 +83,8 @@ export const tokensRequest = z.strictObject({
   kind: z.literal('tokens'),
   requestId: index,
   change: tokenChangeSchema.nullable(),
+  /** A request about users and roles (users.ts), in place of the list. Any member answers a query. Since protocol 11. */
+  users: z.string().max(16_384).optional(),
 })
 export const tokensAnswer = z.strictObject({
   kind: z.literal('tokensAnswer'),
@@ -97,6 +102,8 @@ export const tokensAnswer = z.strictObject({
        * and so on. For other changes, 0.
        */
       ordinal: index,
+      /** The answer to `users`. It is missing if the group cannot store users. */
+      users: z.string().optional(),
     })
     .nullable(),
 })

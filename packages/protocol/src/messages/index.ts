@@ -17,6 +17,7 @@ export { DENIALS, NO_TOKEN, SCOPES, tokenChangeSchema } from './access.js'
 export type { Caller, Denial, Scope, TokenChange, TokenInfo } from './access.js'
 export * from './data.js'
 export * from './transfer.js'
+export * from './users.js'
 
 /** @internal A message that a config server receives from another server. */
 export type ToConfigServer = ConfigToConfig | ReplicaToConfig

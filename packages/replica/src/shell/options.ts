@@ -111,7 +111,13 @@ export interface GroupAccess {
   /** Adds to the number of watchers that the replica reports. */
   readonly countWatchers: (change: number) => void
   /** Records a call in the audit log. `from` is the caller's address. */
-  readonly audit: (who: CallerCredentials, from: string, action: string, outcome: 'ok' | 'denied' | 'failed') => void
+  readonly audit: (
+    who: CallerCredentials,
+    from: string,
+    action: string,
+    outcome: 'ok' | 'denied' | 'failed' | 'unknown',
+    details?: Readonly<Record<string, string>>,
+  ) => void
   /** Whether this replica has lost its links to at least half of the other servers. */
   readonly isCutOff: () => boolean
   /** Whether this replica is a member that hears from the config leader. Asking does not wake the replica. */

@@ -1,6 +1,6 @@
 // Access tokens that stand for a client certificate (PROTOCOL 10). Such a token is derived from the certificate's
 // public key, so it is not a secret. A replica therefore accepts the token only from another server. That server has
-// verified in a TLS handshake that the client holds the private key.
+// verified in a TLS handshake that the client holds the private key. The tokens of users are formed here too.
 import { createHash } from 'node:crypto'
 
 const PREFIX = 'certificate:'
@@ -14,4 +14,20 @@ export function certificateToken(publicKey: { export(options: { type: 'spki'; fo
 /** @internal */
 export function isCertificateToken(token: string): boolean {
   return token.startsWith(PREFIX)
+}
+
+/** @internal Returns the token that stands for all certificates of a user. */
+export function userCertificateToken(user: string): string {
+  return `${PREFIX}user.${Buffer.from(user).toString('base64url')}`
+}
+
+/** @internal Returns the token of a user who has logged in. `key` is derived from the password, and is a secret. */
+export function loginToken(user: string, key: Uint8Array): string {
+  return `user.${Buffer.from(user).toString('base64url')}.${Buffer.from(key).toString('base64url')}`
+}
+
+/** @internal Returns the user whom one of those two tokens names. It does not check that the token is valid. */
+export function userOfToken(token: string): string | undefined {
+  const name = /^(?:certificate:)?user\.([\w-]{1,1024})(?:\.|$)/.exec(token)?.[1]
+  return name && Buffer.from(name, 'base64url').toString()
 }

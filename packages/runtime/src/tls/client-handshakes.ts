@@ -1,7 +1,8 @@
 // The TLS versions and ciphers that clients may use, and the reasons for which their handshakes fail. Servers always
 // dial each other with TLS 1.3.
 import { constants } from 'node:crypto'
-import type { SecureContextOptions } from '../process/node-types.js'
+import type { SecureContextOptions, X509Certificate } from '../process/node-types.js'
+import { trustAnchors } from './pem.js'
 
 /** The oldest version of TLS that a server accepts from clients. */
 export type TlsVersion = '1.2' | '1.3'
@@ -13,8 +14,16 @@ const WITH_TLS_1_2: SecureContextOptions = {
   secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
 }
 
-export function acceptingOptions(own: SecureContextOptions, minVersion: TlsVersion): SecureContextOptions {
-  return minVersion === '1.2' ? { ...own, ...WITH_TLS_1_2 } : own
+export function acceptingOptions(
+  own: SecureContextOptions,
+  minVersion: TlsVersion,
+  userCas: readonly X509Certificate[],
+): SecureContextOptions {
+  const options = minVersion === '1.2' ? { ...own, ...WITH_TLS_1_2 } : own
+  if (userCas.length === 0) return options
+  // A resumed session lacks the intermediate certificates, which are needed to tell users from servers.
+  const secureOptions = (options.secureOptions ?? 0) | constants.SSL_OP_NO_TICKET
+  return { ...options, secureOptions, ca: [own.ca ?? [], trustAnchors(userCas)].flat() }
 }
 
 /**

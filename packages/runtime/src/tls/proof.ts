@@ -3,9 +3,12 @@
 import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { fingerprintOf } from './pem.js'
+import { commonNameOf, issuerOf, type TrustedCas } from './user-cas.js'
 
 export interface Proof {
   readonly name: CertificateName | undefined
+  /** The Common Name of a certificate from a CA for users. Such a certificate never gives a `name`. */
+  readonly user?: string | undefined
 }
 
 /** The other end of a dialed connection has failed verification. */
@@ -15,6 +18,11 @@ const proofs = new WeakMap<Socket, Proof>()
 
 export function proofOf(socket: Socket): Proof | undefined {
   return proofs.get(socket)
+}
+
+/** @internal Returns the user whom the client's certificate identifies. */
+export function certifiedUser(socket: Socket): string | undefined {
+  return proofs.get(socket)?.user
 }
 
 /** Gives a resumed TLS session, or a stream of a connection, the identity that the full handshake has proved. */
@@ -59,9 +67,14 @@ export function prove(socket: TLSSocket, who: string, cluster?: string): string 
   return undefined
 }
 
-/** Like `prove`, but for a client, which need not present a certificate. */
-export function proveClient(socket: TLSSocket, who: string, cluster: string): string | undefined {
-  if (certificateFrom(socket) !== undefined) return prove(socket, who, cluster)
-  proofs.set(socket, { name: undefined })
+/** Like `prove`, but for a client, which need not present a certificate. `cas` is needed if users have CAs. */
+export function proveClient(socket: TLSSocket, who: string, cluster: string, cas?: TrustedCas): string | undefined {
+  const leaf = certificateFrom(socket)
+  if (leaf !== undefined) {
+    const issuer = cas !== undefined && socket.authorized ? issuerOf(leaf, cas) : 'cluster'
+    if (issuer === 'cluster') return prove(socket, who, cluster)
+    if (issuer === undefined) return `the certificate of ${who} is from a CA that is not trusted here`
+  }
+  proofs.set(socket, { name: undefined, user: leaf && commonNameOf(leaf) })
   return undefined
 }

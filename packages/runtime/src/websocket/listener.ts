@@ -48,6 +48,8 @@ export interface ListenOptions {
   readonly allowOrigins?: readonly string[] | undefined
   /** The oldest version of TLS that clients may use. Default: 1.3. */
   readonly tlsMinVersion?: TlsVersion | undefined
+  /** The CAs, as PEM, whose client certificates identify users of the etcd API. */
+  readonly userCas?: string | undefined
 }
 
 /**

@@ -8,7 +8,9 @@ import { probePort } from './probe-port.js'
 import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
 import type { Credentials } from '../tls/credentials.js'
-import { acceptingOptions, handshakeFailure, type TlsVersion } from '../tls/client-handshakes.js'
+import { acceptingOptions, handshakeFailure } from '../tls/client-handshakes.js'
+import { certificatesIn } from '../tls/pem.js'
+import type { TrustedCas } from '../tls/user-cas.js'
 import { rateLimited } from './refusal-log.js'
 import { paceHandshake } from '../tls/handshakes.js'
 import { proofOf, proveClient } from '../tls/proof.js'
@@ -35,8 +37,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
         onRefused,
         options,
         onRequest,
-        (http) =>
-          entranceTo(http, credentials, options.tlsMinVersion ?? '1.3', rateLimited(onRefused ?? (() => undefined))),
+        (http) => entranceTo(http, credentials, options, rateLimited(onRefused ?? (() => undefined))),
         new Relay(relayTargets, secureConnectForCallers(credentials)),
       ),
   }
@@ -44,12 +45,18 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
 
 const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its URL, which contains ?ca=sha256:...'
 
-function entranceTo(http: Server, credentials: Credentials, minVersion: TlsVersion, onRefused: OnRefused): Entrance {
+function entranceTo(http: Server, credentials: Credentials, options: ListenOptions, onRefused: OnRefused): Entrance {
+  const minVersion = options.tlsMinVersion ?? '1.3'
+  const users = certificatesIn(options.userCas ?? '')
+  let cas: TrustedCas | undefined
   /** The sockets whose certificate was rejected, with the reason. */
   const problems = new WeakMap<Socket, string>()
   // A client that offers both protocols gets HTTP/2, because it may be a proxy that carries gRPC.
   const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2', 'http/1.1'] })
-  const useNewest = (): void => void tls.setSecureContext(acceptingOptions(credentials.contextOptions, minVersion))
+  const useNewest = (): void => {
+    tls.setSecureContext(acceptingOptions(credentials.contextOptions, minVersion, users))
+    if (users.length > 0) cas = { cluster: certificatesIn(credentials.roots), users }
+  }
   useNewest()
   tls.on('tlsClientError', (error: NodeJS.ErrnoException, socket: Socket & { _parent?: Socket }) => {
     // After a reset by the client, only the underlying socket remembers its address.
@@ -59,7 +66,7 @@ function entranceTo(http: Server, credentials: Credentials, minVersion: TlsVersi
   })
   tls.on('secureConnection', (socket) => {
     const from = `${socket.remoteAddress}`
-    const problem = proveClient(socket, from, credentials.name.cluster)
+    const problem = proveClient(socket, from, credentials.name.cluster, cas)
     if (problem !== undefined) problems.set(socket, problem)
     // Also log any known problem with this server's own certificate. A client that rejects the certificate disconnects
     // without giving a reason.

@@ -12,6 +12,7 @@ import type {
   LogPosition,
   MachineSize,
   NotAllowed,
+  QueryCaller,
   RepeatRules,
   Slicing,
   StateCapture,
@@ -75,7 +76,7 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
-import { SINCE_ETCD, SINCE_FIRST, SINCE_FORGOTTEN_LOCKS, SINCE_MERGE_PATCHES } from './wire/since.js'
+import { SINCE_ETCD, SINCE_FIRST, SINCE_FORGOTTEN_LOCKS, SINCE_MERGE_PATCHES, SINCE_USERS } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
@@ -93,9 +94,9 @@ export class KvMachine implements StateMachine {
       return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
     },
     tick: (index, elapsedMs, changes) => this.#tick(index, elapsedMs, changes),
-    read: (buffer, start, end, out, position) => {
+    read: (buffer, start, end, out, position, caller) => {
       const before = out.length
-      const version = this.#read(buffer, start, end, out, position)
+      const version = this.#read(buffer, start, end, out, position, caller)
       countWork(1 + ((end - start + out.length - before) >> COPIED_BYTES_SHIFT))
       return version
     },
@@ -296,8 +297,19 @@ export class KvMachine implements StateMachine {
     return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
   }
 
-  denialOfWatch(stream: number, exact: boolean, topic: Uint8Array, allowed: Allowed): NotAllowed | undefined {
-    return watchDenial(stream, exact, topic, allowed)
+  denialOfWatch(
+    stream: number,
+    exact: boolean,
+    topic: Uint8Array,
+    allowed: Allowed,
+    view?: Uint8Array,
+  ): NotAllowed | undefined {
+    return watchDenial(stream, exact, topic, allowed, view)
+  }
+
+  /** @internal */
+  versionWithUsers(): string {
+    return this.#registry.versionWith(SINCE_USERS)
   }
 
   apply(
@@ -392,7 +404,14 @@ export class KvMachine implements StateMachine {
     return typeof version === 'number' ? version : finish(version)
   }
 
-  #read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Job<Index> | Index {
+  #read(
+    buffer: Uint8Array,
+    start: number,
+    end: number,
+    out: Writer,
+    position?: LogPosition,
+    caller?: QueryCaller,
+  ): Job<Index> | Index {
     const store = this.#store
     const { keys } = store
     switch (buffer[start]) {
@@ -436,7 +455,7 @@ export class KvMachine implements StateMachine {
         const request = parseEtcdRequest(copyOfRange(buffer, start, end), 0, end - start)
         if (typeof request === 'string') return 0
         if (getDirectly(request, store, out)) return store.etcd.readDependency
-        return readEtcd(request, store, this.#lastIndex, Math.max(store.elapsedMs, here.elapsedMs), out)
+        return readEtcd(request, store, this.#lastIndex, Math.max(store.elapsedMs, here.elapsedMs), out, caller)
       }
     }
   }

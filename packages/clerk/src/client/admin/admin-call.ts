@@ -229,7 +229,11 @@ const TOO_OLD: Silence = {
 
 function isChange(question: ClientToConfig | ClientToReplica): boolean {
   const { kind } = question
-  return kind === 'admin' || kind === 'changeConfigServers' || (kind === 'tokens' && question.change !== null)
+  return (
+    kind === 'admin' ||
+    kind === 'changeConfigServers' ||
+    (kind === 'tokens' && (question.users ?? question.change) !== null)
+  )
 }
 
 function timeoutMsOf(timeout: Duration | undefined, host: AdminCallHost): Millis {

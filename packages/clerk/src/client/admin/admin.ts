@@ -130,7 +130,7 @@ export class AdminClient {
     }
     this.#addresses = [...options.configServers]
     const { random, secrets } = ports
-    this.tokens = new Tokens({ random, secrets, ask: (change, of) => this.#askTokens(change, of) })
+    this.tokens = new Tokens({ random, secrets, ask: (change, of, users) => this.#askTokens(change, of, users) })
   }
 
   /** Returns the group's configuration, as known to the first server that answers. */
@@ -151,7 +151,7 @@ export class AdminClient {
   }
 
   // Token changes are idempotent, so the request is retried until a primary answers.
-  #askTokens(change: TokenChange | null, options: AdminCallOptions | undefined): Promise<TokensResult> {
+  #askTokens(change: TokenChange | null, options: AdminCallOptions | undefined, users?: string): Promise<TokensResult> {
     return this.#calling('tokens', options, async (call) => {
       for (let tries = 0; ; tries++) {
         const { members, servers } = await this.#configOf(call)
@@ -162,7 +162,12 @@ export class AdminClient {
           continue
         }
         const { id, address } = primary
-        const question: ReplicaQuestion = { kind: 'tokens', requestId: ++this.#requestId, change }
+        const question: ReplicaQuestion = {
+          kind: 'tokens',
+          requestId: ++this.#requestId,
+          change,
+          ...(users && { users }),
+        }
         const answer = await call.ask(this.#ports.replicaDialer, address, question, ADMIN_TIMEOUT_MS, id)
         const answered = 'kind' in answer && answer.kind === 'tokensAnswer'
         if (answered && answer.result !== null) return answer.result

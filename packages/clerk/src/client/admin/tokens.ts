@@ -66,8 +66,12 @@ export type TokensResult = NonNullable<Extract<ReplicaToClient, { kind: 'tokensA
 export interface TokensPorts {
   readonly random: Random
   readonly secrets: SecretPort | undefined
-  /** Sends a change to the group's primary. If `change` is null, only lists the tokens. */
-  readonly ask: (change: TokenChange | null, options: AdminCallOptions | undefined) => Promise<TokensResult>
+  /** Sends a change to the group's primary. If `change` is null, sends `users` or lists the tokens. */
+  readonly ask: (
+    change: TokenChange | null,
+    options: AdminCallOptions | undefined,
+    users?: string,
+  ) => Promise<TokensResult>
 }
 
 const ID_CHARS = 'abcdefghijkmnpqrstuvwxyz23456789'
@@ -103,15 +107,18 @@ export class Tokens {
 
   /**
    * Adds a new secret to a token. The previous secret stays valid until the next rotation, so that programs can switch
-   * one by one. `options.secret` reuses the secret that `rotate` returned for another group.
+   * one by one. `options.secret` reuses the secret that `rotate` returned for another group. `options.expiresIn` gives
+   * the token a new lifetime, counted from now.
    */
-  async rotate(id: string, options?: AdminCallOptions & Pick<NewToken, 'secret'>): Promise<TokenSecret> {
-    const { secret: given, ...call } = options ?? {}
+  async rotate(id: string, options?: AdminCallOptions & Pick<NewToken, 'secret' | 'expiresIn'>): Promise<TokenSecret> {
+    const { secret: given, expiresIn, ...call } = options ?? {}
     const known = (await this.list(call)).find((token) => token.id === id)
     if (known?.scopes.includes('join') === true)
       throw refusedCall('CONFLICT', `${id} is a join token and cannot be rotated; create a new one instead`)
     const secret = reusable(given) ?? this.#newSecret('cop_')
-    return { secret, token: await this.#change({ kind: 'rotate', id, hash: this.#secrets.hash(secret) }, call) }
+    const lifetime = expiresIn === undefined ? {} : { ttlMs: ttlOf(expiresIn) }
+    const hash = this.#secrets.hash(secret)
+    return { secret, token: await this.#change({ kind: 'rotate', id, hash, ...lifetime }, call) }
   }
 
   /** Revokes a token. Once this has resolved, no server accepts a request with that token. */
@@ -126,6 +133,11 @@ export class Tokens {
   async use(hash: string, use: string, options?: AdminCallOptions): Promise<TokenUse> {
     const { ok, message, ordinal } = await this.#ports.ask({ kind: 'use', hash, use }, options)
     return { ok, message, ordinal }
+  }
+
+  /** @internal Sends a `UsersRequest`, as JSON text, to the primary. */
+  askUsers(request: string): Promise<TokensResult> {
+    return this.#ports.ask(null, undefined, request)
   }
 
   async #change(change: TokenChange, options: AdminCallOptions | undefined): Promise<TokenInfo> {

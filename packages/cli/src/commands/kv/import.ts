@@ -4,7 +4,7 @@ import type { EtcdImport, EtcdSource } from '@coppice/etcd-api'
 import { parseHostPort } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
-import { settingsFor, withDb } from '../../base/context.js'
+import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
 import { readKeyFile } from '../../base/text-file.js'
 
@@ -16,23 +16,26 @@ interface ImportFlags {
   readonly fromCacert?: string
   readonly fromCert?: string
   readonly fromKey?: string
+  readonly passwords?: string
 }
 
 export function addImport(program: Command): void {
   program
     .command('import')
-    .description('copy the keys and leases of a running etcd cluster into an empty group')
+    .description('copy the keys, leases, users and roles of a running etcd cluster into an empty group')
     .requiredOption('--from <url>', 'etcd://[USER:PASSWORD@]HOST:PORT[,HOST:PORT…], or etcds:// for TLS')
     .option('--from-cacert <file>', "the CA of etcd's certificates; turns on TLS")
     .option('--from-cert <file>', 'a client certificate for etcd; turns on TLS')
     .option('--from-key <file>', 'the private key of that certificate')
+    .option('--passwords <file>', "the passwords of etcd's users, as lines of the form USER:PASSWORD")
     .addHelpText(
       'after',
       `
 The copy shows etcd at one revision. Stop its writers first: the exit code is 8 if etcd was written during the import.
 Keys keep their revisions, versions and leases, and each lease starts with its full TTL. The group continues above
 etcd's revision, and clients that resume a watch from an earlier one are told that it was compacted.
-Users and roles are not copied. Given a snapshot file, --from prints the commands that import it.
+Users and roles are copied into a secured cluster. etcd does not give out passwords, so supply them with --passwords.
+Given a snapshot file, --from prints the commands that import it.
 
 For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:2379`,
     )
@@ -40,28 +43,56 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
       const settings = settingsFor(command)
       const source = await sourceOf(flags)
       const { importFromEtcd } = await import('@coppice/etcd-api')
-      const done = await withDb(settings, TIMEOUT_MS, (db) => importFromEtcd(db.clerk, source))
+      const passwords = flags.passwords === undefined ? new Map() : readPasswords(flags.passwords)
+      const done = await withDb(settings, TIMEOUT_MS, (db) =>
+        withAdmin(settings, TIMEOUT_MS, ({ tokens }) => importFromEtcd(db.clerk, source, { tokens, passwords })),
+      )
       const { keys, leases, sourceRevision, laterRevisions, revision } = done
       if (settings.output === 'json') printJson(done)
       else
         print(
           `imported ${keys} keys and ${leases} leases as of revision ${sourceRevision}; the revision is now ${revision}`,
         )
-      noteNotCopied(done.notCopied)
+      noteUsers(done)
       if (laterRevisions === 0) return
       note(`etcd wrote ${laterRevisions} more revisions during the import, which the copy does not have`)
       process.exitCode = EXIT.incomplete
     })
 }
 
-function noteNotCopied(notCopied: EtcdImport['notCopied']): void {
+/** A password is everything after the first colon, including spaces. Errors do not repeat a line, which may be secret. */
+function readPasswords(file: string): Map<string, string> {
+  const passwords = new Map<string, string>()
+  for (const [i, line] of readKeyFile(file)
+    .split(/\r\n?|\n/)
+    .entries()) {
+    if (line.trim() === '' || line.startsWith('#')) continue
+    const [, name, password] = /^([^:]+):(.+)$/s.exec(line) ?? []
+    if (name === undefined) throw new ExitError(EXIT.usage, `line ${i + 1} of ${file} is not of the form USER:PASSWORD`)
+    if (passwords.has(name))
+      throw new ExitError(EXIT.usage, `line ${i + 1} of ${file} repeats the user ${quoted([name])}`)
+    passwords.set(name, password!)
+  }
+  return passwords
+}
+
+function quoted(names: readonly string[]): string {
+  return names.map((name) => JSON.stringify(name)).join(', ')
+}
+
+function noteUsers({ users, roles, withoutPassword, notCopied, whyNotCopied }: EtcdImport): void {
+  if (users.length + roles.length > 0) note(`imported ${users.length} users and ${roles.length} roles`)
+  if (withoutPassword.length > 0) {
+    note(`No password was supplied for ${quoted(withoutPassword)}.`)
+    note('Such a user needs a client certificate, or a password from "etcdctl user passwd NAME".')
+  }
   const parts = Object.entries(notCopied).flatMap(([kind, names]) => {
     if (names === null) return `the ${kind}, which only etcd's role root may list`
-    return names.length === 0 ? [] : `the ${kind} ${names.map((name) => JSON.stringify(name)).join(', ')}`
+    return names.length === 0 ? [] : `the ${kind} ${quoted(names)}`
   })
   if (parts.length === 0) return
   note(`Not copied: ${parts.join('; ')}.`)
-  note('Give each client a token as its password: coppice token create NAME --scope read,write,lock --prefix PREFIX')
+  if (whyNotCopied !== null) note(`To copy them: ${whyNotCopied}.`)
 }
 
 /** etcd's files have a private format, so only etcd can read them. */

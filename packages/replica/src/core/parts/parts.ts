@@ -77,7 +77,7 @@ export function createParts(s: Services) {
     ping: reads.ping,
     reads,
     reporter,
-    tokens: new TokenRequests(s, proposer, versionSwitch),
+    tokens: new TokenRequests(s, proposer, versionSwitch, questions),
     questions,
     tokenRevalidator: new TokenRevalidator(s, reads, watches),
     leaving: new Leaving(s, reporter),

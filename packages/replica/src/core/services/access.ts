@@ -39,9 +39,8 @@ export class Access {
   /** Like `permitOf`, but identifies the caller by the hash of a token secret instead of by a connection. */
   permitFor(hash: string, scope: Scope | null): Permit {
     if (hash === '') return refused(0, 'missing', NO_TOKEN)
-    const { group } = this.#s.role.meta
     const token = this.#s.state.tokens.withHash(hash)
-    if (token === undefined) return refused(0, 'unknown', `the token is not known in group ${group}`)
+    if (token === undefined) return this.#permitOfUser(hash, scope)
     const refusal = this.#refusalOf(token, hash, scope)
     const dep = token.version + 1
     if (refusal !== undefined) return { refusal, allowed: undefined, token: 0, dep }
@@ -64,6 +63,17 @@ export class Access {
       if (endsAtMs > sureElapsedMs && endsAtMs < next) next = endsAtMs
     }
     return next
+  }
+
+  #permitOfUser(hash: string, scope: Scope | null): Permit {
+    const { users } = this.#s.state.tokens
+    // The newest change may have deleted this user, or changed one of the user's roles.
+    const dep = users.version === 0 ? 0 : users.version + 1
+    const user = users.withHash(hash)
+    if (user === undefined) return refused(dep, 'unknown', `the token is not known in group ${this.#s.role.meta.group}`)
+    const { scopes, allowed } = users.rightsOf(user.serial)!
+    if (scope === null || scopes.includes(scope)) return { refusal: undefined, allowed, token: user.serial, dep }
+    return refused(dep, 'scope', `this request needs the role root, or a token with the scope ${scope}`)
   }
 
   #refusalOf(token: Token, hash: string, scope: Scope | null): Refusal | undefined {

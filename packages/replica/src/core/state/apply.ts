@@ -16,10 +16,9 @@ import {
   readU32,
   writeU32,
 } from '@coppice/protocol'
-import type { BytesPort, ClerkId, Index, Millis, RecordHeader, RequestId, TokenChange } from '@coppice/protocol'
+import type { BytesPort, ClerkId, Index, Millis, RecordHeader, RequestId } from '@coppice/protocol'
 import { ContinuedRecord } from './continued-record.js'
-import type { Token } from './tokens/token.js'
-import type { TokenTable } from './tokens/token-table.js'
+import type { AccessChange, TokenTable } from './tokens/token-table.js'
 import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
@@ -139,7 +138,7 @@ export class Applier {
             this.versions.use(this.#bytes.utf8(bytes, run.nameStart, run.nameEnd), index)
             break
           case 'tokens': {
-            const change = JSON.parse(this.#bytes.utf8(bytes, run.start, run.end)) as TokenChange
+            const change = JSON.parse(this.#bytes.utf8(bytes, run.start, run.end)) as AccessChange
             this.#tokens.apply(change, index, header.elapsedMs)
             break
           }
@@ -180,8 +179,11 @@ export class Applier {
     session.lastSeenMs = elapsedMs
     session.forgetBelow(firstIncomplete)
     const { knownTo, newTo } = split
-    // PROTOCOL 10: the clerk's token may have been revoked or may have expired.
-    const token = session.token === 0 ? undefined : this.#tokens.live(session.token, elapsedMs)
+    // PROTOCOL 10: the clerk's token may have been revoked or may have expired, or its user may have been deleted.
+    const token =
+      session.token === 0
+        ? undefined
+        : (this.#tokens.live(session.token, elapsedMs) ?? this.#tokens.users.rightsOf(session.token))
     if (session.token !== 0 && token === undefined) {
       this.fullReplies = skippedReplies(newTo - knownTo)
       return stored(session, knownTo, newTo, index + (knownTo - first), 1, this.fullReplies)
@@ -252,7 +254,7 @@ export class Applier {
    * Returns the token to pass to the state machine. The token is passed only once the log format guarantees that every
    * member passes it too.
    */
-  #askerWith(token: Token): Asker | undefined {
+  #askerWith(token: Asker): Asker | undefined {
     if (this.versions.logFormat >= ASKERS_LOG_FORMAT) return token
     this.versions.need(ASKERS_LOG_FORMAT)
     return undefined

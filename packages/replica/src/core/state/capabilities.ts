@@ -127,9 +127,20 @@ export interface AuthorizationCapability {
   ): NotAllowed | undefined
   /**
    * Like `denialOf`, for a watch (see `ChangeSink`). Without this method, a watch needs `read` and a token without
-   * prefixes.
+   * prefixes. `view` is the filter that the etcd API adds to a watch.
    */
-  denialOfWatch?(stream: number, exact: boolean, topic: Uint8Array, allowed: Allowed): NotAllowed | undefined
+  denialOfWatch?(
+    stream: number,
+    exact: boolean,
+    topic: Uint8Array,
+    allowed: Allowed,
+    view?: Uint8Array,
+  ): NotAllowed | undefined
+  /**
+   * Returns the oldest version, from the current one on, in which the group may store users and renew tokens.
+   * @internal
+   */
+  versionWithUsers?(): string
 }
 
 /** Support for the replica's handling of a disk or memory that is nearly full. */

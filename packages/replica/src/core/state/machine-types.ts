@@ -48,6 +48,28 @@ export interface Allowed {
    * name.
    */
   readonly prefixes: readonly Uint8Array[]
+  /** @internal Set for a user, who has no scopes. */
+  readonly ranges?: UserRanges
+}
+
+/** @internal The keys from `start` up to, but excluding, `end`. An empty `end` is no bound. */
+export interface KeyInterval {
+  readonly start: Uint8Array
+  readonly end: Uint8Array
+}
+
+/** @internal The keys that a user's roles allow. Each list is sorted, and its intervals neither overlap nor touch. */
+export interface UserRanges {
+  readonly read: readonly KeyInterval[]
+  readonly write: readonly KeyInterval[]
+}
+
+/** @internal The caller of a query. */
+export interface QueryCaller {
+  /** The serial number of the caller's token or user, or 0. */
+  readonly token: Index
+  /** Undefined if everything is allowed. */
+  readonly allowed: Allowed | undefined
 }
 
 /** The access token with which an operation was submitted. */
@@ -55,6 +77,8 @@ export interface Asker {
   /** Identifies the token permanently, even when its secrets change. */
   readonly serial: Index
   readonly scopes: readonly Scope[]
+  /** @internal Set if the caller is a user. */
+  readonly ranges?: UserRanges
 }
 
 /** The reason why a token does not allow something, with a message that names the scope or the key. */

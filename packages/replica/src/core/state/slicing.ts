@@ -1,7 +1,7 @@
 // An optional capability of a state machine whose entries or queries can take long (PROTOCOL 5 R10). Such work is a job,
 // which the replica runs in slices. Where a job pauses has no effect on its result, so members may pause differently.
 import type { Index, Millis, Writer } from '@coppice/protocol'
-import type { Asker, ChangeSink, LogPosition } from './machine-types.js'
+import type { Asker, ChangeSink, LogPosition, QueryCaller } from './machine-types.js'
 
 /** @internal Work that yields wherever it may be paused. Until it has finished, nothing else may use the state. */
 export type Job<Result = void> = Generator<void, Result, void>
@@ -25,7 +25,14 @@ export interface Slicing {
     asker?: Asker,
   ): Job | void
   tick(index: Index, elapsedMs: Millis, changes: ChangeSink): Job
-  read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Job<Index> | Index
+  read(
+    buffer: Uint8Array,
+    start: number,
+    end: number,
+    out: Writer,
+    position?: LogPosition,
+    caller?: QueryCaller,
+  ): Job<Index> | Index
 }
 
 /** @internal Runs a job without pausing. */

@@ -126,6 +126,7 @@ export interface MachineRules extends Pick<
   | 'mayDelay'
   | 'denialOf'
   | 'denialOfWatch'
+  | 'versionWithUsers'
   | 'allowedWhenFull'
   | 'needsNoRoom'
   | 'names'

@@ -1,9 +1,11 @@
 // Building blocks for authorization (PROTOCOL 10). The message of a denial states either the missing scope, or the key
 // or lock name that lies outside the token's prefixes.
-import type { Allowed, NotAllowed } from '@coppice/replica'
+import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
 import { compareBytes } from '../table/compare-bytes.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { keyBehindPrefix } from '../wire/queries.js'
+import type { Span } from '../wire/etcd/model.js'
+import { covers } from './key-intervals.js'
 import { meantFrom } from './records-of-keys.js'
 
 /** Messages truncate a name to this many bytes. */
@@ -54,6 +56,18 @@ export function namesDenial(what: string, b: Uint8Array, at: number, allowed: Al
     return behind.length === 0 || (to < toEnd && compareBytes(b, to, toEnd, behind, 0, behind.length) <= 0)
   })
   return inside ? undefined : unbound(allowed, `${what} outside the token's prefixes`)
+}
+
+/** Returns a denial for the action `what` unless the user's roles cover the whole span. */
+export function roleDenial(
+  ranges: UserRanges,
+  what: string,
+  span: Span,
+  access: 'read' | 'write',
+): NotAllowed | undefined {
+  if (covers(ranges[access], span)) return undefined
+  const keys = span.single ? shown(span.start) : `the whole range that begins at ${shown(span.start)}`
+  return { why: 'prefix', message: `${what}: the roles of this user do not allow it to ${access} ${keys}` }
 }
 
 /** Denies an action that cannot be restricted to key prefixes, if the token is restricted to prefixes. */

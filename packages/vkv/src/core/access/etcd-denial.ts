@@ -1,21 +1,23 @@
-// The scopes and prefixes that a token needs for an etcd request (PROTOCOL 10). A transaction is checked
-// in both branches, because the branch that runs is known only when the transaction is applied.
-import { Writer } from '@coppice/protocol'
+// The permissions that a token or a user needs for an etcd request (PROTOCOL 10). A transaction is checked in both
+// branches, because the branch that runs is known only when the transaction is applied. The rules that depend on the
+// state of a lease are in etcd/lease-access.ts.
+import { EMPTY_BYTES, Writer } from '@coppice/protocol'
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { spanOf, type KeyRange, type RequestOp, type TxnRequest } from '../wire/etcd/model.js'
 import * as etcd from '../wire/etcd/requests.js'
 import { writeKey } from '../wire/operation-parts.js'
-import { nameDenial, namesDenial, scopeDenial, unbound } from './denials.js'
+import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound } from './denials.js'
 
 /** The maximum length, in bytes, of a range bound that `namesDenial` accepts. */
 const MAX_BOUND_BYTES = 0xffff
+const ALL_KEYS: KeyRange = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
 
 /** Returns why the token may not make the request, or undefined if it may. */
 export function etcdDenial(request: etcd.EtcdRequest, allowed: Allowed): NotAllowed | undefined {
   switch (request.kind) {
     case etcd.OP_ETCD_TXN:
     case etcd.QUERY_ETCD_TXN:
-      return scopeDenial(allowed, 'a transaction', 'read', 'write') ?? txnDenial(request.txn, allowed)
+      return tokenDenial(allowed, 'a transaction', 'read', 'write') ?? txnDenial(request.txn, allowed)
     case etcd.QUERY_ETCD_PAGE:
       return rangeDenial('a range', request.range, allowed, 'read')
     case etcd.QUERY_ETCD_EVENTS:
@@ -23,21 +25,27 @@ export function etcdDenial(request: etcd.EtcdRequest, allowed: Allowed): NotAllo
     case etcd.OP_ETCD_GRANT:
     case etcd.OP_ETCD_REVOKE:
     case etcd.OP_ETCD_KEEP_ALIVE:
-      return scopeDenial(allowed, 'a lease', 'lock')
+      return tokenDenial(allowed, 'a lease', 'lock')
     case etcd.OP_ETCD_COMPACT:
-      return scopeDenial(allowed, 'a compaction', 'write') ?? unbound(allowed, 'a compaction')
+      return allKeysDenial('a compaction', allowed)
     case etcd.OP_ETCD_BEGIN_IMPORT:
-      return scopeDenial(allowed, 'an import', 'write') ?? unbound(allowed, 'an import')
+      return allKeysDenial('an import', allowed)
     case etcd.OP_ETCD_ENABLE:
-      return scopeDenial(allowed, 'a change', 'write', 'lock')
+      return tokenDenial(allowed, 'a change', 'write', 'lock')
     case etcd.QUERY_ETCD_STATUS:
-      return request.asWriter ? scopeDenial(allowed, 'a change', 'write', 'lock') : undefined
+      return request.asWriter ? tokenDenial(allowed, 'a change', 'write', 'lock') : undefined
     case etcd.QUERY_ETCD_LEASE:
-      if (!request.withKeys) return scopeDenial(allowed, 'a lease', 'read', 'lock')
-      return scopeDenial(allowed, 'the keys of a lease', 'read') ?? unbound(allowed, 'the keys of a lease')
     case etcd.QUERY_ETCD_LEASES:
-      return scopeDenial(allowed, 'the list of leases', 'read', 'lock') ?? unbound(allowed, 'the list of leases')
+      return tokenDenial(allowed, 'a lease', 'read', 'lock')
   }
+}
+
+/** Requires one of the scopes from a token. A user needs permissions only for keys. */
+const tokenDenial: typeof scopeDenial = (allowed, what, ...scopes) =>
+  allowed.ranges === undefined ? scopeDenial(allowed, what, ...scopes) : undefined
+
+function allKeysDenial(what: string, allowed: Allowed): NotAllowed | undefined {
+  return tokenDenial(allowed, what, 'write') ?? unbound(allowed, what) ?? rangeDenial(what, ALL_KEYS, allowed, 'write')
 }
 
 function txnDenial({ compare, success, failure }: TxnRequest, allowed: Allowed): NotAllowed | undefined {
@@ -51,16 +59,16 @@ function stepDenial(step: RequestOp, allowed: Allowed): NotAllowed | undefined {
   const { requestRange, requestPut: put, requestDeleteRange: deletion, requestTxn } = step
   if (requestRange !== undefined) return rangeDenial('a range', requestRange, allowed, 'read')
   if (requestTxn !== undefined) return txnDenial(requestTxn, allowed)
-  if ((put ?? deletion)!.prevKv && !allowed.read) return scopeDenial(allowed, 'prev_kv', 'read')
-  if (put === undefined) return rangeDenial('a delete', deletion!, allowed, 'write')
+  const range = put === undefined ? deletion! : { key: put.key, rangeEnd: EMPTY_BYTES }
   return (
-    scopeDenial(allowed, 'put', 'write') ??
-    nameDenial(allowed, 'put', put.key, 0, put.key.length) ??
-    (put.imported === undefined ? undefined : unbound(allowed, 'an import'))
+    rangeDenial(put === undefined ? 'a delete' : 'a put', range, allowed, 'write') ??
+    ((put ?? deletion)!.prevKv ? rangeDenial('prev_kv', range, allowed, 'read') : undefined) ??
+    (put?.imported === undefined ? undefined : allKeysDenial('an import', allowed))
   )
 }
 
 function rangeDenial(what: string, range: KeyRange, allowed: Allowed, scope: 'read' | 'write'): NotAllowed | undefined {
+  if (allowed.ranges !== undefined) return roleDenial(allowed.ranges, what, spanOf(range), scope)
   const denial = scopeDenial(allowed, what, scope)
   if (denial !== undefined || allowed.prefixes.length === 0) return denial
   const { start, end, single } = spanOf(range)

@@ -4,9 +4,12 @@
 import type { Allowed, NotAllowed } from '@coppice/replica'
 import { ID_BYTES } from '../table/expiry-index.js'
 import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'
+import { decodeEventFilter } from '../wire/etcd/events.js'
+import { spanOf } from '../wire/etcd/model.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { QUERY_CHANGED, QUERY_GET_AT, QUERY_INDEX_AGO, QUERY_RANGE_AT, QUERY_VERSIONS } from '../wire/past-queries.js'
 import {
+  keyBehindPrefix,
   QUERY_COUNT,
   QUERY_ENTRIES,
   QUERY_ENTRY,
@@ -19,7 +22,7 @@ import {
   TABLE_KEYS,
   TABLE_SESSIONS,
 } from '../wire/queries.js'
-import { nameDenial, namesDenial, scopeDenial, unbound, unknown } from './denials.js'
+import { nameDenial, namesDenial, roleDenial, scopeDenial, unbound, unknown } from './denials.js'
 import { guardsDenial } from './operation-denial.js'
 
 /** Returns why the token may not run the valid query in [start, end), or undefined if it may. */
@@ -82,7 +85,14 @@ export function watchDenial(
   exact: boolean,
   topic: Uint8Array,
   allowed: Allowed,
+  view?: Uint8Array,
 ): NotAllowed | undefined {
+  if (stream === STREAM_KEYS && allowed.ranges !== undefined) {
+    // A view delivers only the keys of its range, which may be fewer than those with the topic as their prefix.
+    const filter = view && decodeEventFilter(view)
+    const span = filter ? spanOf(filter) : { start: topic, end: keyBehindPrefix(topic), single: exact }
+    return roleDenial(allowed.ranges, 'a watch', span, 'read')
+  }
   switch (stream) {
     case STREAM_KEYS:
       return scopeDenial(allowed, 'a watch', 'read') ?? nameDenial(allowed, 'watch', topic, 0, topic.length)

@@ -12,6 +12,7 @@ import { OP_ETCD_BEGIN_IMPORT, OP_ETCD_COMPACT, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIV
 import { OP_ETCD_REVOKE, OP_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.js'
 import { ascii } from '../wire/etcd/reserved-keys.js'
 import { Draft } from './draft.js'
+import { usesForeignLease } from './lease-access.js'
 import { TxnEvaluation } from './txn.js'
 import { currentView } from './views.js'
 
@@ -42,6 +43,7 @@ function* applyRequest(
   out: Writer,
   changes: ChangeSink,
 ): Job<number> {
+  if (usesForeignLease(request, store)) return EtcdStatus.LEASE_DENIED
   switch (request.kind) {
     case OP_ETCD_TXN:
       return yield* applyTxn(request.txn, request.floor, index, store, out, changes)

@@ -7,7 +7,7 @@ import {
   type Millis,
   type Writer,
 } from '@coppice/protocol'
-import type { Job } from '@coppice/replica'
+import type { Job, QueryCaller } from '@coppice/replica'
 import { legacyLeases } from '../store/compat/etcd-legacy.js'
 import type { KeyStore } from '../store/key-store.js'
 import { BOUND_KEY } from '../store/lifetimes/session-table.js'
@@ -26,6 +26,7 @@ import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { QUEUED_PAUSE_MS } from '../wire/past-replies.js'
 import { writeReply } from './apply.js'
 import { writeEvents } from './events.js'
+import { mayInspect } from './lease-access.js'
 import { currentParts } from './parts.js'
 import { pastView } from './past-view.js'
 import { select } from './select.js'
@@ -42,15 +43,22 @@ export function* readEtcd(
   lastIndex: Index,
   now: Millis,
   out: Writer,
+  caller?: QueryCaller,
 ): Job<Index> {
-  const status = yield* writeReply(store, out, writeBody(request, store, now, out))
+  const status = yield* writeReply(store, out, writeBody(request, store, now, out, caller))
   if (status === EtcdStatus.COMPACTED) out.u53(watchFloor(store))
   if (status === EtcdStatus.INDEXING && store.searches.isQueued) out.u8(QUEUED_PAUSE_MS)
   return request.kind === QUERY_ETCD_LEASE || request.kind === QUERY_ETCD_LEASES ? lastIndex : store.etcd.readDependency
 }
 
-function* writeBody(request: EtcdRequest, store: KeyStore, now: Millis, out: Writer): Job<number> {
-  const { etcd, sessions, lifetimes } = store
+function* writeBody(
+  request: EtcdRequest,
+  store: KeyStore,
+  now: Millis,
+  out: Writer,
+  caller?: QueryCaller,
+): Job<number> {
+  const { etcd } = store
   switch (request.kind) {
     case QUERY_ETCD_TXN:
       return yield* new TxnEvaluation(store, undefined, oldestRevision(store), out, now).run(request.txn)
@@ -59,11 +67,9 @@ function* writeBody(request: EtcdRequest, store: KeyStore, now: Millis, out: Wri
     case QUERY_ETCD_EVENTS:
       return writeEventsPage(request.events, store, now, out)
     case QUERY_ETCD_LEASE:
-      return yield* writeLease(request.id, request.withKeys, store, now, out)
+      return yield* writeLease(request.id, request.withKeys, store, now, out, caller)
     case QUERY_ETCD_LEASES:
-      for (const id of etcd.enabled ? etcd.leaseIds() : legacyLeases(sessions.table, lifetimes).keys())
-        writeInt64(out, id)
-      return EtcdStatus.OK
+      return yield* writeLeaseIds(store, out, caller)
     default:
       out.u8(etcd.enabled ? 1 : 0)
       out.u53(oldestRevision(store))
@@ -130,10 +136,30 @@ function writeEventsPage(query: EventsQuery, store: KeyStore, now: Millis, out: 
   return writeEvents(store, store.searches.beginQuery(now), query, out) ? EtcdStatus.OK : EtcdStatus.INDEXING
 }
 
-function* writeLease(id: bigint, withKeys: boolean, store: KeyStore, now: Millis, out: Writer): Job<number> {
+function* writeLeaseIds(store: KeyStore, out: Writer, caller?: QueryCaller): Job<number> {
+  const { etcd, sessions, lifetimes } = store
+  const legacy = etcd.enabled ? undefined : legacyLeases(sessions.table, lifetimes)
+  for (const id of legacy?.keys() ?? etcd.leaseIds()) {
+    if (mayInspect(caller, 'id', legacy?.get(id) ?? etcd.sessionOf(id), store)) writeInt64(out, id)
+    // As in etcd, a user gets the whole list or none.
+    else if (caller?.allowed?.ranges !== undefined) return EtcdStatus.LEASE_DENIED
+    yield
+  }
+  return EtcdStatus.OK
+}
+
+function* writeLease(
+  id: bigint,
+  withKeys: boolean,
+  store: KeyStore,
+  now: Millis,
+  out: Writer,
+  caller?: QueryCaller,
+): Job<number> {
   const { etcd, sessions, lifetimes } = store
   const session = etcd.enabled ? etcd.sessionOf(id) : (legacyLeases(sessions.table, lifetimes).get(id) ?? 0)
   if (session === 0) return EtcdStatus.LEASE_NOT_FOUND
+  if (withKeys && !mayInspect(caller, 'keys', session, store)) return EtcdStatus.LEASE_DENIED
   // A session expires one millisecond after its TTL. Correct for that, so that the remaining time never exceeds the
   // granted TTL.
   out.u53(Math.max(0, Math.floor(sessions.expiryOf(session) - now) - 2))

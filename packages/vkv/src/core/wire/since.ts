@@ -17,6 +17,8 @@ export const SINCE_MERGE_PATCHES = 7
 export const SINCE_FORGOTTEN_LOCKS = 8
 /** The store grants the permits of semaphores. */
 export const SINCE_PERMITS = 9
+/** The group stores users and roles with its tokens, and a token can get a new lifetime. */
+export const SINCE_USERS = 9
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 9

@@ -107,10 +107,19 @@ export class Questions implements Task {
     const s = this.#s
     // A missing token is rejected whatever the log contains.
     if (hash === '') return then(s.access.permitFor(hash, scope))
+    this.whenSure(() => s.access.permitFor(hash, scope), then)
+  }
+
+  /**
+   * Evaluates `read` on a log that is known to be current, and passes on its result once the entries below `dep` are
+   * committed. The result is undefined if this replica cannot confirm its epoch.
+   */
+  whenSure<T extends { readonly dep: Index }>(read: () => T, then: (result: T | undefined) => void): void {
+    const s = this.#s
     const judge = (): void => {
-      const permit = s.access.permitFor(hash, scope)
-      if (permit.dep <= s.role.commitIndex) return then(permit)
-      this.#waiting.push({ dep: permit.dep, again: () => this.#judge(hash, scope, then) })
+      const result = read()
+      if (result.dep <= s.role.commitIndex) return then(result)
+      this.#waiting.push({ dep: result.dep, again: () => this.whenSure(read, then) })
       s.scheduler.activate(this)
     }
     if (this.#lease.valid(s.step.now)) judge()

@@ -1,19 +1,23 @@
 // Handles requests about tokens at the primary (PROTOCOL 10). It decides who may change tokens, and when the reply is
 // sent. A change is answered once it is committed. By then every member enforces the change, and this is sufficient
-// because only members serve clients.
+// because only members serve clients. The same holds for users and roles, but any member answers a query about those.
+import { parseUsersRequest, type UsersRequest } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, Index, Millis, ReplicaToClient, TokenChange } from '@coppice/protocol'
 import type { Proposer } from '../writes/proposer.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { ASKERS_LOG_FORMAT, TOKENS_LOG_FORMAT } from '../../state/versions.js'
 import type { VersionSwitch } from '../writes/version-switch.js'
-import type { Refusal } from '../../state/tokens/permit.js'
+import type { Questions } from './questions.js'
+import type { UsersQuery } from '../../state/tokens/user-table.js'
+import { FREE } from '../../state/tokens/permit.js'
+import type { Permit, Refusal } from '../../state/tokens/permit.js'
 import { infoOf } from '../../state/tokens/token.js'
 import { UNKNOWN_SECRET } from '../../state/tokens/token-table.js'
-import type { TokenResult } from '../../state/tokens/token-table.js'
+import type { AccessChange, TokenResult } from '../../state/tokens/token-table.js'
 import { ACCESS } from '../../tuning.js'
 
-type Needs = Pick<Services, 'access' | 'role' | 'scheduler' | 'state' | 'step' | 'time' | 'versions'>
+type Needs = Pick<Services, 'access' | 'role' | 'rules' | 'scheduler' | 'state' | 'step' | 'time' | 'versions'>
 type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
@@ -23,11 +27,13 @@ const OPEN: Refusal = {
     'this cluster is not secured and cannot authenticate callers: run "coppice secure" on one of its hosts, then create tokens there',
 }
 const SERVERS_ONLY: Refusal = { why: 'scope', message: 'only servers of this cluster may redeem a join token' }
+const NO_PASSWORDS: Refusal = { why: 'scope', message: 'only servers of this cluster may check a password' }
+const KV_ONLY = 'only a group that hosts the key-value store can have users, or give a token a new lifetime'
 
 interface Held {
   readonly connection: ConnectionId
   readonly requestId: number
-  readonly change: TokenChange
+  readonly change: AccessChange
   readonly until: Millis
 }
 interface Waiting {
@@ -40,19 +46,22 @@ export class TokenRequests implements Task {
   readonly #s: Needs
   readonly #proposer: Proposer
   readonly #switch: VersionSwitch
+  readonly #questions: Questions
   /** Token changes that wait for the switch to a log format that supports tokens. */
   #held: Held[] = []
   /** Answers that wait for their commit. */
   #waiting: Waiting[] = []
 
-  constructor(s: Needs, proposer: Proposer, versionSwitch: VersionSwitch) {
+  constructor(s: Needs, proposer: Proposer, versionSwitch: VersionSwitch, questions: Questions) {
+    this.#questions = questions
     this.#s = s
     this.#proposer = proposer
     this.#switch = versionSwitch
   }
 
-  onTokens(connection: ConnectionId, { requestId, change }: Request): void {
+  onTokens(connection: ConnectionId, { requestId, change, users }: Request): void {
     const s = this.#s
+    if (users !== undefined) return this.#onUsers(connection, requestId, parseUsersRequest(users))
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
     const refusal = this.#refusalOf(connection, change)
     if (refusal !== undefined) {
@@ -64,6 +73,61 @@ export class TokenRequests implements Task {
     // the log format.
     if (change.kind === 'use' && s.state.tokens.withHash(change.hash) === undefined)
       return this.#proposer.answerWhenSure(connection, this.#answer(requestId, { problem: UNKNOWN_SECRET }))
+    this.#hold(connection, requestId, change)
+  }
+
+  #onUsers(connection: ConnectionId, requestId: number, request: UsersRequest | string): void {
+    const { step } = this.#s
+    // This is a denial, because any other answer would count as the proof of a valid token.
+    if (typeof request === 'string')
+      return step.reply(connection, { kind: 'denied', requestId, why: 'scope', message: request.slice(0, 200) })
+    if (request.kind !== 'change') return this.#onUsersQuery(connection, requestId, request)
+    if (!this.#proposer.mayPropose) return step.reply(connection, notLeading(requestId))
+    const { refusal } = this.#permitFor(connection, request)
+    if (refusal !== undefined)
+      return this.#proposer.answerWhenSure(connection, { kind: 'denied', requestId, ...refusal })
+    this.#hold(connection, requestId, { kind: 'users', id: request.id, change: request.change })
+  }
+
+  #onUsersQuery(connection: ConnectionId, requestId: number, query: UsersQuery): void {
+    const { state, step } = this.#s
+    const { users } = state.tokens
+    const authorize = () => {
+      const { refusal, dep } = this.#permitFor(connection, query)
+      return { refusal, dep: Math.max(dep, users.version + 1) }
+    }
+    this.#questions.whenSure(authorize, (permit) => {
+      if (permit === undefined) step.reply(connection, notLeading(requestId))
+      else if (permit.refusal !== undefined) step.reply(connection, { kind: 'denied', requestId, ...permit.refusal })
+      else step.reply(connection, this.#answer(requestId, { problem: '', users: users.answer(query) }))
+    })
+  }
+
+  /** Administrators may make every request except for a password. Users may look at themselves and at their roles. */
+  #permitFor(connection: ConnectionId, request: UsersRequest): Pick<Permit, 'refusal' | 'dep'> {
+    const { access, state } = this.#s
+    const caller = access.callers.of(connection)
+    if (caller === undefined || caller.kind === 'anybody') return { refusal: OPEN, dep: 0 }
+    const hash = caller.kind === 'token' ? caller.hash : request.onBehalfOf
+    if (hash === undefined) return FREE
+    if (request.kind === 'password') return { refusal: NO_PASSWORDS, dep: 0 }
+    const user = state.tokens.users.withHash(hash)
+    const isOwn =
+      (request.kind === 'user' && user?.name === request.name) ||
+      (request.kind === 'role' && user?.roles.includes(request.name) === true)
+    return access.permitFor(hash, isOwn ? null : 'admin')
+  }
+
+  /** Asks for the formats that an authorized change needs. The change is appended as soon as the group has them. */
+  #hold(connection: ConnectionId, requestId: number, change: AccessChange): void {
+    const s = this.#s
+    if (needsUsersVersion(change) && !this.#canStore(change)) {
+      const version = s.rules.versionWithUsers?.()
+      const problem = version === undefined ? KV_ONLY : s.versions.heldBack([version])
+      if (problem !== undefined) return this.#proposer.answerWhenSure(connection, this.#answer(requestId, { problem }))
+      s.versions.needMachine([version!])
+      this.#switch.need(ASKERS_LOG_FORMAT)
+    }
     this.#held.push({ connection, requestId, change, until: s.step.now + ACCESS.switchTimeoutMs })
     s.scheduler.activate(this)
     // Request the newest log format that tokens will need, so that a single switch is enough if all members support
@@ -125,21 +189,29 @@ export class TokenRequests implements Task {
     return caller?.kind === 'token' ? access.permitOf(connection, 'admin').refusal : OPEN
   }
 
+  #canStore(change: AccessChange): boolean {
+    const { rules, versions } = this.#s
+    if (!needsUsersVersion(change)) return versions.logFormat >= TOKENS_LOG_FORMAT
+    return versions.logFormat >= ASKERS_LOG_FORMAT && versions.machine === rules.versionWithUsers?.()
+  }
+
   #goOn(held: Held): void {
     const s = this.#s
     const { connection, requestId, change, until } = held
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
-    if (s.versions.logFormat >= TOKENS_LOG_FORMAT) {
+    if (this.#canStore(change)) {
       const { index, result } = this.#proposer.changeTokens(change)
       this.#waiting.push({ index, connection, answer: this.#answer(requestId, result) })
     } else if (s.step.now >= until || s.versions.next === undefined) {
-      s.step.reply(connection, this.#answer(requestId, { problem: this.#switch.whyNot }))
+      const problem = this.#switch.whyNot(needsUsersVersion(change) ? 'users and renewed tokens' : 'tokens')
+      s.step.reply(connection, this.#answer(requestId, { problem }))
     } else this.#held.push(held)
   }
 
-  #answer(requestId: number, { problem, token, ordinal = 0 }: TokenResult): Answer {
+  #answer(requestId: number, { problem, token, ordinal = 0, users }: TokenResult): Answer {
     const tokens = token === undefined ? [] : [infoOf(token, this.#s.time.elapsedMs)]
-    return { kind: 'tokensAnswer', requestId, result: { ok: problem === '', message: problem, tokens, ordinal } }
+    const result = { ok: problem === '', message: problem, tokens, ordinal }
+    return { kind: 'tokensAnswer', requestId, result: users ? { ...result, users: JSON.stringify(users) } : result }
   }
 
   #list(requestId: number): Answer {
@@ -147,6 +219,11 @@ export class TokenRequests implements Task {
     const tokens = [...this.#s.state.tokens.all()].map((token) => infoOf(token, elapsedMs))
     return { kind: 'tokensAnswer', requestId, result: { ok: true, message: '', tokens, ordinal: 0 } }
   }
+}
+
+/** Whether a release up to 0.5.0 would misread the change. */
+function needsUsersVersion(change: AccessChange): boolean {
+  return change.kind === 'users' || (change.kind === 'rotate' && change.ttlMs !== undefined)
 }
 
 function notLeading(requestId: number): Answer {

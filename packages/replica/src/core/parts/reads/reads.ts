@@ -268,13 +268,14 @@ export class Reads implements Task {
   *#read(
     connection: ConnectionId,
     m: RemainingReads,
-    { allowed }: Permit,
+    permit: Permit,
     ageMs: Millis,
     atLeast: Index,
     askedAt: Millis,
   ): Job {
     const s = this.#s
     const { epoch } = s.role.meta
+    const { allowed } = permit
     const { firstReadId } = m
     const stateEnd = s.log.nextIndex
     const ready = this.#ready
@@ -350,7 +351,7 @@ export class Reads implements Task {
       }
       if (at > start) queries[m.ops.buffer[start]!]!++
       const head = ready.grow(8)
-      let version = (slicing ?? machine).read(m.ops.buffer, start, at, ready, this.#position)
+      let version = (slicing ?? machine).read(m.ops.buffer, start, at, ready, this.#position, permit)
       while (typeof version !== 'number') {
         const step: IteratorResult<void, Index> = version.next()
         if (step.done === true) version = step.value

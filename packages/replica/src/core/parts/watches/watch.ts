@@ -24,6 +24,8 @@ export class Watch {
   readonly isFeed: boolean
   /** Undefined if the watcher receives the changes as the journal has them. */
   readonly view: WatchView | undefined
+  /** The view as the watcher has sent it. */
+  readonly encodedView: Uint8Array | undefined
   /** Watches with the same name and the same variant receive the same bytes. */
   readonly variant: string
   /** The first index whose changes are wanted, or 0 until the start of a watch from "now" is determined. */
@@ -49,6 +51,7 @@ export class Watch {
     this.probe = probeOf(m.stream, m.topic, m.exact)
     this.isFeed = view !== undefined
     this.view = view ?? (m.topicsOnly && TOPICS_ONLY)
+    this.encodedView = m.view && copyOf(m.view)
     this.variant = `${m.exact} ${m.topicsOnly} ${textOf(m.view ?? EMPTY_BYTES)}`
     this.from = m.from
     this.credit = m.credit

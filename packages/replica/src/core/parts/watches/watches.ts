@@ -136,11 +136,13 @@ export class Watches implements Task {
     this.#beginAt(watch, watch.from > 0 ? watch.from : this.#s.log.nextIndex)
   }
 
-  /** Ends the watches whose tokens are no longer valid. */
+  /** Ends the watches whose tokens are no longer valid, or whose users have lost the permission. */
   recheck(): void {
     const { access } = this.#s
-    const over = this.#open.connections.filter((each) => access.permitOf(each).refusal !== undefined)
-    for (const connection of over) this.recheckOf(connection)
+    for (const connection of this.#open.connections) {
+      const { refusal, allowed } = access.permitOf(connection)
+      if (refusal !== undefined || allowed?.ranges !== undefined) this.recheckOf(connection)
+    }
   }
 
   /** Like `recheck`, for one caller that may have presented a different token. */
@@ -151,9 +153,10 @@ export class Watches implements Task {
   #endIfDenied(watch: Watch): boolean {
     const { access, rules } = this.#s
     const { commitIndex } = this.#s.role
-    const { stream, exact, topic } = watch
+    const { stream, exact, topic, encodedView } = watch
     const { refusal, allowed, dep } = access.permitOf(watch.connection)
-    const denied = refusal ?? (allowed === undefined ? undefined : refusalOfWatch(rules, stream, exact, topic, allowed))
+    const denied =
+      refusal ?? (allowed === undefined ? undefined : refusalOfWatch(rules, stream, exact, topic, allowed, encodedView))
     if (denied === undefined) return false
     // A denial that depends on an uncommitted entry may be undone, so the watcher is told to ask again.
     this.#end(watch, dep > commitIndex ? 'moved' : 'denied', 0)

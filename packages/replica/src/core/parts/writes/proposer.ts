@@ -7,8 +7,8 @@ import {
   MAX_UNCOMMITTED_BYTES,
   MAX_UNCOMMITTED_OPERATIONS,
 } from '@coppice/protocol'
-import type { ConnectionId, Index, Millis, ReplicaToClient, TokenChange } from '@coppice/protocol'
-import type { TokenResult } from '../../state/tokens/token-table.js'
+import type { ConnectionId, Index, Millis, ReplicaToClient } from '@coppice/protocol'
+import type { AccessChange, TokenResult } from '../../state/tokens/token-table.js'
 import type { Lease } from '../lease.js'
 import type { OpenRecord } from '../../storage/log/open-record.js'
 import type { Services } from '../../services/services.js'
@@ -150,7 +150,7 @@ export class Proposer {
   }
 
   /** Appends a token change. Once the change is committed, no member authorizes requests by the old tokens. */
-  changeTokens(change: TokenChange): { readonly index: Index; readonly result: TokenResult } {
+  changeTokens(change: AccessChange): { readonly index: Index; readonly result: TokenResult } {
     const s = this.#s
     // Start a new record, because backups detect a token change only if it is the first entry of its record.
     this.#replication.close()

@@ -58,8 +58,8 @@ export class VersionSwitch implements Task {
     this.tick()
   }
 
-  /** A message that explains why the group still uses an older version than is needed. */
-  get whyNot(): string {
+  /** A message that explains why the group still uses an older version than `feature` needs. */
+  whyNot(feature: string): string {
     const { versions } = this.#s
     const { next } = versions
     if (next === undefined)
@@ -68,8 +68,8 @@ export class VersionSwitch implements Task {
         'this server, or the version of its state machine, does not support access tokens'
       )
     const lacking = this.#lacking(next)
-    if (lacking.length === 0) return 'the group is enabling tokens; try again in a moment'
-    return `the group cannot store tokens yet: upgrade or start ${lacking.join(', ')} first`
+    if (lacking.length === 0) return `the group is enabling ${feature}; try again in a moment`
+    return `the group cannot store ${feature} yet: upgrade or start ${lacking.join(', ')} first`
   }
 
   get wakeAt(): Millis {

@@ -44,8 +44,9 @@ export function refusalOfWatch(
   exact: boolean,
   topic: Uint8Array,
   allowed: Allowed,
+  view: Uint8Array | undefined,
 ): Refusal | undefined {
-  if (rules.denialOfWatch !== undefined) return rules.denialOfWatch(stream, exact, topic, allowed)
+  if (rules.denialOfWatch !== undefined) return rules.denialOfWatch(stream, exact, topic, allowed, view)
   return withoutRules('read', allowed)
 }
 

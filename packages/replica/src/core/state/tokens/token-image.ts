@@ -5,11 +5,13 @@ import type { BytesPort, ClerkId, Index } from '@coppice/protocol'
 import type { ClerkTable } from '../exactly-once.js'
 import type { Token } from './token.js'
 import type { TokenTable, TokenUse } from './token-table.js'
+import type { UsersItem } from './user-table.js'
 
 /** The number of clerks in one item. */
 const CLERKS_IN_ITEM = 1_000
 
 type Item =
+  | UsersItem
   | { readonly token: Token }
   | { readonly used: number; readonly uses: readonly TokenUse[] }
   /** The token that owns each of these clerks. */
@@ -53,10 +55,10 @@ export function loadTokens(piece: Uint8Array, tokens: TokenTable, clerks: ClerkT
           throw new DecodeError(`a token in the snapshot refers to the unknown client session ${clerkId}`)
         session.token = token
       }
-    } else {
+    } else if ('used' in item) {
       tokens.used = item.used
       tokens.uses = item.uses
-    }
+    } else tokens.users.load(item)
   }
 }
 
@@ -72,13 +74,14 @@ export function hashOfTokens(tokens: TokenTable, clerks: ClerkTable, bytes: Byte
 }
 
 function itemsOf(tokens: TokenTable, clerks: ClerkTable): readonly Item[] {
-  // If there are no tokens, no clerk is bound to one.
-  if (tokens.size === 0) return []
+  // If there are no tokens or users, no clerk is bound to one.
+  if (tokens.size === 0 && tokens.users.version === 0) return []
   const owned: (readonly [ClerkId, Index])[] = []
   for (const { clerkId, token } of clerks.sessions()) if (token !== 0) owned.push([clerkId, token])
   owned.sort(([a], [b]) => a - b)
   const items: Item[] = [{ used: tokens.used, uses: tokens.uses }]
   for (const token of tokens.all()) items.push({ token })
+  for (const item of tokens.users.items()) items.push(item)
   for (let i = 0; i < owned.length; i += CLERKS_IN_ITEM) items.push({ clerks: owned.slice(i, i + CLERKS_IN_ITEM) })
   return items
 }

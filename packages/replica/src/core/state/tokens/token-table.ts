@@ -1,9 +1,13 @@
 // A group's access tokens (PROTOCOL 10). Like the clerk table, they are part of the replicated state: only applied
 // entries change them, and every snapshot contains them.
 import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS } from '@coppice/protocol'
-import type { Index, Millis, TokenChange } from '@coppice/protocol'
+import type { Index, Millis, TokenChange, UserChange, UsersAnswer } from '@coppice/protocol'
 import { isOver, isReplaced } from './token.js'
 import type { Token } from './token.js'
+import { UserTable } from './user-table.js'
+
+/** The content of a log entry that changes who may do what. */
+export type AccessChange = TokenChange | { readonly kind: 'users'; readonly id: string; readonly change: UserChange }
 
 type Create = Extract<TokenChange, { kind: 'create' }>
 type Rotate = Extract<TokenChange, { kind: 'rotate' }>
@@ -33,11 +37,13 @@ export interface TokenResult {
   readonly token?: Token | undefined
   /** For the use of a join token, the sequence number of that use in this group, starting at 1. */
   readonly ordinal?: number
+  readonly users?: UsersAnswer
 }
 
 /** @internal */
 export class TokenTable {
-  /** Increases whenever the set of valid secrets changes. */
+  readonly users = new UserTable()
+  /** Increases whenever the set of valid secrets or their permissions change. */
   changes = 0
   /** The total number of uses of all tokens. */
   used = 0
@@ -77,7 +83,13 @@ export class TokenTable {
   }
 
   /** Applies the token change in the log entry at `index`. Applying the same change again has no further effect. */
-  apply(change: TokenChange, index: Index, elapsedMs: Millis): TokenResult {
+  apply(change: AccessChange, index: Index, elapsedMs: Millis): TokenResult {
+    if (change.kind === 'users') {
+      const failure = this.users.apply(change.id, change.change, index)
+      if (failure !== undefined) return { problem: failure, users: { failure } }
+      this.changes++
+      return { problem: '', users: {} }
+    }
     if (change.kind === 'create') return this.#create(change, index, elapsedMs)
     if (change.kind === 'use') return this.#use(change, index, elapsedMs)
     const token = this.#named(change.id)
@@ -108,13 +120,15 @@ export class TokenTable {
     return this.#put({ id, serial: index, version: index, ...rest })
   }
 
-  #rotate(token: Token, { hash }: Rotate, index: Index, elapsedMs: Millis): TokenResult {
+  #rotate(token: Token, { hash, ttlMs }: Rotate, index: Index, elapsedMs: Millis): TokenResult {
     if (isOver(token, elapsedMs)) return { problem: `token ${token.id} ${whyOver(token)}` }
     if (isReplaced(token, hash)) return { problem: `this secret of token ${token.id} was replaced since` }
     if (token.hashes.includes(hash)) return { problem: '', token }
     if (this.#serialByHash.has(hash)) return { problem: TAKEN_SECRET }
     this.changes++
-    return this.#put({ ...token, hashes: [hash, ...token.hashes].slice(0, REMEMBERED_SECRETS), version: index })
+    const hashes = [hash, ...token.hashes].slice(0, REMEMBERED_SECRETS)
+    const endsAtMs = ttlMs === undefined ? token.endsAtMs : elapsedMs + ttlMs
+    return this.#put({ ...token, hashes, endsAtMs, version: index })
   }
 
   #use({ hash, use }: Use, index: Index, elapsedMs: Millis): TokenResult {

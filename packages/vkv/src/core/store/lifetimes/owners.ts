@@ -46,8 +46,16 @@ export class Owners {
   /** Returns `id` if the caller may use it, and otherwise 0, which is never a valid ID. */
   own(id: Index): Index {
     if (this.asker === undefined) return id
+    // A user's access to a lease depends on its keys instead (etcd/lease-access.ts).
+    if (this.asker.ranges !== undefined) return id
+    const owner = this.ownerOf(id)
+    return owner === undefined || owner === this.asker.serial ? id : 0
+  }
+
+  /** Returns the serial number of the token or user that has opened a session or cache. */
+  ownerOf(id: Index): Index | undefined {
     const handle = this.#find(id)
-    return handle === 0 || readU53(this.#table.valueOf(handle), 0) === this.asker.serial ? id : 0
+    return handle === 0 ? undefined : readU53(this.#table.valueOf(handle), 0)
   }
 
   /** Like `own`, for operations that only end a session. An administrator may end another token's session. */

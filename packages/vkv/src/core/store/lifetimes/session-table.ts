@@ -169,6 +169,20 @@ export class SessionTable {
       yield key.subarray(ID_BYTES)
   }
 
+  /** Returns the smallest key that is bound to a session and is not below `from`. */
+  firstKeyFrom(id: Index, from: Uint8Array): Uint8Array | undefined {
+    const start = new Uint8Array(BOUND_HEAD_BYTES + from.length)
+    writeOrdered(start, 0, id)
+    start[ID_BYTES] = BOUND_KEY
+    start.set(from, BOUND_HEAD_BYTES)
+    let found: Uint8Array | undefined
+    this.bound.scan(start, 0, start.length, false, (handle) => {
+      if (this.bound.hasPrefix(handle, start, 0, BOUND_HEAD_BYTES)) found = this.bound.keyOf(handle)
+      return false
+    })
+    return found?.subarray(BOUND_HEAD_BYTES)
+  }
+
   /** Removes the session record, after its items have been unbound. Returns false if the session does not exist. */
   remove(index: Index, id: Index): boolean {
     const handle = this.#find(id)

@@ -31,6 +31,8 @@ export const EtcdStatus = {
   NOT_EMPTY: 10,
   /** The replica is still searching its history, and the sender should retry: after u8 ms, if that follows. */
   INDEXING: 11,
+  /** The caller may not use or inspect this lease. */
+  LEASE_DENIED: 12,
 } as const
 
 export const RESULT_RANGE = 0

@@ -1,0 +1,184 @@
+// The Auth service. The replica decides who may see and change users and roles. Only `coppice secure` turns
+// authentication on, and nothing turns it off.
+import {
+  auditDetailsOf,
+  ROOT,
+  type Permission,
+  type UserChange,
+  type UsersAnswer,
+  type UsersRequest,
+} from '@coppice/protocol'
+import { tokenHash } from '@coppice/runtime'
+import { logIn } from '../auth/login.js'
+import { addUser, encodeRequest, etcdPermission, requestFor, storedPermission, storedRange } from '../auth/requests.js'
+import { Code, EtcdError, hasCode, invalidArgument, toEtcdError } from '../errors.js'
+import * as pb from '../schema/auth.js'
+import { Empty, HeaderOnly, type Header } from '../schema/kv.js'
+import type { Message } from '../schema/message.js'
+import { authenticate } from './admission.js'
+import { method, type Call, type Method } from './method.js'
+
+const ALL_KEYS: Permission = { key: '', rangeEnd: '00', access: 'readwrite' }
+
+export const authMethods: readonly Method[] = [
+  method({
+    name: '/etcdserverpb.Auth/Authenticate',
+    paths: ['/auth/authenticate'],
+    token: 'ignored',
+    request: pb.AuthenticateRequest,
+    response: pb.AuthenticateResponse,
+    unary: async (call, { name, password }) => {
+      const token = await logIn(call, name, password)
+      return { header: await headerOf(call), token }
+    },
+  }),
+  method({
+    name: '/etcdserverpb.Auth/AuthStatus',
+    paths: ['/auth/status'],
+    token: 'optional',
+    request: Empty,
+    response: pb.AuthStatusResponse,
+    unary: async (call) => {
+      const { gateway } = call
+      const enabled = gateway.access.authMode() === 'closed'
+      if (enabled && call.token === '') return { header: gateway.header(undefined, 0), enabled }
+      const { revision = 0 } = enabled ? await gateway.users.ask({ kind: 'status' }) : {}
+      return { header: await headerOf(call), enabled, authRevision: Math.max(1, revision) }
+    },
+  }),
+  // As in etcd, enabling authentication again succeeds.
+  authMethod('AuthEnable', 'enable', Empty, HeaderOnly, (call) => requireAdmin(call).then(() => ({}))),
+  authMethod('AuthDisable', 'disable', Empty, HeaderOnly, async (call) => {
+    if (call.gateway.access.authMode() !== 'closed') return {}
+    return audited(call, 'auth.disable', {}, async () => {
+      await requireAdmin(call)
+      throw new EtcdError(Code.FAILED_PRECONDITION, 'a cluster that "coppice secure" has secured stays secured')
+    })
+  }),
+  authMethod('UserAdd', 'user/add', pb.UserAddRequest, HeaderOnly, (call, request) => {
+    if (request.name === '') throw invalidArgument('etcdserver: user name is empty')
+    return change(call, addUser(request.name, null), request.options?.noPassword ? undefined : passwordOf(request))
+  }),
+  authMethod('UserChangePassword', 'user/changepw', pb.ChangePasswordRequest, HeaderOnly, (call, request) =>
+    change(call, { kind: 'user.passwd', user: request.name, password: null }, passwordOf(request) || undefined),
+  ),
+  authMethod('UserDelete', 'user/delete', pb.NameRequest, HeaderOnly, (call, { name }) =>
+    change(call, { kind: 'user.delete', user: name }),
+  ),
+  authMethod('UserGrantRole', 'user/grant', pb.GrantRoleRequest, HeaderOnly, (call, { user, role }) =>
+    change(call, { kind: 'user.grant-role', user, role }),
+  ),
+  authMethod('UserRevokeRole', 'user/revoke', pb.RevokeRoleRequest, HeaderOnly, (call, { name, role }) =>
+    change(call, { kind: 'user.revoke-role', user: name, role }),
+  ),
+  authMethod('UserGet', 'user/get', pb.NameRequest, pb.RolesResponse, async (call, { name }) => ({
+    roles: await namesOf(call, { kind: 'user', name }),
+  })),
+  authMethod('UserList', 'user/list', Empty, pb.UsersResponse, async (call) => ({
+    users: await namesOf(call, { kind: 'users' }),
+  })),
+  authMethod('RoleAdd', 'role/add', pb.NameRequest, HeaderOnly, (call, { name }) => {
+    if (name === '') throw invalidArgument('etcdserver: role name is empty')
+    return change(call, { kind: 'role.add', role: name })
+  }),
+  authMethod('RoleDelete', 'role/delete', pb.RoleRequest, HeaderOnly, (call, { role }) =>
+    change(call, { kind: 'role.delete', role }),
+  ),
+  authMethod('RoleGrantPermission', 'role/grant', pb.GrantPermissionRequest, HeaderOnly, (call, { name, perm }) => {
+    if (perm === undefined) throw invalidArgument('etcdserver: permission not given')
+    return change(call, { kind: 'role.grant-permission', role: name, permission: storedPermission(perm) })
+  }),
+  authMethod('RoleRevokePermission', 'role/revoke', pb.RevokePermissionRequest, HeaderOnly, (call, request) =>
+    change(call, { kind: 'role.revoke-permission', role: request.role, ...storedRange(request) }),
+  ),
+  authMethod('RoleGet', 'role/get', pb.RoleRequest, pb.PermissionsResponse, async (call, { role }) => {
+    const { permissions = [] } = await ask(call, { kind: 'role', name: role })
+    return { perm: (role === ROOT ? [ALL_KEYS] : permissions).map(etcdPermission) }
+  }),
+  authMethod('RoleList', 'role/list', Empty, pb.RolesResponse, async (call) => ({
+    roles: await namesOf(call, { kind: 'roles' }),
+  })),
+]
+
+function authMethod<In, Out>(
+  name: string,
+  path: string,
+  request: Message<In, never>,
+  response: Message<unknown, Out>,
+  run: (call: Call, request: In) => Promise<NoInfer<Out>>,
+): Method {
+  const unary = async (call: Call, fields: In) => ({ ...(await run(call, fields)), header: await headerOf(call) })
+  return method<In, Out>({ name: `/etcdserverpb.Auth/${name}`, paths: [`/auth/${path}`], request, response, unary })
+}
+
+/** The caller's own token cannot read the revision, because the call may have made that token invalid. */
+async function headerOf({ gateway }: Call): Promise<Header> {
+  return gateway.header(undefined, await gateway.users.localRevision())
+}
+
+/** Makes a request with the rights of the caller. */
+async function ask(call: Call, request: UsersRequest): Promise<UsersAnswer> {
+  const { access, users } = call.gateway
+  if (access.authMode() !== 'closed') {
+    const commands = `${access.authMode() === 'open' ? '"coppice secure" and then ' : ''}"coppice secure --enforce"`
+    const problem = 'this cluster is not secured, so it would enforce no users or roles'
+    throw new EtcdError(Code.FAILED_PRECONDITION, `${problem}: run ${commands} on one of its hosts`)
+  }
+  return users.ask({ ...request, onBehalfOf: tokenHash(call.token) }).catch(async (error: unknown) => {
+    // An invalid token has its own error, after which clients log in again.
+    if (hasCode(error, Code.PERMISSION_DENIED)) await authenticate(call)
+    throw error
+  })
+}
+
+async function requireAdmin(call: Call): Promise<void> {
+  await ask(call, { kind: 'status' })
+}
+
+async function namesOf(call: Call, request: UsersRequest): Promise<string[]> {
+  const { names = [] } = await ask(call, request)
+  return names
+    .map((name) => Buffer.from(name))
+    .sort(Buffer.compare)
+    .map(String)
+}
+
+function passwordOf({ password, hashedPassword }: { password: string; hashedPassword: string }): string {
+  if (password !== '' || hashedPassword === '') return password
+  throw invalidArgument('hashedPassword is not supported: send the password itself')
+}
+
+/** Applies a change. `password` is hashed into it, but only for a caller who may make it. */
+function change(call: Call, wanted: UserChange, password?: string): Promise<object> {
+  // This keeps names of any length out of the audit log.
+  encodeRequest(requestFor(wanted))
+  return audited(call, wanted.kind, auditDetailsOf(wanted), async () => {
+    await requireAdmin(call)
+    if (password === undefined || !('password' in wanted)) return ask(call, requestFor(wanted))
+    const hashed = await call.gateway.passwords.hash(call, wanted.user, password)
+    return ask(call, requestFor({ ...wanted, password: hashed }))
+  })
+}
+
+async function audited(
+  call: Call,
+  action: string,
+  details: Record<string, string>,
+  work: () => Promise<object>,
+): Promise<object> {
+  const { access } = call.gateway
+  const who = { secure: true, token: call.token, group: access.group }
+  // The address is no longer known once the caller has disconnected.
+  const { from } = call
+  try {
+    const result = await work()
+    access.audit(who, from, action, 'ok', details)
+    return result
+  } catch (error) {
+    const failure = toEtcdError(error)
+    const outcome = failure.isRefusal ? 'denied' : failure.code === Code.UNAVAILABLE ? 'unknown' : 'failed'
+    access.audit(who, from, action, outcome, { ...details, error: failure.message })
+    failure.isAudited = failure.isRefusal
+    throw failure
+  }
+}
