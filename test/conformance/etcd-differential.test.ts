@@ -5,6 +5,8 @@ import { expect, onTestFinished, test } from 'vitest'
 import { grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { compareWithEtcd } from '../oracles/etcd/differential.mjs'
 import { isInstalled, startEtcd } from '../kit/servers.mjs'
+import { RandomUsers } from '../oracles/etcd/random-users.mjs'
+import { addRoot, startSecured } from './secured-kit.js'
 
 const requests = Number(process.env['ETCD_REQUESTS'] ?? 3_000)
 const firstSeed = Number(process.env['ETCD_SEED'] ?? 1)
@@ -28,6 +30,27 @@ for (const [protocol, connect] of Object.entries({ json: jsonClient, grpc: grpcC
       expect(outcome.requests).toBeGreaterThanOrEqual(requests)
       expect(outcome.events).toBeGreaterThan(requests / 10)
       expect(outcome.errors).toBeLessThan(requests / 3)
+    },
+  )
+
+  test(
+    `random users, roles and ranges over ${protocol} are answered as by etcd`,
+    { timeout: 120_000 + 100 * requests },
+    async ({ skip }) => {
+      skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
+      const server = await startEtcd()
+      onTestFinished(server.close)
+      const cluster = await startSecured()
+      onTestFinished(cluster.close)
+      const etcd = connect(server.addresses[0])
+      const replicas = cluster.addresses.slice(0, 3).map((address) => connect(address, { tls: cluster.tls }))
+      onTestFinished(() => [etcd, ...replicas].forEach((client) => client.close()))
+      const users = new RandomUsers(firstSeed + Number(protocol === 'grpc'), (await etcd.call('status', {})).version)
+      await Promise.all([addRoot(etcd), addRoot(replicas[1]!, cluster.adminToken)])
+      const clients = await users.logIn(etcd, replicas)
+      const outcome = await compareWithEtcd({ ...clients, firstSeed, requests: requests / 4 }, users)
+      expect(outcome.differences.map((each) => JSON.stringify(each))).toEqual([])
+      expect(Math.min(users.counts.allowed, users.counts.denied)).toBeGreaterThan(outcome.requests / 20)
     },
   )
 }

@@ -7,13 +7,26 @@ import type { CallerCredentials } from '@coppice/runtime/server'
 import { invalidToken } from './errors.js'
 import type { Socket } from './node-types.js'
 
-/** Returns the access token that a connection's client certificate represents, or '' if there is none. */
-export function tokenOfConnection(socket: Socket, peer: CertificateName | undefined): string {
+/** The tokens of the connections that have a client certificate. */
+const tokensBySocket = new WeakMap<Socket, string>()
+
+/**
+ * Returns the access token that a connection's client certificate represents, or '' if there is none. The first call for
+ * a connection also reports the certificate's expiry.
+ */
+export function tokenOfConnection(access: GroupAccess, socket: Socket, peer: CertificateName | undefined): string {
   const user = certifiedUser(socket)
-  if (user !== undefined) return userCertificateToken(user)
-  // `peer` is set only if the cluster's CA has signed the certificate. Only a client certificate counts as a token; a
-  // server certificate grants no access here.
-  return peer?.role === 'client' ? certificateToken(certificateFrom(socket as TLSSocket)!.publicKey) : ''
+  // `peer` is set only if the cluster's CA has signed the certificate. A server's certificate grants no access here.
+  if (user === undefined && peer?.role !== 'client') return ''
+  const known = tokensBySocket.get(socket)
+  if (known !== undefined) return known
+  const { publicKey, validFrom, validTo } = certificateFrom(socket as TLSSocket)!
+  const token = user === undefined ? certificateToken(publicKey) : userCertificateToken(user)
+  tokensBySocket.set(socket, token)
+  const client = user === undefined ? `token ${peer!.id}` : `user ${user}`
+  const validity = { notBeforeMs: Date.parse(validFrom), notAfterMs: Date.parse(validTo) }
+  if (!socket.destroyed) socket.once('close', access.countCertificate({ client, ...validity }))
+  return token
 }
 
 /**

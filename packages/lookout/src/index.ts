@@ -9,6 +9,7 @@ export { AuditLog } from './audit/audit-log.js'
 export type {
   BackupStatus,
   Certificate,
+  ClientCertificate,
   ServerStats,
   OwnStats,
   ProcessStats,

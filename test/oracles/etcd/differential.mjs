@@ -13,9 +13,12 @@ const WATCH_TIMEOUT_MS = 30_000
 /** If a request has several faults, the two servers may report different ones. */
 const STATE_ERRORS = /key not found|lease not found|future revision|been compacted/
 
-/** `etcd` is one client, and `replicas` has one for each replica of Coppice. Both stores must be new. */
-export async function compareWithEtcd({ etcd, replicas, firstSeed, requests }) {
-  const comparison = new Comparison(etcd, replicas)
+/**
+ * `etcd` is one client, and `replicas` has one for each replica of Coppice. Both stores must be new. With `users`
+ * (random-users.mjs), random users send the requests while their roles change.
+ */
+export async function compareWithEtcd({ etcd, replicas, firstSeed, requests }, users) {
+  const comparison = new Comparison(etcd, replicas, users)
   for (let seed = firstSeed; comparison.counts.requests < requests && comparison.differences.length === 0; seed++)
     await comparison.runSeed(seed)
   return { ...comparison.counts, differences: comparison.differences }
@@ -26,13 +29,15 @@ class Comparison {
   differences = []
   #etcd
   #replicas
+  #users
   #seed = 0
   #known = { newest: 1, oldest: 1, compacted: 0, leases: [] }
   #revisions = new TwoWayMap()
   #leases = new TwoWayMap()
   #watches = []
 
-  constructor(etcd, replicas) {
+  constructor(etcd, replicas, users) {
+    this.#users = users
     this.#etcd = etcd
     this.#replicas = replicas
     this.#revisions.add('1', '1')
@@ -42,11 +47,13 @@ class Comparison {
     this.#seed = seed
     const random = new RandomRequests(seed, this.#known)
     for (let i = 0; i < REQUESTS_PER_SEED && this.differences.length === 0; i++) {
-      const [name, request] = random.next()
-      // A compaction would cancel the watches that etcd has not served yet.
-      if (name === 'compact') await this.#finishWatches()
+      const [name, request] = this.#users?.next(random) ?? random.next()
+      // A compaction would cancel the watches that etcd has not served yet. Only Coppice cancels those of a user who
+      // loses a permission.
+      if (name === 'compact' || /(Delete|Revoke\w+|GrantPermission|Password)$/.test(name)) await this.#finishWatches()
       await (name === 'watch' ? this.#startWatch(request) : this.#call(name, request))
     }
+    this.#users?.actAsRoot()
     if (this.differences.length === 0) await this.#runQueue(seed)
     const all = { key: b64('\0'), range_end: b64('\0') }
     for (const ID of new Set(this.#known.leases.splice(0))) await this.#call('revoke', { ID })

@@ -5,7 +5,7 @@ import { b64 } from './clients.mjs'
 /** Added to the newest revision, this gives one that neither server has reached. */
 export const FAR_AHEAD = 1_000_000
 
-const KEYS = ['\0', '\0\0', 'a', 'a/1', 'a/2', 'a/\xff', 'a0', 'b', 'b\0', 'c', '\xff\xff'].map(b64)
+export const KEYS = ['\0', '\0\0', 'a', 'a/1', 'a/2', 'a/\xff', 'a0', 'b', 'b\0', 'c', '\xff\xff'].map(b64)
 const VALUES = ['', 'x', 'y', 'z', '\0\xff', 'long'.repeat(40)].map(b64)
 const ALL = b64('\0')
 

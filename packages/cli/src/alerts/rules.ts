@@ -3,6 +3,7 @@
 // groups and hosts, and after a restore. One Prometheus may scrape several clusters, so every aggregation and every
 // match keeps the label `cluster`.
 import type { ConfigState } from '@coppice/protocol'
+import { CLIENT_CERTIFICATE_WARNING } from '../doctor/client-certificates.js'
 
 export interface AlertRule {
   readonly alert: string
@@ -184,6 +185,11 @@ function resourceRules({ failS, failoverS }: Timing): AlertRule[] {
       expr: `min by (cluster, server) (coppice_certificate_left_seconds / coppice_certificate_valid_seconds) < ${CERTIFICATE_PART}`,
       summary: 'The certificate of {{ $labels.server }} expires soon and was not renewed',
       description: 'Clients and other servers refuse an expired certificate. Run: coppice certs ls',
+    }),
+    rule('CoppiceClientCertificateExpiring', 'warning', '10m', {
+      expr: `min by (cluster, client) (coppice_client_certificate_left_seconds < ${CLIENT_CERTIFICATE_WARNING.seconds} < ${CLIENT_CERTIFICATE_WARNING.part} * coppice_client_certificate_valid_seconds)`,
+      summary: 'The client certificate of {{ $labels.client }} expires soon',
+      description: 'The client will be refused. coppice doctor prints how to reissue its certificate',
     }),
   ]
 }

@@ -1,9 +1,10 @@
-// Creates an access token that is presented as a client certificate. This is for programs such as kube-apiserver, which
+// Issues an access token that is presented as a client certificate. This is for programs such as kube-apiserver, which
 // cannot send a secret.
+import { randomBytes } from 'node:crypto'
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { requestClientCertificate } from '@coppice/authority'
-import type { NewToken } from '@coppice/clerk/core'
+import type { NewToken, Tokens, TokenSecret } from '@coppice/clerk/core'
 import { isName } from '@coppice/protocol'
 import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import { configAddresses, withAdmin } from '../base/context.js'
@@ -13,11 +14,44 @@ import { credentialsIn } from '../host/own-credentials.js'
 
 const TIMEOUT_MS = 10_000
 
-/** Writes ca.crt, client.crt and client.key into `directory`, or leaves nothing there if it fails. */
-export async function createCertificateToken(
+export function createCertificateToken(
   settings: Settings,
   wanted: NewToken & { readonly expiresIn: number | undefined },
   directory: string,
+): Promise<void> {
+  // The certificate carries the token's name, so a random name must be chosen first.
+  const id = wanted.id ?? randomBytes(4).toString('hex')
+  return issue(settings, id, wanted.expiresIn ?? null, directory, (tokens, secret) =>
+    tokens.create({ ...wanted, id, secret }),
+  )
+}
+
+/** Rotates a token to a new certificate. The token keeps its leases, and its expiry unless `expiresIn` is given. */
+export async function reissueCertificate(
+  settings: Settings,
+  name: string,
+  expiresIn: number | undefined,
+  directory: string,
+): Promise<void> {
+  const all = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.list())
+  // The rotation reports a token that is missing or has expired.
+  const leftMs = all.findLast(({ id }) => id === name)?.expiresInMs || null
+  await issue(settings, name, expiresIn ?? leftMs, directory, (tokens, secret) =>
+    tokens.rotate(name, { secret, expiresIn }),
+  )
+  if (expiresIn === undefined && leftMs !== null)
+    note(
+      `the token and this certificate still expire on ${new Date(Date.now() + leftMs).toISOString()}; --expires extends both`,
+    )
+}
+
+/** Writes ca.crt, client.crt and client.key into `directory`, or leaves nothing there if it fails. */
+async function issue(
+  settings: Settings,
+  name: string,
+  lifetimeMs: number | null,
+  directory: string,
+  register: (tokens: Tokens, secret: string) => Promise<TokenSecret>,
 ): Promise<void> {
   const credentials = credentialsIn(settings.data)
   if (credentials === undefined) {
@@ -27,15 +61,14 @@ export async function createCertificateToken(
       `--certificate needs the certificate of a server, but ${settings.data} has none: ${advice}`,
     )
   }
-  const [caFile, certFile, keyFile] = ['ca.crt', 'client.crt', 'client.key'].map((name) => join(directory, name)) as [
+  const [caFile, certFile, keyFile] = ['ca.crt', 'client.crt', 'client.key'].map((file) => join(directory, file)) as [
     string,
     string,
     string,
   ]
   const taken = [caFile, certFile, keyFile].find((file) => existsSync(file))
   if (taken !== undefined) throw new ExitError(EXIT.usage, `${taken} already exists: choose another directory`)
-  const id = wanted.id !== undefined && isName(wanted.id) ? wanted.id : 'client'
-  const lifetimeMs = wanted.expiresIn ?? null
+  const id = isName(name) ? name : 'client'
   const { key, chain, roots, token } = await requestClientCertificate(configAddresses(settings), credentials, {
     id,
     lifetimeMs,
@@ -46,7 +79,7 @@ export async function createCertificateToken(
     writeFileSync(keyFile, key, { mode: 0o600, flag: 'wx' })
     writeFileSync(certFile, chain)
     writeFileSync(caFile, roots)
-    const created = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.tokens.create({ ...wanted, secret: token }))
+    const created = await withAdmin(settings, TIMEOUT_MS, (admin) => register(admin.tokens, token))
     if (settings.output === 'json') return printJson({ ...created.token, caFile, certFile, keyFile })
     note(
       `token ${created.token.id} was issued as a client certificate for etcd clients; kube-apiserver takes these flags:`,

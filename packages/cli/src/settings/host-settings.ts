@@ -17,6 +17,7 @@ import { COMMAND_FILE } from '../base/command-file.js'
 import { freePorts } from '../base/free-ports.js'
 import { namesOption } from '../base/options.js'
 import type { Settings } from '../base/settings.js'
+import { readClientCa } from '../security/client-ca.js'
 import { argumentsOf, settingFlagsOf, type SettingFlags } from './flags.js'
 import { configOptionsOf } from './server-options.js'
 import { hyphened, SERVER_SETTINGS, serverSettingsSchema, type SettingName } from './table.js'
@@ -92,6 +93,7 @@ async function check(settings: Settings, flags: SettingFlags): Promise<void> {
     await freePorts(bind!, 1).catch((error: Error) => {
       throw new ExitError(EXIT.usage, `--bind: this host cannot listen on ${bind}: ${error.message}`)
     })
+  if (settings.etcdClientCa !== undefined) await readClientCa(settings.etcdClientCa)
   if (flags.mergeables !== undefined && !existsSync(mergeables!))
     throw new ExitError(EXIT.usage, `--mergeables: ${mergeables} does not exist`)
   if (flags.backupTo !== undefined) await (await import('@coppice/server/internal/backup')).checkLocation(backupTo!)

@@ -1,6 +1,7 @@
 // Translates server settings into the options of `serveConfig` and `serveReplica`.
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
 import { COMMAND_FILE } from '../base/command-file.js'
+import { readClientCa } from '../security/client-ca.js'
 import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
 
 function commonOptionsOf({ bind, allowOrigin, tlsMinVersion, tlsSan, holdVersion }: ServerSettings) {
@@ -19,6 +20,7 @@ export async function replicaOptionsOf(settings: ServerSettings): Promise<Partia
     clockErrorMs: settings.clockError,
     historyBytes: settings.history,
     etcdVersion: settings.etcdVersion,
+    etcdClientCa: settings.etcdClientCa === undefined ? undefined : await readClientCa(settings.etcdClientCa),
     mergeables:
       mergeables === undefined
         ? undefined

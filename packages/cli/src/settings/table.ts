@@ -119,6 +119,14 @@ const TABLE = {
     isStored: true,
     page: 'etcd-api.md#services',
   },
+  etcdClientCa: {
+    value: 'file',
+    schema: textSchema,
+    help: 'the CAs whose client certificates identify users of the etcd API by their Common Name',
+    only: 'replica',
+    isStored: true,
+    page: 'etcd-users.md#client-certificates',
+  },
   mergeables: {
     value: 'file',
     schema: textSchema,

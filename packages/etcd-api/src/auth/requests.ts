@@ -9,6 +9,8 @@ import type * as pb from '../schema/auth.js'
 import { asBuffer } from '../schema/fields.js'
 import type { Decoded } from '../schema/message.js'
 
+/** A user's tokens contain the name, and must fit into the 255 characters that a handshake allows. */
+const MAX_NAME_BYTES = 128
 /** In the order of etcd's enum. */
 const ACCESS = ['read', 'write', 'readwrite'] as const
 
@@ -26,6 +28,10 @@ const ERRORS: Readonly<Record<UsersFailure, ConstructorParameters<typeof EtcdErr
 }
 
 export function addUser(user: string, password: PasswordHash | null): UserChange {
+  if (Buffer.byteLength(user) > MAX_NAME_BYTES)
+    throw invalidArgument(
+      `the user name that begins with ${JSON.stringify(user.slice(0, 32))} is longer than ${MAX_NAME_BYTES} bytes`,
+    )
   return { kind: 'user.add', user, certificateHash: tokenHash(userCertificateToken(user)), password }
 }
 

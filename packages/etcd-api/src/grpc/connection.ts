@@ -30,7 +30,7 @@ export class GrpcConnection implements CallOwner {
     this.gateway = gateway
     this.http2 = accepted.core
     this.address = `${socket.remoteAddress}:${socket.remotePort}`
-    this.certificateToken = tokenOfConnection(socket, accepted.peer)
+    this.certificateToken = tokenOfConnection(gateway.access, socket, accepted.peer)
     this.slots = ConnectionSlots.of(socket)
     this.#accepted = accepted
     this.closed = new Promise((resolve) => socket.once('close', () => resolve()))

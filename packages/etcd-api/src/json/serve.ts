@@ -61,7 +61,8 @@ class JsonCall implements Call {
   constructor(gateway: Gateway, http: HttpCall) {
     const { headers, socket } = http.request
     this.gateway = gateway
-    this.token = tokenOfHeader(headers.authorization) || tokenOfConnection(socket, http.who.peer)
+    const ofCertificate = tokenOfConnection(gateway.access, socket, http.who.peer)
+    this.token = tokenOfHeader(headers.authorization) || ofCertificate
     this.authority = headers.host ?? ''
     this.requiresLeader = headers['grpc-metadata-hasleader'] === 'true'
     this.#http = http

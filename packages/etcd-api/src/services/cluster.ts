@@ -2,6 +2,7 @@
 import { createHash } from 'node:crypto'
 import { EMPTY_BYTES, type NodeId } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
+import { userOfToken } from '@coppice/runtime'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { Code, EtcdError, noLeader, noToken, permissionDenied } from '../errors.js'
@@ -161,9 +162,13 @@ async function statusWithoutLeader({ gateway, token }: Call): Promise<Encodable<
 }
 
 /** Streams the backup file of this replica, which `coppice restore` reads. */
-async function sendBackup({ gateway: { access }, token, from }: Call, send: Send<{ blob: Uint8Array }>): Promise<void> {
+async function sendBackup(
+  { gateway: { access, users }, token, from }: Call,
+  send: Send<{ blob: Uint8Array }>,
+): Promise<void> {
   const who = { secure: true, token, group: access.group }
-  const backup = await access.backup(who)
+  const isUser = access.authMode() === 'closed' && userOfToken(token) !== undefined
+  const backup = await (isUser ? users.backupFor(token) : access.backup(who))
   if ('status' in backup && backup.status === 503) throw new EtcdError(Code.UNAVAILABLE, backup.words)
   let outcome: 'ok' | 'denied' | 'failed' = 'status' in backup ? 'denied' : 'failed'
   try {

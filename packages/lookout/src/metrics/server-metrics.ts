@@ -65,10 +65,25 @@ export function metricsOf(stats: ServerStats): Metric[] {
   ]
 }
 
-function groupMetrics({ atMs, backupAtMs, replica }: ServerStats): Metric[] {
+function groupMetrics({ atMs, backupAtMs, replica, clientCertificates = [] }: ServerStats): Metric[] {
   const age = backupAtMs === undefined ? undefined : (atMs - backupAtMs) / 1_000
   return [
     gauge('coppice_backup_age_seconds', 'Age of the newest backup file that was taken from this replica.', age),
+    {
+      type: 'gauge',
+      name: 'coppice_client_certificate_left_seconds',
+      help: 'Time until a certificate expires that a client of the etcd API uses.',
+      values: clientCertificates.map(({ client, notAfterMs }) => [{ client }, (notAfterMs - atMs) / 1_000]),
+    },
+    {
+      type: 'gauge',
+      name: 'coppice_client_certificate_valid_seconds',
+      help: 'Total lifetime of a certificate that a client of the etcd API uses.',
+      values: clientCertificates.map(({ client, notBeforeMs, notAfterMs }) => [
+        { client },
+        (notAfterMs - notBeforeMs) / 1_000,
+      ]),
+    },
     ...(replica === undefined ? [] : replicaMetrics(replica)),
   ]
 }

@@ -26,12 +26,20 @@ export interface OwnStats {
   readonly loopDelays: CountedDurations
   readonly config?: ConfigStats
   readonly replica?: ReplicaStats
+  /** The certificates that clients of the etcd API use at this replica. */
+  readonly clientCertificates?: readonly ClientCertificate[]
 }
 
 /** @internal The validity period of a certificate, in ms since 1970. */
 export interface Certificate {
   readonly notBeforeMs: Millis
   readonly notAfterMs: Millis
+}
+
+/** @internal The certificate of a client. */
+export interface ClientCertificate extends Certificate {
+  /** `token NAME` or `user NAME`. */
+  readonly client: string
 }
 
 /** @internal The statistics of the whole process, which may host several groups or servers. */

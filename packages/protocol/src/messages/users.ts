@@ -5,7 +5,7 @@ import { MAX_KEY_BYTES } from '../cluster/limits.js'
 
 /** @internal The role that allows everything, and the user who cannot lose it. */
 export const ROOT = 'root'
-/** @internal The longest name of a user or a role, in UTF-16 code units. */
+/** @internal The longest name of a user or a role in a request, in UTF-16 code units. */
 export const MAX_USER_NAME_CHARS = 256
 
 function buildSchema() {

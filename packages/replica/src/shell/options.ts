@@ -9,7 +9,7 @@ import type {
   Release,
   ServerAddress,
 } from '@coppice/protocol'
-import type { HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
+import type { ClientCertificate, HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
 import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
@@ -110,6 +110,8 @@ export interface GroupAccess {
   readonly rightsOf: (who: CallerCredentials) => Rights | undefined
   /** Adds to the number of watchers that the replica reports. */
   readonly countWatchers: (change: number) => void
+  /** Counts a connection with a client certificate. Returns the function to call when it has closed. */
+  readonly countCertificate: (certificate: ClientCertificate) => () => void
   /** Records a call in the audit log. `from` is the caller's address. */
   readonly audit: (
     who: CallerCredentials,

@@ -23,6 +23,7 @@ import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
 import { isReachable, openTo } from './auth-mode-findings.js'
+import { checkClientCa } from './client-ca.js'
 import { PendingRequest } from './pending-request.js'
 import { recordExternalCertificates } from './external-certificates.js'
 import { checkTlsSan } from './first-certificates.js'
@@ -35,6 +36,7 @@ export interface ServerSecurityOptions extends Pick<
 > {
   readonly configServers: readonly { readonly address: string }[]
   readonly logger: Logger
+  readonly etcdClientCa?: string | undefined
 }
 /** The parts of a running server that this class uses. */
 interface Running {
@@ -70,6 +72,7 @@ export class ServerSecurity {
     if (tlsSan !== undefined && certificates !== undefined)
       throw new ExitError(EXIT.usage, '--tls-san cannot be combined with --cert: have your CA add the names')
     if (tlsSan !== undefined) await checkTlsSan(tlsSan)
+    if (options.etcdClientCa !== undefined) checkClientCa(options.etcdClientCa, 'etcdClientCa')
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
     // If a certificate exists but authentication is still disabled (`open`), the server crashed after storing its first
     // certificate and before storing the new mode. Complete that change.
@@ -129,8 +132,8 @@ export class ServerSecurity {
   }
 
   get #listenOptions(): ListenOptions {
-    const { allowOrigins, tlsMinVersion } = this.#options
-    return { requests: this.#answer, allowOrigins, tlsMinVersion }
+    const { allowOrigins, tlsMinVersion, etcdClientCa } = this.#options
+    return { requests: this.#answer, allowOrigins, tlsMinVersion, userCas: etcdClientCa }
   }
 
   readonly #answer: OnRequest = (request, response, asker) => {

@@ -31,6 +31,8 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly holdVersion?: Release | undefined
   /** The etcd release that the etcd API reports. Default: 3.5.33. */
   readonly etcdVersion?: string | undefined
+  /** The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. */
+  readonly etcdClientCa?: string | undefined
   /** User-defined types and rules for mergeable values. */
   readonly mergeables?: readonly Mergeable[] | undefined
   /** The path of a module whose state machine replaces the key-value store in the first group. */

@@ -6,7 +6,7 @@ import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
-import { readKeyFile } from '../../base/text-file.js'
+import { readKeyFile, readText } from '../../base/text-file.js'
 
 const TIMEOUT_MS = 60_000
 const SOURCE_URL = /^(etcds?):\/\/(?:([^:@/]+):([^/]*)@)?([^@/?#]+)\/?$/
@@ -63,9 +63,7 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
 /** A password is everything after the first colon, including spaces. Errors do not repeat a line, which may be secret. */
 function readPasswords(file: string): Map<string, string> {
   const passwords = new Map<string, string>()
-  for (const [i, line] of readKeyFile(file)
-    .split(/\r\n?|\n/)
-    .entries()) {
+  for (const [i, line] of readText(file).split('\n').entries()) {
     if (line.trim() === '' || line.startsWith('#')) continue
     const [, name, password] = /^([^:]+):(.+)$/s.exec(line) ?? []
     if (name === undefined) throw new ExitError(EXIT.usage, `line ${i + 1} of ${file} is not of the form USER:PASSWORD`)

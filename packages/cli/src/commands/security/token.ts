@@ -94,8 +94,19 @@ Examples:
     .command('rotate')
     .description('give a token a new secret in all of its groups; the previous one stays valid until the next rotation')
     .argument('<name>', 'the name of the token')
-    .action(async (name: string, _flags, command: Command) => {
+    .option('--certificate <dir>', 'write a new client certificate for the token there, instead of printing a secret')
+    .option(
+      '--expires <duration>',
+      'with --certificate: a new lifetime for the token, from now (default: unchanged)',
+      durationOption,
+    )
+    .action(async (name: string, flags: Pick<CreateFlags, 'certificate' | 'expires'>, command: Command) => {
       const settings = settingsFor(command)
+      if (flags.certificate !== undefined) {
+        const { reissueCertificate } = await import('../../security/certificate-token.js')
+        return reissueCertificate(settings, name, flags.expires, flags.certificate)
+      }
+      if (flags.expires !== undefined) throw new ExitError(EXIT.usage, '--expires needs --certificate')
       const { failures, ...rotated } = await rotateToken(settings, name)
       await printSecret(settings, rotated)
       if (failures.length > 0)

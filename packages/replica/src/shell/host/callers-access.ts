@@ -1,16 +1,18 @@
 // Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
 // runs.
 import type { Rights } from '@coppice/lookout'
-import { clearTimeout, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
+import { clearTimeout, monotonicMs, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { HostedCore } from '../groups/core-thread.js'
 import type { GroupAccess, HostReplicaOptions } from '../options.js'
+import { ClientCertificates } from './client-certificates.js'
 
 const DRAIN_TIMEOUT_MS = 3_000
 
 export class CallersAccess {
   /** The number of open watches of those protocols. */
   watchers = 0
+  readonly certificates = new ClientCertificates(monotonicMs)
   readonly #beforeStop: (() => Promise<void>)[] = []
   readonly #atEnd: (() => Promise<void>)[] = []
 
@@ -40,6 +42,7 @@ export class CallersAccess {
       door: host.authMode,
       connect: transport.connect ?? plainConnect,
       countWatchers: (change) => void (this.watchers += change),
+      countCertificate: (certificate) => this.certificates.add(certificate),
       beforeStop: (run) => void this.#beforeStop.push(run),
       atEnd: (run) => void this.#atEnd.push(run),
     }

@@ -546,7 +546,12 @@ export class ReplicaHost implements LivingServer {
   #stats(): OwnStats {
     const loopDelays = this.#driver?.loopDelays.counted ?? new Durations().counted
     const own = this.#core?.stats
-    return { loopDelays, ...(own && { replica: { ...own, watchers: own.watchers + this.#access.watchers } }) }
+    const clientCertificates = this.#access.certificates.inUse()
+    return {
+      loopDelays,
+      ...(clientCertificates.length > 0 && { clientCertificates }),
+      ...(own && { replica: { ...own, watchers: own.watchers + this.#access.watchers } }),
+    }
   }
 
   #vitals(): ReplicaVitals {
