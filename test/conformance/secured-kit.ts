@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clientDialers, connectAdmin } from '@coppice/clerk'
 import { secureDial, tokenHash } from '@coppice/runtime'
-import { silentLogger } from '@coppice/runtime/server'
+import { createLogger } from '@coppice/runtime/server'
 import { serveConfig, serveReplica, type ServeReplicaOptions } from '@coppice/server'
 import { freeAddress, until } from '../kit/index.mjs'
 import type { jsonClient } from '../oracles/etcd/clients.mjs'
@@ -12,14 +12,20 @@ import { newDataDir, TestCa } from './tls-kit.js'
 
 export async function startSecured(options: Partial<ServeReplicaOptions> = {}) {
   const ca = await TestCa.create()
-  const optionsOf = async (role: string, id: string) => {
+  const optionsOf = async (role: 'config' | 'replica', id: string) => {
     const { key, chain, roots } = await ca.issue(`test/${role}/${id}`, { ip: '127.0.0.1' })
     const dir = newDataDir()
     const certificates = { ca: join(dir, 'ca'), cert: join(dir, 'cert'), key: join(dir, 'key') }
     writeFileSync(certificates.ca, roots)
     writeFileSync(certificates.cert, chain)
     writeFileSync(certificates.key, key)
-    return { id, listen: await freeAddress(), dataDir: newDataDir(), certificates, logger: silentLogger }
+    return {
+      id,
+      listen: await freeAddress(),
+      dataDir: newDataDir(),
+      certificates,
+      logger: createLogger({ id, role, level: 'silent' }),
+    }
   }
   const config = await optionsOf('config', 'c1')
   const configServers = [{ id: 'c1', address: config.listen }]

@@ -62,6 +62,7 @@ export async function startEtcd(members = 1, options = {}) {
       'listen-client-urls': `${tls ? 'https' : 'http'}://${client}`,
       'advertise-client-urls': `${tls ? 'https' : 'http'}://${client}`,
       'auto-tls': tls,
+      'bcrypt-cost': 4,
       'quota-backend-bytes': 8 * 2 ** 30,
       'listen-metrics-urls': `http://${health}`,
       'listen-peer-urls': `http://${inner}`,

@@ -1,7 +1,7 @@
 // Seeded random users, roles and ranges for the differential test. It chooses who sends each request, and mixes in
 // requests of the Auth service. The comments name what is left out, and why.
 import assert from 'node:assert/strict'
-import { seeded } from '../../kit/index.mjs'
+import { seeded } from '../../kit/random.mjs'
 import { b64 } from './clients.mjs'
 import { KEYS } from './random-requests.mjs'
 
@@ -76,6 +76,7 @@ export class RandomUsers {
     const isKnown = this.#passwords.has(user)
     const part = isAuth && !name.endsWith('Get') ? 0.15 : 0.8
     if (this.#random() < part && isKnown && this.#isComparable(name, request)) this.#actor = user
+    if (this.#actor !== 'root') orderBounds(request)
     return [name, request]
   }
 
@@ -132,4 +133,15 @@ export class RandomUsers {
   #pick(list) {
     return list[Math.floor(this.#random() * list.length)]
   }
+}
+
+/**
+ * Replaces the ranges that end before they begin. They hold no key, and whether etcd denies them depends on how the user's
+ * keys are divided into permissions. The manual lists this difference.
+ */
+function orderBounds(message) {
+  const { key, range_end: end } = message
+  if (end !== undefined && end !== ALL && KEYS.indexOf(end) <= KEYS.indexOf(key) && KEYS.includes(end))
+    Object.assign(message, { key: end, range_end: end === key ? undefined : key })
+  for (const field of Object.values(message)) if (typeof field === 'object') orderBounds(field)
 }

@@ -1,11 +1,15 @@
 // Finds problems with authentication: servers that accept unauthenticated clients, and certificates that expire soon.
+import type { ServerStats } from '@coppice/lookout'
 import type { Finding } from '@coppice/lookout/diagnostics'
 import { authModeFindings, authModeNameOf } from '@coppice/server/internal/security'
+import { httpWayTo } from '../base/ask-http.js'
+import { askServers } from '../base/ask-servers.js'
 import { wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { authModeAt } from '../security/ask-security.js'
 import { certificateFindings } from '../security/certificate-problems.js'
 import { trustOf } from '../security/trust.js'
+import { clientCertificateFindings } from './client-certificates.js'
 import type { View } from './inspect-cluster.js'
 
 export async function admission(settings: Settings, { servers }: View): Promise<Finding[]> {
@@ -15,7 +19,7 @@ export async function admission(settings: Settings, { servers }: View): Promise<
   // The servers count this command's own connection among their unauthenticated clients, so subtract it.
   const own = dial !== undefined || (ca !== undefined && token !== undefined) ? 0 : 1
   const answering = servers.filter(({ status }) => status !== undefined)
-  const [authModes, certificates] = await Promise.all([
+  const [authModes, certificates, stats] = await Promise.all([
     Promise.all(
       answering.map(async ({ id, address, status }) => {
         const lacking = Math.max((status?.lacking ?? 0) - own, 0)
@@ -24,6 +28,11 @@ export async function admission(settings: Settings, { servers }: View): Promise<
       }),
     ),
     trust === undefined ? [] : certificateFindings(servers, trust),
+    askServers<ServerStats>(trust === undefined ? [] : answering, '/stats', await httpWayTo(settings)),
   ])
-  return [...authModeFindings(authModes), ...certificates]
+  return [
+    ...authModeFindings(authModes),
+    ...certificates,
+    ...clientCertificateFindings(stats.answers.map(({ value }) => value)),
+  ]
 }
