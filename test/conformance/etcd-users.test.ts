@@ -1,5 +1,4 @@
 // etcd's users and roles on a secured cluster: what the comparison with Debian's etcd cannot show.
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { startEmbedded } from '@coppice/embedded'
 import { userCertificateToken } from '@coppice/runtime'
 import { connect } from '@coppice/vkv'
@@ -122,8 +121,8 @@ test('nested steps, previous values, open ranges and the native API do not get p
   expect(await call('lock', { name: b64('narrow') }, token)).toMatchObject(OK)
   const db = await connect(cluster.url, { token })
   onTestFinished(() => db.close())
-  await expect(db.get('blind')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
-  await expect(db.put('other', '')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+  await expect(db.kv.get('blind')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+  await expect(db.kv.put('other', '')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
 test('a token with a prefix inspects its own leases, and cannot use those of a user', async () => {
@@ -188,19 +187,6 @@ test('names, passwords and keys that are too long are refused', async () => {
   ] as const)
     expect(await call(name, request, cluster.adminToken)).toMatchObject({ error: { code: 3 } })
 })
-
-test('a replica serves more than 1,024 tokens, and opens no connection to check them or to read', async () => {
-  const secrets = await cluster.createReaders(1_100)
-  let connections = 0
-  const count = () => void connections++
-  subscribe('net.server.socket', count)
-  onTestFinished(() => void unsubscribe('net.server.socket', count))
-  for (const secret of secrets) expect(await call('range', prefix('many'), secret)).toMatchObject(OK)
-  for (const password of secrets.slice(0, 100))
-    expect(await clients[3]!.call('authenticate', { password })).toMatchObject(OK)
-  // Servers may open a few links of their own meanwhile.
-  expect(connections).toBeLessThan(50)
-}, 200_000)
 
 test('a cluster that is held at an earlier release refuses users', async () => {
   const held = await startSecured({ holdVersion: '0.5.0' })

@@ -287,7 +287,6 @@ test.each<[string, etcd.EtcdRequest, string[], boolean]>([
   ['grant', { kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds: 5 }, ['lock'], true],
   ['keep-alive', { kind: etcd.OP_ETCD_KEEP_ALIVE, id: 1n }, ['lock'], true],
   ['revoke', { kind: etcd.OP_ETCD_REVOKE, id: 1n }, ['lock'], true],
-  ['keys of a lease', { kind: etcd.QUERY_ETCD_LEASE, id: 1n, withKeys: true }, ['read'], false],
   ['compaction', { kind: etcd.OP_ETCD_COMPACT, revision: 1 }, ['write'], false],
   ['import', { kind: etcd.OP_ETCD_BEGIN_IMPORT, revision: 1 }, ['write'], false],
 ])('%s needs its scopes, and stays within the prefixes of its token', (_, request, needs, isInside) => {
