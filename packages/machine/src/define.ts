@@ -12,6 +12,7 @@ import {
   type EffectHandlers,
   type EffectOptions,
 } from './client/effects.js'
+import { WorkerGate } from './client/worker-gate.js'
 import type { Context } from './core/context.js'
 import type { AnyDefinition, AnyQuery, Command, Definition, InputSchema, Query } from './core/definition.js'
 import type { Inferred, InferredUpgrade, Synchronous, Widened } from './inference.js'
@@ -20,6 +21,9 @@ import { formatMessage } from './shell/format.js'
 import { hostVersions } from './shell/host.js'
 import { portsOf } from './shell/ports.js'
 import { cancelWork, pendingWork, retryWork } from './work.js'
+
+/** A crash ends the workers of all machines in this process, so they share one gate. */
+const gate = new WorkerGate()
 
 /**
  * A defined machine. Pass it to `startEmbedded({ machine })`, `startReplica({ machine })` or `db.machine()`. Calling it
@@ -88,7 +92,7 @@ export function defineMachine<
     versions,
     calls: (clerk: ClerkLike, caller?: Caller) => callsTo<Commands, Queries>(newest, portsOf(clerk, caller)),
     handleEffects: ({ clerk }: Connected, handlers: EffectHandlers, options?: EffectOptions) =>
-      new EffectWorker(portsOf(clerk), newest.name, handlers, options),
+      new EffectWorker(portsOf(clerk), newest.name, handlers, { ...options, gate }),
     deadEffects: ({ clerk }: Connected) => deadEffects(portsOf(clerk)),
     retryDeadEffects: retry,
     reviveEffects: retry,

@@ -14,6 +14,7 @@ import type { Data } from '../core/data/data.js'
 import { TAKE, type Taken } from '../core/work/leases.js'
 import type { CallPorts } from './call-ports.js'
 import { ask, submit } from './calls.js'
+import type { WorkerGate } from './worker-gate.js'
 
 /** The platform's `AbortSignal`, where its types are loaded. */
 export type EffectSignal = typeof globalThis extends { AbortSignal: { prototype: infer Signal } }
@@ -47,7 +48,10 @@ export interface EffectOptions {
   readonly concurrency?: number
   /** The number of attempts before an effect becomes dead. Default: 12, which takes about half an hour. */
   readonly tries?: number
-  /** The time after which an attempt counts as failed, and its `signal` aborts. Default: '1h'. */
+  /**
+   * The time after which an attempt counts as failed, and its `signal` aborts. Without it, the signal aborts after an
+   * hour, but the attempt lasts until its handler ends.
+   */
   readonly timeout?: Duration
   /** The delay after the first failure. It doubles with each further failure. Default: '1s'. */
   readonly backoff?: Duration
@@ -74,6 +78,8 @@ interface WorkerOptions extends EffectOptions {
    * take over the delivery of calls to other groups.
    */
   readonly takesOver?: boolean
+  /** Shared by the workers of a process. Without it, the worker runs no effect alone. */
+  readonly gate?: WorkerGate
 }
 
 /**
@@ -95,6 +101,9 @@ export class EffectWorker {
   readonly #concurrency: number
   readonly #tries: number
   readonly #timeoutMs: Millis
+  /** Whether the timeout ends an attempt whose handler ignores its signal. Handlers for 0.4.0 know of neither. */
+  readonly #enforcesTimeout: boolean
+  readonly #gate: WorkerGate | undefined
   readonly #backoffMs: Millis
   readonly #maxBackoffMs: Millis
   readonly #onError: (error: unknown) => void
@@ -116,7 +125,7 @@ export class EffectWorker {
   /** @internal */
   constructor(ports: CallPorts, machine: string, handlers: EffectHandlers, options: WorkerOptions = {}) {
     const { concurrency = 10, tries = 12, backoff = '1s', longestPause = '10m', maxBackoff = longestPause } = options
-    const { onError = nothing, takesOver = false, timeout = '1h', ...others } = options
+    const { onError = nothing, takesOver = false, timeout = '1h', gate, ...others } = options
     warnOfOptions(ports.clerk, others, OPTIONS, 'handleEffects')
     const timeoutMs = positiveDuration(timeout)
     if (timeoutMs === undefined) {
@@ -124,6 +133,8 @@ export class EffectWorker {
       throw new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
     }
     this.#timeoutMs = timeoutMs
+    this.#enforcesTimeout = options.timeout !== undefined
+    this.#gate = gate
     this.#ports = ports
     this.#prefix = machine
     this.#handlers = handlers
@@ -166,6 +177,8 @@ export class EffectWorker {
     this.#cancelWatch()
     this.#watch?.close()
     this.#cancelPoll()
+    // A request in flight may still bring an effect that must run alone.
+    void Promise.resolve(this.#polling).then(() => this.#gate?.cancel(this.#poll))
   }
 
   /** Reports an error, and stops the worker if the error is permanent. */
@@ -211,7 +224,7 @@ export class EffectWorker {
     }
   }
 
-  #poll(): void {
+  readonly #poll = (): void => {
     if (this.#isStopped || this.#running.size >= this.#concurrency) return
     this.#pollsAgain = true
     this.#polling ??= this.#takeAvailable().finally(() => {
@@ -224,6 +237,8 @@ export class EffectWorker {
     while (this.#pollsAgain && !this.#isStopped && this.#running.size < this.#concurrency) {
       this.#pollsAgain = false
       this.#cancelPoll()
+      const gate = this.#gate
+      if (gate?.admits(this.#poll) === false) return
       const most = this.#concurrency - this.#running.size
       const request = {
         names: Object.keys(this.#handlers),
@@ -231,18 +246,34 @@ export class EffectWorker {
         forMs: LEASE_MS,
         tries: this.#tries,
         takesOver: this.#takesOver,
+        isAlone: gate?.isAlone(this.#poll),
       }
+      gate?.begin()
       try {
-        const { effects, nextMs } = (await this.#submit(TAKE, request)) as Taken
+        const { effects, nextMs, aloneMs } = (await this.#submit(TAKE, request)) as Taken
         this.#takesOver = false
         // An effect comes back while it is running if its lease has expired during an outage.
         for (const { id, ...effect } of effects) if (!this.#leased.has(id)) this.#start(id, effect)
+        if (aloneMs === undefined) gate?.cancel(this.#poll)
+        else if (effects.length === 0) gate?.reserve(this.#poll)
+        else void gate?.run(this.#poll, this.#untilIdle(aloneMs))
         if (nextMs !== undefined) this.#pollAfter(Math.max(nextMs, 1))
       } catch (error) {
+        gate?.cancel(this.#poll)
         this.#fail(error)
         this.#pollAfter(RETRY_MS)
+      } finally {
+        gate?.end()
       }
     }
+  }
+
+  /** Resolves when the running attempts have ended, or after `ms`. */
+  #untilIdle(ms: Millis): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#clerk.clock.after(ms, resolve)
+      void Promise.allSettled(this.#running).then(() => resolve(cancel()))
+    })
   }
 
   #pollAfter(ms: Millis): void {
@@ -252,14 +283,16 @@ export class EffectWorker {
   }
 
   #start(id: string, effect: Omit<Taken['effects'][number], 'id'>): void {
+    this.#gate?.begin()
     const running = this.#handle(id, effect).then(() => {
       this.#running.delete(running)
+      this.#gate?.end()
       this.#poll()
     })
     this.#running.add(running)
   }
 
-  async #handle(id: string, { name, payload, tries }: Omit<Taken['effects'][number], 'id'>): Promise<void> {
+  async #handle(id: string, { name, payload, tries, losses = 0 }: Omit<Taken['effects'][number], 'id'>): Promise<void> {
     const key = `${this.#prefix}/${id}`
     const attempt = new platform.AbortController()
     this.#leased.set(id, attempt)
@@ -269,14 +302,16 @@ export class EffectWorker {
     )
     // Stop renewing the lease first. A renewal that arrived after the failure report would delay the next attempt.
     if (error !== undefined) this.#leased.delete(id)
-    const againMs = tries + 1 >= this.#tries ? undefined : Math.min(this.#backoffMs * 2 ** tries, this.#maxBackoffMs)
+    const failures = tries - losses
+    const againMs =
+      failures + 1 >= this.#tries ? undefined : Math.min(this.#backoffMs * 2 ** failures, this.#maxBackoffMs)
     const report = error === undefined ? this.#submit('$done', [id]) : this.#submit('$failed', { id, error, againMs })
     // If the report is lost, the lease expires and a worker gets the effect again.
     await report.catch(this.#fail)
     if (error === undefined) this.#leased.delete(id)
   }
 
-  /** Rejects at the timeout, even if the handler ignores its signal. */
+  /** Rejects at a timeout that the application has set, even if the handler ignores its signal. */
   async #callHandler(name: string, payload: Data, context: EffectContext, attempt: Controller): Promise<void> {
     let cancel = nothing
     const expired = new Promise((_, reject) => {
@@ -286,7 +321,7 @@ export class EffectWorker {
           code: 'TIMEOUT',
           outcome: 'unknown',
         })
-        reject(error)
+        if (this.#enforcesTimeout) reject(error)
         attempt.abort(error)
       })
     })

@@ -65,6 +65,10 @@ export interface Effect {
   readonly notBefore: Millis
   /** True from the start of an attempt until its worker reports the result. Absent before log format 7. */
   readonly isLeased?: true
+  /** How many of `tries` were lost with their workers since the last report. */
+  readonly losses?: number
+  /** Until when the present attempt is the only one in its process. */
+  readonly aloneUntil?: Millis
   /** The message of the last failure. */
   readonly error?: string
 }

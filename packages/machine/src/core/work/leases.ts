@@ -1,4 +1,8 @@
 // Leases effects to workers. An attempt counts from the moment of its lease, so one that ends its worker counts too.
+//
+// A lost worker does not show which of its effects was at fault. They are therefore retried one at a time, and a loss
+// makes an effect dead only if it ran alone. Most losses have other causes, so this holds up other effects only for a
+// limited time, which doubles with each loss. An effect that reports a result gets its lost attempts back.
 import { MAX_OPERATION_BYTES, type Millis } from '@coppice/protocol'
 import type { WorkContext } from '../context.js'
 import type { Data } from '../data/data.js'
@@ -10,6 +14,11 @@ const MAX_BATCH_BYTES = 1024 * 1024
 const MAX_BATCH_EFFECTS = 1_024
 /** A larger payload, which earlier releases accepted, does not fit into a reply. */
 const MAX_DELIVERED_BYTES = MAX_OPERATION_BYTES - 16 * 1024
+/** For how long after its first loss an effect waits to run alone, and for how long it then does. */
+const FIRST_ALONE_MS = 30_000
+const MAX_ALONE_MS = 24 * 3_600_000
+/** A worker that waits for its process to become idle asks this often whether that is still needed. */
+const RECHECK_MS = 1_000
 
 /** The reply to `$take`. The field names of the built-in commands are part of the wire protocol. */
 export interface Taken {
@@ -18,9 +27,13 @@ export interface Taken {
     readonly name: string
     readonly payload: Data
     readonly tries: number
+    /** How many of `tries` no longer count if this attempt reports a failure. */
+    readonly losses?: number
   }[]
   /** The time until the next effect becomes available, or undefined if there is none. */
   readonly nextMs: Millis | undefined
+  /** For how long the one effect must run alone. If there is none, the next effect needs a request with `isAlone`. */
+  readonly aloneMs?: Millis
 }
 
 export interface Take {
@@ -31,10 +44,12 @@ export interface Take {
   readonly tries?: number
   /** Also takes effects that are leased or backing off, because their previous worker is known to be gone. */
   readonly takesOver?: boolean
+  /** Whether no other effect runs in the worker's process. Absent if the worker cannot tell, as before release 0.6.0. */
+  readonly isAlone?: boolean
 }
 
 export function withoutLease(leased: Effect): Effect {
-  const { isLeased: _, ...effect } = leased
+  const { isLeased: _, losses: _losses, aloneUntil: _until, ...effect } = leased
   return effect
 }
 
@@ -45,7 +60,7 @@ export const afterLease = (effect: Effect): Effect =>
     : effect
 
 export function takeEffects({ waiting, dead }: Outbox, take: Take, context: WorkContext): Taken {
-  const { names, forMs, tries: maxTries = Infinity, takesOver = false } = take
+  const { names, forMs, tries: maxTries = Infinity, takesOver = false, isAlone } = take
   const { now } = context
   const most = Math.min(take.most, MAX_BATCH_EFFECTS)
   const effects: Taken['effects'][number][] = []
@@ -58,7 +73,9 @@ export function takeEffects({ waiting, dead }: Outbox, take: Take, context: Work
     const effect = isLost ? afterLease(stored) : withoutLease(stored)
     const { name, payload, tries } = effect
     const size = context.sizeOf(payload)
-    if (size > MAX_DELIVERED_BYTES || (isLost && tries >= maxTries)) {
+    // A living worker renews its lease before half of it is over.
+    const isAtFault = isAlone === undefined || at - forMs / 2 <= (stored.aloneUntil ?? -Infinity)
+    if (size > MAX_DELIVERED_BYTES || (isLost && isAtFault && tries >= maxTries)) {
       waiting.delete(id)
       dead.set(
         id,
@@ -68,11 +85,19 @@ export function takeEffects({ waiting, dead }: Outbox, take: Take, context: Work
       )
       continue
     }
-    // An effect that may have ended its worker gets a batch of its own, so that it does not use up others' attempts.
     hasLost ||= isLost
     bytes += size
     if (effects.length > 0 && (hasLost || bytes > MAX_BATCH_BYTES)) return { effects, nextMs: 0 }
-    waiting.set(id, { ...effect, notBefore: now + forMs, isLeased: true })
+    const lease = { ...effect, notBefore: now + forMs, isLeased: true } as const
+    if (isLost && isAlone !== undefined) {
+      const losses = (stored.losses ?? 0) + 1
+      const aloneMs = Math.min(FIRST_ALONE_MS * 2 ** (losses - 1), MAX_ALONE_MS)
+      const runsAlone = now < at + aloneMs
+      if (runsAlone && !isAlone) return { effects, nextMs: RECHECK_MS, aloneMs }
+      waiting.set(id, { ...lease, losses, ...(runsAlone && { aloneUntil: now + aloneMs }) })
+      return { effects: [{ id, name, payload, tries, losses }], nextMs: 0, ...(runsAlone && { aloneMs }) }
+    }
+    waiting.set(id, lease)
     effects.push({ id, name, payload, tries })
   }
   return { effects, nextMs: undefined }

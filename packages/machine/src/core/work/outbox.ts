@@ -40,7 +40,7 @@ export const OUTBOX_COMMANDS: Readonly<Record<string, AnyCommand>> = {
   $failed: builtIn(({ waiting, dead }, { id, error, againMs }: Failure, { now }) => {
     const effect = waiting.get(id)
     if (effect === undefined) return
-    const failed = { ...withoutLease(effect), tries: effect.tries + 1, error }
+    const failed = { ...withoutLease(effect), tries: Math.max(effect.tries - (effect.losses ?? 0), 0) + 1, error }
     if (againMs !== undefined) return void waiting.set(id, { ...failed, notBefore: now + againMs })
     waiting.delete(id)
     dead.set(id, failed)

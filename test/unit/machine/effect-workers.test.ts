@@ -1,0 +1,103 @@
+// Real workers in processes that crash and restart, in virtual time.
+import { command, defineMachine, type EffectContext, type EffectOptions } from '@coppice/machine'
+import { Writer } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { EffectWorker } from '../../../packages/machine/src/client/effects.js'
+import { WorkerGate } from '../../../packages/machine/src/client/worker-gate.js'
+import { rounds } from '../../kit/rounds.mjs'
+import { World } from '../vkv/memory-clerk.js'
+import { newPair } from './pair.js'
+
+const MINUTE = 60_000
+const job = z.object({ name: z.enum(['a', 'b']), ms: z.number(), isFatal: z.boolean(), failures: z.number() })
+type Job = z.infer<typeof job>
+const PLAIN: Job = { name: 'a', ms: 1_000, isFatal: false, failures: 0 }
+
+const { versions } = defineMachine({
+  name: 'jobs',
+  version: 1,
+  initial: () => ({}),
+  commands: { add: command(z.array(job), (_, jobs, context) => jobs.forEach(({ name }, i) => context.emit(name, i))) },
+})
+
+function setUp(world: World, jobs: readonly Job[], options: EffectOptions = {}) {
+  const { primary, log, call, ask } = newPair(versions)
+  call('add', jobs)
+  const runs = jobs.map(() => ({ signals: [] as EffectContext['signal'][], failures: 0, isDone: false }))
+  /** Starts a process with one worker for each name of an effect. Returns the function that kills and restarts it. */
+  const start = (): (() => void) => {
+    const clerk = world.client()
+    const sleep = (ms: number) => new Promise<void>((resolve) => clerk.clock.after(ms, resolve))
+    clerk.submit = async (operation) => {
+      await sleep(5 * world.random())
+      const out = new Writer()
+      primary.apply(++log.index, Math.floor(world.now), operation, 0, operation.length, out, { change() {} })
+      primary.supervision.outcomes!.take()
+      await sleep(5 * world.random())
+      return out.view()
+    }
+    const kill = () => (clerk.crash(), void world.after(500, start))
+    const handle = async (i: number, { signal }: EffectContext) => {
+      const [{ ms, isFatal, failures }, run] = [jobs[i]!, runs[i]!]
+      run.signals.push(signal)
+      await sleep(ms)
+      if (isFatal) return kill()
+      if (run.failures++ < failures) throw new Error('try again')
+      run.isDone = true
+    }
+    const [ports, gate] = [{ clerk, bytes: nodeBytes, wallMs: () => 0 }, new WorkerGate()]
+    for (const name of ['a', 'b']) void new EffectWorker(ports, 'jobs', { [name]: handle }, { ...options, gate })
+    return kill
+  }
+  const pending = (): { input: number; state: string }[] => ask('$pending')
+  return { runs, start, pending }
+}
+
+test('exactly the effects that kill their process become dead, and the others keep all their attempts', async () => {
+  for (let seed = 1; seed <= rounds(20, 1_000); seed++) {
+    const world = new World(seed)
+    const pick = <const T>(...list: T[]): T => list[Math.floor(world.random() * list.length)]!
+    const tries = pick(1, 2, 3)
+    const jobs = Array.from({ length: 12 }, () => ({
+      name: pick('a', 'b'),
+      ms: pick(1, 500, 1_000, 4_000, 50_000),
+      isFatal: world.random() < 0.2,
+      failures: pick(0, tries - 1),
+    }))
+    const { runs, start, pending } = setUp(world, jobs, { tries, concurrency: pick(1, 3, 10) })
+    for (let processes = pick(1, 2); processes > 0; processes--) start()
+    while (world.now < 60 * MINUTE && pending().some(({ state }) => state !== 'dead')) await world.pass(MINUTE)
+    const states = runs.map(({ isDone }, i) => pending().find(({ input }) => input === i)?.state ?? isDone)
+    expect(states, `seed ${seed}`).toEqual(jobs.map(({ isFatal }) => (isFatal ? 'dead' : true)))
+  }
+})
+
+test('an effect that kills its process at once does so as often as it has attempts', async () => {
+  const world = new World(1)
+  const { runs, start } = setUp(world, [{ ...PLAIN, ms: 1, isFatal: true }, PLAIN], { tries: 3 })
+  start()
+  await world.pass(10 * MINUTE)
+  expect(runs.map(({ signals }) => signals.length)).toEqual([3, 2])
+})
+
+test('long effects run side by side again soon after their process was killed', async () => {
+  const world = new World(1)
+  const { runs, start } = setUp(world, Array(10).fill({ ...PLAIN, ms: 30 * MINUTE }), { tries: 2 })
+  world.after(1_000, start())
+  await world.pass(1.5 * MINUTE)
+  expect(runs.map(({ signals }) => signals.length)).toEqual(Array(10).fill(2))
+})
+
+test('without a timeout, a handler gets its signal after an hour, and does not start again while it runs', async () => {
+  const world = new World(1)
+  const { runs, start, pending } = setUp(world, [{ ...PLAIN, ms: 70 * MINUTE }])
+  start()
+  start()
+  const reasons = () => runs[0]!.signals.map(({ reason }) => reason?.code)
+  await world.pass(59 * MINUTE)
+  expect(reasons()).toEqual([undefined])
+  await world.pass(12 * MINUTE)
+  expect([reasons(), pending()]).toEqual([['TIMEOUT'], []])
+})
