@@ -93,7 +93,7 @@ function writtenOf<K, V>(view: View<K, V>, key: Uint8Array): (result: StepResult
 }
 
 /** A builder for the `else` branch of a transaction: the steps that run if a condition fails. */
-export class Branch<K, V, Results extends readonly unknown[] = []> {
+export class Branch<K, V, Results extends readonly unknown[] = [], W = never> {
   readonly #view: View<K, V>
   readonly #list: StepList
 
@@ -103,18 +103,22 @@ export class Branch<K, V, Results extends readonly unknown[] = []> {
   }
 
   /** Writes the key. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
-  put(key: K | KeyLike, value: V | Uint8Array, options?: LifetimeOptions): Branch<K, V, Appended<Results, Written<K>>> {
-    this.#list.put(this.#view, key, value, options)
-    return this as unknown as Branch<K, V, Appended<Results, Written<K>>>
+  put(
+    key: K | KeyLike,
+    value: V | W | Uint8Array,
+    options?: LifetimeOptions,
+  ): Branch<K, V, Appended<Results, Written<K>>, W> {
+    this.#list.put(this.#view, key, value as V, options)
+    return this as unknown as Branch<K, V, Appended<Results, Written<K>>, W>
   }
 
-  delete(key: K | KeyLike): Branch<K, V, Appended<Results, Written<K>>> {
+  delete(key: K | KeyLike): Branch<K, V, Appended<Results, Written<K>>, W> {
     this.#list.delete(this.#view, key)
-    return this as unknown as Branch<K, V, Appended<Results, Written<K>>>
+    return this as unknown as Branch<K, V, Appended<Results, Written<K>>, W>
   }
 
-  get(key: K | KeyLike): Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>> {
+  get(key: K | KeyLike): Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>, W> {
     this.#list.get(this.#view, key)
-    return this as unknown as Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>>
+    return this as unknown as Branch<K, V, Appended<Results, KvEntry<K, V> | undefined>, W>
   }
 }

@@ -68,10 +68,12 @@ export type TxnResult<Then extends readonly unknown[], Else extends readonly unk
     }
 
 /** A view of a store with the locks that its writes depend on. */
-export interface TxnPart<K, V> {
+export interface TxnPart<K, V, W = never> {
   readonly clerk: ClerkLike
   readonly view: View<K, V>
   readonly guards: readonly Guard[]
+  /** Never present. It carries the type of the values that may lack the fields with defaults. */
+  accepts?(value: W): void
 }
 
 const VERSION_RELATIONS = {
@@ -88,7 +90,7 @@ const VALUE_RELATIONS = { value: VALUE_EQUAL, valueNot: VALUE_NOT_EQUAL } as con
  * directly to the builder form the success branch. The builder has no `then` method, so awaiting it never commits the
  * transaction.
  */
-export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = []> {
+export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readonly unknown[] = [], W = never> {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   #view: View<K, V>
@@ -117,11 +119,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
    * Makes the following steps use another view of the same store: `.in(users).put('7', user)`. If locks guard that
    * view, the transaction also requires that those locks are still held.
    */
-  in<K2, V2>(kv: { readonly part: TxnPart<K2, V2> }): Txn<K2, V2, Then, Else> {
+  in<K2, V2, W2 = never>(kv: { readonly part: TxnPart<K2, V2, W2> }): Txn<K2, V2, Then, Else, W2> {
     const { clerk, view, guards } = kv.part
     if (clerk !== this.#clerk) throw invalid('txn: the view belongs to another connection')
     for (const guard of guards) if (!this.#guards.includes(guard)) this.#guards.push(guard)
-    const other = this as unknown as Txn<K2, V2, Then, Else>
+    const other = this as unknown as Txn<K2, V2, Then, Else, W2>
     other.#view = view
     return other
   }
@@ -130,7 +132,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
    * Returns the same transaction with its results typed as an array instead of a tuple. Use this method when steps are
    * added in a loop. It is not needed for chained calls, where each result has its own type.
    */
-  dynamic(): Txn<K, V, (Then[number] | TxnStep<K, V>)[], (Else[number] | TxnStep<K, V>)[]> {
+  dynamic(): Txn<K, V, (Then[number] | TxnStep<K, V>)[], (Else[number] | TxnStep<K, V>)[], W> {
     return this as never
   }
 
@@ -175,21 +177,25 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   }
 
   /** Writes the key if all conditions hold. Its previous ttl or session no longer applies, unless `ttl` is 'keep'. */
-  put(key: K | KeyLike, value: V | Uint8Array, options?: LifetimeOptions): Txn<K, V, Appended<Then, Written<K>>, Else> {
-    this.#success.put(this.#view, key, value, options)
-    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else>
+  put(
+    key: K | KeyLike,
+    value: V | W | Uint8Array,
+    options?: LifetimeOptions,
+  ): Txn<K, V, Appended<Then, Written<K>>, Else, W> {
+    this.#success.put(this.#view, key, value as V, options)
+    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else, W>
   }
 
   /** Deletes the key, if all conditions hold. */
-  delete(key: K | KeyLike): Txn<K, V, Appended<Then, Written<K>>, Else> {
+  delete(key: K | KeyLike): Txn<K, V, Appended<Then, Written<K>>, Else, W> {
     this.#success.delete(this.#view, key)
-    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else>
+    return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else, W>
   }
 
   /** Reads the key as it was before this transaction, if all conditions hold. */
-  get(key: K | KeyLike): Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else> {
+  get(key: K | KeyLike): Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else, W> {
     this.#success.get(this.#view, key)
-    return this as unknown as Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else>
+    return this as unknown as Txn<K, V, Appended<Then, KvEntry<K, V> | undefined>, Else, W>
   }
 
   /**
@@ -197,10 +203,10 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
    * t.get(key).delete(other))`.
    */
   else<More extends readonly unknown[]>(
-    steps: (branch: Branch<K, V>) => Branch<K, V, More>,
-  ): Txn<K, V, Then, [...Else, ...More]> {
+    steps: (branch: Branch<K, V, [], W>) => Branch<K, V, More, W>,
+  ): Txn<K, V, Then, [...Else, ...More], W> {
     steps(new Branch(this.#view, this.#failure))
-    return this as unknown as Txn<K, V, Then, [...Else, ...More]>
+    return this as unknown as Txn<K, V, Then, [...Else, ...More], W>
   }
 
   /**
