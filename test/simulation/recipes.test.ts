@@ -11,6 +11,8 @@ import { rounds } from '../kit/rounds.mjs'
 const SEEDS = Array.from({ length: rounds(4, 200) }, (_, i) => i + 1)
 const HEAL_MS = 10_000
 const PATIENT = { timeout: '10m' }
+/** A plan in which the group switches to the newest version of the store. */
+const NEWEST_STORE = { counts: true, programs: 'newest' }
 
 type Sleep = (ms: number) => Promise<void>
 
@@ -25,12 +27,14 @@ async function persist<T>(sleep: Sleep, call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Makes a client count the permits itself, like one of 0.5.0. */
-function refusePermits({ clerk }: Db): void {
+/** Reports each answered request for a permit. With `isOld`, the client counts permits itself, like one of 0.5.0. */
+function interceptPermits({ clerk }: Db, isOld: boolean, onAnswer: () => void): void {
   const submit = clerk.submit.bind(clerk)
   const refusal = new CoppiceError('unknown operation', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-  clerk.submit = (operation, options) =>
-    operation[0] === OP_ACQUIRE_PERMIT ? Promise.reject(refusal) : submit(operation, options)
+  clerk.submit = (operation, options) => {
+    if (operation[0] !== OP_ACQUIRE_PERMIT) return submit(operation, options)
+    return isOld ? Promise.reject(refusal) : submit(operation, options).then((reply) => (onAnswer(), reply))
+  }
 }
 
 function stageOf(...[cluster, , { tasks }]: Parameters<NonNullable<RunOptions['scenario']>>) {
@@ -66,12 +70,12 @@ function stageOf(...[cluster, , { tasks }]: Parameters<NonNullable<RunOptions['s
   }
 }
 
-async function simulate(seed: number, play: (stage: ReturnType<typeof stageOf>) => void): Promise<void> {
+async function simulate(seed: number, play: (stage: ReturnType<typeof stageOf>) => void, more = {}): Promise<void> {
   const scenario: RunOptions['scenario'] = (cluster, nemesis, workload) => {
     nemesis.start()
     play(stageOf(cluster, nemesis, workload))
   }
-  const plan = { clients: 0, healMs: HEAL_MS, changeLogBytes: 3_000 }
+  const plan = { clients: 0, healMs: HEAL_MS, changeLogBytes: 3_000, ...more }
   const { violation } = await runSeed(seed, {
     ports: { bytes: nodeBytes, text: nodeText },
     scenario,
@@ -196,42 +200,46 @@ test('discovery ends up with exactly the living instances and their latest value
 
 test('the permits of a semaphore never exceed its limit, by the holders or by the writes that the store accepts', async () => {
   const LIMIT = 4
-  let [lost, shared] = [0, 0]
+  let [lost, shared, answered] = [0, 0, 0]
   for (const seed of SEEDS) {
     const uses: { weight: number; versions: number[] }[] = []
     const sum = (list: readonly { weight: number }[]) => list.reduce((total, { weight }) => total + weight, 0)
-    await simulate(seed, ({ client, random, isOver }) => {
-      const holders = new Map<number, { weight: number; permit: HeldLock }>()
-      for (let i = 0; i < 6; i++) {
-        const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
-          if (i % 2 === 1 && seed % 2 === 1) refusePermits(db)
-          const semaphore = db.semaphore('pool', { limit: LIMIT })
-          while (!isOver()) {
-            const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }
-            const work = async (permit: HeldLock) => {
-              holders.set(i, { ...use, permit })
-              const valid = [...holders.values()].filter((each) => each.permit.valid)
-              expect(sum(valid)).toBeLessThanOrEqual(LIMIT)
-              if (valid.length > 1) shared++
-              uses.push(use)
-              use.versions.push((await permit.kv.put('k', 'first')).version)
-              if (uses.length % 10 === 2) pause(1_500)
-              await sleep(random.between(0, 300))
-              if (!permit.valid) lost++
-              use.versions.push((await permit.kv.put('k', 'last')).version)
+    await simulate(
+      seed,
+      ({ client, random, isOver }) => {
+        const holders = new Map<number, { weight: number; permit: HeldLock }>()
+        for (let i = 0; i < 6; i++) {
+          const body: Parameters<typeof client>[0] = async (db, sleep, pause) => {
+            interceptPermits(db, i % 2 === 1 && seed % 2 === 1, () => answered++)
+            const semaphore = db.semaphore('pool', { limit: LIMIT })
+            while (!isOver()) {
+              const use = { weight: random.pick([1, 1, 2, LIMIT]), versions: [] as number[] }
+              const work = async (permit: HeldLock) => {
+                holders.set(i, { ...use, permit })
+                const valid = [...holders.values()].filter((each) => each.permit.valid)
+                expect(sum(valid)).toBeLessThanOrEqual(LIMIT)
+                if (valid.length > 1) shared++
+                uses.push(use)
+                use.versions.push((await permit.kv.put('k', 'first')).version)
+                if (uses.length % 10 === 2) pause(1_500)
+                await sleep(random.between(0, 300))
+                if (!permit.valid) lost++
+                use.versions.push((await permit.kv.put('k', 'last')).version)
+              }
+              const options = { weight: use.weight, ttl: '1s', wait: random.pick([0, 200, 5_000]) }
+              await semaphore.withPermit(work, options).catch((error: unknown) => {
+                if (!(error instanceof CoppiceError)) throw error
+              })
+              await sleep(100)
             }
-            const options = { weight: use.weight, ttl: '1s', wait: random.pick([0, 200, 5_000]) }
-            await semaphore.withPermit(work, options).catch((error: unknown) => {
-              if (!(error instanceof CoppiceError)) throw error
-            })
-            await sleep(100)
+            // No weight has leaked.
+            await persist(sleep, () => semaphore.withPermit(() => undefined, { weight: LIMIT, ...PATIENT }))
           }
-          // No weight has leaked.
-          await persist(sleep, () => semaphore.withPermit(() => undefined, { weight: LIMIT, ...PATIENT }))
+          client(body, i < 2 ? () => holders.delete(i) : undefined)
         }
-        client(body, i < 2 ? () => holders.delete(i) : undefined)
-      }
-    })
+      },
+      seed % 4 === 0 ? {} : NEWEST_STORE,
+    )
     for (const at of uses.flatMap(({ versions }) => versions))
       expect(sum(uses.filter(({ versions }) => versions[0]! <= at && at <= versions.at(-1)!))).toBeLessThanOrEqual(
         LIMIT,
@@ -239,4 +247,5 @@ test('the permits of a semaphore never exceed its limit, by the holders or by th
   }
   expect(lost).toBeGreaterThan(0)
   expect(shared).toBeGreaterThan(0)
+  expect(answered).toBeGreaterThan(0)
 })

@@ -9,6 +9,7 @@ export {
   OP_END_SESSION,
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
+  OP_OPEN_STICKY_SESSION,
   encodeEndSession,
   encodeKeepAlive,
   encodeOpenSession,

@@ -220,6 +220,45 @@ test('a registration returns after a delete, a revoked session or a namesake, an
   expect([registration.registered, await db.kv.get('api/1')]).toEqual([false, undefined])
 })
 
+test('a registered key ends with its session after any ordinary write, unlike the key of a plain session', async () => {
+  const writes: Record<string, (key: string) => Promise<unknown>> = {
+    update: (key) => db.kv.update(key, () => '2'),
+    put: (key) => db.kv.put(key, '2'),
+    ttl: (key) => db.kv.put(key, '2', { ttl: '1h' }),
+    condPut: (key) => db.kv.condPut(key, '1', '2'),
+    txn: (key) => db.kv.txn().put(key, '2').commit(),
+  }
+  for (const [name, write] of Object.entries(writes)) {
+    const own = await connect()
+    const [registered, plain] = [`registered/${name}`, `plain/${name}`]
+    await own.kv.register(registered, '1', { ttl: '1m' })
+    await own.kv.put(plain, '1', { session: await own.session({ ttl: '1m' }) })
+    await Promise.all([registered, plain].map(write))
+    expect(await db.kv.getMany([registered, plain]), name).toEqual(['2', '2'])
+    await own.close()
+    expect(await db.kv.getMany([registered, plain]), name).toEqual([undefined, '2'])
+  }
+})
+
+test('a mirror is a ReadonlyMap, and waits for a write inside or outside its prefix', async () => {
+  const mirror = await db.kv.prefix('wait/').mirror()
+  const map: ReadonlyMap<string, string> = mirror
+  const { version } = await db.kv.put('elsewhere', '')
+  const seen = mirror.waitFor(version + 1).then(() => mirror.index)
+  await mirror.waitFor(await db.kv.put('wait/a', '1'))
+  expect(await seen).toBeGreaterThan(version + 1)
+  const visit = vi.fn()
+  map.forEach(visit)
+  expect(visit.mock.calls).toEqual([['1', 'a', mirror]])
+  await mirror.waitFor(await db.kv.delete('wait/missing'))
+  await mirror.waitFor(await db.kv.put('elsewhere', ''))
+  await expect(mirror.waitFor(undefined as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  await expect(mirror.waitFor(2 ** 50, { timeout: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const waiting = mirror.waitFor(2 ** 50)
+  mirror.close()
+  await expect(waiting).rejects.toMatchObject({ code: 'CLOSED' })
+})
+
 test('a mirror leaves out keys that are not UTF-8, which would share one name', async () => {
   const [valid, binary] = ['odd/\ufffd', Buffer.from('odd/\xff', 'latin1')]
   await db.kv.txn().put(valid, 'text').put(binary, 'binary').commit()

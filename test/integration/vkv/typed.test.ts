@@ -295,6 +295,17 @@ test('put demands only the fields that have no default', async () => {
   expect((await world.run(queues.put('a', { name: 'b' }, { ifAbsent: true }))).ok).toBe(false)
   await world.run(queues.putMany([{ key: 'b', value: { name: 'b', jobs: [{ timeout: 1_000 }] } }]))
   await world.run(kv.typed(v.object({ a: v.optional(v.number(), 1) })).put('c', {}))
+  const steps = queues
+    .txn()
+    .get('e')
+    .put('e', { name: 'e' })
+    .else((other) => other.delete('f').put('e', { name: 'e' }))
+  await world.run(steps.in(kv).put('text', '').in(queues).dynamic().put('f', { name: 'f' }).commit())
+  await world.run((await world.run(queues.register('g', { name: '' }))).update({ name: 'g' }))
+  expect(await world.run(queues.getMany([...'efg']))).toEqual([...'efg'].map((name) => ({ name, jobs: [] })))
+  // @ts-expect-error: the name has no default.
+  expect(() => kv.txn().in(queues).put('d', {})).toThrow('name')
+  expectTypeOf(queues.txn()).toExtend<ReturnType<Kv<string, z.output<typeof schema>>['txn']>>()
   // @ts-expect-error: the name has no default.
   await expect(queues.put('d', {})).rejects.toMatchObject({ path: ['name'] })
   const annotated: Kv<string, z.output<typeof schema>> = queues

@@ -47,6 +47,10 @@ test.each([
     }),
   )
   expect(peak).toBe(LIMIT)
+  // A registration prefers vkv/9 too.
+  await using other = await connect(dev.url, PATIENT)
+  await other.kv.register('instance', 'up')
+  expect(await old.kv.get('instance')).toBe('up')
   expect((await dev.succeed('status')).includes('vkv/9')).toBe(switches)
 })
 

@@ -138,6 +138,7 @@ const OPERATIONS: readonly Case[] = [
   { of: 'renew', needs: ['lock'], make: (n) => encodeRenew(n('l'), owner, 3, 1_000) },
   { of: 'release', needs: ['lock'], make: (n) => encodeRelease(n('l'), owner, 3) },
   { of: 'open session', needs: ['lock'], make: () => encodeOpenSession(1_000, bytes('host:1')) },
+  { of: 'open sticky session', needs: ['lock'], make: () => encodeOpenSession(1_000, bytes('host:1'), true) },
   { of: 'keep alive', needs: ['lock'], make: () => encodeKeepAlive([3, 4]) },
   { of: 'end session', needs: ['lock'], make: () => encodeEndSession(3, END_CLOSED) },
   { of: 'open cache', needs: ['read'], make: () => encodeCacheOpen(1_000) },

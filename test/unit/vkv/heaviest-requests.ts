@@ -6,6 +6,7 @@ import * as kv from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
+import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
 import { MAX_MANY, MAX_RANGE_LIMIT } from '../../../packages/vkv/src/core/wire/queries.js'
 import { rounds } from '../../kit/index.mjs'
 import { bytes } from './machine-help.js'
@@ -169,6 +170,14 @@ function* locksAndSessions(): Batches {
     'release',
     fences.map((fence, i) => wire.encodeRelease(longKeyOf(i), owner, fence)),
   )
+  const permitOf = (i: number) =>
+    bytes(`/permit/${`${i === 0 ? 1_000 : 1}-of-1000-${i}`.padEnd(40, 'x')}`.padStart(1_024, 's'))
+  yield operations(
+    'permit',
+    times(1_000, (i) => wire.encodeAcquire(permitOf(i), owner, HOUR_MS, session, undefined, OP_ACQUIRE_PERMIT)),
+  )
+  yield operations('release a permit for all waiters', [wire.encodeRelease(permitOf(0), owner, 0)])
+  yield operations('open a sticky session', [wire.encodeOpenSession(HOUR_MS, bytes('session'), true)])
   const bound = { kind: wire.STEP_PUT_LASTING, value: EMPTY_BYTES, ttlMs: 0, session } as const
   yield largest(
     operations('bind the most keys to a session', [

@@ -18,6 +18,7 @@ import {
   OP_INCREMENT,
   OP_KEEP_ALIVE,
   OP_OPEN_SESSION,
+  OP_OPEN_STICKY_SESSION,
   OP_PUT,
   OP_TXN,
   OP_TXN_TIMED,
@@ -51,6 +52,8 @@ export class Endings {
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
   readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
+  /** The sessions whose keys stay bound when a write names no session. */
+  readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
   /** No key or session expires before this log time. */
@@ -90,7 +93,9 @@ export class Endings {
       if (kind !== CHANGE_PUT) continue
       const before = this.#keys.get(topic)
       this.#keys.delete(topic)
-      const ending = known ? this.#endingOf(topic, b, reply, now, before) : undefined
+      const asked = known ? this.#endingOf(topic, b, reply, now, before) : undefined
+      const staysBound = before !== undefined && this.#sticky.has(before.session) && (asked?.session ?? 0) === 0
+      const ending = staysBound ? { expiry: asked?.expiry ?? Infinity, session: before.session } : asked
       if (ending === undefined) continue
       const { session } = ending
       check(session === 0 || this.#sessions.has(session), 'endings', () => {
@@ -101,7 +106,8 @@ export class Endings {
       if (session !== 0) this.#checkCapacity(index, session)
     }
     if (!known) return
-    if (op.kind === OP_OPEN_SESSION) this.#open(index, now, op.ttlMs)
+    if (op.kind === OP_OPEN_STICKY_SESSION) this.#sticky.add(index)
+    if (op.kind === OP_OPEN_SESSION || op.kind === OP_OPEN_STICKY_SESSION) this.#open(index, now, op.ttlMs)
     if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
     if (etcd?.kind === OP_ETCD_KEEP_ALIVE) this.#renew(this.#leases.get(etcd.id) ?? 0, now)
     if (etcd?.kind === OP_ETCD_GRANT) {

@@ -19,6 +19,9 @@ const LOCK = 'told'
 /** A waiter must hold the lock within this many ms of the lock becoming free. The time allows for a few round trips. */
 const WOKEN_MS = 200
 
+/** Lets the group switch to the newest version of the store. */
+const NEWEST_STORE = { counts: true }
+
 interface Waiter {
   lock: HeldLock | undefined
 }
@@ -88,24 +91,28 @@ export const LOCK_SCENARIOS: readonly Scenario[] = [
     await holdsWithin(s, first, WOKEN_MS, 'its release')
   }),
   // The first waiter of a full semaphore dies. The permits must reach as many of the others as there is room for.
-  scripted('permits-pass-a-dead-waiter', async (s) => {
-    const acquire = (db: Db, weight: number) =>
-      db.semaphore(LOCK, { limit: 2 }).acquire({ weight, ttl: '5m', wait: '1m' })
-    const db = open(s, 'living')
-    const holder = await acquire(db, 2)
-    const { host, clerk } = s.client('dying')
-    void acquire(new Db(clerk, { text: s.c.text }), 2)
-    await queued(s, db, 1)
-    host.crash()
-    const held: HeldLock[] = []
-    const all = Promise.all([1, 1, 1].map(async (weight) => held.push(await acquire(db, weight))))
-    await queued(s, db, 4)
-    await holder.release()
-    await s.sleep(4_000)
-    check(held.length === 2, 'lock', () => `${held.length} callers hold a semaphore with a limit of 2`)
-    await held[0]!.release()
-    await all
-  }),
+  scripted(
+    'permits-pass-a-dead-waiter',
+    async (s) => {
+      const acquire = (db: Db, weight: number) =>
+        db.semaphore(LOCK, { limit: 2 }).acquire({ weight, ttl: '5m', wait: '1m' })
+      const db = open(s, 'living')
+      const holder = await acquire(db, 2)
+      const { host, clerk } = s.client('dying')
+      void acquire(new Db(clerk, { text: s.c.text }), 2)
+      await queued(s, db, 1)
+      host.crash()
+      const held: HeldLock[] = []
+      const all = Promise.all([1, 1, 1].map(async (weight) => held.push(await acquire(db, weight))))
+      await queued(s, db, 4)
+      await holder.release()
+      await s.sleep(4_000)
+      check(held.length === 2, 'lock', () => `${held.length} callers hold a semaphore with a limit of 2`)
+      await held[0]!.release()
+      await all
+    },
+    NEWEST_STORE,
+  ),
   // The holder dies, so the lock is never released.
   scripted('holder-dies', async (s) => {
     const { host, clerk } = s.client('dying')

@@ -26,7 +26,7 @@ import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations.js'
 import { QUERY_NAMES } from './wire/query-names.js'
 import { WRITE_OK } from './wire/replies.js'
 import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
-import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION } from './wire/session-operations.js'
+import { OP_END_SESSION, OP_KEEP_ALIVE, OP_OPEN_SESSION, OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
 import { STEP_PUT } from './wire/step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, type ParsedTxn } from './wire/txn-operations.js'
 
@@ -65,6 +65,12 @@ const txn: Operation = {
   apply: (op, index, b, store, out, changes) => applyTxn(op.txn, index, b, store, out, changes) ?? false,
   denial: denials.txnDenial,
   allowedWhenFull: (op, b) => !hasPut(op.txn, 'success', b) && !hasPut(op.txn, 'failure', b),
+}
+const openSession: Operation = {
+  name: 'openSession',
+  apply: (op, index, b, store, out) => store.sessions.open(index, store.elapsedMs, op, b, out),
+  denial: denials.sessionDenial,
+  readsTime: always,
 }
 const ofCache: Operation = {
   name: 'cache',
@@ -132,12 +138,8 @@ const ROWS: Readonly<Record<number, Operation>> = {
     denial: denials.lockDenial,
     allowedWhenFull: always,
   },
-  [OP_OPEN_SESSION]: {
-    name: 'openSession',
-    apply: (op, index, b, store, out) => store.sessions.open(index, store.elapsedMs, op, b, out),
-    denial: denials.sessionDenial,
-    readsTime: always,
-  },
+  [OP_OPEN_SESSION]: openSession,
+  [OP_OPEN_STICKY_SESSION]: openSession,
   [OP_KEEP_ALIVE]: {
     name: 'keepAlive',
     apply: (op, index, b, store, out) => store.sessions.keepAlive(index, store.elapsedMs, op, b, out),

@@ -300,19 +300,19 @@ export class Kv<K = string, V = string, W = never> {
    * Writes a key that exists for as long as this process lives, or until the registration is closed. Other processes
    * discover such keys with `mirror`.
    */
-  register(key: K | KeyLike, value: V, options: RegisterOptions = {}): Promise<Registration<V>> {
-    return this.#call('register', key, () => Registration.open(this.#ports, this.part, key, value, options))
+  register(key: K | KeyLike, value: V | W, options: RegisterOptions = {}): Promise<Registration<V, W>> {
+    return this.#call('register', key, () => Registration.open(this.#ports, this.part, key, value as V, options))
   }
 
   /**
    * Starts a transaction, which checks conditions and then reads and writes several keys in one atomic operation.
    * Nothing is sent until `commit` is called.
    */
-  txn(): Txn<K, V> {
+  txn(): Txn<K, V, [], [], W> {
     return new Txn(this.#ports, this.part)
   }
   /** This view, in the form that `Txn.in` accepts. */
-  get part(): TxnPart<K, V> {
+  get part(): TxnPart<K, V, W> {
     return { clerk: this.#clerk, view: this.#view, guards: this.#guards }
   }
 

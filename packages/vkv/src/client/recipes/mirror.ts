@@ -2,18 +2,21 @@
 // the result once the watch has passed the newest page, and from then on only whole operations. It therefore always
 // shows the store at one index, and needs no key history.
 import { CoppiceError, copyOf, whenAborted, type Change, type Index } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
+import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
+import { checkIndex } from '../kv/past.js'
 import { rangeOf } from '../kv/range.js'
 import type { KvPorts } from '../ports.js'
 import { checkFunction, textBytes } from '../values/codecs.js'
 import { InvalidValueError } from '../values/invalid-value.js'
 import type { View } from '../values/view.js'
 import { backOff, warnOfEnd } from './waiting.js'
+
+const ASK_PROGRESS_MS = 50
 
 /** Options of a mirror. `timeout` and `signal` apply only until it is loaded. */
 export interface MirrorOptions extends Options {
@@ -38,7 +41,7 @@ type Updates = Map<string, Update>
  * A read-only map that follows a prefix of the store. It may lag behind the store, and keeps its content while it is
  * disconnected. A key whose stored value is invalid keeps the last valid value that the mirror has seen.
  */
-export class Mirror<V> implements Iterable<[string, V]> {
+export class Mirror<V> implements ReadonlyMap<string, V> {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #view: View<unknown, V>
@@ -51,6 +54,10 @@ export class Mirror<V> implements Iterable<[string, V]> {
   readonly #changeListeners = new Set<(changes: readonly MirrorChange<V>[]) => void>()
   readonly #connectionListeners = new Set<(connected: boolean) => void>()
   readonly #closing = plainAbort()
+  #handle: WatchHandle | undefined
+  /** All calls of `waitFor` share one request for progress. */
+  #progress: Promise<void> | undefined
+  #onProgress: (() => void) | undefined
   #index: Index = 0
   #connected = false
   #failures = 0
@@ -123,17 +130,50 @@ export class Mirror<V> implements Iterable<[string, V]> {
   has(key: string): boolean {
     return this.#values.has(key)
   }
-  keys(): IterableIterator<string> {
+  keys(): ReturnType<ReadonlyMap<string, V>['keys']> {
     return this.#values.keys()
   }
-  values(): IterableIterator<V> {
+  values(): ReturnType<ReadonlyMap<string, V>['values']> {
     return this.#values.values()
   }
-  entries(): IterableIterator<[string, V]> {
+  entries(): ReturnType<ReadonlyMap<string, V>['entries']> {
     return this.#values.entries()
   }
-  [Symbol.iterator](): IterableIterator<[string, V]> {
+  [Symbol.iterator](): ReturnType<ReadonlyMap<string, V>['entries']> {
     return this.entries()
+  }
+  forEach(visit: (value: V, key: string, mirror: Mirror<V>) => void, thisArg?: unknown): void {
+    for (const [key, value] of this) visit.call(thisArg, value, key, this)
+  }
+
+  /**
+   * Resolves when the mirror reflects a write, which is given by its result or its version. The write may be that of any
+   * client and any key of the group. Errors: TIMEOUT, ABORTED, CLOSED, and the error that has stopped the mirror.
+   */
+  async waitFor(write: Index | { readonly version: Index }, options?: Options): Promise<void> {
+    checkOptions(options, KNOWN.call, 'waitFor')
+    const version = typeof write === 'number' ? write : write?.version
+    checkIndex(version, 'waitFor: the version')
+    const budget = new Budget(this.#clerk, this.#ports, options)
+    while (this.#index <= version) {
+      if (this.#error !== undefined) throw this.#error
+      if (this.#closing.signal.aborted)
+        throw new CoppiceError('the mirror is closed', { code: 'CLOSED', outcome: 'not-applied' })
+      await budget.within((this.#progress ??= this.#nextProgress()), 'waitFor')
+    }
+  }
+
+  /** Resolves when the index has advanced, or when it is time to ask again. A write outside the prefix sends no change. */
+  #nextProgress(): Promise<void> {
+    this.#handle?.requestProgress?.()
+    const release = this.#ports.hold?.()
+    return new Promise<void>((resolve) => {
+      const cancel = this.#clerk.clock.after(ASK_PROGRESS_MS, resolve)
+      this.#onProgress = () => resolve(cancel())
+    }).finally(() => {
+      this.#progress = this.#onProgress = undefined
+      release?.()
+    })
   }
 
   /**
@@ -227,6 +267,7 @@ export class Mirror<V> implements Iterable<[string, V]> {
       }
       const filter = { stream: STREAM_KEYS, topic: this.#view.prefixOf(this.#prefix), exact: false, from }
       const watch = this.#clerk.watch(filter, { changes, synced, end, interrupted: () => this.#setConnected(false) })
+      this.#handle = watch
       const stopListening = whenAborted(signal, () => stop(from))
     })
   }
@@ -256,6 +297,7 @@ export class Mirror<V> implements Iterable<[string, V]> {
       }
     }
     updates.clear()
+    if (index > this.#index) this.#onProgress?.()
     this.#index = Math.max(this.#index, index)
     this.#failures = 0
     this.#setConnected(true)

@@ -1,5 +1,6 @@
 // Keeps a key in the store while this process lives, for service discovery. The key is bound to a session, and is
-// written again whenever the session is lost or the key disappears.
+// written again whenever the session is lost or the key disappears. The session is sticky, so that an ordinary write
+// of the key does not make it permanent.
 import { CoppiceError, copyOf, isPermanent, type Duration, type Index } from '@coppice/protocol'
 import { observed } from '@coppice/clerk/core'
 import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
@@ -22,7 +23,7 @@ export interface RegisterOptions extends Options {
 }
 
 /** A key that this process keeps in the store. If two processes register one key, it has the later value. */
-export class Registration<V> {
+export class Registration<V, W = never> {
   readonly #ports: KvPorts
   readonly #part: TxnPart<unknown, V>
   readonly #key: Uint8Array
@@ -77,9 +78,9 @@ export class Registration<V> {
   }
 
   /** Replaces the value. Errors: those of `put`. Even after a timeout, the next re-registration uses the new value. */
-  async update(value: V, options: Options = {}): Promise<void> {
+  async update(value: V | W, options: Options = {}): Promise<void> {
     checkOptions(options, KNOWN.call, 'update')
-    this.#value = this.#encode(value)
+    this.#value = this.#encode(value as V)
     await observed(
       this.#part.clerk,
       'register',
@@ -88,7 +89,7 @@ export class Registration<V> {
     )
   }
 
-  /** Deletes the key, unless another process has written it since. If this fails, the key expires after the ttl. */
+  /** Deletes the key, unless another process has registered it since. If this fails, the key expires after the ttl. */
   async close(options?: Options): Promise<void> {
     if (this.#closing.signal.aborted) return
     this.#closing.abort(undefined)
@@ -144,7 +145,7 @@ export class Registration<V> {
 
   async #openSession(budget: Budget): Promise<Session> {
     const { timeout } = budget.rest('register')
-    const session = await sessionsOf(this.#part.clerk, this.#ports).open({ ttl: this.#ttl, timeout })
+    const session = await sessionsOf(this.#part.clerk, this.#ports).open({ ttl: this.#ttl, timeout }, true)
     this.#session = session
     if (this.#closing.signal.aborted) await session.close()
     return session

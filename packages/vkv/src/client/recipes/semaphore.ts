@@ -6,8 +6,8 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { requestLock, type HeldLock, type LockOptions } from '../locks/lock.js'
 import type { KvPorts } from '../ports.js'
 import { checkFunction, checkKey, invalid, textBytes } from '../values/codecs.js'
-import { countPermits } from './compat/count-permits.js'
-import { permitSupportOf } from './compat/permit-support.js'
+import { countPermits } from '../compat/count-permits.js'
+import { vkv9SupportOf } from '../compat/vkv9-support.js'
 import { PermitCall, release } from './permit-call.js'
 
 /** Options of a semaphore. */
@@ -80,12 +80,12 @@ async function acquire(call: PermitCall): Promise<HeldLock> {
 
 async function attempt(call: PermitCall): Promise<HeldLock | undefined> {
   const { clerk, ports, budget } = call
-  const support = permitSupportOf(clerk)
+  const support = vkv9SupportOf(clerk)
   while (support.isUnknown) {
     // Each request is for a new permit, because the cleanup after a failed one may arrive late.
     const request = call.request()
     const ask = () => requestLock(clerk, ports, request, { ...budget.rest('semaphore'), wait: 0 })
-    const permit = await support.probe(budget, ask)
+    const permit = await support.probe(budget, 'semaphore', ask)
     if (permit !== undefined) return permit
   }
   return support.isPresent ? requestLock(clerk, ports, call.request(), call.patience()) : countPermits(call)

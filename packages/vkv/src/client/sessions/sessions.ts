@@ -22,6 +22,7 @@ import { Budget, type Options } from '../calls/budget.js'
 import { invalid, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
+import { vkv9SupportOf } from '../compat/vkv9-support.js'
 import type { KvPorts } from '../ports.js'
 import { endSession, Session } from './session.js'
 import { full } from '../kv/write-options.js'
@@ -88,8 +89,8 @@ export class Sessions {
     heldResourcesOf(clerk).add(() => this.#close())
   }
 
-  /** Opens a session. Fails with LIMIT_REACHED if the store has the maximum number. */
-  async open(options: SessionOptions = {}): Promise<Session> {
+  /** Opens a session. Fails with LIMIT_REACHED if the store has the maximum number. `isSticky` is ignored before vkv/9. */
+  async open(options: SessionOptions = {}, isSticky = false): Promise<Session> {
     checkOptions(options, KNOWN.session, 'session')
     const ttlMs = Math.ceil(options.ttl === undefined ? DEFAULT_TTL_MS : durationMs(options.ttl, 'ttl'))
     if (!(ttlMs >= MIN_TTL_MS && ttlMs <= MAX_TTL_MS))
@@ -98,14 +99,24 @@ export class Sessions {
     if (name.length > MAX_SESSION_NAME_BYTES) {
       throw invalid(`the name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
     }
-    return heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, new Budget(this.#clerk, this.#ports, options)))
+    const budget = new Budget(this.#clerk, this.#ports, options)
+    const open = (asSticky: boolean) => heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, asSticky, budget))
+    if (!isSticky) return open(false)
+    const support = vkv9SupportOf(this.#clerk)
+    while (support.isUnknown) {
+      const session = await support.probe(budget, 'session', () => open(true))
+      if (session !== undefined) return session
+    }
+    return open(support.isPresent)
   }
 
-  async #open(ttlMs: Millis, name: Uint8Array, budget: Budget): Promise<Session> {
+  async #open(ttlMs: Millis, name: Uint8Array, isSticky: boolean, budget: Budget): Promise<Session> {
     for (;;) {
       const sentAt = latestOf(this.#clerk.clock)
       const openedAt = this.#clerk.clock.now()
-      const id = decodeOpenReply(await this.#clerk.submit(encodeOpenSession(ttlMs, name), budget.next('session')))
+      const id = decodeOpenReply(
+        await this.#clerk.submit(encodeOpenSession(ttlMs, name, isSticky), budget.next('session')),
+      )
       if (id === undefined) throw full(FULL_SESSIONS, 'session', budget.tried)
       const session = new Session(this.#clerk, this.#ports, this, id, ttlMs, sentAt)
       // If the reply took longer than the ttl, the session has already expired locally, so open another.

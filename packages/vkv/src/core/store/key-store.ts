@@ -84,7 +84,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
 
   /**
    * Writes a key. `handle` is the latest result of `find` for this key. `ttlMs` and `session` (0 for none) replace the
-   * key's previous TTL and session.
+   * key's previous TTL and session, except that only another session replaces a sticky one.
    */
   put(
     handle: number,
@@ -98,6 +98,10 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     session: Index,
     changes: ChangeSink,
   ): void {
+    if (session === 0 && handle !== 0 && this.lifetimes.table.count > 0) {
+      const bound = this.lifetimes.sessionOf(b, keyStart, keyEnd)
+      if (this.sessions.isSticky(bound)) session = bound
+    }
     this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, b, valueStart, valueEnd, session !== 0, changes)
     this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
     this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd)

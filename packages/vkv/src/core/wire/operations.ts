@@ -19,8 +19,15 @@ import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { latin1Of, parsePermit } from './permit-names.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
-import { isSessionOperation, parseSessionOperation } from './session-operations.js'
-import { SINCE_DELETED_RANGES, SINCE_ETCD, SINCE_FIRST, SINCE_INCREMENTS, SINCE_PERMITS } from './since.js'
+import { isSessionOperation, OP_OPEN_STICKY_SESSION, parseSessionOperation } from './session-operations.js'
+import {
+  SINCE_DELETED_RANGES,
+  SINCE_ETCD,
+  SINCE_FIRST,
+  SINCE_INCREMENTS,
+  SINCE_PERMITS,
+  SINCE_STICKY_SESSIONS,
+} from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED, ParsedTxn } from './txn-operations.js'
 import { wholeNumber } from './whole-number.js'
@@ -246,6 +253,7 @@ export class ParsedOperation {
           this.keyEnd = end
           return cacheOperationProblem(b, start, end)
         }
+        if (this.kind === OP_OPEN_STICKY_SESSION) this.since = SINCE_STICKY_SESSIONS
         if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
         return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
     }

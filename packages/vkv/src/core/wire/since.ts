@@ -19,6 +19,8 @@ export const SINCE_FORGOTTEN_LOCKS = 8
 export const SINCE_PERMITS = 9
 /** The group stores users and roles with its tokens, and a token can get a new lifetime. */
 export const SINCE_USERS = 9
+/** Sessions whose keys stay bound to them when they are written again. */
+export const SINCE_STICKY_SESSIONS = 9
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 9

@@ -10,10 +10,13 @@ import { keysFrom } from '../../table/keys-from.js'
 import type { Table } from '../../table/table.js'
 import type { ParsedOperation } from '../../wire/operations.js'
 import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies.js'
+import { OP_OPEN_STICKY_SESSION } from '../../wire/session-operations.js'
 import { Owners } from './owners.js'
 
 /** The kind byte of a key that is bound to a session. */
 export const BOUND_KEY = 0
+/** The kind byte of the nameless row that marks a session as sticky. The owner's row has kind 1. */
+const STICKY = 2
 
 const HEAD_BYTES = 20
 const BOUND_HEAD_BYTES = ID_BYTES + 1
@@ -72,6 +75,8 @@ export class SessionTable {
       return
     }
     this.add(index, now, op.ttlMs, b, op.ownerStart, op.ownerEnd)
+    if (op.kind === OP_OPEN_STICKY_SESSION)
+      this.bound.put(this.#findSticky(index), index, this.#bound, 0, BOUND_HEAD_BYTES, b, 0, 0)
     out.u8(WRITE_OK)
     out.u53(index)
   }
@@ -134,6 +139,11 @@ export class SessionTable {
     return this.#find(id) !== 0
   }
 
+  /** Whether the session's keys stay bound to it when a write names no session (vkv/9). */
+  isSticky(id: Index): boolean {
+    return id !== 0 && this.#findSticky(id) !== 0
+  }
+
   /** Returns whether the session exists and the current caller may use it. */
   serves(id: Index): boolean {
     return this.has(this.owners.own(id))
@@ -190,6 +200,8 @@ export class SessionTable {
     const expiry = readU53(this.#copyOf(handle).buffer, 0)
     this.table.remove(handle, index)
     this.owners.ended(index, id)
+    const sticky = this.#findSticky(id)
+    if (sticky !== 0) this.bound.remove(sticky, index)
     this.#expiries.remove(index, expiry, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
     return true
   }
@@ -197,6 +209,10 @@ export class SessionTable {
   #find(id: Index): number {
     writeOrdered(this.#id, 0, id)
     return this.table.find(this.#id, 0, ID_BYTES)
+  }
+
+  #findSticky(id: Index): number {
+    return this.bound.find(this.#bound, 0, this.#boundKey(id, STICKY, this.#id, 0, 0))
   }
 
   #put(handle: number, index: Index): void {

@@ -4,16 +4,16 @@
 // for it. That set only shrinks, so the weights in use never exceed the limit.
 // Fairness: callers wait for the lock NAME/queue. Only its holder takes a permit's lock and watches the other permits.
 import { isPermanent, Writer } from '@coppice/protocol'
-import { CHANGE_LOCK_FREE, STREAM_LOCKS, writeLockTopic } from '../../../core/wire/changes.js'
-import { PERMIT_ID_CHARS, PERMIT_INFIX, QUEUE_SUFFIX, SWEEPER } from '../../../core/wire/permit-names.js'
-import { plainAbort } from '../../calls/abort.js'
-import { aborted } from '../../calls/budget.js'
-import { listLocks } from '../../locks/list-locks.js'
-import { acquireLock, type HeldLock } from '../../locks/lock.js'
-import { semaphoreOf, type LockInfo } from '../../locks/lock-info.js'
-import { readLock } from '../../locks/read-lock.js'
-import { release, type PermitCall } from '../permit-call.js'
-import { backOff, nextChange } from '../waiting.js'
+import { CHANGE_LOCK_FREE, STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
+import { PERMIT_ID_CHARS, PERMIT_INFIX, QUEUE_SUFFIX, SWEEPER } from '../../core/wire/permit-names.js'
+import { plainAbort } from '../calls/abort.js'
+import { aborted } from '../calls/budget.js'
+import { listLocks } from '../locks/list-locks.js'
+import { acquireLock, type HeldLock } from '../locks/lock.js'
+import { semaphoreOf, type LockInfo } from '../locks/lock-info.js'
+import { readLock } from '../locks/read-lock.js'
+import { release, type PermitCall } from '../recipes/permit-call.js'
+import { backOff, nextChange } from '../recipes/waiting.js'
 
 /** The number of records of expired permits that one acquisition removes. */
 const MAX_SWEPT = 4
