@@ -3,7 +3,7 @@
 // During the retries, later ordered writes of the connection wait for this write.
 import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
-import { ParsedOperation } from '../../core/wire/operations.js'
+import { ParsedWrite } from '../../core/wire/operations.js'
 import { WRITE_BLOCKED } from '../../core/wire/replies.js'
 import { encodeRevokeLeases, MAX_REVOKED_KEYS } from '../../core/wire/revoke-leases.js'
 import { eachWrittenKey } from '../../core/wire/written-keys.js'
@@ -131,7 +131,7 @@ export class WriteCall {
 const revoking = new WeakSet<ClerkLike>()
 
 function keysOf(operations: readonly Uint8Array[]): Uint8Array[] {
-  const parsed = new ParsedOperation()
+  const parsed = new ParsedWrite()
   const keys: Uint8Array[] = []
   for (const operation of operations) {
     if (keys.length >= MAX_REVOKED_KEYS) break

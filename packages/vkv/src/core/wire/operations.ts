@@ -146,9 +146,10 @@ function encodeWrite(
 
 /**
  * A parsed operation, as positions in its buffer. Instances are reused, so that parsing allocates nothing. Fields that
- * do not belong to the operation's kind keep their previous values.
+ * do not belong to the operation's kind keep their previous values. This class parses only the writes of keys, so that
+ * a client's bundle does not contain the other parsers.
  */
-export class ParsedOperation {
+export class ParsedWrite {
   kind = 0
   /** The key, or the lock's name. For OP_REVOKE_LEASES, `keyStart` is the start of the operation. */
   keyStart = 0
@@ -196,10 +197,6 @@ export class ParsedOperation {
   readonly txn = new ParsedTxn()
   /** The fields of a merge. */
   readonly merge = new ParsedMerge()
-  /** The fields of a range deletion. */
-  readonly deleteRange = new ParsedDeleteRange()
-  /** The decoded request of an etcd operation. */
-  etcd: EtcdRequest = { kind: OP_ETCD_ENABLE }
 
   /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
@@ -218,13 +215,6 @@ export class ParsedOperation {
       case OP_DELETE:
       case OP_COND_PUT:
         return this.#parseWrite(b, start, end)
-      case OP_ACQUIRE:
-      case OP_RENEW:
-      case OP_RELEASE:
-        return this.#parseLock(b, start, end)
-      case OP_ACQUIRE_PERMIT:
-        this.since = SINCE_PERMITS
-        return this.#parseLock(b, start, end) ?? permitProblem(b.subarray(this.keyStart, this.keyEnd))
       case OP_TXN:
       case OP_TXN_TIMED: {
         const problem = this.txn.parse(b, start, end)
@@ -239,32 +229,13 @@ export class ParsedOperation {
       case OP_INCREMENT:
         this.since = SINCE_INCREMENTS
         return parseIncrement(this, b, start, end)
-      case OP_REVOKE_LEASES:
-        this.since = SINCE_ETCD
-        this.keyStart = start
-        return revokeLeasesProblem(b, start, end)
-      case OP_DELETE_RANGE:
-        this.since = SINCE_DELETED_RANGES
-        return this.deleteRange.parse(b, start, end)
       default:
-        if (isCacheOperation(this.kind)) {
-          // The table of cache leases reads the fields itself, so the key's range is that of the whole operation.
-          this.keyStart = start
-          this.keyEnd = end
-          return cacheOperationProblem(b, start, end)
-        }
-        if (this.kind === OP_OPEN_STICKY_SESSION) this.since = SINCE_STICKY_SESSIONS
-        if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
-        return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
+        return this.parseOther(b, start, end)
     }
   }
 
-  #parseEtcd(b: Uint8Array, start: number, end: number): string | undefined {
-    const request = parseEtcdRequest(b, start, end)
-    if (typeof request === 'string') return request
-    this.since = SINCE_ETCD
-    this.etcd = request
-    return undefined
+  protected parseOther(_b: Uint8Array, _start: number, _end: number): string | undefined {
+    return `operation ${this.kind} is not a write of keys`
   }
 
   #parseWrite(b: Uint8Array, start: number, end: number): string | undefined {
@@ -346,6 +317,51 @@ export class ParsedOperation {
       at += 8
     }
     return at
+  }
+}
+
+/** A parsed operation of any kind. */
+export class ParsedOperation extends ParsedWrite {
+  /** The fields of a range deletion. */
+  readonly deleteRange = new ParsedDeleteRange()
+  /** The decoded request of an etcd operation. */
+  etcd: EtcdRequest = { kind: OP_ETCD_ENABLE }
+
+  protected override parseOther(b: Uint8Array, start: number, end: number): string | undefined {
+    switch (this.kind) {
+      case OP_ACQUIRE:
+      case OP_RENEW:
+      case OP_RELEASE:
+        return this.#parseLock(b, start, end)
+      case OP_ACQUIRE_PERMIT:
+        this.since = SINCE_PERMITS
+        return this.#parseLock(b, start, end) ?? permitProblem(b.subarray(this.keyStart, this.keyEnd))
+      case OP_REVOKE_LEASES:
+        this.since = SINCE_ETCD
+        this.keyStart = start
+        return revokeLeasesProblem(b, start, end)
+      case OP_DELETE_RANGE:
+        this.since = SINCE_DELETED_RANGES
+        return this.deleteRange.parse(b, start, end)
+      default:
+        if (isCacheOperation(this.kind)) {
+          // The table of cache leases reads the fields itself, so the key's range is that of the whole operation.
+          this.keyStart = start
+          this.keyEnd = end
+          return cacheOperationProblem(b, start, end)
+        }
+        if (this.kind === OP_OPEN_STICKY_SESSION) this.since = SINCE_STICKY_SESSIONS
+        if (isSessionOperation(this.kind)) return parseSessionOperation(this, b, start, end)
+        return isEtcdOperation(this.kind) ? this.#parseEtcd(b, start, end) : `unknown operation ${this.kind}`
+    }
+  }
+
+  #parseEtcd(b: Uint8Array, start: number, end: number): string | undefined {
+    const request = parseEtcdRequest(b, start, end)
+    if (typeof request === 'string') return request
+    this.since = SINCE_ETCD
+    this.etcd = request
+    return undefined
   }
 
   #parseLock(b: Uint8Array, start: number, end: number): string | undefined {
