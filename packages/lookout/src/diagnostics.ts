@@ -18,3 +18,4 @@ export type {
   ReplicaVitals,
 } from './findings/inspection.js'
 export type { ServerSummary, Seen, StartedBy } from './findings/server-summary.js'
+export { historyFindings } from './findings/history.js'

@@ -139,3 +139,30 @@ test('the mark of a snapshot survives a restart, and does not apply to a later s
   t = await reopen(t, dir)
   expect((await t.store.readSnapshot('', 0)).header).toEqual(headerOf('b', 1, chunks))
 })
+
+test('a link shares the whole files of its range, copies the rest, and outlives its source', async () => {
+  const dir = join(freshDir(), 'journal')
+  const [files, model] = [filesIn(dir), new JournalContent()]
+  const link = { op: 'link', id: 2, source: 1, from: 5, to: 25 } as const
+  const fill = (at: number): JournalRequest => ({
+    op: 'fill',
+    id: 1,
+    at,
+    blocks: [Uint8Array.from({ length: 10 }, (_, i) => at + i)],
+  })
+  for (const request of [...[0, 10, 20].map(fill), append(25, 9, 77, 2), link, link, append(30, 5, 88)]) {
+    model.execute(request)
+    await files.execute(request)
+  }
+  expect(
+    readdirSync(dir)
+      .sort()
+      .map((name) => statSync(join(dir, name)).nlink),
+  ).toEqual([1, 2, 1, 1, 2, 1, 1])
+  await files.execute({ op: 'keep', id: 2 })
+  await files.close()
+  const reopened = filesIn(dir)
+  expect([reopened.startOf(2, 34), model.startOf(2, 34)]).toEqual([5, 5])
+  const read = { op: 'read', id: 2, at: 5, length: 29 } as const
+  expect(await reopened.execute(read)).toEqual(model.execute(read))
+})

@@ -19,7 +19,9 @@ vi.mock('../../../packages/lookout/src/routes/liveness.js', async (original) => 
   ...(await original<object>()),
   livenessOf: async () => ({
     configServers: { up: ['c2', 'c3'], down: ['c1'] },
-    groups: { main: { members: ['r1'], wanted: 1, up: ['r1'], down: [] } },
+    groups: {
+      main: { members: ['r1', 'r2'], wanted: 2, up: ['r1', 'r2'], down: [], missingHistory: [{ id: 'r2', bytes: 1 }] },
+    },
   }),
 }))
 
@@ -90,6 +92,13 @@ test.each([
   const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
   await readyRoute(server, () => [server]).answer({ response, url: new URL('http://host/readyz?all') } as never)
   expect(response.writeHead.mock.calls[0]![0]).toBe(status)
+})
+
+test('a host is not ready for the next restart while it copies the history', async () => {
+  const server = { id: 'r2', role: 'replica', group: 'main' } as never
+  const response = { writeHead: vi.fn().mockReturnThis(), end: vi.fn() }
+  await readyRoute(server, () => [server]).answer({ response, url: new URL('http://host/readyz?all') } as never)
+  expect(response.writeHead.mock.calls[0]![0]).toBe(503)
 })
 
 test.each([

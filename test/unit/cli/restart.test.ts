@@ -179,6 +179,26 @@ describe('rollingRestart', () => {
       'restart backup',
     ])
   })
+  it('waits beyond its time limit while a copy of the history makes progress', async () => {
+    const cluster = new FakeCluster()
+    let missingHistory = 0
+    const checkHealth = async (): Promise<Health> => ({
+      ...(await cluster.checkHealth()),
+      ...(missingHistory > 0 && { problems: ['r1 copies'], missingHistory: missingHistory-- }),
+    })
+    const restart = (target: Target): Promise<void> => {
+      missingHistory = 6
+      return cluster.restart(target)
+    }
+    await rollingRestart(['r1'], {
+      admin: cluster.admin,
+      checkHealth,
+      restart,
+      withinMs: 600,
+      onProgress: () => undefined,
+    })
+    expect(missingHistory).toBe(0)
+  })
   it('stops if the cluster does not recover, and says how to continue', async () => {
     const cluster = new FakeCluster()
     const restart = cluster.restart.bind(cluster)

@@ -297,3 +297,18 @@ test.each(['poisoned-entry', 'state-differs', 'upgrade-failed'])(
     expect(status).toEqual(doctor)
   },
 )
+
+test.each([
+  [['r3'], 'r1 and r2 hold all of it', true],
+  [['r2', 'r3'], 'r1 is the only member that holds all of it', undefined],
+  [['r1', 'r2', 'r3'], 'No running member holds all of it', undefined],
+])('the holders of the history are named, and a restart waits, while %s lack a part', (ids, effect, isAdvice) => {
+  const main = { members: ['r1', 'r2', 'r3'], wanted: 3, up: ['r1', 'r2', 'r3', 'r4'], down: [], eligible: ['r4'] }
+  const orders = { ...main, missingHistory: ids.map((id) => ({ id, bytes: GiB })) }
+  const liveness = { leader: 'c1', configServers: { up: ['c1', 'c2', 'c3'], down: [] }, groups: { main, orders } }
+  const inspected = { ...cluster({}), liveness }
+  const findings = findingsOf(inspected, 'server')
+  expect(findings).toMatchObject([{ name: 'history', groups: ['orders'], effect: expect.stringContaining(effect) }])
+  expect(findings[0]!.isAdvice).toBe(isAdvice)
+  expect(restartBlockersOf(inspected, 'server')).toEqual(findings.map(describeFinding))
+})

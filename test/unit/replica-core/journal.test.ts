@@ -210,3 +210,22 @@ test('a block is not given up while its bytes are arriving from a former member'
   }
   expect(s.c.view('c').journal.floor).toBe(1)
 })
+
+test('a member that returns by a snapshot fetches only the history that it has missed', () => {
+  const s = filled({ ...WITH_SPARE, members: ['a', 'b', 'c'] })
+  const { id, writtenTo } = s.c.view('c').journal
+  change(s, ['a', 'b'], 20_000)
+  for (let round = 0; round < 30; round++)
+    addAll(
+      s,
+      Array.from({ length: 100 }, (_, i) => i),
+    )
+  // Only c has these blocks now.
+  for (const at of ['a', 'b'])
+    s.c.server(at).disk.journal.execute({ op: 'drop', id: s.c.view(at).journal.id!, below: writtenTo })
+  change(s, ['a', 'b', 'c'], 20_000)
+  s.c.run(2_000)
+  expect(s.c.view('c').journal.id).not.toBe(id)
+  expect(historyEvents(s, 'c')).toEqual(['historyCopied'])
+  for (const at of ['c', 'a']) expect(watch(s, at, undefined, 10_000).indexes).toHaveLength(2 * CHANGES)
+})

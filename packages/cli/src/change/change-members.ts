@@ -1,6 +1,9 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
+import { describeFinding, historyFindings } from '@coppice/lookout/diagnostics'
+import type { ConfigState, Liveness } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -10,6 +13,7 @@ import { askReplicas, previewOf, previewText, undoOf } from './preview.js'
 import { advising, SEE_EPOCHS } from './unknown-outcome.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
+const LIVENESS_TIMEOUT_MS = 1_000
 
 export const CHANGE_HELP = `
 New members copy the state while the group keeps serving, and writes pause only for the remainder. With a large state or
@@ -18,7 +22,7 @@ a busy host, raise the timeout: --timeout 10m (default 60s). The change continue
 
 export async function changeMembers(settings: Settings, change: Change, dryRun: boolean): Promise<void> {
   await withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const { state } = await admin.getGroup()
+    const { state, leader } = await admin.getGroup()
     const after = membersAfter(state, change)
     const preview = previewOf(state, after, await askReplicas(admin, state, [...new Set([...state.members, ...after])]))
     if (dryRun) {
@@ -33,9 +37,22 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
     const { epoch, message } = result
     const undo = preview.undo
+    if (preview.leaving.length > 0) await warnOfHistory(settings, state, leader)
     if (settings.output === 'json') return printJson({ epoch, members: after, message, before: state.members, undo })
     print(`epoch ${epoch}: ${after.join(', ')}`)
     if (state.members.length > 0 && after.join() !== state.members.join())
       note(`undo: ${undoOf(state.members, state.group)}`)
   })
+}
+
+/** Warns if the former members must not be retired yet. The change has succeeded, so a silent leader is no error. */
+async function warnOfHistory(settings: Settings, { configServers, group }: ConfigState, leader: string): Promise<void> {
+  const { address } = configServers.find(({ id }) => id === leader) ?? configServers[0]!
+  const answer = await httpWayTo(settings)
+    .then((way) => askHttp(address, '/liveness', way, { withinMs: LIVENESS_TIMEOUT_MS }))
+    .catch(() => undefined)
+  if (answer?.status !== 200) return
+  for (const finding of historyFindings((JSON.parse(answer.body) as Liveness).groups))
+    if (finding.isAdvice !== true && finding.groups?.includes(group) === true)
+      note(`warning: ${describeFinding(finding)}`)
 }

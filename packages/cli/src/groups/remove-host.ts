@@ -2,11 +2,12 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import { DEFAULT_GROUP, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
+import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
 import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'
 import { withAdmin } from '../base/context.js'
+import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { advising } from '../change/unknown-outcome.js'
 import { placeAt } from '../host/place.js'
@@ -65,6 +66,13 @@ export function planHostRemoval(settings: Settings, names: readonly string[]): P
         EXIT.conditionNotMet,
         `no other member has the data of group ${orphan.group}: restart one of ${orphan.members.join(', ')}, or restore a backup file`,
       )
+    for (const [group, view] of Object.entries(liveness.groups)) {
+      const gone = view.down.filter((id) => lost.has(id)).join(', ')
+      if (gone !== '' && view.missingHistory !== undefined && historyHolders(view).length === 0)
+        note(
+          `warning: no running member holds the whole history of group ${group}; the removal gives up the old values that are only on ${gone}`,
+        )
+    }
     const configServers = state.configServers.map(({ id }) => id).filter((id) => lost.has(id))
     const replicas = [...lost].filter((id) => !configServers.includes(id))
     const affected = groups.filter(({ ids }) => ids.some((id) => lost.has(id))).map(({ group }) => group)

@@ -16,6 +16,8 @@ export interface Health {
   readonly servers: readonly AskedServer[]
   /** The reasons why no server may be restarted now. */
   readonly problems: readonly string[]
+  /** The bytes of history that the members of all groups have yet to copy. */
+  readonly missingHistory?: number
 }
 
 /** Throws if no config server returns the group. `options` select the cluster in suggested commands. */
@@ -24,7 +26,9 @@ export async function checkHealth(settings: Settings, admin: AdminClient, option
   const { state, failure } = cluster
   if (state === undefined) throw failure
   const problems = await blockersOf(cluster, askGroupStats(settings, cluster), startedBy(settings))
-  return { state, servers: registered(cluster.servers, state), problems }
+  const lacking = Object.values(cluster.liveness?.groups ?? {}).flatMap((group) => group.missingHistory ?? [])
+  const missingHistory = lacking.reduce((sum, { bytes }) => sum + bytes, 0)
+  return { state, servers: registered(cluster.servers, state), problems, missingHistory }
 }
 
 /** Lists the problems of `cluster`. Without its `stats`, other groups may be at risk, unless the servers cannot host any. */

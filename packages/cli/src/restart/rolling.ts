@@ -138,14 +138,15 @@ function healthyOrThrow(health: Health, message: string): Health {
 
 /**
  * Polls until the cluster is healthy and `problem` returns undefined, or until the timeout. The result lists the
- * remaining problems.
+ * remaining problems. The timeout is extended while a copy of the history makes progress.
  */
 async function untilHealthy(
   asked: Asked & Partial<Pick<RollingOptions, 'onProgress'>>,
   withinMs: number,
   problem: (health: Health) => string | undefined,
 ): Promise<Health> {
-  const deadline = performance.now() + withinMs
+  let deadline = performance.now() + withinMs
+  let missingBefore = 0
   let lastReported = ''
   let reportAt = performance.now() + SILENT_MS
   for (;;) {
@@ -155,6 +156,9 @@ async function untilHealthy(
       return undefined
     })
     if (health !== undefined) {
+      const { missingHistory = 0 } = health
+      if (missingHistory < missingBefore) deadline = Math.max(deadline, performance.now() + SETTLE_MS)
+      missingBefore = missingHistory
       const own = problem(health)
       const problems = [...(own === undefined ? [] : [own]), ...health.problems]
       if (problems.length === 0 || performance.now() >= deadline) return { ...health, problems }

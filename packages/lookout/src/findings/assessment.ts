@@ -6,6 +6,7 @@ import { cutOffFindings } from './cut-off.js'
 import { mergedAcrossGroups, type Finding } from './finding.js'
 import { freeSpaceFindings } from './free-space.js'
 import { healthOfGroups, type GroupHealth, type SeenGroup } from './group-health.js'
+import { historyFindings } from './history.js'
 import type { InspectedCluster, InspectedServer } from './inspection.js'
 import { emptyConfigServerFindings, emptyConfigServers, emptyMemberFindings } from './lost-data.js'
 import { memberFindings, silentReplicas } from './members.js'
@@ -78,6 +79,7 @@ export function healthFindings({
     ...mergedAcrossGroups(groups.flatMap(slowServerFindings)),
     ...emptyConfigServerFindings(configServers.empty, context),
     ...groups.flatMap((health) => emptyMemberFindings(health, context)),
+    ...historyFindings(liveness?.groups),
     ...cutOffFindings(seen, liveness),
     ...removedConfigServers(state, seen),
     ...freeSpaceFindings(seen),

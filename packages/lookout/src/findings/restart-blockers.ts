@@ -13,7 +13,7 @@ import type { StartedBy } from './server-summary.js'
  * at different times while entries are being committed.
  */
 const LAG = 10_000
-const LOST_REDUNDANCY = new Set(['config-servers', 'members', 'lost-data'])
+const LOST_REDUNDANCY = new Set(['config-servers', 'members', 'lost-data', 'history'])
 /** The conditions whose remedy is a restart with a corrected state machine. */
 const CURED_BY_RESTART = new Set(['state-differs', 'upgrade-failed'])
 

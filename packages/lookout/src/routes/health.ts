@@ -1,5 +1,6 @@
 // /livez and /readyz, for supervisors and load balancers. A full disk or a lost quorum makes a server
 // unready but does not fail /livez, because a restart would not help.
+import { historyHolders } from '@coppice/protocol'
 import { sendText, type Route } from '../http/route.js'
 import { itself, type ObservedServer } from '../observed-server.js'
 import { livenessOf } from './liveness.js'
@@ -49,6 +50,9 @@ async function problemOfAll(server: ObservedServer, hosted: readonly ObservedSer
   const groups = Object.entries(liveness.groups).filter(
     ([name, { up, down }]) => up.includes(id) || down.includes(id) || hosted.some(({ group }) => group === name),
   )
+  // The next host may hold the history that this one lacks. If no member holds it, waiting might never end.
+  if (groups.some(([, view]) => view.missingHistory?.some((each) => each.id === id) && historyHolders(view).length > 0))
+    return 'the server is still copying the history'
   const isReady = groups.every(
     ([, { members, wanted, up }]) => up.includes(id) && (members.includes(id) || members.length >= wanted),
   )

@@ -106,6 +106,20 @@ export interface GroupLiveness extends ServerLiveness {
   readonly slow?: readonly SlowServer[]
   /** What keeps the leader from repairing the group, and whether the group accepts no writes meanwhile. */
   readonly waiting?: { readonly reason: string; readonly isStopped: boolean }
+  /** For each running member that lacks a part of the key history, the bytes that it has yet to copy or verify. */
+  readonly missingHistory?: readonly { readonly id: NodeId; readonly bytes: number }[]
+}
+
+/** @internal The history survives the next failure if this many members hold all of it. */
+export const SAFE_HISTORY_HOLDERS = 2
+
+/** @internal The running members that hold the whole history. */
+export function historyHolders({
+  members,
+  up,
+  missingHistory = [],
+}: Pick<GroupLiveness, 'members' | 'up' | 'missingHistory'>): NodeId[] {
+  return members.filter((id) => up.includes(id) && missingHistory.every((each) => each.id !== id))
 }
 
 /** @internal A server that is clearly slower than the other members of its group. */

@@ -40,6 +40,8 @@ export const HISTORY = {
   spanPart: 1 / 5,
   /** The copy stays below this rate, which leaves most of a disk and of a link to the log. */
   bytesPerMs: (64 * MiB) / 1_000,
+  /** Blocks that are already on the disk are only read, at this rate. */
+  verifiedBytesPerMs: (256 * MiB) / 1_000,
   /** The copy begins this late, so that a new member first catches up with the log. */
   startMs: 400,
   /** A silent server is passed over after this time. It doubles whenever all servers were silent, up to the maximum. */

@@ -40,6 +40,25 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
+    name: 'the last holder of the history exits at once',
+    rule: 'H4',
+    edits: [
+      { file: 'configsvc/dist/core/group/controller.js', find: 'isHistoryNeeded(this.detector, id)', replace: 'false' },
+    ],
+    scenario: 'last-holder-of-the-history-shuts-down',
+    seeds: 6,
+  },
+  {
+    ...mutant(
+      'a returning member deletes its history',
+      'returning-member-keeps-its-history',
+      'parts/transfer/incoming-journal',
+      'from < to',
+      'false',
+    ),
+    rule: 'H2',
+  },
+  {
     ...mutant('a block is not verified', 'journal-is-damaged', 'journal/journal-io', '=== block.crc', '>= 0'),
     rule: 'H1',
   },

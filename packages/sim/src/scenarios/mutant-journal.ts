@@ -107,6 +107,42 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     { ...PLAN, spares: 1 },
   ),
+  // Two members are replaced and deleted. The third is shut down for good before the new ones have copied anything.
+  scripted(
+    'last-holder-of-the-history-shuts-down',
+    async (s) => {
+      await writeUntilCompacted(s)
+      const [last, ...others] = s.members as [ReplicaHost, ...ReplicaHost[]]
+      const spares = s.c.replicas.filter((replica) => !s.members.includes(replica))
+      s.c.requestReconfiguration([...spares, last])
+      check(await s.until(() => spares[0]!.view?.isPrimary === true, 8_000), 'I10', () => 'the group does not move')
+      for (const member of others) s.crash(member)
+      last.leave(5_000)
+      for (const spare of spares) await expectCopied(s, spare)
+    },
+    { ...PLAN, spares: 2 },
+  ),
+  // A member returns by a snapshot. By then, it has the only copy of the oldest blocks.
+  scripted(
+    'returning-member-keeps-its-history',
+    async (s) => {
+      await writeUntilCompacted(s)
+      const away = s.members[2]!
+      const others = s.members.slice(0, 2)
+      const { nextIndex, journal } = away.view!
+      away.crash()
+      const client = s.client('later')
+      while (others.some((member) => member.view!.base <= nextIndex)) await client.puts('x', 60)
+      s.c.oracle.journals.mayBeDamaged = true
+      for (const { store, view } of others)
+        store.journal.execute({ op: 'drop', id: view!.journal.id!, below: journal.blocks[1]!.at })
+      away.start()
+      const hasSnapshot = (): boolean => (away.view?.base ?? 0) > nextIndex
+      check(await s.until(hasSnapshot, 20_000), 'I10', () => 'the member gets no snapshot')
+      await expectCopied(s, away)
+    },
+    { ...PLAN, spares: 0 },
+  ),
   // Only the primary's journal is intact. The backups have lost their oldest files, and the others are damaged.
   scripted(
     'journal-is-repaired',

@@ -1,6 +1,6 @@
 // H3 (PROTOCOL 7): an operator's change does not remove the last member that has the whole history, because the operator
 // may delete that server as soon as the change is done. Other changes do not wait: a server that they remove is dead,
-// or comes back, or keeps running and supplies its history as a spare.
+// or supplies its history as a spare, also while it shuts down (H4).
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { LEARN_TIMEOUT_MS } from '../tuning.js'
 import type { AttemptEnv, AttemptPlan } from './attempt.js'

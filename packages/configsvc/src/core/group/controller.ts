@@ -51,6 +51,7 @@ import type { Done, Mutate } from '../register/proposer.js'
 import { register, registrationOf, refuseOtherHistory } from './registration.js'
 import { withRestoredStart } from '../register/restored-start.js'
 import { interruptionOf } from './interruption.js'
+import { isHistoryNeeded } from './history-holders.js'
 import { statsOf, livenessOf } from './overview.js'
 import { cannotDoWithout, failoverTrigger, leavers } from './triggers.js'
 
@@ -333,6 +334,7 @@ export class GroupController {
    * when waiting is pointless because the group cannot continue without the server.
    */
   #maybeLetGo(id: NodeId): void {
+    if (isHistoryNeeded(this.detector, id)) return // H4
     const { chosen, now } = this.#host
     const gone = leavers(chosen, this.detector, now)
     const cannot = this.#running === undefined && cannotDoWithout(chosen, this.detector, now, gone)

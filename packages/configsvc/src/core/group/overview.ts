@@ -1,6 +1,7 @@
 // Describes the servers of a group for metrics, the dashboard and `coppice doctor`.
 import type { GroupStats, GroupLiveness, NodeId } from '@coppice/protocol'
 import type { Detector } from '../liveness/detector.js'
+import { missingHistoryOf } from './history-holders.js'
 import type { SlowServers } from './slow-servers.js'
 import { healthyServers } from './triggers.js'
 
@@ -20,6 +21,7 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
   const { members, wanted } = chosen
   const ids = chosen.servers.map(({ id }) => id)
   const isSpare = (id: NodeId): boolean => !members.includes(id) && probation.until(id) !== Infinity
+  const missingHistory = missingHistoryOf(detector)
   return {
     members,
     wanted,
@@ -29,5 +31,6 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
     timeoutMs: Math.round(Math.max(chosen.params.failMs, ...members.map((id) => detector.timeoutOf(id)))),
     ...(chosen.timeouts === undefined ? {} : { hasTimeoutBounds: true as const }),
     ...(slow.length === 0 ? {} : { slow }),
+    ...(missingHistory.length === 0 ? {} : { missingHistory }),
   }
 }

@@ -8,6 +8,17 @@ export type JournalRequest =
   | { readonly op: 'append'; readonly id: number; readonly at: Position; readonly bytes: Uint8Array }
   /** Writes consecutive blocks at `at` durably, and leaves all other bytes as they are. */
   | { readonly op: 'fill'; readonly id: number; readonly at: Position; readonly blocks: readonly Uint8Array[] }
+  /**
+   * Replaces the bytes below `to` with what the journal `source` has of [from, to), mostly without copying. `source` must
+   * not overwrite those bytes afterwards. They are durable after the next `sync`.
+   */
+  | {
+      readonly op: 'link'
+      readonly id: number
+      readonly source: number
+      readonly from: Position
+      readonly to: Position
+    }
   | { readonly op: 'sync'; readonly id: number }
   /** Reads bytes whose append has completed. */
   | { readonly op: 'read'; readonly id: number; readonly at: Position; readonly length: number }

@@ -10,7 +10,7 @@ import type { Services } from '../services/services.js'
 import type { Watches } from './watches/watches.js'
 import type { Replication } from './writes/replication.js'
 
-type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'role' | 'step' | 'versions'>
+type Needs = Pick<Services, 'activity' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'step' | 'versions'>
 
 /** The messages that servers exchange even when there is no work to do. They do not wake a replica. */
 const IDLE_MESSAGES: ReadonlySet<string> = new Set([
@@ -110,6 +110,8 @@ export class Quiescence implements Task {
       return false
     // A replica that sends no reports would not notice that it is cut off, and could not redirect its watchers.
     if (this.#watches.size > 0 && s.options.restAfterMs !== undefined) return false
+    // Nor would the config leader learn that it has completed its history.
+    if (s.options.restAfterMs !== undefined && s.recovered.changes.missingBytes > 0) return false
     return s.role.leading ? this.#replication.isIdle && s.versions.next === undefined : s.role.acceptedByPrimary
   }
 }

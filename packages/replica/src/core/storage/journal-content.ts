@@ -36,6 +36,18 @@ export class JournalContent {
       case 'fill':
         this.extentsById.set(id, filled(extents, request.at, request.blocks))
         break
+      case 'link': {
+        const { source, from, to } = request
+        const linked = (this.extentsById.get(source) ?? [])
+          .filter((extent) => extent.at < to && endOf(extent) > from)
+          .map(({ at, bytes }) => ({
+            at: Math.max(at, from),
+            bytes: bytes.slice(Math.max(0, from - at), to - at),
+            isDurable: false,
+          }))
+        this.extentsById.set(id, [...linked, ...extents.filter(({ at }) => at >= to)])
+        break
+      }
       case 'sync':
         for (const extent of extents) extent.isDurable = true
         break

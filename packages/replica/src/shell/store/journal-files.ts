@@ -2,7 +2,7 @@
 // part can be removed. A file's name gives the journal's id and the position of its first byte. The files have no
 // structure of their own, because the snapshot holds the boundaries and the checksums of the blocks.
 import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
-import { mkdir, open, rename, rm, writeFile, type FileHandle } from 'node:fs/promises'
+import { link, mkdir, open, rename, rm, writeFile, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { retryWhileOutOfFiles, uninitialized } from '@coppice/runtime/server'
@@ -77,6 +77,7 @@ export class JournalFiles {
     return this.#queued(async () => {
       if (request.op === 'sync') await this.#sync()
       else if (request.op === 'fill') await this.#fill(request.id, request.at, Buffer.concat(request.blocks))
+      else if (request.op === 'link') await this.#link(request)
       else if (request.op === 'keep') await this.#remove((file) => file.id !== request.id)
       else await this.#remove((file) => file.id === request.id && file.at + file.length <= request.below)
       return undefined
@@ -209,6 +210,22 @@ export class JournalFiles {
     await this.#sync()
   }
 
+  /** Gives whole files a second name. A file that reaches beyond the range, or that may still grow, is copied. */
+  async #link({ id, source, from, to }: Extract<JournalRequest, { op: 'link' }>): Promise<void> {
+    await this.#remove((file) => file.id === id && file.at < to)
+    const newest = this.#files.findLast((file) => file.id === source)
+    // The newest come first, because a failure ends the request.
+    for (const file of this.#filesWith(source, from, to).toReversed()) {
+      const at = Math.max(from, file.at)
+      const length = Math.min(to, file.at + file.length) - at
+      if (length < file.length || file === newest) await this.#insert(id, at, await this.#read(source, at, length))
+      else {
+        await link(this.#pathOf(file), this.#pathOf({ id, at, length }))
+        this.#add({ id, at, length })
+      }
+    }
+  }
+
   /** A restart takes the bytes of a file for intact, so the file gets its name only when they are durable. */
   async #insert(id: number, at: Position, bytes: Uint8Array): Promise<void> {
     const file = { id, at, length: bytes.length }
@@ -217,6 +234,10 @@ export class JournalFiles {
     await retryWhileOutOfFiles(() => writeFile(unfinished, bytes, { mode: 0o600, flush: true }))
     await this.#remove((each) => each.id === id && each.at === at)
     await rename(unfinished, this.#pathOf(file))
+    this.#add(file)
+  }
+
+  #add(file: JournalFile): void {
     this.#files = [...this.#files, file].sort((a, b) => a.at - b.at)
     this.#isDirectoryDurable = false
   }

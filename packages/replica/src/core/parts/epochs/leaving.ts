@@ -1,11 +1,12 @@
 // A server that is shutting down announces this in its reports, and waits until the group continues without it
 // (PROTOCOL 2). The group then does not have to wait for the failure detector.
+import { CHANGE_LOG_BYTES } from '@coppice/protocol'
 import type { Reporter } from '../health/report.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import { REPORTS } from '../../tuning.js'
+import { HISTORY, REPORTS } from '../../tuning.js'
 
-type Needs = Pick<Services, 'options' | 'role' | 'step' | 'time'>
+type Needs = Pick<Services, 'options' | 'recovered' | 'role' | 'step' | 'time'>
 
 export class Leaving implements Task {
   readonly #s: Needs
@@ -34,15 +35,22 @@ export class Leaving implements Task {
   }
 
   /**
-   * Called after each step. Lets a server that is shutting down exit if it is not a member, or if no config server
-   * answers.
+   * Called after each step. Lets a server that is shutting down exit if it is not a member and has no history to
+   * supply, or if no config server answers.
    */
   settle(): void {
     const s = this.#s
     if (!s.role.leaving || this.#ended) return
     const isMember = s.role.configuration?.members.includes(s.options.id) === true
-    if (!isMember) this.#end('it is not a member')
+    if (!isMember && !this.#maySupplyHistory) this.#end('it is not a member')
     else if (this.#reporter.unanswered > REPORTS.maxUnansweredWhileLeaving) this.#end('no config server answers')
+  }
+
+  /** H4: whether this server has more history than a snapshot carries. The config leader knows whether it is needed. */
+  get #maySupplyHistory(): boolean {
+    const { start, intactFrom, writtenTo } = this.#s.recovered.changes
+    const { changeLogBytes = CHANGE_LOG_BYTES } = this.#s.options
+    return this.#reporter.leader !== '' && writtenTo - Math.max(start, intactFrom) > changeLogBytes * HISTORY.joinPart
   }
 
   #end(reason: string): void {

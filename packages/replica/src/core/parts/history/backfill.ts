@@ -102,13 +102,13 @@ export class Backfill implements Task {
     })
   }
 
-  #finish({ top, at }: Span): void {
+  #finish({ top, at, fetchedBytes }: Span): void {
     const { recovered, step } = this.#s
     const journal = recovered.changes
     assert(at <= top && this.#nextAt === Infinity, 'one span at a time is copied, towards the oldest block')
     // Newer damage may have been found meanwhile.
     if (journal.intactFrom === top) journal.intactFrom = at
-    this.#nextAt = step.now + (top - at) / HISTORY.bytesPerMs
+    this.#nextAt = step.now + Math.max(fetchedBytes / HISTORY.bytesPerMs, (top - at) / HISTORY.verifiedBytesPerMs)
     if (journal.missingBytes > 0) return
     if (this.#fetchedBytes > 0) step.event('historyCopied', { bytes: this.#fetchedBytes, floor: journal.floor })
     this.#fetchedBytes = 0

@@ -261,9 +261,9 @@ export class Fetch implements Task {
       if (this.#incoming === incoming && !incoming.complete) this.#goOnWith(goal, incoming)
     }
     if (m.bytes[0] === PIECE_JOURNAL && this.#newJournalId !== undefined) {
-      const { journalIo } = s.recovered
+      const { journalIo, changes } = s.recovered
       const maxBytes = journalIo.spaceBeside(s.space.freeDiskBytes)
-      const journal = (this.#journal ??= new IncomingJournal(journalIo, this.#newJournalId, maxBytes))
+      const journal = (this.#journal ??= new IncomingJournal(journalIo, changes, this.#newJournalId, maxBytes))
       if (!this.#isSound(() => journal.add(m.bytes, written))) return
     } else {
       if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
