@@ -282,6 +282,8 @@ export class Fetch implements Task {
     const s = this.#s
     const { snapshotId, index, lineage, chunks, totalBytes } = m
     const origin = { snapshotId, index, lineage, chunks, totalBytes }
+    // Committing a snapshot of its own would delete the chunks that this replica has received.
+    this.#snapshots.discard('the snapshot of another replica replaces it')
     const left = this.#left
     const resumed = left !== undefined && haveSameState(left.origin.snapshotId, snapshotId) ? left : undefined
     this.#left = undefined
@@ -299,7 +301,6 @@ export class Fetch implements Task {
       this.#incoming.found(resumed.have)
       s.step.event('transferResumed', { chunks: resumed.have.length, of: chunks })
     } else if (goal.rebuild) {
-      this.#snapshots.discard('the state was discarded to load a snapshot')
       const { changeLogBytes, newestLogFormat } = s.options
       this.#rebuild = new Rebuild(
         s.state.giveUpState(),
