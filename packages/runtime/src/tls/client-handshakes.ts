@@ -26,6 +26,15 @@ export function acceptingOptions(
   return { ...options, secureOptions, ca: [own.ca ?? [], trustAnchors(userCas)].flat() }
 }
 
+/** The offset of the session ID's length in the record of a ClientHello. The cipher suites follow that ID. */
+const SESSION_ID_AT = 43
+
+/** Whether a ClientHello begins its cipher suites with a reserved value (RFC 8701), as Chromium's does. */
+export function isBrowserHello(record: Uint8Array): boolean {
+  const at = SESSION_ID_AT + 1 + (record[SESSION_ID_AT] ?? 0) + 2
+  return ((record[at] ?? 0) & 0x0f) === 0x0a && record[at] === record[at + 1]
+}
+
 /**
  * Explains a failed handshake. Returns undefined if the client has only disconnected, as the health checks of load
  * balancers do. The text contains nothing that the client has chosen.

@@ -8,7 +8,7 @@ import { probePort } from './probe-port.js'
 import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
 import type { Credentials } from '../tls/credentials.js'
-import { acceptingOptions, handshakeFailure } from '../tls/client-handshakes.js'
+import { acceptingOptions, handshakeFailure, isBrowserHello } from '../tls/client-handshakes.js'
 import { certificatesIn } from '../tls/pem.js'
 import type { TrustedCas } from '../tls/user-cas.js'
 import { rateLimited } from './refusal-log.js'
@@ -51,6 +51,7 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
   let cas: TrustedCas | undefined
   /** The sockets whose certificate was rejected, with the reason. */
   const problems = new WeakMap<Socket, string>()
+  const browsers = new WeakSet<Socket>()
   // A client that offers both protocols gets HTTP/2, because it may be a proxy that carries gRPC.
   const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2', 'http/1.1'] })
   const useNewest = (): void => {
@@ -62,6 +63,9 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
     // After a reset by the client, only the underlying socket remembers its address.
     const { remoteAddress = '?', remotePort = '?' } = socket._parent ?? socket
     const failure = handshakeFailure(error, minVersion)
+    // A browser warns its user itself. After the user has accepted the certificate, it still aborts the first handshake
+    // of a connection, so an open dashboard would fill the log.
+    if (failure?.code === 'TLS_CERTIFICATE' && browsers.has(socket._parent ?? socket)) return
     if (failure !== undefined) onRefused(`${remoteAddress}:${remotePort}`, failure.reason, failure.code)
   })
   tls.on('secureConnection', (socket) => {
@@ -77,8 +81,9 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
   // Allow half-open connections, because an HTTP client may close its sending side before it has read the response.
   const server = createNetServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
     socket.on('error', () => socket.destroy())
-    onFirstByte(socket, (first) => {
-      if (first !== TLS_HANDSHAKE) http.emit('connection', socket)
+    onFirstBytes(socket, (first) => {
+      if (isBrowserHello(first)) browsers.add(socket)
+      if (first[0] !== TLS_HANDSHAKE) http.emit('connection', socket)
       else paceHandshake(() => void (socket.destroyed || tls.emit('connection', socket)))
     })
   })
@@ -101,12 +106,12 @@ function ownProblem({ name, notAfterMs }: Credentials): string | undefined {
   return `the certificate of this server, ${name.id}, expired on ${new Date(notAfterMs).toUTCString()}`
 }
 
-/** Calls `run` with the first byte, without consuming it. Does nothing if no byte arrives. */
-function onFirstByte(socket: Socket, run: (first: number) => void): void {
+/** Calls `run` with the first bytes, without consuming them. Does nothing if no byte arrives. */
+function onFirstBytes(socket: Socket, run: (first: Buffer) => void): void {
   socket.once('readable', () => {
     const bytes = socket.read() as Buffer | null
     if (bytes === null) return void socket.destroy()
     socket.unshift(bytes)
-    run(bytes[0]!)
+    run(bytes)
   })
 }
