@@ -82,7 +82,8 @@ export class VersionSwitch implements Task {
   tick(): void {
     const s = this.#s
     if (s.step.now < this.wakeAt) return
-    if (this.#round > 0) this.#reportUnsupportedMembers()
+    // Members that joined after the last round, or had no time to answer it, are not reported.
+    if (this.#askedIn === s.role.meta.epoch && this.#askAt !== -Infinity) this.#reportUnsupportedMembers()
     this.#askAt = s.step.now + UPKEEP.askVersionsEveryMs
     this.#askedIn = s.role.meta.epoch
     this.#round++
