@@ -29,10 +29,12 @@ test('the dashboard may load only its own files, and cannot be framed', async ()
   expect(policy).toContain("frame-ancestors 'none'")
   const html = await page.text()
   expect(html).not.toMatch(/<script>|<style|style=|https?:/)
-  const named = [...html.matchAll(/(?:href|src)="([^"]+)"/g)].map(([, path]) => path!)
+  const named = [...html.matchAll(/(?:href|src)="([^"#]+)"/g)].map(([, path]) => path!)
   // A proxy may serve the page below a path of its own.
   expect(named.filter((path) => path.startsWith('/'))).toEqual([])
-  const own = readdirSync(FILES).filter((name) => name !== 'index.html')
+  const own = [FILES, join(FILES, '../dist/browser')]
+    .flatMap((each) => readdirSync(each))
+    .filter((name) => /\.(js|css|svg)$/.test(name))
   for (const path of [...named, ...own.map((name) => `/page/${name}`), '/page/uplot.js']) {
     const file = await fetch(new URL(path, origin))
     expect([path, file.status]).toEqual([path, 200])

@@ -28,7 +28,7 @@ export function readStartPage(): Promise<Asset | undefined> {
 /** @internal Returns a script, style sheet or image, or undefined if the dashboard has none of this name. */
 export async function readAsset(name: string): Promise<Asset | undefined> {
   if (!NAME.test(name)) return undefined
-  if (!name.startsWith('uplot.')) return (await read(join(STATIC, name))) ?? read(join(COMPILED, name))
+  if (!name.startsWith('uplot.')) return read(join(name.endsWith('.js') ? COMPILED : STATIC, name))
   const dist = dirname(createRequire(import.meta.url).resolve('uplot'))
   return read(join(dist, name === 'uplot.js' ? 'uPlot.esm.js' : 'uPlot.min.css'))
 }

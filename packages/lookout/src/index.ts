@@ -5,6 +5,7 @@ export type { LoggedEvent } from './events/event-messages.js'
 export { isServer, type HttpRefusal } from './http/callers.js'
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export { actorOf } from './audit/audit-entry.js'
+export { ViewerClients } from './dashboard-api/viewer-clients.js'
 export { AuditLog } from './audit/audit-log.js'
 export type {
   BackupStatus,

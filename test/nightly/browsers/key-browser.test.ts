@@ -1,7 +1,6 @@
-// The dashboard's key browser in Chromium, on a secured cluster. With SCREENSHOTS=DIR, it saves pictures of the page.
+// The dashboard's key browser in Chromium, on a secured cluster.
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { join } from 'node:path'
 import { connect, type Db } from '@coppice/vkv'
 import type { BrowserContext, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
@@ -9,28 +8,10 @@ import { freeAddress, freePort } from '../../kit/index.mjs'
 import { rounds } from '../../kit/rounds.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
 import { Host } from '../../process/support/host.js'
+import { click, edits, save, shows } from './dashboard-kit.js'
 
 const hex = (text: string): string => Buffer.from(text).toString('hex')
-const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click()
-const shows = (page: Page, id: string, text: string) => expect.poll(() => page.innerText(`#${id}`)).toContain(text)
-const edits = (page: Page, text: string) => expect.poll(() => page.inputValue('#key-value')).toBe(text)
 const listed = (page: Page) => page.locator('#key-list li').allInnerTexts()
-
-async function openKey(page: Page, key: string): Promise<void> {
-  await page.fill('#key-prefix', key)
-  await click(page, 'Open as key')
-}
-
-async function save(page: Page, text: string, outcome: string): Promise<void> {
-  await page.fill('#key-value', text)
-  await click(page, 'Save')
-  await shows(page, 'key-done', outcome)
-}
-
-async function screenshot(page: Page, name: string, part = '#keys'): Promise<void> {
-  const dir = process.env['SCREENSHOTS']
-  if (dir !== undefined) await page.locator(part).screenshot({ path: join(dir, `${name}.png`) })
-}
 
 describe.skipIf(BROWSER === undefined)('the key browser', () => {
   const host = new Host([])
@@ -64,7 +45,7 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
       expect(errors).toEqual([])
     })
     page.setDefaultTimeout(60_000)
-    await page.goto(origin)
+    await page.goto(`${origin}/#/keys`)
     return page
   }
 
@@ -82,9 +63,11 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
       ['Previous', 0],
     ] as const) {
       await click(page, name)
-      await expect.poll(() => listed(page)).toEqual(Array.from({ length: 50 }, (_, n) => user(first + n)))
+      await expect
+        .poll(() => listed(page))
+        .toEqual(Array.from({ length: 50 }, (_, n) => user(first + n).slice('users/'.length)))
     }
-    await click(page, 'Up')
+    await page.goBack()
     await expect.poll(() => listed(page)).toContain('uv/')
   })
 
@@ -93,31 +76,35 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
     const { version } = await db.kv.put(key, original, { ttl: '3h' })
     const page = await visit()
     await click(page, 'settings/')
-    await click(page, key)
+    await click(page, 'api')
+    await edits(page, original)
+    await click(page, 'Indent')
     await edits(page, '{\n  "id": 12345678901234567890,\n  "tags": []\n}')
-    await shows(page, 'key-facts', 'expires in 3 h')
-    await save(page, '{ "limit": }', 'JSON')
+    await shows(page, 'key-facts', 'in 3 h')
+    await page.fill('#key-value', '{ "limit": }')
+    await shows(page, 'key-check', 'not JSON')
+    expect(await page.isDisabled('#key-save')).toBe(true)
     await save(page, '{ "limit": "a b" }', 'Saved')
-    expect(await db.kv.getEntry(key)).toMatchObject({ value: '{"limit":"a b"}', ttlMs: expect.any(Number) })
+    expect(await db.kv.getEntry(key)).toMatchObject({ value: '{ "limit": "a b" }', ttlMs: expect.any(Number) })
     await db.kv.put(key, '2')
     await edits(page, '2')
 
     await page.fill('#key-value', '3')
     await db.kv.put(key, '4')
-    await shows(page, 'key-facts', 'Another client has changed')
+    await shows(page, 'key-note', 'Another client has changed')
     await edits(page, '3')
     await save(page, '5', 'Nothing was changed')
-    await click(page, 'Show current value')
+    await click(page, 'Discard edit')
     await edits(page, '4')
 
     await click(page, 'Delete')
     await shows(page, 'key-history', 'deleted or expired')
     await click(page, `View version ${version}`)
-    await shows(page, 'key-facts', `Earlier version ${version}`)
+    await shows(page, 'key-note', 'an earlier version')
+    await edits(page, original)
     await click(page, `Restore version ${version}`)
     await shows(page, 'key-history', 'current')
     expect(await db.kv.get(key)).toBe(original)
-    await screenshot(page, 'dashboard', 'body')
     const audit = (await host.coppice(['audit', '-o', 'json'])).out
     expect(audit).toMatch(/"key.change".*"restore"/)
     expect(audit).not.toMatch(/a b|settings\/api/)
@@ -130,31 +117,25 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
       .txn()
       .put(`odd/${markup}\n\u202e`, `</textarea>${markup}`)
       .put(binary, Uint8Array.of(0, 255))
-      .put('odd/crlf', 'a\r\nb')
       .put('odd/large', `${'x'.repeat(49)}\n`.repeat(6_000))
       .commit()
     const page = await visit()
     await click(page, 'odd/')
-    await click(page, `odd/${markup}\\n\\u{202e}`)
+    await click(page, `${markup}\\n\\u{202e}`)
     await shows(page, 'key-history', markup)
     await edits(page, `</textarea>${markup}`)
-    expect(await page.locator('img').count()).toBe(0)
-    for (const [key, why] of [
-      ['odd/crlf', 'as bytes only'],
-      ['odd/large', 'too large'],
-    ] as const) {
-      await click(page, key)
-      await shows(page, 'key-facts', why)
-      expect(await page.isEditable('#key-value')).toBe(false)
-    }
-    await click(page, 'odd/\\xff')
+    expect(await page.locator('main img').count()).toBe(0)
+    await click(page, 'large')
+    await shows(page, 'key-note', 'too large')
+    expect(await page.isEditable('#key-value')).toBe(false)
+    await click(page, '\\xff')
     await edits(page, '00 ff')
     await save(page, '01 fe', 'Saved')
     expect([...(await db.kv.bytes.get(binary))!]).toEqual([1, 254])
     await shows(page, 'key-history', 'Restore')
-    await page.setViewportSize({ width: 390, height: 800 })
-    await page.emulateMedia({ colorScheme: 'dark' })
-    await screenshot(page, 'phone')
+    await page.selectOption('#key-format', 'text')
+    await shows(page, 'key-check', 'as bytes only')
+    expect(await page.isEditable('#key-value')).toBe(false)
   })
 
   test('offers and makes no change with a read-only token', async () => {
@@ -165,9 +146,12 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
     await click(page, 'fixed')
     await edits(page, 'new')
     await shows(page, 'key-history', 'View')
-    await shows(page, 'locks', 'nightly')
     expect(await page.isEditable('#key-value')).toBe(false)
-    expect(await page.getByRole('button', { name: /^(Save|Delete|Restore|Revoke)/ }).count()).toBe(0)
+    expect(await page.getByRole('button', { name: /^(Save|Delete|Restore)/ }).count()).toBe(0)
+    expect(await page.isVisible('#key-create')).toBe(false)
+    await click(page, 'Locks and sessions')
+    await shows(page, 'locks', 'nightly')
+    expect(await page.getByRole('button').count()).toBe(0)
     for (const [action, key, ifVersion, refusal] of [
       ['put', 'fixed', present, 'put needs the scope write'],
       ['delete', 'fixed', present, 'delete needs the scope write'],
@@ -177,26 +161,35 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
       const data = { action, key: hex(key), ifVersion, version, value: '' }
       expect(await (await page.request.post(`${origin}/page/keys/change`, { data })).text()).toContain(refusal)
     }
-    await screenshot(page, 'read-only', 'body')
     expect(await lock.kv.condPut('fixed', 'new', 'still held')).toMatchObject({ ok: true })
   })
 
   test('reads, writes and revokes only within the prefix of a token', async () => {
     const { version } = await db.kv.put('private', 'secret')
     await using lock = await db.lock('team/job', { ttl: '5m' })
-    const page = await visit('--scope', 'read,write,lock', '--prefix', 'team/')
-    await shows(page, 'key-page', 'No keys here')
-    expect(await page.inputValue('#key-prefix')).toBe('team/')
-    await click(page, 'Up')
-    await shows(page, 'key-list-problem', 'only names that begin with "team/"')
-    await screenshot(page, 'prefix')
-    await openKey(page, 'team/new')
+    await db.kv.put('shared/team-a', 'ours')
+    const denials = async () => (await host.coppice(['audit', '-o', 'json'])).out.match(/"denied"/g)?.length
+    const page = await visit('--scope', 'read,write,lock', '--prefix', 'team/', '--prefix', 'shared/team-')
+    const before = await denials()
+    const failed: string[] = []
+    page.on('response', (response) => void (response.ok() || failed.push(response.url())))
+    await expect.poll(() => listed(page)).toEqual(['shared/team-', 'team/'])
+    await page.goto(`${origin}/#/key/shared/team-a`)
+    await edits(page, 'ours')
+    await expect.poll(() => listed(page)).toEqual(['team-a'])
+    await page.goto(`${origin}/#/key/private`)
+    await shows(page, 'key-note', 'only names that begin with')
+    await click(page, 'team/')
+    await shows(page, 'key-list-note', 'No keys here')
+    await click(page, 'Create key')
+    await page.fill('#key-new-name', 'team/new')
     await save(page, 'made', 'Saved')
-    await expect.poll(() => listed(page)).toEqual(['team/new'])
-    await page.fill('#prefix', 'team/')
+    await expect.poll(() => listed(page)).toEqual(['new'])
+    await click(page, 'Locks and sessions')
     await click(page, 'Revoke team/job')
     await shows(page, 'lock-done', 'revoked')
     await expect(lock.kv.put('team/late', '')).rejects.toMatchObject({ code: 'FENCED' })
+    expect([failed, await denials()]).toEqual([[], before])
 
     const key = hex('private')
     for (const query of ['list', 'head', 'value', 'history'])
@@ -208,6 +201,19 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
       expect((await page.request.post(`${origin}/page/keys/change`, { data })).status()).toBe(403)
     }
     expect(await db.kv.getEntry('private')).toMatchObject({ version })
+  })
+
+  test('has caused no warnings or refused connections', async () => {
+    const page = await visit()
+    const events = async () => {
+      const urls = [origin, `https://${db.clerk.configuration!.servers[0]!.address}`]
+      const answers = await Promise.all(urls.map(async (url) => (await page.request.get(`${url}/events`)).json()))
+      // A busy host causes the other events.
+      return answers.flatMap((each) => each.events).filter(({ name }) => /linkRefused|warning|error/.test(name))
+    }
+    await click(page, 'fixed')
+    for (const value of 'abcde') await save(page, value, 'Saved')
+    expect(await events()).toEqual([])
   })
 
   test('writes for no other site, and rejects malformed changes', async () => {

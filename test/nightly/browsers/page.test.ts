@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Dev } from '../../kit/dev.mjs'
 import { until } from '../../kit/index.mjs'
 import { BROWSER, startBrowser } from '../../process/support/browser.js'
+import { click } from './dashboard-kit.js'
 
 const dev = new Dev()
 let browser: BrowserContext | undefined
@@ -45,7 +46,9 @@ test.skipIf(BROWSER === undefined)(
     const [, first] = await shown(/Healthy: (r\d) is the primary/)
     await page.getByRole('button', { name: `Kill ${first}` }).press('Enter')
     await shown(new RegExp(`${first} was killed`))
+    await click(page, 'Events')
     await shown(new RegExp(`epoch \\d+: primary (?!${first})r\\d.*because a server failed: .*${first} `))
+    await page.goBack()
     await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d+\)/)
     expect(await agreedPrimary()).not.toBe(first)
     expect(problems).toEqual([])
@@ -74,8 +77,10 @@ test.skipIf(BROWSER === undefined)(
     const session = await db.session({ name })
     await db.kv.put('present', 'yes', { session })
     await Promise.all([1, 2, 3].map(() => db.kv.watch('present').ready))
-    await shown(new RegExp(`${name}\\s+by token ${lock.token}: \\S+\\s+1`))
+    await click(page, 'Locks and sessions')
+    await shown(new RegExp(`${name}\\s+lock\\s+\\S+ token ${lock.token}\\s+Revoke\\s+1`))
     await shown(new RegExp(`${name}\\s+10 s\\s+1`))
+    await click(page, 'Cluster')
     await shown(/Watchers\s+3\s/)
     const watchers = async (): Promise<number> => {
       const metrics = await Promise.all(
@@ -124,8 +129,10 @@ test.skipIf(BROWSER === undefined)(
       await shown(/main\s+r\d\s+3 of 3\s+r\d\s+healthy\s+orders\s+r\d\s+3 of 3\s+r\d\s+healthy/)
       await page.getByRole('link', { name: 'orders' }).click()
       await shown(/group orders of cluster/)
+      await click(page, 'Events')
       await shown(/r\d is the primary of epoch \d+ \(group orders\)/)
       await shown(/c\d activated epoch .*\(group main\)/)
+      await click(page, 'Locks and sessions')
       await shown(/No lock is held/)
       expect(outside).toEqual([])
     } finally {

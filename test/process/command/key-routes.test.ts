@@ -34,9 +34,31 @@ test('the routes of the key browser list, read, edit, restore and delete a key',
         { key: hex('app/b/'), isFolder: true },
       ],
     })
+  expect((await fetch(new URL('work', keys))).status).toBe(204)
+  const events = async () => {
+    const answer = await (await fetch(`http://${dev.clusterJson.replicas[0]!.address}/events`)).text()
+    return answer.match(/"name":"(linkRefused|version\w+|warning|error)"/g)
+  }
+  const before = await events()
   expect(await ask('value', 'app/a')).toEqual({ version, value: hex('first'), size: 5 })
   expect(await change({ action: 'put', value: hex('second') })).toEqual([200, 'second'])
   expect(await change({ action: 'put', value: hex('stale'), ifVersion: version })).toEqual([409, 'second'])
   expect(await change({ action: 'restore', version })).toEqual([200, 'first'])
   expect(await change({ action: 'delete' })).toEqual([200, undefined])
+  expect(await events()).toEqual(before)
+
+  const session = await db.session({ name: 'web', ttl: '5m' })
+  await db.kv.put('app/a', '', { session })
+  expect(await change({ action: 'put', value: hex('edited') })).toEqual([200, 'edited'])
+  expect(await ask('head', 'app/a')).toMatchObject({ session: { id: session.id, name: 'web', ttlMs: 300_000 } })
+  expect(await ask('head', 'app/b/c')).toMatchObject({ session: null })
+  for (const [path, body] of [
+    ['lease/grant', { ID: 255, TTL: 600 }],
+    ['kv/put', { key: btoa('leased'), lease: 255 }],
+  ] as const)
+    await fetch(`http://${dev.clusterJson.replicas[0]!.address}/v3/${path}`, {
+      method: 'POST',
+      body: JSON.stringify(body),
+    })
+  expect(await ask('head', 'leased')).toMatchObject({ session: { lease: '00000000000000ff', ttlMs: 600_000 } })
 })

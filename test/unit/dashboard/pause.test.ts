@@ -1,11 +1,9 @@
 // The write pause in the dashboard's summary.
+import type { Cause } from '@coppice/protocol'
 import { expect, test } from 'vitest'
+import { longestRecentPause } from '../../../packages/dashboard/src/browser/pause.js'
 
-const { longestRecentPause } = await import(
-  new URL('../../../packages/dashboard/static/pause.js', import.meta.url).href
-)
-
-const epochs = (...oldestFirst: [string, number | null][]) =>
+const epochs = (...oldestFirst: [Cause, number | null][]) =>
   oldestFirst.map(([cause, writePauseMs], i) => ({ epoch: i + 1, cause, writePauseMs })).toReversed()
 
 test.each([

@@ -21,14 +21,14 @@ export function say(element: Element, text: string): void {
 }
 
 /** Renders `items` as the children of `parent`, in order, and reuses the element of each key. */
-export function list<T>(
+export function list<T, Child extends Element>(
   parent: Element,
   items: readonly T[],
   keyOf: (item: T) => string | number,
-  create: (item: T) => Element,
-  update?: (child: Element, item: T) => void,
+  create: (item: T) => Child,
+  update?: (child: Child, item: T) => void,
 ): void {
-  const before = new Map([...parent.children].map((child) => [child.getAttribute('data-key'), child]))
+  const before = new Map([...parent.children].map((child) => [child.getAttribute('data-key'), child as Child]))
   let place = parent.firstElementChild
   for (const item of items) {
     const key = String(keyOf(item))
@@ -52,4 +52,27 @@ export function button(label: string, click: () => void, name?: string): HTMLBut
 /** Returns an element of index.html. */
 export function byId<T extends HTMLElement>(id: string): T {
   return document.getElementById(id) as T
+}
+
+/** Gives a button of index.html its action, and returns it. */
+export function onClick(id: string, click: () => void): HTMLButtonElement {
+  const element = byId<HTMLButtonElement>(id)
+  element.addEventListener('click', click)
+  return element
+}
+
+export function report(status: HTMLElement, outcome: string | Error): void {
+  status.classList.toggle('failed', typeof outcome !== 'string')
+  say(status, typeof outcome === 'string' ? outcome.trim() : outcome.message)
+}
+
+/** Fills a description list. */
+export function showFacts(parent: Element, facts: readonly (readonly [name: string, value: string])[]): void {
+  list(
+    parent,
+    facts,
+    ([name]) => name,
+    ([name]) => make('div', {}, make('dt', {}, name), make('dd')),
+    (child, [, value]) => say(child.lastElementChild!, value),
+  )
 }

@@ -1,79 +1,89 @@
-// The key browser's list: the keys and folders under a prefix, one page at a time.
-import { button, byId, list, make, say } from './dom.js'
-import { openKey } from './key-panel.js'
+// The keys and folders under a prefix, one page at a time.
+import { byId, list, make, onClick, say } from './dom.js'
 import type { KeyAnswers } from './keys-api.js'
-import { ask, loadRights, poller, RequestError } from './requests.js'
+import { foldersOf, linkTo, type Address } from './links.js'
+import { ask, poller } from './requests.js'
+import { coveredWithin, may, whyUnreadable } from './rights.js'
 import { hexOf, labelOf, textOf } from './value-text.js'
 
 const input = byId<HTMLInputElement>('key-prefix')
+const create = byId<HTMLAnchorElement>('key-create')
+const openTyped = byId<HTMLAnchorElement>('key-open')
 const rows = byId('key-list')
+const previous = onClick('key-previous', () => turnTo(starts.slice(0, -1)))
+const next = onClick('key-next', () => turnTo([...starts, nextStart!]))
 let prefix = ''
+let selected: string | undefined
 /** The start of each page after the first, up to the one that is shown. */
 let starts: string[] = []
 let nextStart: string | undefined
-let hasBegun = false
 
-const up = button('Up', () => enter(hexOf(input.value.replace(/[^/]*\/?$/, ''))))
-const open = button('Open as key', () => openKey(prefix))
-const previous = button('Previous', () => turnTo(starts.slice(0, -1)))
-const next = button('Next', () => turnTo([...starts, nextStart!]))
+const folderOf = (hex: string): string => foldersOf(hex).at(-1) ?? ''
 
-/** A token that is limited to prefixes begins at the first one, because it may not list the root. */
-async function readPage(): Promise<KeyAnswers['list']> {
-  const [first] = (await loadRights()).prefixes
-  if (!hasBegun && prefix === '' && first !== undefined) enter(hexOf(first))
-  hasBegun = true
-  return ask('list', { key: prefix, start: starts.at(-1) ?? '' })
-}
-
-const refresh = poller(byId('key-list-problem'), async (current) => {
-  const page = await current(readPage()).catch((error: unknown) => {
-    if (error instanceof RequestError) {
-      // The group hosts a user-defined state machine.
-      byId('keys').hidden = error.status === 204
-      rows.replaceChildren()
-    }
-    throw error
-  })
-  byId('keys').hidden = false
+const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
+  const refusal = whyUnreadable(prefix)
+  // Above its prefixes, a token sees those as folders.
+  const page: KeyAnswers['list'] =
+    refusal === undefined
+      ? await current(ask('list', { key: prefix, start: starts.at(-1) ?? '' }))
+      : { entries: may('read') ? coveredWithin(prefix).map((key) => ({ key, isFolder: true })) : [] }
+  const folder = folderOf(prefix)
   nextStart = page.next
   next.disabled = nextStart === undefined
-  say(byId('key-page'), page.entries.length === 0 ? 'No keys here.' : `Page ${starts.length + 1}`)
+  byId('key-pages').hidden = previous.disabled && next.disabled
+  say(byId('key-page'), `Page ${starts.length + 1}`)
+  say(byId('key-list-note'), refusal ?? (page.entries.length === 0 ? 'No keys here.' : ''))
+  // A deleted key is not listed, but its history can be opened.
+  openTyped.hidden = refusal !== undefined || prefix === folder || page.entries[0]?.key === prefix
   list(
     rows,
     page.entries,
-    ({ key, isFolder }) => `${key} ${isFolder}`,
-    ({ key, isFolder }) =>
-      make(
-        'li',
-        { class: isFolder ? 'folder' : undefined },
-        button(labelOf(key), () => (isFolder ? enter(key) : openKey(key))),
-      ),
+    ({ key, isFolder }) => `${folder} ${key} ${isFolder}`,
+    ({ key, isFolder }) => {
+      const link = make('a', { href: linkTo(isFolder ? 'keys' : 'key', key) }, labelOf(key.slice(folder.length) || key))
+      return make('li', { class: isFolder ? 'folder' : undefined }, link)
+    },
+    (item, { key }) => (item.ariaCurrent = key === selected ? 'true' : null),
   )
 })
 
+input.addEventListener('input', () => {
+  const link = linkTo('keys', hexOf(input.value))
+  // Typing adds at most one entry to the browser's history.
+  if (location.hash.startsWith(linkTo('keys'))) location.replace(link)
+  else location.assign(link)
+})
+
+export function openKeyList({ view, subject }: Address): void {
+  selected = view === 'key' ? subject : undefined
+  const wanted = selected === undefined ? subject : prefixFor(selected)
+  const pages = wanted === prefix ? starts : []
+  prefix = wanted
+  if (input.value !== textOf(prefix)) input.value = textOf(prefix)
+  create.hidden = view === 'new-key' || !may('write') || !may('read')
+  create.href = linkTo('new-key', coveredWithin(prefix)[0] ?? coveredWithin('')[0])
+  openTyped.href = linkTo('key', prefix)
+  say(openTyped, `Look up ${labelOf(prefix)} in the history`)
+  byId('key-path').replaceChildren(
+    make('a', { href: linkTo('keys') }, 'All keys'),
+    ...foldersOf(prefix).map((folder, i, all) =>
+      make('a', { href: linkTo('keys', folder) }, labelOf(folder.slice(all[i - 1]?.length, -2)) || '/'),
+    ),
+  )
+  turnTo(pages)
+}
+
+/** The list stays as it is if it contains the key, and otherwise shows the key's folder. */
+function prefixFor(key: string): string {
+  const folder = folderOf(key)
+  const around = key.startsWith(prefix) && prefix.startsWith(folder) ? prefix : folder
+  return coveredWithin(around).find((each) => key.startsWith(each)) ?? ''
+}
+
 function turnTo(pages: string[]): void {
+  if (pages !== starts) rows.scrollTop = 0
   starts = pages
   previous.disabled = starts.length === 0
   next.disabled = true
-  up.disabled = open.disabled = prefix === ''
-  rows.scrollTop = 0
-  say(byId('key-page'), '')
   refresh()
-}
-
-function enter(folder: string): void {
-  prefix = folder
-  input.value = textOf(folder)
-  turnTo([])
-}
-
-export function browseKeys(): void {
-  input.after(up, open)
-  byId('key-page').before(previous, next, ' ')
-  input.addEventListener('input', () => {
-    prefix = hexOf(input.value)
-    turnTo([])
-  })
-  enter('')
 }

@@ -1,184 +1,217 @@
-// The key browser's view of one key: its live value, an editor, and its history. Every change names the version that the
-// viewer has seen, so it never overwrites a write that the viewer has not seen.
-import { button, byId, list, make, say } from './dom.js'
+// The view of one key: its live value, its lifetime and its history. Every change names the version that the viewer has
+// seen, so it never overwrites a write that the viewer has not seen.
+import { button, byId, list, make, onClick, report, say, showFacts } from './dom.js'
 import type { KeyAction, KeyAnswers } from './keys-api.js'
-import { ask, change, mayWrite, needing, poller, report } from './requests.js'
+import { linkTo, type Address } from './links.js'
+import { ask, change, poller } from './requests.js'
+import { may, whyUnreadable } from './rights.js'
 import { bytes, duration } from './text.js'
-import { bestFormat, isEditableText, labelOf, parse, render, type Format } from './value-text.js'
+import { draftOf, ValueEditor, type Draft } from './value-editor.js'
+import { hexOf, isText, labelOf, textOf } from './value-text.js'
 
 const HISTORY_PAGE = 10
+/** Stands for a key that is being created. No key is empty. */
+const NEW = ''
 
 interface OpenKey {
   readonly key: string
+  draft: Draft
+  head?: KeyAnswers['head']
   /** The value in the editor, before any edit. */
-  shown?: KeyAnswers['value']
+  shown?: KeyAnswers['value'] | undefined
   /** The earlier version that the viewer has chosen to look at. */
   earlier?: number | undefined
-  isEdited?: boolean
   /** The history that is shown: the key's version then, and the time at which it was read. */
-  history?: (KeyAnswers['history'] & { readonly of: number; readonly readAt: number }) | undefined
+  history?: KeyAnswers['history'] & { readonly of: number; readonly readAt: number }
   versions: number
 }
 
-const editor = byId<HTMLTextAreaElement>('key-value')
-const formats = byId<HTMLSelectElement>('key-format')
+const panel = byId<HTMLFieldSetElement>('key-panel')
+const newName = byId<HTMLInputElement>('key-new-name')
 const done = byId('key-done')
+const editor = new ValueEditor(showState)
+/** The open key and those with unsaved edits, which are still there when the viewer returns to them. */
+const opened = new Map<string, OpenKey>()
 let open: OpenKey
-let format: Format = 'text'
 
-const save = button('Save', () => {
-  const value = edited()
-  if (value !== undefined) void apply({ action: 'put', key: open.key, ifVersion: open.shown!.version, value })
+const save = onClick('key-save', () => {
+  if (open.key === NEW) void create(hexOf(newName.value))
+  else void apply({ action: 'put', key: open.key, ifVersion: open.shown!.version, value: editor.value })
 })
-const reset = button('Show current value', () => view(undefined))
-const remove = button('Delete', () => {
+const reset = onClick('key-reset', () => view(undefined))
+const remove = onClick('key-delete', () => {
   const action = { action: 'delete', key: open.key, ifVersion: open.shown!.version } as const
   if (confirm(`Delete ${labelOf(open.key)}?`)) void apply(action)
 })
-const older = button('Show older versions', () => {
+const older = onClick('key-older', () => {
   open.versions *= 4
   refresh()
 })
-formats.after(needing('write', save), reset, needing('write', remove))
-byId('key-history').parentElement!.after(older)
-
-editor.addEventListener('input', () => {
-  open.isEdited = true
-  showControls()
-})
-formats.addEventListener('change', () => {
-  const value = open.isEdited === true ? edited() : open.shown?.value
-  const wanted = formats.value as Format
-  // An edit must survive the change of format.
-  if (value !== undefined && (open.isEdited !== true || wanted === 'bytes' || isEditableText(value)))
-    showValue(value, wanted)
-  formats.value = format
+newName.addEventListener('input', showState)
+panel.addEventListener('input', () => report(done, ''))
+addEventListener('beforeunload', (event) => {
+  if (hasUnsavedEdits()) event.preventDefault()
 })
 
-const refresh = poller(byId('key-problem'), async (current) => {
+const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   const { key, earlier, versions } = open
-  const { version, ttlMs } = await current(ask('head', { key }))
-  if (!open.isEdited && open.shown?.version !== (earlier ?? version)) {
-    const value = await current(ask('value', { key, ...(earlier && { version: String(earlier) }) }))
-    if (!open.isEdited) {
-      const best = open.shown?.size ? format : bestFormat(value.value)
-      open.shown = value
-      showValue(value.value, best)
+  if (key === NEW || whyUnreadable(key) !== undefined) return
+  const head = await current(ask('head', { key }))
+  open.head = head
+  if (!open.draft.isEdited && open.shown?.version !== (earlier ?? head.version)) {
+    const shown = await current(ask('value', { key, ...(earlier && { version: String(earlier) }) }))
+    if (!open.draft.isEdited) {
+      open.shown = shown
+      open.draft = draftOf(shown.value, may('write') && isWhole(shown) && earlier === undefined, open.draft)
+      editor.show(open.draft)
     }
   }
-  say(byId('key-facts'), factsOf(version, ttlMs))
+  showState()
   const { history } = open
-  if (history?.of !== version || (history.more && history.versions.length < versions)) {
+  if (history?.of !== head.version || (history.more && history.versions.length < versions)) {
     const read = await current(ask('history', { key, limit: String(versions) }))
-    open.history = { ...read, of: version, readAt: Date.now() }
+    open.history = { ...read, of: head.version, readAt: Date.now() }
   }
   showHistory()
 })
 
-export function openKey(key: string): void {
-  if (!mayDiscard()) return
-  open = { key, versions: HISTORY_PAGE }
-  byId('key-panel').hidden = false
-  say(byId('key-name'), labelOf(key))
-  say(byId('key-facts'), 'Loading …')
-  report(done, '')
-  showValue('', 'text')
-  showHistory()
-  refresh()
+export function hasUnsavedEdits(): boolean {
+  return [...opened.values()].some(({ draft }) => draft.isEdited)
 }
 
-function mayDiscard(): boolean {
-  return open?.isEdited !== true || confirm('Discard your edit?')
+export function openKeyPanel({ view: kind, subject }: Address): void {
+  panel.hidden = kind === 'keys'
+  if (panel.hidden) return
+  const key = kind === 'key' ? subject : NEW
+  // The outcome of creating a key stays while the page moves on to that key.
+  if (!opened.has(NEW) || key !== hexOf(newName.value)) report(done, '')
+  for (const each of opened.values()) if (!each.draft.isEdited) opened.delete(each.key)
+  if (key === NEW && !opened.has(NEW)) newName.value = textOf(subject)
+  open = opened.get(key) ?? { key, draft: draftOf('', key === NEW && may('write')), versions: HISTORY_PAGE }
+  opened.set(key, open)
+  say(byId('key-name'), key === NEW ? 'New key' : labelOf(key))
+  newName.parentElement!.hidden = key !== NEW
+  byId<HTMLTextAreaElement>('key-value').placeholder = key === NEW ? 'Value' : ''
+  if (key === NEW) newName.focus()
+  editor.show(open.draft)
+  showHistory()
+  refresh()
 }
 
 function view(earlier: number | undefined): void {
-  if (!mayDiscard()) return
-  Object.assign(open, { earlier, isEdited: false })
+  if (open.draft.isEdited && !confirm('Discard your edit?')) return
+  Object.assign(open, { earlier, shown: undefined, draft: draftOf('', open.key === NEW, open.draft) })
   report(done, '')
-  showValue(open.shown!.value, format)
+  editor.show(open.draft)
   refresh()
 }
 
-async function apply(action: KeyAction): Promise<void> {
-  const [changed, panel] = [open, byId<HTMLFieldSetElement>('key-panel')]
+async function create(key: string): Promise<void> {
+  const refusal = whyUnreadable(key)
+  if (refusal !== undefined) report(done, new Error(refusal))
+  else if (await apply({ action: 'put', key, ifVersion: 0, value: editor.value })) location.replace(linkTo('key', key))
+}
+
+async function apply(action: KeyAction): Promise<boolean> {
+  const changed = open
   panel.disabled = true
-  if (await change(action, done)) Object.assign(changed, { earlier: undefined, isEdited: false })
+  const isDone = await change(action, done)
   panel.disabled = false
-  refresh()
-}
-
-/** Returns the editor's bytes, or reports why it has none. */
-function edited(): string | undefined {
-  try {
-    return parse(editor.value, format)
-  } catch (error) {
-    report(done, error as Error)
-    return undefined
+  if (isDone) {
+    // The editor is locked until the new version is loaded, because an edit of the old one would conflict.
+    const draft = { ...changed.draft, isEdited: false, isWritable: false }
+    Object.assign(changed, { earlier: undefined, shown: undefined, draft })
+    editor.show(open.draft)
   }
+  refresh()
+  return isDone
 }
 
-function factsOf(version: number, ttlMs: number | undefined): string {
-  const shown = open.shown!
-  const limit =
-    shown.size > shown.value.length / 2
-      ? ` · too large to edit; the first ${bytes(shown.value.length / 2)} are shown`
-      : ''
-  if (open.earlier !== undefined) return `Earlier version ${shown.version} · ${bytes(shown.size)}${limit}`
-  if (open.isEdited === true && shown.version !== version)
-    return 'Another client has changed this key since you began to edit.'
-  if (version === 0) return `This key does not exist.${mayWrite() ? ' Saving a value creates it.' : ''}`
-  const lifetime = ttlMs === undefined ? 'no ttl' : `expires in ${duration(ttlMs)}`
-  const editing = !mayWrite() ? ' · your token cannot write' : editor.readOnly ? ' · editable as bytes only' : ''
-  return `Version ${shown.version} · ${bytes(shown.size)} · ${lifetime}${limit || editing}`
+const isWhole = ({ size, value }: KeyAnswers['value']): boolean => size === value.length / 2
+
+function showState(): void {
+  const { key, draft, shown, earlier } = open
+  const hasChange =
+    key === NEW
+      ? newName.value !== '' && (draft.isEdited || !newName.value.endsWith('/'))
+      : draft.isEdited || shown?.version === 0
+  save.hidden = !may('write')
+  save.disabled = !hasChange || !draft.isWritable || !editor.isValid
+  reset.hidden = !draft.isEdited && earlier === undefined
+  say(reset, draft.isEdited ? 'Discard edit' : 'Show current value')
+  remove.hidden = !may('write') || !shown?.version || earlier !== undefined
+  say(byId('key-note'), key === NEW ? '' : (whyUnreadable(key) ?? noteOf(open)))
+  showFacts(byId('key-facts'), factsOf(open))
 }
 
-function showValue(value: string, wanted: Format): void {
-  formats.value = format = wanted
-  editor.value = render(value, format)
-  const isWhole = open.shown !== undefined && open.shown.size === open.shown.value.length / 2
-  editor.readOnly =
-    !mayWrite() || !isWhole || open.earlier !== undefined || (format !== 'bytes' && !isEditableText(value))
-  showControls()
+function noteOf({ draft, head, shown, earlier }: OpenKey): string {
+  if (shown === undefined) return ''
+  if (!isWhole(shown)) return `This value is too large to edit. Its first ${bytes(shown.value.length / 2)} are shown.`
+  if (earlier !== undefined) return 'This is an earlier version.'
+  if (draft.isEdited && shown.version !== head?.version)
+    return head?.version === 0
+      ? 'This key has expired or was deleted since you began to edit.'
+      : 'Another client has changed this key since you began to edit.'
+  return shown.version === 0 ? `This key does not exist.${may('write') ? ' Saving a value creates it.' : ''}` : ''
 }
 
-function showControls(): void {
-  save.disabled = open.isEdited !== true
-  reset.disabled = open.isEdited !== true && open.earlier === undefined
-  remove.disabled = !open.shown?.version || open.earlier !== undefined
+function factsOf({ head, shown, earlier }: OpenKey): [string, string][] {
+  if (head === undefined || (earlier ?? head.version) === 0) return []
+  const facts: [string, string][] = [
+    ['Version', String(shown?.version ?? '…')],
+    ['Size', shown === undefined ? '…' : bytes(shown.size)],
+  ]
+  if (earlier !== undefined) return facts
+  const { ttlMs, session } = head
+  const ends = ttlMs === undefined ? [] : [`in ${duration(ttlMs)}`]
+  if (session) ends.push(`with its ${session.lease === undefined ? 'session' : 'lease'}`)
+  facts.push(['Expires', ends.join(', or ') || (session === null ? 'never' : 'no TTL')])
+  if (!session) return facts
+  const name = session.name ? ` (${labelOf(hexOf(session.name))})` : ''
+  const ttl = `, TTL ${duration(session.ttlMs)}`
+  return [
+    ...facts,
+    session.lease === undefined ? ['Session', session.id + name + ttl] : ['etcd lease', session.lease + ttl],
+  ]
 }
 
 function showHistory(): void {
   const { versions = [], more = false, of = 0, readAt = 0 } = open.history ?? {}
+  byId('key-past').hidden = versions.length === 0
   older.hidden = !more
   list(
     byId('key-history'),
     versions,
-    ({ version }) => `${version} ${version === of}`,
+    ({ version }) => `${open.key} ${version} ${version === of}`,
     (each) => rowOf(each, of),
     (row, { agoMs }) =>
       say(row.children[1]!, agoMs === undefined ? '' : `${duration(agoMs + Date.now() - readAt)} ago`),
   )
 }
 
+function restore(version: number): void {
+  const ifVersion = open.history!.of
+  const question = [`Give ${labelOf(open.key)} the value of version ${version} again?`]
+  if (ifVersion === 0)
+    question.push('The key has expired or was deleted. It becomes permanent: it gets no TTL, session or lease.')
+  if (open.draft.isEdited) question.push('Your edit will be discarded.')
+  if (confirm(question.join('\n\n'))) void apply({ action: 'restore', key: open.key, ifVersion, version })
+}
+
 function rowOf({ version, value }: KeyAnswers['history']['versions'][number], present: number): Element {
-  const restore = (): void => {
-    const action = { action: 'restore', key: open.key, ifVersion: open.history!.of, version } as const
-    if (confirm(`Give ${labelOf(open.key)} the value of version ${version} again?`)) void apply(action)
-  }
-  const actions = [
-    button('View', () => view(version), `View version ${version}`),
-    needing('write', button('Restore', restore, `Restore version ${version}`)),
-  ]
+  const actions = [button('View', () => view(version), `View version ${version}`)]
+  if (may('write')) actions.push(button('Restore', () => restore(version), `Restore version ${version}`))
+  const preview = value === undefined ? make('em', {}, 'deleted or expired') : make('code', {}, previewOf(value))
   return make(
     'tr',
     {},
     make('td', {}, String(version)),
     make('td'),
-    make(
-      'td',
-      { class: 'preview' },
-      value === undefined ? make('em', {}, 'deleted or expired') : make('code', {}, labelOf(value)),
-    ),
-    make('td', { class: 'number' }, ...(version === present ? ['current'] : value === undefined ? [] : actions)),
+    make('td', { class: 'preview' }, preview),
+    make('td', { class: 'actions' }, ...(version === present ? ['current'] : value === undefined ? [] : actions)),
   )
+}
+
+function previewOf(value: string): string {
+  return labelOf(isText(value) ? hexOf(textOf(value).replace(/\s+/g, ' ')) : value)
 }

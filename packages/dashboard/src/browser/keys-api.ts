@@ -6,14 +6,24 @@ export interface Rights {
   readonly prefixes: readonly string[]
 }
 
+/** The session that a key ends with. */
+interface KeySession {
+  readonly id: number
+  readonly ttlMs: number
+  /** Only for a token that may list sessions. */
+  readonly name: string | undefined
+  /** The ID as etcdctl prints it, if the session is an etcd lease. */
+  readonly lease: string | undefined
+}
+
 /** @internal The queries of the key browser, each with its answer. */
 export interface KeyAnswers {
   /** The viewer's rights, from which the page chooses the actions that it offers. */
   rights: Rights
   /** One page of a prefix. A folder stands for all keys that begin with it. `next` is the start of the next page. */
   list: { entries: { key: string; isFolder: boolean }[]; next?: string }
-  /** The version of a missing key is 0. */
-  head: { version: number; ttlMs: number | undefined }
+  /** The version of a missing key is 0. `session` is null if the key has none, and absent before release 0.6.0. */
+  head: { version: number; ttlMs: number | undefined; session?: KeySession | null }
   /** `value` is cut short if `size` is large. */
   value: { version: number; value: string; size: number }
   /** Newest first, each with the start of its value. A version without a value is a deletion. */

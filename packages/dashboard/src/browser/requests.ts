@@ -1,55 +1,48 @@
-// The key browser's requests. The browser adds the viewer's token, and the group decides what that token may do.
-import { button, byId, say } from './dom.js'
-import type { KeyAction, KeyAnswers, Rights } from './keys-api.js'
-import { labelOf } from './value-text.js'
+// The page's requests. The browser adds the viewer's token, and the group decides what that token may do.
+import { report } from './dom.js'
+import type { KeyAction, KeyAnswers } from './keys-api.js'
 
-const POLL_MS = 1_000
+type Query = Record<string, string>
 
-/** A failed request. `status` is 0 if the server did not answer. */
+/** A failed request. `status` is 0 if the server did not answer, and 204 if the group has no such data. */
 export class RequestError extends Error {
   status = 0
 }
 
-async function request(path: string, parameters: Record<string, string>, init?: RequestInit): Promise<Response> {
+/** The URL of a route, for the group that the page shows. */
+export function urlOf(path: string, query: Query = {}): URL {
   const group = new URLSearchParams(location.search).get('group')
-  const query = new URLSearchParams(group === null ? parameters : { ...parameters, group })
-  const response = await fetch(`${path}?${query}`, init).catch(() => {
-    throw new RequestError(`The server did not respond${init === undefined ? '' : ', so the outcome is unknown'}.`)
+  const search = new URLSearchParams(group === null ? query : { ...query, group })
+  // The document's own URL may contain a password, which `fetch` refuses.
+  return new URL(`${path}?${search}`, location.origin + location.pathname)
+}
+
+async function request(url: URL, init?: RequestInit): Promise<Response> {
+  const doubt = init === undefined ? '' : ', so the outcome is unknown'
+  const response = await fetch(url, init).catch(() => {
+    throw new RequestError(`The server did not respond${doubt}.`)
   })
-  if (response.status === 200) return response
-  throw Object.assign(new RequestError((await response.text()).trim()), { status: response.status })
+  const { status, headers } = response
+  if (status === 200) return response
+  const isFromProxy = headers.get('content-type')?.startsWith('text/html') === true
+  const message = isFromProxy ? `A proxy answered with status ${status}${doubt}.` : (await response.text()).trim()
+  throw Object.assign(new RequestError(message), { status })
 }
 
-export async function ask<Q extends keyof KeyAnswers>(
-  query: Q,
-  parameters: Record<string, string>,
-): Promise<KeyAnswers[Q]> {
-  return (await request('page/keys', { query, ...parameters })).json() as Promise<KeyAnswers[Q]>
+export async function get<T>(path: string, query?: Query): Promise<T> {
+  return (await request(urlOf(path, query))).json() as Promise<T>
 }
 
-let rights: Rights | undefined
-
-/** Reads the viewer's rights once. The style sheet hides the actions that they do not allow. */
-export async function loadRights(): Promise<Rights> {
-  rights ??= await ask('rights', { key: '' })
-  document.body.dataset['scopes'] = rights.scopes.join(' ')
-  return rights
-}
-
-export const mayWrite = (): boolean => rights?.scopes.includes('write') === true
-
-/** Marks an action as one that is offered only to viewers with this scope. */
-export function needing(scope: 'write' | 'lock', action: HTMLElement): HTMLElement {
-  action.dataset['needs'] = scope
-  return action
+export function ask<Q extends keyof KeyAnswers>(query: Q, parameters: Query): Promise<KeyAnswers[Q]> {
+  return get('page/keys', { query, ...parameters })
 }
 
 /** Requests a change, shows its outcome in `status`, and returns whether it was made. */
-export async function change(action: KeyAction, status: HTMLElement): Promise<boolean> {
-  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(action) }
+export async function post(url: URL, body: object, status: HTMLElement): Promise<boolean> {
+  const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
   report(status, '…')
   try {
-    report(status, await (await request('page/keys/change', {}, init)).text())
+    report(status, await (await request(url, init)).text())
     return true
   } catch (error) {
     report(status, error as Error)
@@ -57,17 +50,18 @@ export async function change(action: KeyAction, status: HTMLElement): Promise<bo
   }
 }
 
-export function report(status: HTMLElement, outcome: string | Error): void {
-  status.classList.toggle('failed', typeof outcome !== 'string')
-  say(status, typeof outcome === 'string' ? outcome.trim() : outcome.message)
+export function change(action: KeyAction, status: HTMLElement): Promise<boolean> {
+  return post(urlOf('page/keys/change'), action, status)
 }
 
 /**
- * Returns a function that runs `refresh` now, and then every second while the keys are visible. `refresh` must pass each
- * request through `current`, which rejects once a later run has begun. Failures are shown in `status`.
+ * Returns a function that runs `refresh` now, and then repeatedly until the part of the page around `status` is hidden.
+ * `refresh` must pass each request through `current`, which rejects once a later run has begun. Failures are shown in
+ * `status`.
  */
 export function poller(
   status: HTMLElement,
+  everyMs: number,
   refresh: (current: <T>(answer: Promise<T>) => Promise<T>) => Promise<void>,
 ): () => void {
   let runs = 0
@@ -76,10 +70,9 @@ export function poller(
       answer.finally(() => {
         if (run !== runs) throw new Error('a later request has replaced this one')
       })
-    for (let isFirst = true; run === runs; isFirst = false) {
+    for (let isFirst = true; run === runs && status.closest('[hidden]') === null; isFirst = false) {
       try {
-        const { top, bottom } = byId('keys').getBoundingClientRect()
-        if (isFirst || (!document.hidden && top < innerHeight && bottom >= 0)) {
+        if (isFirst || !document.hidden) {
           await refresh(current)
           report(status, '')
         }
@@ -89,20 +82,8 @@ export function poller(
         // A refusal would only repeat, and fill the audit log.
         if (error instanceof RequestError && error.status > 0 && error.status < 500) return
       }
-      await new Promise((resolve) => window.setTimeout(resolve, POLL_MS))
+      await new Promise((resolve) => window.setTimeout(resolve, everyMs))
     }
   }
   return () => void poll(++runs)
-}
-
-/** Offers to take a lock from the holder that its row shows. */
-export function offerRevoke(cell: HTMLElement, { hex, token }: { hex?: string; token: number }): void {
-  if (cell.dataset['token'] === String(token)) return
-  cell.dataset['token'] = String(token)
-  if (token === 0 || hex === undefined) return cell.replaceChildren()
-  const revoke = (): void => {
-    if (confirm(`Take the lock ${labelOf(hex)} from its holder? The holder learns of it only at its next renewal.`))
-      void change({ action: 'revoke', key: hex, ifVersion: token }, byId('lock-done'))
-  }
-  cell.replaceChildren(needing('lock', button('Revoke', revoke, `Revoke ${labelOf(hex)}`)))
 }

@@ -2,6 +2,7 @@
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
 const short = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, notation: 'compact' })
 const clock = new Intl.DateTimeFormat([], { hour: '2-digit', minute: '2-digit', second: '2-digit', hourCycle: 'h23' })
+const minutes = new Intl.DateTimeFormat([], { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' })
 const day = new Intl.DateTimeFormat([], {
   month: 'short',
   day: 'numeric',
@@ -13,7 +14,7 @@ const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB']
 
 export const count = (n: number): string => whole.format(n)
 export const figure = (n: number): string =>
-  n >= 100_000 ? short.format(n) : n >= 10 || n === 0 ? whole.format(n) : n.toPrecision(2)
+  n >= 100_000 ? short.format(n) : n >= 10 ? whole.format(n) : String(Number(n.toPrecision(2)))
 
 export function bytes(n: number): string {
   let unit = 0
@@ -31,6 +32,10 @@ export function duration(ms: number): string {
 /** Formats a time of day, with the date if it was long before `nowMs`. */
 export function moment(atMs: number, nowMs: number): string {
   return (nowMs - atMs > 12 * 3_600_000 ? day : clock).format(atMs)
+}
+
+export function timeOfDay(atMs: number, withSeconds: boolean): string {
+  return (withSeconds ? clock : minutes).format(atMs)
 }
 
 export function names(ids: readonly string[]): string {

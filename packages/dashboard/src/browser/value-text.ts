@@ -1,4 +1,5 @@
 // Converts between bytes, given in hexadecimal, and the text in which a person reads and edits them.
+import { withLineEndsOf } from './line-ends.js'
 
 export type Format = 'text' | 'json' | 'bytes'
 
@@ -23,42 +24,41 @@ export function labelOf(hex: string): string {
   )
 }
 
-/** Whether a text field keeps these bytes as they are. It turns every line end into \n. */
-export function isEditableText(hex: string): boolean {
-  const text = textOf(hex)
-  return hexOf(text) === hex && !text.includes('\r')
+/** Whether the bytes are valid UTF-8. */
+export function isText(hex: string): boolean {
+  return hexOf(textOf(hex)) === hex
 }
 
-export function isJson(hex: string): boolean {
+/** Why the text is not in this format; undefined if it is. */
+export function problemOf(text: string, format: Format): string | undefined {
+  if (format === 'bytes') {
+    const digits = text.replace(/\s/g, '')
+    return /[^\da-f]/i.test(digits) || digits.length % 2 !== 0
+      ? 'Bytes must be pairs of hexadecimal digits.'
+      : undefined
+  }
   try {
-    JSON.parse(textOf(hex))
-    return true
-  } catch {
-    return false
+    if (format === 'json') JSON.parse(text.replace(/^\ufeff/, ''))
+    return undefined
+  } catch (error) {
+    return `${(error as Error).message}. For a value that is not JSON, choose Text.`
   }
 }
 
 export function bestFormat(hex: string): Format {
   // A value that was cut short can end within a character.
   if (/\ufffd[^]|[^\P{Cc}\s]/u.test(textOf(hex))) return 'bytes'
-  return isJson(hex) && /^\s*[[{]/.test(textOf(hex)) ? 'json' : 'text'
+  return problemOf(textOf(hex), 'json') === undefined && /^\s*[[{]/.test(textOf(hex)) ? 'json' : 'text'
 }
 
 export function render(hex: string, format: Format): string {
   if (format === 'bytes') return (hex.match(/.{1,32}/g) ?? []).map((line) => pairsOf(line).join(' ')).join('\n')
-  return format === 'json' && isJson(hex) ? indented(textOf(hex)) : textOf(hex)
+  return textOf(hex).replace(/\r\n?/g, '\n')
 }
 
-/** Throws if the text is not in this format. JSON is stored without white space. */
-export function parse(text: string, format: Format): string {
-  if (format === 'text') return hexOf(text)
-  if (format === 'json') {
-    JSON.parse(text)
-    return hexOf(tokensOf(text).join(''))
-  }
-  const hex = text.replace(/\s/g, '').toLowerCase()
-  if (/^[\da-f]*$/.test(hex) && hex.length % 2 === 0) return hex
-  throw new Error('Bytes must be pairs of hexadecimal digits.')
+/** The inverse of `render`, for a text that was rendered from `original` and then edited. */
+export function parse(text: string, format: Format, original: string): string {
+  return format === 'bytes' ? text.replace(/\s/g, '').toLowerCase() : hexOf(withLineEndsOf(textOf(original), text))
 }
 
 /** JSON is laid out token by token, because parsing it would round large numbers and reorder fields. */
@@ -68,7 +68,8 @@ function tokensOf(json: string): string[] {
 
 const MAX_INDENT = 16
 
-function indented(json: string): string {
+/** Keeps what surrounds the value, such as a byte order mark and the final line end. */
+export function indented(json: string): string {
   let depth = 0
   const line = (): string => `\n${'  '.repeat(Math.min(depth, MAX_INDENT))}`
   const laidOut = tokensOf(json).map((token) => {
@@ -77,5 +78,5 @@ function indented(json: string): string {
     if (step < 0) return line() + token
     return step > 0 || token === ',' ? token + line() : token === ':' ? ': ' : token
   })
-  return laidOut.join('')
+  return json.replace(json.trim(), () => laidOut.join(''))
 }

@@ -1,19 +1,12 @@
 // One server's view of the whole cluster. While a dashboard is open, the server polls all other servers once a second.
-import type {
-  ConfigState,
-  Configuration,
-  EpochSummary,
-  GroupLiveness,
-  GroupName,
-  NodeId,
-  ProcessStatus,
-} from '@coppice/protocol'
+import type { ClusterLook } from '@coppice/dashboard'
+import type { ConfigState, Configuration, GroupName, NodeId } from '@coppice/protocol'
 import { clearInterval, setInterval, setTimeout, wallMs, type Timer } from '@coppice/runtime'
 import { problemsOf } from '../findings/index.js'
 import { summarize } from '../findings/server-summary.js'
 import type { ReportedEvent } from '../routes/events.js'
 import { supervisorOf, itself, type ObservedServer } from '../observed-server.js'
-import { summaryOf, type Summary, type EventCursor, type Memory, type ReplicaSummary } from './summary.js'
+import { summaryOf, type Summary, type EventCursor, type Memory } from './summary.js'
 import { askSummary, KnownServer, type Place } from './known-server.js'
 
 const EVERY_MS = 1_000
@@ -33,36 +26,6 @@ const MAX_EVENTS = 500
 /** An event, and the server that reported it. */
 export interface ClusterEvent extends ReportedEvent {
   readonly server: NodeId | ''
-}
-/** A server as the dashboard shows it. */
-export interface SeenServer extends Place {
-  readonly status: ProcessStatus | null
-  readonly row: readonly number[] | null
-  readonly standing: ReplicaSummary | null
-  /** The reason why the server does not respond, or null if it responds. */
-  readonly silence: string | null
-}
-/** An epoch, with its start time if any server remembers it. */
-export interface SeenEpoch extends EpochSummary {
-  readonly atMs: number | null
-}
-/** One update of the dashboard. */
-export interface ClusterLook {
-  readonly atMs: number
-  readonly clusterId: string | null
-  readonly group: GroupName
-  readonly epoch: number | null
-  /** The members of the current epoch, primary first. */
-  readonly members: readonly NodeId[]
-  /** The config leader. */
-  readonly leader: NodeId | null
-  /** The current problems and their remedies, one line each. */
-  readonly problems: readonly string[]
-  /** All groups of the cluster by name; empty while no config leader responds. */
-  readonly groups: readonly (GroupLiveness & { readonly group: GroupName })[]
-  readonly servers: readonly SeenServer[]
-  /** The group's recent epochs, newest first. */
-  readonly epochs: readonly SeenEpoch[]
 }
 
 export class ClusterView {

@@ -1,5 +1,5 @@
 // /page/look: the state of the cluster once a second, as server-sent events.
-import type { ClusterLook } from '../cluster/cluster-view.js'
+import type { ClusterLook, ClusterUpdate } from '@coppice/dashboard'
 import type { Views } from '../cluster/views.js'
 import type { Route } from '../http/route.js'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
@@ -28,7 +28,7 @@ export function streamRoute(server: ObservedServer, views: Views): Route {
         if (response.writableNeedDrain) return
         const { events, next } = view.eventsFrom(position)
         position = next
-        response.write(`data: ${JSON.stringify({ from, ...look, events })}\n\n`)
+        response.write(`data: ${JSON.stringify({ from, ...look, events } satisfies ClusterUpdate)}\n\n`)
       }
       // The header `x-accel-buffering` keeps a reverse proxy from buffering the stream.
       response.writeHead(200, {

@@ -13,6 +13,8 @@ const TIMEOUT_MS = 3_000
 const MAX_REQUEST_BYTES = 1024 * 1024
 /** Longer than the member waits for its group. */
 const CHANGE_TIMEOUT_MS = 40_000
+/** A server takes an unknown path for a WebSocket request that lacks its upgrade. */
+const NO_SUCH_PATH = 426
 
 export function tableRoute(
   server: ObservedServer,
@@ -30,7 +32,7 @@ export function tableRoute(
       const { status, body } = await askHttp(member.address, pathOfGroup(path + url.search, who.group), connect, asked)
       if (status === 401) throw new HttpError(status, body.trim())
       // Only a user-defined state machine has pending work, and only the key-value store has keys.
-      if (status === 404 && (path === '/work' || path === '/keys')) return void response.writeHead(204).end()
+      if (status === NO_SUCH_PATH && (path === '/work' || path === '/keys')) return void response.writeHead(204).end()
       response.writeHead(status, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
     },
   }

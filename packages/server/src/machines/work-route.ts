@@ -1,6 +1,7 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
-import { isServer, sendJson, sendText, type Route } from '@coppice/lookout'
+import type { Clerk } from '@coppice/clerk'
+import { isServer, sendJson, sendText, ViewerClients, type Route } from '@coppice/lookout'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 
@@ -8,12 +9,15 @@ import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
 const MAX_ENTRIES = 100
 const CHANGE_TIMEOUT_MS = 30_000
 
-export const workRoutes: MakeRoutes = (read, access) =>
-  new Map([
+export const workRoutes: MakeRoutes = (read, access) => {
+  const clients = new ViewerClients<Clerk>()
+  access.atEnd(() => clients.closeAll())
+  return new Map([
     ['/work', listRoute(read)],
-    ['/work/cancel', changeRoute(access, 'cancel')],
-    ['/work/retry', changeRoute(access, 'retry')],
+    ['/work/cancel', changeRoute(access, clients, 'cancel')],
+    ['/work/retry', changeRoute(access, clients, 'retry')],
   ])
+}
 
 function listRoute(read: ReadAs): Route {
   return {
@@ -32,7 +36,11 @@ function listRoute(read: ReadAs): Route {
   }
 }
 
-function changeRoute({ group, configServers, dial, dialAsServer }: GroupAccess, action: 'cancel' | 'retry'): Route {
+function changeRoute(
+  { group, configServers, dial, dialAsServer }: GroupAccess,
+  clients: ViewerClients<Clerk>,
+  action: 'cancel' | 'retry',
+): Route {
   return {
     for: 'readers',
     method: 'POST',
@@ -42,12 +50,12 @@ function changeRoute({ group, configServers, dial, dialAsServer }: GroupAccess, 
       const id = url.searchParams.get('id')
       if (id === null) return sendText(response, 'the parameter "id" must name the work', 400)
       auditDetails['id'] = id.slice(0, 200)
-      const [{ connectClerk }, machine] = await Promise.all([import('@coppice/clerk'), import('@coppice/machine')])
+      const [{ openClerk }, machine] = await Promise.all([import('@coppice/clerk'), import('@coppice/machine')])
       const change = action === 'cancel' ? machine.cancelWork : machine.retryWork
       const options = { group, token: who.token, timeout: CHANGE_TIMEOUT_MS }
       try {
-        const clerk = await connectClerk(configServers(), options, isServer(who) ? dialAsServer : dial)
-        const changed = await change({ clerk }, [id]).finally(() => clerk.close())
+        const connect = (): Clerk => openClerk(configServers(), options, isServer(who) ? dialAsServer : dial)
+        const changed = await clients.use(who, connect, (clerk) => change({ clerk }, [id]))
         if (changed === 0) return sendText(response, `${id} has finished in the meantime`, 409)
         sendText(response, `${id} was ${action === 'cancel' ? 'cancelled' : 'retried'}`, 200)
       } catch (error) {

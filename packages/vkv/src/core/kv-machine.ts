@@ -35,6 +35,7 @@ import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
 import { readPast } from './native/past/past.js'
 import { prefetchKeys } from './native/prefetch.js'
 import { readCount, readRange, type TtlMsOf } from './native/range.js'
+import { writeKeySession } from './native/key-session.js'
 import { readMany } from './native/read-many.js'
 import { Repeats } from './native/repeats.js'
 import { NAMES, OPERATIONS } from './operation-table.js'
@@ -63,6 +64,7 @@ import { OP_MERGE } from './wire/merge-operations.js'
 import { OP_COND_PUT, OP_PUT, ParsedOperation } from './wire/operations.js'
 import { isPastQuery, pastProblem } from './wire/past-queries.js'
 import {
+  ENTRY_SESSION,
   QUERY_COUNT,
   QUERY_ENTRIES,
   QUERY_ENTRY,
@@ -428,6 +430,7 @@ export class KvMachine implements StateMachine {
         out.u53(version)
         out.u53(this.#ttlMsAt(position)(buffer, start + 4, end))
         if (buffer[start + 1] === 0) keys.writeValue(handle, out)
+        else if (buffer[start + 1] === ENTRY_SESSION) writeKeySession(store, buffer, start + 4, end, out)
         return version
       }
       case QUERY_MERGEABLE: {

@@ -1,7 +1,7 @@
 // The encoding of vKV queries, which `read` answers on any replica (PROTOCOL 4, 9).
 //
 //   get, mergeable:    u8 kind · u16 n · key
-//   entry:             u8 kind · u8 omit value · u16 n · key
+//   entry:             u8 kind · u8 content (0: value, 1: none, 2: session) · u16 n · key
 //   getMany, entries:  u8 kind · u16 n · n × guard · u16 n · n × (u16 n · key)
 //   range:             u8 kind · u8 table · u8 flags · u32 limit · u16 n · start · u16 n · end        keys in byte order
 //   count:             u8 kind · u8 table · u8 flags · u16 n · start · u16 n · end
@@ -23,6 +23,8 @@ export const QUERY_MERGEABLE_SINCE = 40
 export const SINCE_HEAD_BYTES = 16
 /** A get that also returns the key's remaining TTL. Kinds 6 to 10 are in past-queries.ts. */
 export const QUERY_ENTRY = 11
+/** Makes an entry query return the key's session in place of its value (native/key-session.ts). */
+export const ENTRY_SESSION = 2
 /** A getMany that also returns the remaining TTLs. */
 export const QUERY_ENTRIES = 12
 
@@ -72,6 +74,13 @@ export function encodeEntry(key: Uint8Array, keyOnly = false): Uint8Array {
   w.u8(keyOnly ? 1 : 0)
   writeKey(w, key)
   return w.view()
+}
+
+/** Encodes the query for one key's remaining TTL and session. */
+export function encodeEntrySession(key: Uint8Array): Uint8Array {
+  const query = encodeEntry(key)
+  query[1] = ENTRY_SESSION
+  return query
 }
 
 /** Encodes the query for one key and its mergeable type. */
@@ -221,7 +230,8 @@ export function queryProblem(b: Uint8Array, start: number, end: number): string 
       return typeof at === 'string' ? at : trailing('getMergeable', at, end)
     }
     case QUERY_ENTRY: {
-      if (start + 2 > end || b[start + 1]! > 1) return 'the query for an entry is truncated, or has unknown flags'
+      if (start + 2 > end || b[start + 1]! > ENTRY_SESSION)
+        return 'the query for an entry is truncated, or has unknown flags'
       const at = keyEnd(b, start + 2, end, 'entry: key')
       return typeof at === 'string' ? at : trailing('entry', at, end)
     }

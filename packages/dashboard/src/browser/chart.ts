@@ -1,24 +1,30 @@
 // A time series chart, with a vertical line at the start of each epoch.
 import UPlot from './uplot.js'
+import type { SeenEpoch } from './cluster-api.js'
 import { make, say } from './dom.js'
-import { figure, moment } from './text.js'
+import type { Series } from './past.js'
+import { figure, moment, timeOfDay } from './text.js'
 
-const HEIGHT = 170
+const HEIGHT = 150
+/** The least distance between two time labels, in pixels. The widest label, 00:00:00, takes about 55. */
+const LABEL_SPACE = 80
+/** The distances between time labels from which a chart chooses, in seconds. */
+const LABEL_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800, 21_600, 43_200, 86_400]
 /** Series differ by dash pattern as well as by colour. */
 const DASHES = [[], [8, 4], [2, 3], [12, 4, 2, 4], [5, 2], [1, 5]]
 
-const colour = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim()
+const colour = (name: string): string => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim()
 
 export class Chart {
-  element
-  #now = make('span', { class: 'now' })
-  #frame = make('div')
-  #plot
+  readonly element: HTMLElement
+  readonly #now = make('span', { class: 'now' })
+  readonly #frame = make('div')
+  #plot: UPlot | undefined
   #names = ''
-  #unit
-  #epochs = []
+  readonly #unit: string
+  #epochs: readonly SeenEpoch[] = []
 
-  constructor(title, unit) {
+  constructor(title: string, unit: string) {
     this.#unit = unit
     this.element = make('figure', {}, make('figcaption', {}, make('strong', {}, title), this.#now), this.#frame)
     new ResizeObserver(() => this.#plot?.setSize(this.#size)).observe(this.#frame)
@@ -26,45 +32,46 @@ export class Chart {
   }
 
   /** `names` labels the series, in the order in which they follow the times in `data`. */
-  show(names, data, epochs) {
+  show(names: readonly string[], data: Series, epochs: readonly SeenEpoch[]): void {
     this.#epochs = epochs
     const key = names.join('\n')
     if (this.#plot === undefined || key !== this.#names) {
       this.#names = key
       this.#plot?.destroy()
       this.#plot = new UPlot(this.#options(names), data, this.#frame)
-      this.#frame.querySelector('.u-wrap').setAttribute('aria-hidden', 'true')
+      this.#frame.querySelector('.u-wrap')!.setAttribute('aria-hidden', 'true')
     } else this.#plot.setData(data)
     // Without a cursor, the legend shows the newest values. A page that was just opened has none yet.
-    const isPointedAt = this.#plot.cursor.left >= 0
+    const isPointedAt = (this.#plot.cursor.left ?? -1) >= 0
     if (!isPointedAt && data[0].length > 0) this.#plot.setLegend({ idx: data[0].length - 1 })
     say(this.#now, this.#summary(data))
   }
 
   /** A text summary of the chart, for screen readers. */
-  #summary([, ...lines]) {
-    const highest = (values) => values.reduce((x, y) => Math.max(x, y ?? -Infinity), -Infinity)
+  #summary([, ...lines]: Series): string {
+    const highest = (values: readonly (number | null | undefined)[]): number =>
+      values.reduce<number>((x, y) => Math.max(x, y ?? -Infinity), -Infinity)
     const most = highest(lines.map(highest))
     if (most === -Infinity) return 'no data yet'
     const now = highest(lines.map((line) => line.at(-1)))
     return `${now === -Infinity ? '' : `now ${figure(now)}${this.#unit}, `}max ${figure(most)}${this.#unit}`
   }
 
-  get #size() {
+  get #size(): { width: number; height: number } {
     return { width: Math.max(200, this.#frame.clientWidth), height: HEIGHT }
   }
 
-  #options(names) {
+  #options(names: readonly string[]): UPlot.Options {
     const axis = { stroke: colour('quiet'), grid: { stroke: colour('line'), width: 1 }, ticks: { show: false } }
     return {
       ...this.#size,
       series: [
         { label: 'at', value: (_, seconds) => (seconds === null ? '–' : moment(seconds * 1_000, Date.now())) },
-        ...names.map((label, i) => ({
+        ...names.map((label, i): UPlot.Series => ({
           label,
           stroke: colour(`series-${(i % 6) + 1}`),
           width: 2,
-          dash: DASHES[i % 6],
+          dash: DASHES[i % 6]!,
           points: { show: false },
           spanGaps: false,
           value: (_, value) => (value === null ? '–' : figure(value) + this.#unit),
@@ -74,18 +81,23 @@ export class Chart {
         {
           ...axis,
           size: 28,
-          values: (_, times) => times.map((seconds) => moment(seconds * 1_000, times.at(-1) * 1_000)),
+          space: LABEL_SPACE,
+          incrs: LABEL_STEPS,
+          values: (_, times, _axis, _space, step) => times.map((seconds) => timeOfDay(seconds * 1_000, step < 60)),
         },
-        { ...axis, size: 60, values: (_, values) => values.map(figure) },
+        { ...axis, size: 50, values: (_, values) => values.map(figure) },
       ],
-      scales: { y: { range: (_, least, most) => [Math.min(0, least ?? 0), Math.max(1, (most ?? 0) * 1.1)] } },
+      scales: { y: { range: (_, least, most) => [Math.min(0, least ?? 0), Math.max(2, (most ?? 0) * 1.25)] } },
+      // Leaves room for half of the last time label.
+      padding: [10, 30, 0, 0],
       legend: { show: names.length > 1 },
       cursor: { drag: { x: false, y: false } },
       hooks: { draw: [(plot) => this.#drawEpochs(plot)] },
     }
   }
 
-  #drawEpochs({ ctx, bbox, scales, valToPos }) {
+  #drawEpochs({ ctx, bbox, scales, valToPos }: UPlot): void {
+    const { min = 0, max = 0 } = scales['x']!
     ctx.save()
     ctx.strokeStyle = ctx.fillStyle = colour('quiet')
     ctx.setLineDash([4, 4])
@@ -95,7 +107,7 @@ export class Chart {
     const pixels = devicePixelRatio
     let taken = Infinity
     for (const { epoch, atMs } of this.#epochs) {
-      if (atMs === null || atMs / 1_000 < scales.x.min || atMs / 1_000 > scales.x.max) continue
+      if (atMs === null || atMs / 1_000 < min || atMs / 1_000 > max) continue
       const x = Math.round(valToPos(atMs / 1_000, 'x', true))
       ctx.beginPath()
       ctx.moveTo(x, bbox.top)

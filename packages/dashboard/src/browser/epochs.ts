@@ -1,13 +1,14 @@
 // The list of epochs, each with its write pause.
-import { list, make, say } from './dom.js'
+import type { ClusterLook } from './cluster-api.js'
+import { byId, list, make, say } from './dom.js'
 import { duration, moment, names } from './text.js'
 
-const box = document.querySelector('#epochs')
+const box = byId('epochs')
 /** Users do not notice a shorter pause. */
 const SHORT_MS = 100
 const MAX_MS = 30_000
 
-const CAUSES = {
+const CAUSES: Readonly<Record<string, string>> = {
   bootstrap: 'the group was formed',
   failover: 'a server failed',
   restore: 'a server joined or replaced a member',
@@ -16,7 +17,7 @@ const CAUSES = {
   affinity: 'the primary follows its writers',
 }
 
-export function showEpochs({ atMs, epochs }) {
+export function showEpochs({ atMs, epochs }: ClusterLook): void {
   list(
     box,
     epochs,
@@ -33,10 +34,11 @@ export function showEpochs({ atMs, epochs }) {
         make('span', { class: 'bar', 'aria-hidden': 'true' }),
       ),
     (item, { atMs: begun, writePauseMs }) => {
-      say(item.querySelector('time'), begun === null ? '' : moment(begun, atMs))
-      say(item.querySelector('.pause'), writePauseMs === null ? '' : `. Writes paused for ${duration(writePauseMs)}.`)
-      const bar = item.querySelector('.bar')
+      say(item.querySelector('time')!, begun === null ? '' : moment(begun, atMs))
+      say(item.querySelector('.pause')!, writePauseMs === null ? '' : `. Writes paused for ${duration(writePauseMs)}.`)
+      const bar = item.querySelector<HTMLElement>('.bar')!
       bar.hidden = writePauseMs === null
+      if (writePauseMs === null) return
       bar.classList.toggle('short', writePauseMs < SHORT_MS)
       // The scale is logarithmic, from 1 ms to 30 s.
       bar.style.width = `${Math.max(2, Math.min(100, (100 * Math.log(Math.max(1, writePauseMs))) / Math.log(MAX_MS)))}%`

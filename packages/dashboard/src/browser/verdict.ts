@@ -1,47 +1,47 @@
 // The summary at the top of the dashboard: overall health, the primary, and the last write pause.
-import { list, make, say } from './dom.js'
+import type { ClusterLook, SeenServer } from './cluster-api.js'
+import { byId, list, make, say, showFacts } from './dom.js'
 import { longestRecentPause } from './pause.js'
 import { count, duration, figure, moment, names } from './text.js'
 
-const box = document.querySelector('#verdict')
+const box = byId('verdict')
 const MARKS = { good: '✓', warn: '▲', bad: '✕' }
+const STATES = { good: 'Healthy', warn: 'Needs attention', bad: 'Writes are paused' }
 
-export function showVerdict(look, writesPerSecond) {
+/** Returns the symbol for the cluster's health. */
+export function showVerdict(look: ClusterLook, writesPerSecond: number | undefined): string {
   const { kind, headline } = verdictOf(look)
-  if (box.className !== kind) box.className = kind
-  say(box.querySelector('.mark'), MARKS[kind])
-  say(document.querySelector('#headline'), headline)
-  const title = `${MARKS[kind]} ${headline} – Coppice`
-  if (document.title !== title) document.title = title
+  box.className = byId('health').className = kind
+  say(box.querySelector('.mark')!, MARKS[kind])
+  say(byId('headline'), headline)
+  say(byId('health'), `${MARKS[kind]} ${STATES[kind]}`)
   list(
-    document.querySelector('#problems'),
+    byId('problems'),
     look.problems,
     (problem) => problem,
     (problem) => make('li', {}, problem),
   )
-  list(
-    document.querySelector('#facts'),
-    factsOf(look, writesPerSecond),
-    ([name]) => name,
-    ([name]) => make('div', {}, make('dt', {}, name), make('dd')),
-    (child, [, value]) => say(child.lastChild, value),
-  )
+  showFacts(byId('facts'), factsOf(look, writesPerSecond))
+  return MARKS[kind]
 }
 
-function verdictOf({ members, servers, problems }) {
+function verdictOf({ members, servers, problems }: ClusterLook): { kind: keyof typeof MARKS; headline: string } {
   const [primary] = members
   if (primary === undefined) return { kind: 'warn', headline: 'The group has not formed yet' }
   const seen = servers.find(({ id, kind }) => kind === 'replica' && id === primary)
   if (seen === undefined || seen.silence !== null)
     return { kind: 'bad', headline: `The primary ${primary} does not answer: writes are paused` }
-  if (seen.status.role !== 'primary')
+  if (seen.status?.role !== 'primary')
     return { kind: 'warn', headline: `${primary} is becoming the primary: writes are paused` }
   if (problems.length > 0)
     return { kind: 'warn', headline: `${primary} is the primary, and the cluster needs attention` }
   return { kind: 'good', headline: `Healthy: ${primary} is the primary` }
 }
 
-function factsOf({ atMs, epoch, epochs, members, leader, servers }, writesPerSecond) {
+function factsOf(
+  { atMs, epoch, epochs, members, leader, servers }: ClusterLook,
+  writesPerSecond: number | undefined,
+): [string, string][] {
   const begun = epochs[0]?.atMs ?? null
   const pause = longestRecentPause(epochs)
   const since = begun === null ? '' : ` since ${moment(begun, atMs)}, for ${duration(atMs - begun)}`
@@ -51,7 +51,7 @@ function factsOf({ atMs, epoch, epochs, members, leader, servers }, writesPerSec
     ['Epoch', epoch === null ? 'unknown' : `${epoch}${since}`],
     [
       'Last write pause',
-      pause === undefined ? 'unknown' : `${duration(pause.writePauseMs)} (${pause.cause}, epoch ${pause.epoch})`,
+      pause === undefined ? 'unknown' : `${duration(pause.writePauseMs!)} (${pause.cause}, epoch ${pause.epoch})`,
     ],
     ['Writes', writesPerSecond === undefined ? '…' : `${figure(writesPerSecond)}/s`],
     ['Watchers', watchersOf(servers)],
@@ -59,10 +59,10 @@ function factsOf({ atMs, epoch, epochs, members, leader, servers }, writesPerSec
   ]
 }
 
-function watchersOf(servers) {
+function watchersOf(servers: readonly SeenServer[]): string {
   const reporting = servers.filter(({ silence, standing }) => silence === null && standing !== null)
-  const all = reporting.reduce((sum, { standing }) => sum + standing.watchers, 0)
-  const slow = reporting.filter(({ standing }) => standing.slowWatchers > 0)
+  const all = reporting.reduce((sum, { standing }) => sum + standing!.watchers, 0)
+  const slow = reporting.filter(({ standing }) => standing!.slowWatchers > 0)
   if (slow.length === 0) return count(all)
-  return `${count(all)}, with slow watchers on ${names(slow.map(({ id, standing }) => `${id} (${count(standing.slowWatchers)})`))}`
+  return `${count(all)}, with slow watchers on ${names(slow.map(({ id, standing }) => `${id} (${count(standing!.slowWatchers)})`))}`
 }

@@ -1,14 +1,15 @@
 // One row for each group of the cluster, with a link to that group's dashboard.
-import { list, make, say } from './dom.js'
+import type { ClusterLook } from './cluster-api.js'
+import { byId, list, make, say } from './dom.js'
 import { names } from './text.js'
 
-const table = document.querySelector('#groups')
+const table = byId<HTMLTableElement>('groups')
 
-export function showGroups({ group: shown, groups }) {
-  document.querySelector('#groups-unknown').hidden = groups.length > 0
+export function showGroups({ group: shown, groups }: ClusterLook): void {
+  byId('groups-unknown').hidden = groups.length > 0
   table.hidden = groups.length === 0
   list(
-    table.tBodies[0],
+    table.tBodies[0]!,
     groups,
     ({ group }) => group,
     ({ group }) => {
@@ -16,7 +17,7 @@ export function showGroups({ group: shown, groups }) {
         href: `?${new URLSearchParams({ group })}`,
         'aria-current': group === shown ? 'page' : undefined,
       }
-      const cells = ['primary', 'members', 'spares', 'state'].map((name) => make('td', { 'data-name': name }))
+      const cells = ['Primary', 'Members up', 'Spares', 'State'].map((name) => make('td', { 'data-name': name }))
       return make('tr', {}, make('th', { scope: 'row' }, make('a', attributes, group)), ...cells)
     },
     (row, { members, wanted, up, eligible }) => {
@@ -29,12 +30,12 @@ export function showGroups({ group: shown, groups }) {
         eligible.length === 0 ? 'none' : names(eligible),
         state,
       ]
-      for (const [i, value] of values.entries()) say(row.cells[i + 1], value)
+      for (const [i, value] of values.entries()) say(row.cells[i + 1]!, value)
     },
   )
 }
 
-function stateOf(serving, members, wanted) {
+function stateOf(serving: number, members: number, wanted: number): string {
   if (members === 0) return 'not formed yet'
   if (serving < members) return 'writes are paused'
   return serving < wanted ? 'degraded' : 'healthy'

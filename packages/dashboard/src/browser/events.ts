@@ -1,0 +1,44 @@
+// The recent events of all servers, newest first.
+import type { ClusterUpdate, SeenEvent } from './cluster-api.js'
+import { byId, list, make } from './dom.js'
+import { linkTo, type Address } from './links.js'
+import { moment } from './text.js'
+import { hexOf, textOf } from './value-text.js'
+
+const MAX_ENTRIES = 500
+const filter = byId<HTMLInputElement>('event-filter')
+let events: SeenEvent[] = []
+
+const keyOf = ({ server, number, atMs }: SeenEvent): string => `${server} ${number} ${atMs}`
+
+filter.addEventListener('input', () => {
+  history.replaceState(null, '', linkTo('events', hexOf(filter.value)))
+  render()
+})
+
+export function openEvents({ subject }: Address): void {
+  filter.value = textOf(subject)
+  render()
+}
+
+export function showEvents(update: ClusterUpdate): void {
+  if (update.events.length === 0) return
+  // A stream that was reopened repeats events. The order follows the servers' own clocks.
+  const distinct = new Map([...events, ...update.events].map((event) => [keyOf(event), event]))
+  events = [...distinct.values()].sort((x, y) => y.atMs - x.atMs || y.number - x.number).slice(0, MAX_ENTRIES)
+  render()
+}
+
+function render(): void {
+  const wanted = filter.value.toLowerCase()
+  const shown = events.filter(({ server, words }) => `${server} ${words}`.toLowerCase().includes(wanted))
+  byId('no-events').hidden = shown.length > 0
+  list(byId('events'), shown, keyOf, ({ server, atMs, name, words }) =>
+    make(
+      'li',
+      { class: name === 'warning' || name === 'error' ? 'failed' : undefined },
+      make('time', { datetime: new Date(atMs).toISOString() }, moment(atMs, Date.now())),
+      make('span', {}, make('strong', {}, server), ` ${words}`),
+    ),
+  )
+}

@@ -1,0 +1,37 @@
+// The lists of locks, semaphores and sessions that a replica sends to the page.
+
+/** The start of a list. */
+export interface Listing<Entry> {
+  readonly entries: readonly Entry[]
+  readonly more: boolean
+}
+
+/** A lock, a semaphore, or one of its permits. */
+export interface LockEntry {
+  readonly name: string
+  /** The holder's fencing token, or 0. */
+  readonly token: number
+  readonly state: 'held' | 'passed on' | 'free'
+  readonly waiters: number
+  /** The holder's description of itself. */
+  readonly says: string
+  /** The name's bytes. */
+  readonly hex: string
+  /** `weight` is in use by `held` permits, of which `holders` has the oldest. */
+  readonly semaphore?: {
+    readonly limit: number
+    readonly weight: number
+    readonly held: number
+    readonly holders: readonly LockEntry[]
+  }
+  /** The weight of a permit. */
+  readonly weight?: number
+}
+
+/** A session or an etcd lease. */
+export interface SessionEntry {
+  readonly id: number
+  readonly name: string
+  readonly ttlMs: number
+  readonly keys: number
+}

@@ -1,0 +1,83 @@
+// The view of locks, semaphores and sessions.
+import { button, byId, list, make, report } from './dom.js'
+import { linkTo, type Address } from './links.js'
+import type { Listing, LockEntry, SessionEntry } from './locks-api.js'
+import { change, get, poller } from './requests.js'
+import { coveredWithin, covers, may } from './rights.js'
+import { table, TABLE_POLL_MS } from './table.js'
+import { count, duration } from './text.js'
+import { hexOf, labelOf, textOf } from './value-text.js'
+
+const input = byId<HTMLInputElement>('prefix')
+const done = byId('lock-done')
+
+const showLocks = table<LockEntry>('locks', (row) => `${row.hex} ${'semaphore' in row}`, {
+  Name: ({ hex }) => labelOf(hex),
+  Kind: kindOf,
+  Holders: (row, cell) =>
+    list(
+      cell.firstElementChild ?? cell.appendChild(make('ul', { class: 'holders' })),
+      row.semaphore?.holders ?? [row],
+      ({ hex, token, state, says }) => `${hex} ${token} ${state} ${says}`,
+      (holder) => holderItem(row, holder),
+    ),
+  Waiting: ({ waiters }) => count(waiters),
+})
+
+const showSessions = table<SessionEntry>('sessions', ({ id }) => id, {
+  Id: ({ id }) => String(id),
+  Name: ({ name }) => labelOf(hexOf(name)),
+  TTL: ({ ttlMs }) => duration(ttlMs),
+  Keys: ({ keys }) => count(keys),
+})
+
+const refresh = poller(byId('lock-problem'), TABLE_POLL_MS, async (current) => {
+  const mayList = may('read') || may('lock')
+  const prefixes = mayList ? coveredWithin(hexOf(input.value)) : []
+  const parts = await current(
+    Promise.all(
+      prefixes.map((hex) => get<Listing<LockEntry>>('page/locks', { prefix: textOf(hex), semaphores: 'true' })),
+    ),
+  )
+  showLocks(
+    { entries: parts.flatMap(({ entries }) => entries), more: parts.some(({ more }) => more) },
+    prefixes.length === 0 ? 'Your token cannot list these locks.' : 'No lock is held or waited for.',
+  )
+  if (mayList && covers('')) showSessions(await current(get('page/sessions')), 'No session is open.')
+  else showSessions({ entries: [], more: false }, 'Sessions are listed only for a token that can read all keys.')
+})
+
+input.addEventListener('input', () => {
+  history.replaceState(null, '', linkTo('locks', hexOf(input.value)))
+  refresh()
+})
+
+export function openLocks({ subject }: Address): void {
+  input.value = textOf(subject)
+  report(done, '')
+  refresh()
+}
+
+function kindOf({ semaphore }: LockEntry): string {
+  if (semaphore === undefined) return 'lock'
+  const { limit, weight, held, holders } = semaphore
+  const omitted = held > holders.length ? ` (${holders.length} of ${count(held)} holders are shown)` : ''
+  return `semaphore, ${count(weight)} of ${count(limit)} in use${omitted}`
+}
+
+function holderItem(row: LockEntry, { hex, token, state, says, weight = 1 }: LockEntry): HTMLElement {
+  if (state === 'free') return make('li', { class: 'hint' }, 'free: its last holder did not release it')
+  const name = 'semaphore' in row ? `permit ${token} of ${labelOf(row.hex)}` : labelOf(hex)
+  const revoke = (): void => {
+    if (confirm(`Take ${name} from its holder? The holder learns of it only at its next renewal.`))
+      void change({ action: 'revoke', key: hex, ifVersion: token }, done).then(refresh)
+  }
+  const details = make('span', { class: 'hint' }, `token ${token}${weight === 1 ? '' : `, weight ${weight}`}`)
+  const text = state === 'held' ? [labelOf(hexOf(says)), ' ', details] : ['being passed to the next waiter']
+  return make(
+    'li',
+    {},
+    make('span', {}, ...text),
+    may('lock') && token !== 0 ? button('Revoke', revoke, `Revoke ${name}`) : '',
+  )
+}

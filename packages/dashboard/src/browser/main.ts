@@ -1,0 +1,91 @@
+// The dashboard's entry point: it shows the view that the address names, and passes each update to all views.
+import { openCharts, showCharts } from './charts.js'
+import { byId, say } from './dom.js'
+import { showEpochs } from './epochs.js'
+import { openEvents, showEvents } from './events.js'
+import { showGroups } from './groups.js'
+import { openKeyList } from './key-list.js'
+import { openKeyPanel } from './key-panel.js'
+import { addressOf, type Address } from './links.js'
+import { openLocks } from './locks.js'
+import { poller } from './requests.js'
+import { loadRights } from './rights.js'
+import { showServers } from './servers.js'
+import { follow } from './stream.js'
+import { labelOf } from './value-text.js'
+import { showVerdict } from './verdict.js'
+import { openWork } from './work.js'
+
+type Hosted = 'store' | 'machine'
+
+interface Tab {
+  /** What the group must host for this tab to exist. */
+  readonly needs?: Hosted
+  readonly open: (address: Address) => void
+}
+
+const TABS: Readonly<Record<string, Tab>> = {
+  cluster: { open: openCharts },
+  keys: {
+    needs: 'store',
+    open: (address) => {
+      openKeyList(address)
+      openKeyPanel(address)
+    },
+  },
+  locks: { needs: 'store', open: openLocks },
+  work: { needs: 'machine', open: openWork },
+  events: { open: openEvents },
+}
+
+const source = byId('source')
+/** Undefined until a member of the group has answered. The cluster and its events are shown even if none does. */
+let hosted: Hosted | undefined
+let title = ''
+let healthMark = ''
+
+function navigate(): void {
+  const address = addressOf(location.hash)
+  const shown = address.view === 'key' || address.view === 'new-key' ? 'keys' : address.view
+  const { needs = hosted, open } = TABS[shown]!
+  if (hosted !== undefined && needs !== hosted) return location.replace('#/cluster')
+  for (const [name, tab] of Object.entries(TABS)) {
+    const link = byId(`${name}-tab`)
+    link.hidden = tab.needs !== undefined && tab.needs !== (hosted ?? 'store')
+    link.ariaCurrent = name === shown ? 'page' : null
+    byId(`${name}-view`).hidden = name !== shown || needs !== hosted
+  }
+  title = address.view === 'key' ? labelOf(address.subject) : byId(`${shown}-tab`).textContent
+  showTitle()
+  if (needs === hosted) open(address)
+}
+
+function showTitle(): void {
+  say(document.querySelector('title')!, `${healthMark} ${title} – Coppice`)
+}
+
+addEventListener('hashchange', navigate)
+navigate()
+poller(byId('group-problem'), 1_000, async () => {
+  hosted = await loadRights()
+  byId('group-problem').hidden = true
+  navigate()
+})()
+follow(
+  (update) => {
+    const { from, clusterId, group } = update
+    source.className = ''
+    say(source, `live from ${from.id}`)
+    say(byId('place'), `group ${group} of cluster ${clusterId ?? 'unknown'}`)
+    healthMark = showVerdict(update, showCharts(update))
+    showTitle()
+    showGroups(update)
+    showServers(update)
+    showEvents(update)
+    showEpochs(update)
+  },
+  (message) => {
+    source.className = 'lost'
+    say(source, message)
+  },
+)

@@ -1,0 +1,37 @@
+// The view of a user-defined machine's pending timers, calls and effects.
+import { offer } from './actions.js'
+import { byId } from './dom.js'
+import type { Listing } from './locks-api.js'
+import { get, poller, post, urlOf } from './requests.js'
+import { table, TABLE_POLL_MS } from './table.js'
+import { count } from './text.js'
+
+interface Work {
+  readonly id: string
+  readonly kind: string
+  readonly name: string
+  readonly group?: string
+  readonly state: string
+  readonly dueAt?: number
+  readonly tries: number
+  readonly error?: string
+}
+
+const show = table<Work>('work', ({ id }) => id, {
+  Id: ({ id }) => id,
+  Kind: ({ kind }) => kind,
+  Name: ({ group, name }) => (group ? `${group}/${name}` : name),
+  State: ({ state, dueAt }) => (dueAt === undefined ? state : `due ${new Date(dueAt).toLocaleString()}`),
+  Failures: ({ tries }) => count(tries),
+  'Last error': ({ error = '' }) => error,
+  Actions: ({ id, kind, state, tries }, cell) => {
+    const hasFailed = state === 'dead' || (kind !== 'call' && tries > 0)
+    offer(cell, hasFailed ? ['retry', 'cancel'] : ['cancel'], id, (what) =>
+      post(urlOf(`page/work/${what}`, { id }), {}, byId('work-done')).then(openWork),
+    )
+  },
+})
+
+export const openWork: () => void = poller(byId('work-problem'), TABLE_POLL_MS, async (current) =>
+  show(await current(get<Listing<Work>>('page/work')), 'No work is pending.'),
+)

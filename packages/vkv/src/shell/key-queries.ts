@@ -1,0 +1,136 @@
+// Answers the queries of the dashboard's key browser from this replica's own state, without a client.
+import type { KeyAnswers } from '@coppice/lookout'
+import { setTimeout } from '@coppice/runtime'
+import { HttpError } from '@coppice/runtime/server'
+import type { KeyVersion } from '../client/kv/past.js'
+import { decodeKeySession } from '../core/native/key-session.js'
+import { decodeSession } from '../core/store/lifetimes/session-table.js'
+import { ID_BYTES, writeOrdered } from '../core/table/expiry-index.js'
+import { encodePastOfKey, QUERY_VERSIONS } from '../core/wire/past-queries.js'
+import { decodePastStatus, readPage, readState } from '../core/wire/past-replies.js'
+import {
+  encodeEntry,
+  encodeEntrySession,
+  encodeRange,
+  keyBehindPrefix,
+  TABLE_KEYS,
+  TABLE_SESSIONS,
+} from '../core/wire/queries.js'
+import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies.js'
+
+const PAGE_ENTRIES = 50
+const MAX_SHOWN_BYTES = 256 * 1024
+const PREVIEW_BYTES = 120
+/** The page goes back this far in the history of a key. `coppice kv history` has no limit. */
+const MAX_VERSIONS = 640
+const SLASH = 0x2f
+
+/** Runs a query with the caller's token. */
+export type Read = (query: Uint8Array) => Promise<Uint8Array>
+
+export async function head(read: Read, key: Uint8Array, mayListSessions: boolean): Promise<KeyAnswers['head']> {
+  const found = decodeEntryReply(await read(encodeEntrySession(key)))
+  const { version = 0, ttlMs } = found ?? {}
+  const session = found && decodeKeySession(found.value)
+  if (session === undefined) return { version, ttlMs, session: null }
+  const lease = session.lease === 0n ? undefined : session.lease.toString(16).padStart(16, '0')
+  const name = mayListSessions ? await sessionName(read, session.id).catch(ignoreRefusal) : undefined
+  return { version, ttlMs, session: { ...session, lease, name } }
+}
+
+/** Whether a put at this version may have a TTL or a session to keep. Both change only with the version. */
+export async function mayExpire(read: Read, key: Uint8Array, version: number): Promise<boolean> {
+  if (version === 0) return false
+  // A token may have the right to write without the right to read.
+  const found = await head(read, key, false).catch(ignoreRefusal)
+  return found === undefined || found.version < version || found.ttlMs !== undefined || found.session !== null
+}
+
+/** For a query whose answer is optional. */
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof HttpError)) throw error
+}
+
+async function sessionName(read: Read, id: number): Promise<string | undefined> {
+  const prefix = new Uint8Array(ID_BYTES)
+  writeOrdered(prefix, 0, id)
+  const [entry] = decodeRangeReply(await read(encodeRange({ table: TABLE_SESSIONS, prefix, limit: 1 }))).entries
+  return entry && Buffer.from(decodeSession(entry.key, entry.value).name).toString()
+}
+
+/** Returns the current value, or that of the version `wanted`. */
+export async function valueOf(read: Read, key: Uint8Array, wanted?: number): Promise<KeyAnswers['value']> {
+  const found = wanted === undefined ? decodeEntryReply(await read(encodeEntry(key))) : await earlier(read, key, wanted)
+  const { version = 0, value = new Uint8Array() } = found ?? {}
+  return { version, value: hexOf(value.subarray(0, MAX_SHOWN_BYTES)), size: value.length }
+}
+
+/** Skips over each folder with a new query, so the cost of a page does not depend on the number of keys. */
+export async function list(read: Read, prefix: Uint8Array, start: Uint8Array): Promise<KeyAnswers['list']> {
+  const entries: KeyAnswers['list']['entries'] = []
+  for (;;) {
+    const limit = PAGE_ENTRIES + 1 - entries.length
+    const page = decodeRangeReply(await read(encodeRange({ table: TABLE_KEYS, prefix, start, limit, keysOnly: true })))
+    let folder: Uint8Array | undefined
+    for (const { key } of page.entries) {
+      const slash = key.indexOf(SLASH, prefix.length)
+      folder = slash < 0 ? undefined : key.subarray(0, slash + 1)
+      if (entries.length === PAGE_ENTRIES) return { entries, next: hexOf(folder ?? key) }
+      entries.push({ key: hexOf(folder ?? key), isFolder: folder !== undefined })
+      if (folder !== undefined) break
+    }
+    if (folder === undefined) return { entries }
+    start = keyBehindPrefix(folder)
+  }
+}
+
+export async function history(read: Read, key: Uint8Array, limit: number): Promise<KeyAnswers['history']> {
+  const versions = []
+  for await (const { version, agoMs, value } of versionsOf(read, key)) {
+    if (versions.length === Math.min(limit, MAX_VERSIONS)) return { versions, more: limit < MAX_VERSIONS }
+    versions.push({ version, agoMs, value: value && hexOf(previewOf(value)) })
+  }
+  return { versions, more: false }
+}
+
+/** Does not cut within a character of UTF-8. */
+function previewOf(value: Uint8Array): Uint8Array {
+  let end = PREVIEW_BYTES
+  while (end < PREVIEW_BYTES + 3 && ((value[end] ?? 0) & 0xc0) === 0x80) end++
+  return value.subarray(0, end)
+}
+
+/** A read `at` the version would fail for a value that was written long ago and replaced recently. */
+export async function earlier(
+  read: Read,
+  key: Uint8Array,
+  wanted: number,
+): Promise<{ version: number; value: Uint8Array }> {
+  for await (const { version, value } of versionsOf(read, key)) {
+    if (version === wanted && value !== undefined) return { version, value }
+    if (version <= wanted) break
+  }
+  throw new HttpError(410, `The history no longer has version ${wanted}.`)
+}
+
+/** Newest first. The replica searches its history in bounded steps, so a query is repeated until it has a result. */
+async function* versionsOf(read: Read, key: Uint8Array): AsyncGenerator<KeyVersion<Uint8Array>> {
+  for (let before = 0; ;) {
+    const status = decodePastStatus(await read(encodePastOfKey(QUERY_VERSIONS, key, before)))
+    if (status.kind === 'looking') {
+      await new Promise<void>((resolve) => setTimeout(resolve, status.pauseMs ?? 0))
+      continue
+    }
+    // The older versions have been compacted.
+    if (status.kind !== 'ok') return
+    const { r } = status
+    const { now, entries, next } = readPage(r, () => ({ version: r.u53(), time: r.u53(), state: readState(r) }))
+    for (const { version, time, state } of entries) {
+      yield { version, value: state?.value, agoMs: time === 0 ? undefined : Math.max(0, now - time) }
+      before = version
+    }
+    if (next === undefined) return
+  }
+}
+
+const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')

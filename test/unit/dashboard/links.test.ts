@@ -1,0 +1,27 @@
+// The addresses of the dashboard's views.
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/links.js'
+import { hexOf } from '../../../packages/dashboard/src/browser/value-text.js'
+
+test('every key has a link that leads back to it', () => {
+  const property = fc.property(fc.uint8Array({ minLength: 1 }), (key) => {
+    const subject = Buffer.from(key).toString('hex')
+    expect(addressOf(new URL(linkTo('key', subject), 'http://localhost').hash)).toEqual({ view: 'key', subject })
+  })
+  fc.assert(property, { seed: 1, numRuns: 500 })
+})
+
+test.each([
+  ['#/key//registry/../a', 'key', '/registry/../a'],
+  ['#/key/100% é🌳', 'key', '100% é🌳'],
+  ['#/key/', 'keys', ''],
+  ['#240min', 'cluster', '240min'],
+  ['', 'cluster', ''],
+])('the typed address %j leads to the view %s', (fragment, view, subject) => {
+  expect(addressOf(fragment)).toEqual({ view, subject: hexOf(subject) })
+})
+
+test('only a whole byte separates folders', () => {
+  expect(foldersOf('62f02f61')).toEqual(['62f02f'])
+})
