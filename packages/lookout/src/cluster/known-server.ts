@@ -25,6 +25,7 @@ export class KnownServer {
   readonly #ask: (cursor: EventCursor | undefined) => Promise<Summary>
   readonly #onEvents: (of: KnownServer, events: readonly ReportedEvent[]) => void
   #askedAtMs: number | undefined
+  #pending = Promise.resolve()
   #cursor: EventCursor | undefined
 
   constructor(
@@ -37,12 +38,14 @@ export class KnownServer {
     this.#onEvents = onEvents
   }
 
-  /** Polls the server, unless the previous request is still pending. */
-  async look(): Promise<void> {
-    if (this.#askedAtMs !== undefined) {
-      if (monotonicMs() - this.#askedAtMs > SILENT_MS) this.silence = 'does not answer'
-      return
-    }
+  /** Polls the server, or waits for the request that is still pending. */
+  look(): Promise<void> {
+    if (this.#askedAtMs === undefined) this.#pending = this.#poll()
+    else if (monotonicMs() - this.#askedAtMs > SILENT_MS) this.silence = 'does not answer'
+    return this.#pending
+  }
+
+  async #poll(): Promise<void> {
     this.#askedAtMs = monotonicMs()
     try {
       const summary = await this.#ask(this.#cursor)
