@@ -73,6 +73,7 @@ export function* seal(
       if (!message.ok && message.sealedFor > r) overtakenBy = from
       if (message.cut !== undefined) env.detector.mayCut(message.cut.epoch, from, message.cut.at)
       if (answers.get(from)?.ok === true) return
+      if (message.ok) env.detector.onCommitted(prev.epoch, message.commitIndex)
       answers.set(from, message)
       replies.set(from, { answer: message, at: env.now })
     },

@@ -143,10 +143,8 @@ export class Detector implements Evidence {
     k.behindSince = behind ? (k.behindSince ?? now) : undefined
     if (report.cut !== undefined) this.mayCut(report.cut.epoch, report.server.id, report.cut.at)
     // A replica that has copied entries of this epoch, or has left it, knows of its commits too.
-    if (report.epoch === chosen.epoch || report.committedIn?.[0] === chosen.epoch) {
-      this.#commitIndex = Math.max(this.committed(chosen.epoch), report.commitIndex)
-      this.#commitEpoch = chosen.epoch
-    }
+    if (report.epoch === chosen.epoch || report.committedIn?.[0] === chosen.epoch)
+      this.onCommitted(chosen.epoch, report.commitIndex)
     if (report.epoch !== chosen.epoch) return
     if (k.durableEpoch !== report.epoch) {
       k.durableEpoch = report.epoch
@@ -307,6 +305,12 @@ export class Detector implements Evidence {
     const cut = this.#cuts.get(id)
     const durable = cut?.epoch === epoch ? Math.min(reported, cut.at) : reported
     return Math.max(durable, this.committed(epoch))
+  }
+
+  /** Records a commit index that the successor of the chosen `epoch` must reach. */
+  onCommitted(epoch: Epoch, index: Index): void {
+    this.#commitIndex = Math.max(this.committed(epoch), index)
+    this.#commitEpoch = epoch
   }
 
   /** Highest commit index of `epoch` that anybody reported. */
