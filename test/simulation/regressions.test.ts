@@ -39,3 +39,13 @@ test('on full disks, writes are refused, deletes succeed, and the group recovers
     1,
   )
 })
+
+test.each([1, 2])(
+  'an etcd lease survives each kind of outage, but only once without a renewal: seed %i',
+  async (seed) => {
+    await runCleanScenario(
+      MUTANT_SCENARIOS.find(({ name }) => name === 'etcd-lease-through-outages')!,
+      seed,
+    )
+  },
+)

@@ -380,3 +380,10 @@ function assertRelations(): void {
   for (const [what, ok] of holds) if (!ok) throw new Error(`limits: ${what} does not hold`)
 }
 assertRelations()
+
+/**
+ * The interval between the ticks by which a state machine detects an outage, in ms (PROTOCOL 6, G1 and G2). It is part of
+ * vkv/9, and must not change.
+ * @internal
+ */
+export const OUTAGE_CHECK_MS = 500

@@ -70,9 +70,9 @@ export class WitnessedMachine implements StateMachine {
   get digest(): string {
     return this.#count.digest
   }
-  use(version: string): void {
+  use(version: string, index?: Index): void {
     this.#count.use(version)
-    this.#machine.use(versionBelow(version))
+    this.#machine.use(versionBelow(version), index)
   }
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
     return this.#machine.validateOperation(buffer, start, end)
@@ -120,6 +120,9 @@ export class WitnessedMachine implements StateMachine {
   }
   readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return this.#machine.readsExpired(buffer, start, end, elapsedMs)
+  }
+  get detectsOutagesFrom(): Millis {
+    return this.#machine.detectsOutagesFrom
   }
   get dueAt(): Millis {
     return this.#machine.dueAt

@@ -1,6 +1,7 @@
 // Checks expiry by the log's time, at a state machine that has seen every entry:
 // - A key must expire in the first tick at or after its expiry time, and in no other entry.
 // - A session must expire in one entry, together with everything that is bound to it.
+// - A long gap between two ticks near the end of an etcd lease restarts its TTL, once for each renewal (G1).
 // - Watchers must be notified of each expiry once.
 // - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
 // stops while there is no primary.
@@ -56,6 +57,9 @@ export class Endings {
   readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
+  /** The etcd leases that an outage has extended since their last renewal. */
+  readonly #extended = new Set<Index>()
+  #tickedAt: Millis = 0
   /** No key or session expires before this log time. */
   #dueAt: Millis = Infinity
 
@@ -122,7 +126,21 @@ export class Endings {
     this.#dueAt = Math.min(this.#dueAt, expiry)
   }
 
+  #extendLeases(now: Millis): void {
+    for (const id of this.#leases.values()) {
+      const lease = this.#sessions.get(id)
+      if (lease === undefined || this.#extended.has(id)) continue
+      const half = lease.ttlMs / 2
+      const gapMs = now - Math.max(this.#tickedAt, lease.expiry - half, lease.expiry - 30_000)
+      if (gapMs < 1_000 || (gapMs < half && gapMs < 3_000)) continue
+      this.#renew(id, now)
+      this.#extended.add(id)
+    }
+    this.#tickedAt = now
+  }
+
   #renew(id: Index, now: Millis): void {
+    this.#extended.delete(id)
     const session = this.#sessions.get(id)
     if (session !== undefined) session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
   }
@@ -166,6 +184,7 @@ export class Endings {
    */
   ticked(index: Index, elapsedMs: Millis, published: readonly PublishedChange[]): void {
     const now = Math.floor(elapsedMs)
+    this.#extendLeases(now)
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
     const sessions = [...this.#sessions].filter(([, session]) => session.expiry <= now).map(([id]) => id)
     if (keys.length + sessions.length < ENDS_PER_TICK) this.#ends(index, keys, sessions, published)

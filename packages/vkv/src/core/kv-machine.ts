@@ -58,7 +58,7 @@ import {
 import { TableHash } from './table/table-hash.js'
 import type { Table } from './table/table.js'
 import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
-import { isEtcdQuery, OP_ETCD_KEEP_ALIVE, parseEtcdRequest } from './wire/etcd/requests.js'
+import { isEtcdQuery, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, parseEtcdRequest } from './wire/etcd/requests.js'
 import { OP_ONCE } from './wire/idempotency.js'
 import { OP_MERGE } from './wire/merge-operations.js'
 import { OP_COND_PUT, OP_PUT, ParsedOperation } from './wire/operations.js'
@@ -78,7 +78,14 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
-import { SINCE_ETCD, SINCE_FIRST, SINCE_FORGOTTEN_LOCKS, SINCE_MERGE_PATCHES, SINCE_USERS } from './wire/since.js'
+import {
+  SINCE_ETCD,
+  SINCE_FIRST,
+  SINCE_FORGOTTEN_LOCKS,
+  SINCE_LEASE_GRACE,
+  SINCE_MERGE_PATCHES,
+  SINCE_USERS,
+} from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
@@ -117,6 +124,8 @@ export class KvMachine implements StateMachine {
   #lastIndex: Index = 0
   /** Whether the store's first mergeable value was written under the old rules since the last `takeWantedVersion`. */
   #firstMergeWasLegacy = false
+  /** Whether an etcd lease was granted or renewed since the last `takeWantedVersion`. */
+  #leaseWasUsed = false
 
   /**
    * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
@@ -150,9 +159,10 @@ export class KvMachine implements StateMachine {
     return this.#registry.versions
   }
 
-  use(version: string): void {
+  use(version: string, index = this.#lastIndex): void {
     this.#registry.use(version)
     this.#digest = version
+    if (this.#registry.has(SINCE_LEASE_GRACE)) this.#store.grace.enableAt(index, this.elapsedMs)
   }
 
   /** @internal */
@@ -225,15 +235,19 @@ export class KvMachine implements StateMachine {
 
   /**
    * A group that reached vkv/5 or vkv/6 for another operation must not be left with the old merge rules, and only
-   * vkv/8 can forget abandoned locks.
+   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/9 before an outage begins.
    * @internal
    */
   takeWantedVersion(): string | undefined {
     if (this.#store.locks.abandoned.takeOverflow() && !this.#registry.has(SINCE_FORGOTTEN_LOCKS))
       return this.#registry.versionWith(SINCE_FORGOTTEN_LOCKS)
-    if (!this.#firstMergeWasLegacy) return undefined
-    this.#firstMergeWasLegacy = false
-    return this.#registry.versionWith(SINCE_MERGE_PATCHES)
+    if (this.#firstMergeWasLegacy) {
+      this.#firstMergeWasLegacy = false
+      return this.#registry.versionWith(SINCE_MERGE_PATCHES)
+    }
+    if (!this.#leaseWasUsed || this.#store.grace.isEnabled) return undefined
+    this.#leaseWasUsed = false
+    return this.#registry.versionWith(SINCE_LEASE_GRACE)
   }
 
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
@@ -345,6 +359,7 @@ export class KvMachine implements StateMachine {
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
+    if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
@@ -356,7 +371,12 @@ export class KvMachine implements StateMachine {
   }
 
   get dueAt(): Millis {
-    return this.#mustForgetLocks ? 0 : this.#store.expiries.dueAt
+    return this.#mustForgetLocks ? 0 : Math.min(this.#store.expiries.dueAt, this.#store.grace.dueAt)
+  }
+
+  /** @internal */
+  get detectsOutagesFrom(): Millis {
+    return this.#store.grace.nearAt
   }
 
   get #mustForgetLocks(): boolean {
@@ -372,6 +392,7 @@ export class KvMachine implements StateMachine {
     const store = this.#store
     const now = store.passTo(elapsedMs)
     store.locks.at(index, now, changes)
+    yield* store.grace.tick(index, now)
     yield* endDue(store, index, now, changes)
     if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
   }
@@ -549,6 +570,7 @@ export class KvMachine implements StateMachine {
     const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes, this.#journal)
     this.#import = undefined
     this.#store = store
+    store.grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE)
     this.#merges = new Merges(store, this.#registry, this.#bytes)
     const loaded = (marks: MachineMarks, lastChange: Index): void => {
       this.#lastIndex = marks.lastIndex
@@ -558,6 +580,7 @@ export class KvMachine implements StateMachine {
       store.locks.loaded()
       store.etcd.lastChange = lastChange
       store.etcd.readSettings()
+      store.grace.loaded()
       this.#resumeHistory()
     }
     return new TableLoader(this.#tables, loaded, this.#format)

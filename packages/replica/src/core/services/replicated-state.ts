@@ -81,6 +81,11 @@ export class ReplicatedState {
     return this.#machine.dueAt ?? Infinity
   }
 
+  /** The time from which the state machine detects outages, as of the last applied entry. */
+  get detectsOutagesFrom(): Millis {
+    return this.#machine.detectsOutagesFrom ?? Infinity
+  }
+
   /** The state machine's object counts, as of the last applied entry. */
   get machineHolds(): Readonly<Record<string, number>> {
     return this.stateless ? {} : (this.#machine.counts ?? {})

@@ -76,6 +76,12 @@ export interface TimeCapability {
    */
   readonly dueAt: Millis
   /**
+   * The log time from which the state machine takes a late tick for an outage. The primary then logs ticks and
+   * operations only while its group commits.
+   * @internal
+   */
+  readonly detectsOutagesFrom?: Millis
+  /**
    * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
    * work, and must leave `dueAt` in the past if work remains.
    */

@@ -1,7 +1,7 @@
 // The replicated state behind the etcd API (vkv/7). It stays empty, and writes skip it, until the
 // first etcd operation enables it. From then on it follows the writes of both APIs.
 //
-//   settings:   one row: u8 migrating · u53 compacted · u53 offset
+//   settings:   u8 0 → u8 migrating · u53 compacted · u53 offset,  and the rows of lease-grace.ts
 //   revisions:  key → u53 create revision · u53 version · [u53 mod revision of an imported key]
 //   leases:     u8 0 · lease ID → u53 session,  and  u8 1 · session → lease ID
 //
@@ -41,6 +41,7 @@ export class EtcdState {
   readonly #revisions = new Table()
   readonly #leases = new Table()
   readonly tables: readonly Table[] = [this.#settings, this.#revisions, this.#leases]
+  readonly graceTable = this.#settings
   enabled = false
   /**
    * The index of the newest log entry that changed a key. After a snapshot is loaded, the index is recomputed from the

@@ -17,6 +17,7 @@ import { Searches } from './history/searches.js'
 import { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
+import { LeaseGrace } from './lease-grace.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merge-table.js'
 
@@ -35,6 +36,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   /** The previous values of keys. */
   readonly history: KeyHistory
   readonly etcd: EtcdState
+  readonly grace: LeaseGrace
   /** The tables of the first state machine version, in snapshot order. */
   readonly firstTables: readonly Table[]
   /** `firstTables` plus the tables that vkv/4 added. */
@@ -58,6 +60,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
     this.merges = new MergeTable(bytes)
     this.etcd = new EtcdState(this.keys, this.lifetimes)
+    this.grace = new LeaseGrace(this.etcd, this.sessions)
     this.history = new KeyHistory(this, historyBytes, journal)
     const { keys, locks, expiries, sessions, lifetimes, once, caches } = this
     const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]

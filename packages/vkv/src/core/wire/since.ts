@@ -21,6 +21,8 @@ export const SINCE_PERMITS = 9
 export const SINCE_USERS = 9
 /** Sessions whose keys stay bound to them when they are written again. */
 export const SINCE_STICKY_SESSIONS = 9
+/** An outage restarts the TTL of etcd leases. */
+export const SINCE_LEASE_GRACE = 9
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 9

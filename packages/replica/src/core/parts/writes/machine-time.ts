@@ -1,6 +1,6 @@
 // Passes the log's time to the state machine (PROTOCOL 6). When data in the state is due to expire, the primary logs a
 // tick entry, so that the data expires at the same index on every replica. No ticks are logged while nothing is due.
-import type { Millis } from '@coppice/protocol'
+import { OUTAGE_CHECK_MS, type Epoch, type Index, type Millis } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { UPKEEP } from '../../tuning.js'
@@ -9,6 +9,11 @@ type Needs = Pick<Services, 'due' | 'role' | 'state' | 'step' | 'time'>
 
 /** The primary's access to the log. */
 export interface LogTime {
+  readonly mayPropose: boolean
+  /** The age of the oldest uncommitted record, or 0. */
+  readonly uncommittedMs: Millis
+  /** Appends an entry without an effect, and returns its index. */
+  barrier(): Index | undefined
   /** Appends a tick. */
   machineTick(): void
 }
@@ -20,6 +25,8 @@ export class MachineTime implements Task {
   #lastElapsed: Millis = -Infinity
   /** No unapplied entry was admitted before this log time. */
   #dueSince: Millis = -Infinity
+  /** The barrier that precedes a late tick, until that tick is logged. */
+  #probe: { readonly epoch: Epoch; readonly index: Index } | undefined
 
   constructor(s: Needs, log: LogTime) {
     this.#s = s
@@ -31,6 +38,29 @@ export class MachineTime implements Task {
   }
 
   get wakeAt(): Millis {
+    return this.awaitsCommit && !this.#needsProbe ? Infinity : this.#tickAt
+  }
+
+  /**
+   * G2: whether ticks and operations must wait. A primary whose backups are silent could go on logging them, and the log
+   * would then not show the outage. A late tick tells the state machine that the outage is over, which a commit must
+   * prove first.
+   */
+  get awaitsCommit(): boolean {
+    const { role, state, time } = this.#s
+    const from = state.detectsOutagesFrom
+    if (from === Infinity || !this.#log.mayPropose || time.elapsedMs < from) return false
+    if (this.#log.uncommittedMs >= OUTAGE_CHECK_MS) return true
+    return this.#probe?.epoch === role.meta.epoch ? role.commitIndex <= this.#probe.index : this.#needsProbe
+  }
+
+  get #needsProbe(): boolean {
+    const { role, state, time } = this.#s
+    const lateMs = time.elapsedMs - Math.max(state.machineDueAt, this.#lastElapsed)
+    return lateMs >= OUTAGE_CHECK_MS && this.#probe?.epoch !== role.meta.epoch
+  }
+
+  get #tickAt(): Millis {
     const s = this.#s
     // No more entries enter the log in this epoch. The next primary will log any tick that is due.
     if (!s.role.leading || !s.role.running || s.role.draining) return Infinity
@@ -49,7 +79,13 @@ export class MachineTime implements Task {
   }
 
   tick(): void {
-    if (this.#s.step.now < this.wakeAt) return
+    if (!this.awaitsCommit) this.#logTickIfDue()
+    else if (this.#needsProbe) this.#probe = { epoch: this.#s.role.meta.epoch, index: this.#log.barrier()! }
+  }
+
+  #logTickIfDue(): void {
+    if (this.#s.step.now < this.#tickAt) return
+    this.#probe = undefined
     this.#lastElapsed = this.#s.time.elapsedMs
     this.#log.machineTick()
   }
@@ -62,6 +98,6 @@ export class MachineTime implements Task {
     const { due } = this.#s
     if (this.hasOldEntries) due.settle()
     if (!due.any) this.#dueSince = this.#s.time.elapsedMs
-    this.tick()
+    this.#logTickIfDue()
   }
 }

@@ -108,11 +108,12 @@ export class Primary {
 
   /**
    * R10: applies the pending entries that a message depends on, as far as the current slice allows. Returns false if the
-   * slice is spent, so that the message must wait for a later one.
+   * slice is spent, so that the message must wait for a later one, or if it must wait for a commit (G2).
    */
   prepare(connection: ConnectionId, m: WriteMessage): boolean {
     const { access, due, role, state } = this.#s
     if (!role.leading) return true
+    if (this.machineTime.awaitsCommit) return false
     if (!due.any) return !due.isSpent
     if (m.kind !== 'requests' || due.mayHaveEntriesOf(m.clerkId) || this.machineTime.hasOldEntries || this.#isAhead)
       due.advance()

@@ -77,6 +77,10 @@ export class Proposer {
     return this.#s.role.leading && this.#s.role.running && !this.#s.role.draining
   }
 
+  get uncommittedMs(): Millis {
+    return this.#replication.oldestMs
+  }
+
   get uncommittedBytes(): number {
     return this.#replication.pendingBytes + this.open.length
   }

@@ -56,6 +56,8 @@ export class SessionTable {
   readonly bound: Table
   /** The owners of both sessions and caches. */
   readonly owners: Owners
+  /** Called when a session is renewed or ends. `after` is Infinity if it ends. */
+  onExpiryChange: ((index: Index, id: Index, ttlMs: Millis, before: Millis, after: Millis) => void) | undefined
   readonly #expiries: ExpiryIndex
   readonly #id = new Uint8Array(ID_BYTES)
   readonly #bound = new Uint8Array(BOUND_HEAD_BYTES + MAX_KEY_BYTES)
@@ -108,7 +110,12 @@ export class SessionTable {
    * another token.
    */
   renew(index: Index, now: Millis, id: Index): Millis {
-    const handle = this.#find(this.owners.own(id))
+    return this.restart(index, now, this.owners.own(id))
+  }
+
+  /** Like `renew`, whoever owns the session. */
+  restart(index: Index, now: Millis, id: Index): Millis {
+    const handle = this.#find(id)
     if (handle === 0) return 0
     const w = this.#copyOf(handle)
     const before = readU53(w.buffer, 0)
@@ -121,7 +128,9 @@ export class SessionTable {
       w.length = this.table.valueLengthOf(handle)
       this.#put(handle, index)
     }
-    return readU53(w.buffer, 8)
+    const ttlMs = readU53(w.buffer, 8)
+    this.onExpiryChange?.(index, id, ttlMs, before, expiry)
+    return ttlMs
   }
 
   /** Returns the TTL of an existing session. */
@@ -197,8 +206,10 @@ export class SessionTable {
   remove(index: Index, id: Index): boolean {
     const handle = this.#find(id)
     if (handle === 0) return false
-    const expiry = readU53(this.#copyOf(handle).buffer, 0)
+    const { buffer } = this.#copyOf(handle)
+    const expiry = readU53(buffer, 0)
     this.table.remove(handle, index)
+    this.onExpiryChange?.(index, id, readU53(buffer, 8), expiry, Infinity)
     this.owners.ended(index, id)
     const sticky = this.#findSticky(id)
     if (sticky !== 0) this.bound.remove(sticky, index)
