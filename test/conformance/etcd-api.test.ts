@@ -1,7 +1,9 @@
 // The API of etcd, against what etcd itself answers to the same requests (test/oracles/etcd/check-json-api.mjs asks it), and
 // where it must be more than that: over several servers, through failovers, beside the store's own clients.
+import { connect } from 'node:net'
 import { startEmbedded, type EmbeddedCluster, type EmbeddedOptions } from '@coppice/embedded'
 import { afterEach, expect, test } from 'vitest'
+import { until } from '../kit/index.mjs'
 import { stories, play } from '../oracles/etcd/json-stories.mjs'
 
 const open: EmbeddedCluster[] = []
@@ -260,4 +262,33 @@ test('malformed requests are refused with the reason', async () => {
   expect((await ask(`${urlOf('r1')}/kv/txn`, { success: success.slice(1) })).reply).toMatchObject({ succeeded: true })
   const reserved = await ask(`${urlOf('r1')}/kv/put`, { key: b64('\0etcd/key/a') })
   expect(reserved).toMatchObject({ status: 400, reply: { code: 3 } })
+})
+
+test('each response of a JSON watch is one HTTP chunk, whatever its size', async () => {
+  const { urlOf } = await started()
+  const sizes = [1, 1, 1, 1_400_000, 1, 1]
+  for (const size of sizes) await ask(`${urlOf('r1')}/kv/put`, { key: b64('w'), value: b64('v'.repeat(size)) })
+  const body = JSON.stringify({ create_request: { key: b64('w'), start_revision: 1, prev_kv: true } }).repeat(2)
+  const socket = connect(Number(new URL(urlOf('r2')).port), '127.0.0.1')
+  socket.write(`POST /v3/watch HTTP/1.1\r\nhost: 127.0.0.1\r\ncontent-length: ${body.length}\r\n\r\n${body}`)
+  let text = ''
+  for await (const bytes of socket) if ((text += bytes).endsWith('\r\n') && text.split(']}}\n').length > 12) break
+  const chunks = [...text.slice(text.indexOf('\r\n\r\n') + 4).matchAll(/([\da-f]+)\r\n([^\r]*)\r\n/gy)]
+  expect(chunks.map(([, size, chunk]) => parseInt(size!, 16) - chunk!.length)).toEqual(Array(14).fill(0))
+  expect(chunks.flatMap(([, , chunk]) => JSON.parse(chunk!).result.events ?? [])).toHaveLength(12)
+})
+
+test('a lease survives an outage that is longer than its TTL, and a native ttl does not', async () => {
+  const events: unknown[] = []
+  const { cluster, urlOf } = await started({ onLog: ({ fields }) => events.push(fields['version']) })
+  const { kv, clerk } = await cluster.connect()
+  const [primary, ...backups] = clerk.configuration!.members
+  await ask(`${urlOf(primary!)}/lease/grant`, { ID: 1, TTL: 3 })
+  await until('the version switch', () => events.includes('vkv/9'))
+  await kv.put('native', '', { ttl: 3_000 })
+  for (const id of backups) await cluster.pause(id)
+  await expect(kv.put('other', '', { timeout: 3_500 })).rejects.toThrow()
+  for (const id of backups) await cluster.resume(id)
+  expect((await ask(`${urlOf(primary!)}/lease/keepalive`, { ID: 1 })).reply.result.TTL).toBe('3')
+  expect(await kv.get('native')).toBeUndefined()
 })

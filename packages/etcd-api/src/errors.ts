@@ -4,6 +4,7 @@ import { CoppiceError, NO_TOKEN } from '@coppice/protocol'
 
 /** The status codes of gRPC that this API uses. */
 export const Code = {
+  OK: 0,
   CANCELED: 1,
   UNKNOWN: 2,
   INVALID_ARGUMENT: 3,

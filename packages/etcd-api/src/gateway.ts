@@ -1,10 +1,12 @@
 // The gRPC and JSON servers. This module is loaded on the first etcd request, so a replica that receives no etcd
 // requests never loads it.
-import type { Call as HttpCall } from '@coppice/lookout'
+import type { Call as HttpCall, Metric } from '@coppice/lookout'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Http2Connection } from '@coppice/runtime/server'
 import { GrpcServer } from './grpc/server.js'
 import { JsonServer, sendError } from './json/serve.js'
+import { CallMetrics } from './metrics/call-metrics.js'
+import { serverMetrics } from './metrics/server-metrics.js'
 import { createGateway, METHODS } from './services/index.js'
 import { unsupported } from './services/unsupported.js'
 
@@ -12,12 +14,13 @@ export interface Servers {
   /** Serves one JSON request. `path` is the request's path without the version prefix, such as /kv/range. */
   json(path: string, call: HttpCall): Promise<void>
   grpc(connection: Http2Connection): void
+  metrics(): Promise<Metric[]>
   /** Turns clients away gracefully. Resolves when the accepted calls have been answered. */
   drain(): Promise<void>
 }
 
-export function createServers(access: GroupAccess, readLocal: ReadAs, version: string): Servers {
-  const gateway = createGateway(access, readLocal, version)
+export function createServers(access: GroupAccess, readLocal: ReadAs, version: string, countsCalls: boolean): Servers {
+  const gateway = { ...createGateway(access, readLocal, version), calls: countsCalls ? new CallMetrics() : undefined }
   const json = new JsonServer(gateway)
   const grpc = new GrpcServer(gateway)
   const byPath = new Map(METHODS.flatMap((method) => method.paths.map((path) => [path, method] as const)))
@@ -29,6 +32,7 @@ export function createServers(access: GroupAccess, readLocal: ReadAs, version: s
       sendError(call.response, unsupported(path))
     },
     grpc: (connection) => grpc.accept(connection),
+    metrics: async () => [...(await serverMetrics(gateway)), ...(gateway.calls?.metrics ?? [])],
     drain: async () => void (await Promise.all([grpc.drain(), json.drain()])),
   }
 }

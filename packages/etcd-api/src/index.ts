@@ -13,6 +13,8 @@ export type { EtcdImport, EtcdSource }
 export interface EtcdApiOptions {
   /** The etcd release that the API reports, as MAJOR.MINOR.PATCH. It changes no behaviour. Default: 3.5.33. */
   readonly etcdVersion?: string | undefined
+  /** Whether `/metrics` also has the metrics that etcd's standard alerts use. Default: false. */
+  readonly etcdMetrics?: boolean | undefined
 }
 
 /** The URL prefixes of the JSON API. A client picks the prefix that matches the etcd version that it expects. */
@@ -28,14 +30,17 @@ const noLocalReads: ReadAs = async () => ({ status: 503, words: 'this server can
 export function etcdRoutes(
   access: GroupAccess,
   readLocal: ReadAs = noLocalReads,
-  { etcdVersion = DEFAULT_ETCD_VERSION }: EtcdApiOptions = {},
+  { etcdVersion = DEFAULT_ETCD_VERSION, etcdMetrics = false }: EtcdApiOptions = {},
 ): ReadonlyMap<string, Route> {
   if (!/^\d+\.\d+\.\d+$/.test(etcdVersion))
     throw new RangeError(`etcdVersion: ${JSON.stringify(etcdVersion)} is not a version such as ${DEFAULT_ETCD_VERSION}`)
   let loading: Promise<Servers> | undefined
   const servers = (): Promise<Servers> =>
-    (loading ??= import('./gateway.js').then(({ createServers }) => createServers(access, readLocal, etcdVersion)))
+    (loading ??= import('./gateway.js').then(({ createServers }) =>
+      createServers(access, readLocal, etcdVersion, etcdMetrics),
+    ))
   access.beforeStop(async () => (await loading)?.drain())
+  if (etcdMetrics) access.exportMetrics(async () => (await servers()).metrics())
   const routes = new Map<string, Route>()
   for (const path of [...JSON_PATHS, ...UNSUPPORTED_PATHS]) {
     const route: Route = {

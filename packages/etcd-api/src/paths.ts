@@ -12,7 +12,7 @@ export const JSON_PATHS: readonly string[] = [
   ...['grant', 'keepalive'].map((name) => `/lease/${name}`),
   ...['revoke', 'timetolive', 'leases'].flatMap((name) => [`/lease/${name}`, `/kv/lease/${name}`]),
   ...['campaign', 'proclaim', 'resign', 'leader', 'observe'].map((name) => `/election/${name}`),
-  ...['status', 'alarm', 'defragment', 'hash', 'hashkv'].map((name) => `/maintenance/${name}`),
+  ...['status', 'alarm', 'defragment', 'hash', 'hashkv', 'transfer-leadership'].map((name) => `/maintenance/${name}`),
   '/watch',
   '/lock/lock',
   '/lock/unlock',

@@ -18,6 +18,7 @@ export type {
   OwnFigures,
   ProcessFigures,
 } from './metrics/stats.js'
+export { counter, gauge, histogram, type Metric } from './metrics/metric.js'
 export { HTTP2_PATH, sendJson, sendText, type Call, type Route } from './http/route.js'
 export type {
   Answer,

@@ -155,6 +155,7 @@ export class Lookout {
         metricsRoute(
           () => this.#stats(),
           () => additional().map((each) => each.#stats()),
+          server.foreignMetrics,
         ),
       ],
       ['/events', eventsRoute(server, memory.events)],

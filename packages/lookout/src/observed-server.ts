@@ -16,6 +16,7 @@ import type { PeerLink, ServerRole, CallerCredentials } from '@coppice/runtime/s
 import type { BackupStatus, Certificate, OwnStats } from './metrics/stats.js'
 import type { ReplicaVitals } from './findings/inspection.js'
 import type { StartedBy } from './findings/server-summary.js'
+import type { Metric } from './metrics/metric.js'
 import type { Route } from './http/route.js'
 import type { HttpRefusal } from './http/callers.js'
 
@@ -99,6 +100,8 @@ export interface ObservedServer {
    * group.
    */
   backup?(who: CallerCredentials): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  /** The metrics that other protocols on this port export under their own names. */
+  readonly foreignMetrics?: () => Promise<Metric[]>
   /** Additional routes of the server's state machine. */
   readonly routes?: ReadonlyMap<string, Route> | undefined
 }

@@ -114,8 +114,6 @@ class Comparison {
         this.#leases.add(theirs.ID, ours.ID)
       }
     }
-    // etcd answers a campaign with the revision at which it began. The manual lists this difference.
-    if (name === 'campaign') for (const response of [theirs, ours]) delete response.header
     if (name !== 'txn' || ![theirs, ours].every(({ error }) => STATE_ERRORS.test(error?.message)))
       this.#expectEqual(name, request, normalized(theirs), this.#fromCoppice(ours))
     return theirs

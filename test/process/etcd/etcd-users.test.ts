@@ -89,6 +89,14 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))('users of a sec
     ])
   })
 
+  test('only the role root moves the leader', async () => {
+    const root = etcdctl('--user=root:top')
+    const move = ['move-leader', (await root(['member', 'list'])).split(',')[0]!]
+    await expect(etcdctl(...certified)(move)).rejects.toThrow('permission denied')
+    await expect(etcdctl('--user=shop:a: b ')(move)).rejects.toThrow('permission denied')
+    expect(await root(move)).toContain('Leadership transferred')
+  })
+
   test('doctor names a client certificate that expires soon', async () => {
     expect((await dev.coppice(['doctor'])).out).toContain('the client certificate of "user dns" is valid only until')
   })

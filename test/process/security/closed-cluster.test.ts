@@ -154,7 +154,7 @@ test('the etcd API accepts tokens and enforces their prefixes', async () => {
   expect(login).toMatchObject({ status: 200, reply: { token: secret } })
   expect((await ask('/auth/authenticate', { password: 'guessed' }, '')).reply).toMatchObject({ code: 3 })
   // Before they log in, clients ask where to.
-  const itself = { name: 'r1', clientURLs: [`https://localhost:${replica.split(':')[1]}`] }
+  const itself = { name: 'r1', clientURLs: [`https://${replica}`] }
   expect((await ask('/cluster/member/list', {}, '')).reply.members).toMatchObject([itself])
   expect((await ask('/cluster/member/list', {})).reply.members).toMatchObject([{ clientURLs: [`https://${replica}`] }])
   const { ID } = (await ask('/lease/grant', { TTL: 60 })).reply

@@ -19,6 +19,7 @@ export async function replicaOptionsOf(settings: ServerSettings): Promise<Partia
     zone: settings.zone,
     clockErrorMs: settings.clockError,
     historyBytes: settings.history,
+    etcdMetrics: settings.etcdMetrics,
     etcdVersion: settings.etcdVersion,
     etcdClientCa: settings.etcdClientCa === undefined ? undefined : await readClientCa(settings.etcdClientCa),
     mergeables:

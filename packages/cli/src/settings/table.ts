@@ -110,6 +110,13 @@ const TABLE = {
     isStored: true,
     page: 'operating/history.md#retention',
   },
+  etcdMetrics: {
+    schema: booleanSchema,
+    help: "also export the metrics that etcd's standard alerts use",
+    only: 'replica',
+    isStored: true,
+    page: 'etcd-api.md#metrics',
+  },
   etcdVersion: {
     value: 'version',
     schema: z.string().regex(/^\d+\.\d+\.\d+$/, 'must be a version such as "3.5.33"'),

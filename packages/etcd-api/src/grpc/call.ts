@@ -45,7 +45,6 @@ export class GrpcCall implements Call {
   readonly gateway: Gateway
   readonly protocol = 'grpc'
   readonly token: string
-  readonly authority: string
   readonly requiresLeader: boolean
   readonly #owner: CallOwner
   readonly #id: number
@@ -73,12 +72,13 @@ export class GrpcCall implements Call {
   #isClosed = false
   /** Whether the response has ended. After a deadline, the method may still be running. */
   #hasStatus = false
+  /** For the metrics, if they are enabled. */
+  #startedAt = 0
 
   /** Throws if the token or the timeout is malformed. */
   constructor(owner: CallOwner, id: number, head: RequestHead, method: Method) {
     this.gateway = owner.gateway
     this.token = tokenOfHeader(headerOf(head, 'token') ?? headerOf(head, 'authorization')) || owner.certificateToken
-    this.authority = head.authority
     this.requiresLeader = headerOf(head, 'hasleader') === 'true'
     this.#owner = owner
     this.#id = id
@@ -122,6 +122,7 @@ export class GrpcCall implements Call {
   }
 
   start(): void {
+    this.#startedAt = this.gateway.calls?.started(this.#method) ?? 0
     const admission = admit(this, this.#method)
     if (admission === undefined) this.#onAdmitted()
     else admission.then(() => this.#onAdmitted(), this.#fail)
@@ -336,12 +337,13 @@ export class GrpcCall implements Call {
   /** A method that waits for `signal` undoes its work before it fails. Any other is answered at once. */
   #expire(reason: EtcdError): void {
     this.#abort(reason)
-    if (this.#abortController === undefined) this.#sendStatus(errorBlock(reason, !this.#hasResponded))
+    if (this.#abortController === undefined) this.#sendStatus(errorBlock(reason, !this.#hasResponded), reason.code)
   }
 
-  #sendStatus(lastBlock: Uint8Array): void {
+  #sendStatus(lastBlock: Uint8Array, code: number): void {
     if (this.#hasStatus) return
     this.#hasStatus = true
+    this.gateway.calls?.ended(this.#method, this.#startedAt, code)
     if (this.#isInsideMessage) this.#owner.http2.reset(this.#id, ErrorCode.INTERNAL_ERROR)
     else this.#owner.http2.finish(this.#id, lastBlock)
     this.#owner.flushSoon()
@@ -350,10 +352,10 @@ export class GrpcCall implements Call {
   readonly #fail = (error: unknown): void => {
     const failure = toEtcdError(error)
     auditRefusal(this, failure)
-    this.#finish(errorBlock(failure, !this.#hasResponded))
+    this.#finish(errorBlock(failure, !this.#hasResponded), failure.code)
   }
 
-  #finish(lastBlock: Uint8Array): void {
+  #finish(lastBlock: Uint8Array, code: number = Code.OK): void {
     if (lastBlock === OK_TRAILERS) this.#write(undefined)
     this.#phase = 'over'
     // Whatever the method has left running, such as the reader of a stream's requests, must end too.
@@ -364,7 +366,7 @@ export class GrpcCall implements Call {
     this.#releases?.forEach((release) => release())
     this.#frames.release()
     this.#unread?.release()
-    this.#sendStatus(lastBlock)
+    this.#sendStatus(lastBlock, code)
     this.#owner.onMethodEnded()
   }
 }

@@ -42,7 +42,7 @@ export class GrpcServer {
     await Promise.all([...this.#connections].map(({ closed }) => closed))
   }
 
-  /** A replica that cannot serve its clients must not keep them. Lost links alone prove nothing, since some are unused. */
+  /** A replica that cannot serve its clients must not keep them. Failing links alone do not prove that. */
   async #canServe(): Promise<boolean> {
     const { access, leader } = this.#gateway
     return !access.isCutOff() || leader.isReachable(CUT_OFF_PATIENCE_MS)

@@ -15,6 +15,7 @@ import type { Call, Gateway, Method, Write } from '../services/method.js'
 import { SERVED_ELSEWHERE, whenReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
 import { parseBody, readBody } from './body.js'
+import { LineWriter } from './line-writer.js'
 import { runWithinSlots } from './within-slots.js'
 import { findOlderMember, forward } from '../compat/older-member.js'
 
@@ -50,7 +51,6 @@ class JsonCall implements Call {
   readonly gateway: Gateway
   readonly protocol = 'json'
   readonly token: string
-  readonly authority: string
   readonly requiresLeader: boolean
   body: Buffer = Buffer.alloc(0)
   readonly releases: (() => void)[] = []
@@ -63,7 +63,6 @@ class JsonCall implements Call {
     this.gateway = gateway
     const ofCertificate = tokenOfConnection(gateway.access, socket, http.who.peer)
     this.token = tokenOfHeader(headers.authorization) || ofCertificate
-    this.authority = headers.host ?? ''
     this.requiresLeader = headers['grpc-metadata-hasleader'] === 'true'
     this.#http = http
     if (headers['grpc-timeout'] === undefined) return
@@ -85,7 +84,11 @@ class JsonCall implements Call {
   }
 
   get isCanceled(): boolean {
-    return this.#http.request.socket.destroyed || this.#abortReason?.code === Code.DEADLINE_EXCEEDED
+    return this.#http.request.socket.destroyed || this.isExpired
+  }
+
+  get isExpired(): boolean {
+    return this.#abortReason?.code === Code.DEADLINE_EXCEEDED
   }
 
   get signal(): AbortSignal {
@@ -140,6 +143,9 @@ export class JsonServer {
   async serve(method: Method, http: HttpCall): Promise<void> {
     const { request, response } = http
     let call: JsonCall | undefined
+    const { calls } = this.#gateway
+    const startedAt = calls?.started(method) ?? 0
+    let code: number = Code.OK
     response.once('finish', () => {
       if (!authenticatedSockets.has(request.socket)) request.socket.setTimeout(ANONYMOUS_IDLE_MS)
     })
@@ -153,8 +159,11 @@ export class JsonServer {
       const failure = toEtcdError(error)
       const { remoteAddress, remotePort } = request.socket
       auditRefusal(call ?? { gateway: this.#gateway, token: '', from: `${remoteAddress}:${remotePort}` }, failure)
-      if (error !== SERVED_ELSEWHERE) sendError(response, failure)
+      if (error === SERVED_ELSEWHERE) return
+      code = request.socket.destroyed ? Code.CANCELED : failure.code
+      sendError(response, failure)
     } finally {
+      calls?.ended(method, startedAt, call?.isExpired === true ? Code.DEADLINE_EXCEEDED : code)
       if (call !== undefined) this.#running.delete(call)
       for (const release of call?.releases ?? []) release()
     }
@@ -172,24 +181,20 @@ async function run(call: JsonCall, method: Method, { request, response }: HttpCa
   await admit(call, method)
   call.body = await readBody(request, maxRequestBytes(method))
   const requests = parseBody(call.body).map((json) => method.request.parseJson(json))
-  const write = async (text: string | Uint8Array): Promise<void> => {
+  const writeWith = async (writeNow: () => boolean): Promise<void> => {
     const { signal } = call
     signal.throwIfAborted()
     if (!response.headersSent) response.writeHead(200, STREAM_HEADERS)
-    if (!response.write(text)) await once(response, 'drain', { signal })
+    if (!writeNow()) await once(response, 'drain', { signal })
   }
+  const write = (text: string): Promise<void> => writeWith(() => response.write(text))
   if ('stream' in method) {
     const send = (message: object): Promise<void> =>
       write(`${JSON.stringify({ result: method.response.toJson(message) })}\n`)
-    let isInsideLine = false
-    const writePart: Write = (bytes, endsMessage) => {
-      call.signal.throwIfAborted()
-      isInsideLine = !endsMessage
-      return write(bytes)
-    }
+    const lines = new LineWriter(response)
+    const writePart: Write = (bytes, endsMessage) => writeWith(() => lines.write(bytes, endsMessage))
     await whileLeaderExists(call, method.stream(call, inTurn(requests), send, writePart)).finally(() => {
-      // An error cannot be reported in the middle of a line.
-      if (isInsideLine) response.destroy()
+      if (lines.isInsideLine) response.destroy()
     })
     return void response.end()
   }

@@ -23,6 +23,8 @@ export const Member = message({
 })
 export const MemberListResponse = message({ header, members: [2, repeated(Member)] })
 
+export const MoveLeaderRequest = message({ targetId: [1, uint64, 'targetID'] })
+
 export const StatusResponse = message({
   header,
   version: [2, string],
@@ -35,14 +37,19 @@ export const StatusResponse = message({
   dbSizeInUse: [9, integer, 'dbSizeInUse'],
 })
 
+export const ALARM_GET = 0
 export const ALARM_ACTIVATE = 1
-export const AlarmRequest = message({ action: [1, enumOf('GET', 'ACTIVATE', 'DEACTIVATE')] })
+export const ALARM_NO_SPACE = 1
+const alarmType = enumOf('NONE', 'NOSPACE', 'CORRUPT')
+export const AlarmRequest = message({ action: [1, enumOf('GET', 'ACTIVATE', 'DEACTIVATE')], alarm: [3, alarmType] })
+const AlarmMember = message({ memberId: [1, uint64, 'memberID'], alarm: [2, alarmType] })
+export const AlarmResponse = message({ header, alarms: [2, repeated(AlarmMember)] })
 
 export const HashResponse = message({ header, hash: [2, uint32] })
 export const HashKvRequest = message({ revision: [1, integer] })
 export const HashKvResponse = message({ header, hash: [2, uint32], compactRevision: [3, integer] })
 
-export const SnapshotResponse = message({ header, blob: [3, bytes] })
+export const SnapshotResponse = message({ header, remainingBytes: [2, integer], blob: [3, bytes] })
 
 export const SERVING = 1
 export const NOT_SERVING = 2

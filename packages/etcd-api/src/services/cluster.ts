@@ -1,6 +1,6 @@
-// The Cluster and Maintenance services, and gRPC's health service.
+// The Maintenance service, except for MoveLeader, and gRPC's health service.
 import { createHash } from 'node:crypto'
-import { EMPTY_BYTES, type NodeId } from '@coppice/protocol'
+import { EMPTY_BYTES } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { userOfToken } from '@coppice/runtime'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
@@ -13,41 +13,16 @@ import { pause, type Store } from '../store/store.js'
 import { STATUS_QUERY } from '../store/tokens.js'
 import { authenticate } from './admission.js'
 import { hashKeys } from './hash-kv.js'
+import { numericId } from './members.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
 /** A health stream looks for a change of the status this often. */
 const HEALTH_POLL_MS = 1_000
 /** The size of the parts of a snapshot, well below the 4 MiB that gRPC clients accept by default. */
 const SNAPSHOT_PART_BYTES = 256 * 1024
-
-/**
- * Derives a 64-bit number from a name. etcd identifies clusters and members by such numbers, whereas Coppice uses
- * names.
- */
-export function numericId(name: string): bigint {
-  return createHash('sha256').update(name).digest().readBigUInt64BE()
-}
+const SHA256_BYTES = 32
 
 export const clusterMethods: readonly Method[] = [
-  method({
-    name: '/etcdserverpb.Cluster/MemberList',
-    paths: ['/cluster/member/list'],
-    token: 'optional',
-    request: Empty,
-    response: pb.MemberListResponse,
-    unary: async ({ gateway, token, authority }) => {
-      const { access, connections } = gateway
-      // Clients ask for the member list before they log in. A caller without a token gets a list with only this
-      // replica, whose address the caller already knows.
-      if (access.authMode() === 'closed' && token === '')
-        return { header: gateway.header(undefined, 0), members: [memberAt(access.id, authority, access)] }
-      return connections.use(token, async (store) => {
-        const { members = [], servers = [] } = store.clerk.configuration ?? {}
-        const addressOf = (id: NodeId): string => servers.find((server) => server.id === id)?.address ?? ''
-        return { header: gateway.header(store, 0), members: members.map((id) => memberAt(id, addressOf(id), access)) }
-      })
-    },
-  }),
   method({
     name: '/etcdserverpb.Maintenance/Status',
     paths: ['/maintenance/status'],
@@ -67,9 +42,11 @@ export const clusterMethods: readonly Method[] = [
     name: '/etcdserverpb.Maintenance/Alarm',
     paths: ['/maintenance/alarm'],
     request: pb.AlarmRequest,
-    response: HeaderOnly,
-    unary: withHeader((store, { action }) => {
-      if (action !== pb.ALARM_ACTIVATE) return store.status()
+    response: pb.AlarmResponse,
+    unary: withHeader(async (store, { action, alarm }, { gateway }) => {
+      const isAsked = action === pb.ALARM_GET && alarm <= pb.ALARM_NO_SPACE
+      if (action !== pb.ALARM_ACTIVATE)
+        return { ...(await store.status()), alarms: isAsked ? alarmsOf(gateway.access) : [] }
       throw new EtcdError(
         Code.UNIMPLEMENTED,
         'Coppice has no alarms to activate: run "coppice status" to see the problems of the cluster',
@@ -102,7 +79,8 @@ export const clusterMethods: readonly Method[] = [
     paths: [],
     request: Empty,
     response: pb.SnapshotResponse,
-    stream: (call, _requests, send) => sendBackup(call, send),
+    stream: (call, _requests, send) =>
+      sendBackup(call, (part) => send({ header: call.gateway.header(undefined, 0), ...part })),
   }),
   method({
     name: '/grpc.health.v1.Health/Check',
@@ -128,9 +106,9 @@ export const clusterMethods: readonly Method[] = [
   }),
 ]
 
-function memberAt(id: NodeId, address: string, { authMode }: GroupAccess): Encodable<typeof pb.Member> {
-  const urls = [`${authMode() === 'closed' ? 'https' : 'http'}://${address}`]
-  return { id: numericId(id), name: id, peerUrls: urls, clientUrls: urls }
+/** The only alarm is NOSPACE. It concerns the whole group, and ends by itself when there is space again. */
+function alarmsOf({ id, stats }: GroupAccess): { memberId: bigint; alarm: number }[] {
+  return stats()?.refusesForRoom === 1 ? [{ memberId: numericId(id), alarm: pb.ALARM_NO_SPACE }] : []
 }
 
 async function healthOf({ gateway }: Call): Promise<number> {
@@ -139,11 +117,13 @@ async function healthOf({ gateway }: Call): Promise<number> {
 
 async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<typeof pb.StatusResponse>> {
   const { revision, nextIndex, sizeBytes } = await store.status()
-  const { members: [primary] = [], epoch = 0 } = store.clerk.configuration ?? {}
-  const log = { raftIndex: nextIndex - 1, raftAppliedIndex: nextIndex - 1, raftTerm: epoch }
+  gateway.group.learn(store.clerk.configuration)
+  const primary = (await gateway.group.configuration())?.members[0]
+  const errors = alarmsOf(gateway.access).map(({ memberId }) => `memberID:${memberId} alarm:NOSPACE `)
+  const log = { raftIndex: nextIndex - 1, raftAppliedIndex: nextIndex - 1, raftTerm: gateway.group.term }
   const leader = primary === undefined ? 0n : numericId(primary)
   const header = gateway.header(store, revision)
-  return { header, version: gateway.version, dbSize: sizeBytes, dbSizeInUse: sizeBytes, leader, ...log }
+  return { header, version: gateway.version, dbSize: sizeBytes, dbSizeInUse: sizeBytes, leader, errors, ...log }
 }
 
 /**
@@ -152,20 +132,26 @@ async function statusOf({ gateway }: Call, store: Store): Promise<Encodable<type
  */
 async function statusWithoutLeader({ gateway, token }: Call): Promise<Encodable<typeof pb.StatusResponse>> {
   const { access, version } = gateway
-  const status = { header: gateway.header(undefined, 0), version, errors: [noLeader().message] }
+  const status = {
+    header: gateway.header(undefined, 0),
+    version,
+    raftTerm: gateway.group.term,
+    errors: [noLeader().message],
+  }
   if (access.authMode() === 'closed') return status
   const answer = await gateway.readLocal(callerOf(access, token), STATUS_QUERY)
   if ('status' in answer) return status
   const { revision, body } = decodeEtcdReply(answer)
   const { sizeBytes } = readStoreStatus(body)
-  return { ...status, header: gateway.header(undefined, revision), dbSize: sizeBytes, dbSizeInUse: sizeBytes }
+  const index = (access.stats()?.commitIndex ?? 1) - 1
+  const log = { raftIndex: index, raftAppliedIndex: index }
+  return { ...status, ...log, header: gateway.header(undefined, revision), dbSize: sizeBytes, dbSizeInUse: sizeBytes }
 }
 
+type SendPart = Send<Encodable<typeof pb.SnapshotResponse>>
+
 /** Streams the backup file of this replica, which `coppice restore` reads. */
-async function sendBackup(
-  { gateway: { access, users }, token, from }: Call,
-  send: Send<{ blob: Uint8Array }>,
-): Promise<void> {
+async function sendBackup({ gateway: { access, users }, token, from }: Call, send: SendPart): Promise<void> {
   const who = { secure: true, token, group: access.group }
   const isUser = access.authMode() === 'closed' && userOfToken(token) !== undefined
   const backup = await (isUser ? users.backupFor(token) : access.backup(who))
@@ -180,14 +166,17 @@ async function sendBackup(
   }
 }
 
-async function sendWithTrailer(backup: AsyncIterable<Uint8Array>, send: Send<{ blob: Uint8Array }>): Promise<void> {
+async function sendWithTrailer(backup: AsyncIterable<Uint8Array>, send: SendPart): Promise<void> {
   const hash = createHash('sha256')
   let length = 0
   for await (const part of backup) {
     hash.update(part)
     length += part.length
-    for (let at = 0; at < part.length; at += SNAPSHOT_PART_BYTES)
-      await send({ blob: part.subarray(at, at + SNAPSHOT_PART_BYTES) })
+    for (let at = 0; at < part.length; at += SNAPSHOT_PART_BYTES) {
+      const blob = part.subarray(at, at + SNAPSHOT_PART_BYTES)
+      // The file's size is not known in advance. This lower bound is 0 only in the last response.
+      await send({ blob, remainingBytes: part.length - at - blob.length + SHA256_BYTES })
+    }
   }
   // etcdctl keeps a snapshot only if it is a whole number of 512-byte sectors followed by their SHA-256.
   const padding = length % 512 === 0 ? EMPTY_BYTES : new Uint8Array(512 - (length % 512))

@@ -35,8 +35,8 @@ export const concurrencyMethods: readonly Method[] = [
     request: pb.CampaignRequest,
     response: pb.CampaignResponse,
     unary: withHeader(async (store, request, { signal }) => {
-      const { revision, ...place } = await waitForTurn(store, request, signal)
-      return { revision, leader: { name: request.name, ...place } }
+      const { written, ...place } = await waitForTurn(store, request, signal)
+      return { revision: written, leader: { name: request.name, ...place } }
     }),
   }),
   method({

@@ -3,20 +3,23 @@ import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { Passwords } from '../auth/passwords.js'
 import { Users } from '../auth/users.js'
 import { Connections } from '../store/connections.js'
+import { GroupView } from '../store/group-view.js'
 import { KeepAlives } from '../store/keep-alives.js'
 import { LeaderMonitor } from '../store/leader-monitor.js'
 import { Tokens } from '../store/tokens.js'
 import { authMethods } from './auth.js'
-import { clusterMethods, numericId } from './cluster.js'
+import { clusterMethods } from './cluster.js'
 import { concurrencyMethods } from './concurrency.js'
 import { kvMethods } from './kv.js'
 import { leaseMethods } from './lease.js'
+import { memberMethods, numericId } from './members.js'
 import type { Gateway, Method } from './method.js'
 
 export const METHODS: readonly Method[] = [
   ...kvMethods,
   ...leaseMethods,
   ...concurrencyMethods,
+  ...memberMethods,
   ...clusterMethods,
   ...authMethods,
 ]
@@ -28,6 +31,7 @@ export function createGateway(access: GroupAccess, readLocal: ReadAs, version: s
   const tokens = new Tokens(access)
   const connections = new Connections(access, tokens)
   const memberId = numericId(access.id)
+  const group = new GroupView(access)
   let cluster = { name: '', id: numericId('') }
   return {
     access,
@@ -38,11 +42,13 @@ export function createGateway(access: GroupAccess, readLocal: ReadAs, version: s
     users: new Users(access, readLocal),
     passwords,
     leader: new LeaderMonitor(access),
+    group,
     version,
     header: (store, revision) => {
       const name = access.clusterId()
       if (name !== cluster.name) cluster = { name, id: numericId(name) }
-      return { clusterId: cluster.id, memberId, revision, raftTerm: store?.clerk.configuration?.epoch ?? 0 }
+      group.learn(store?.clerk.configuration)
+      return { clusterId: cluster.id, memberId, revision, raftTerm: group.term }
     },
   }
 }

@@ -3,9 +3,11 @@ import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Revision, TxnRequest } from '@coppice/vkv/etcd'
 import type { Passwords } from '../auth/passwords.js'
 import type { Users } from '../auth/users.js'
+import type { CallMetrics } from '../metrics/call-metrics.js'
 import type { Header } from '../schema/kv.js'
 import type { Message } from '../schema/message.js'
 import type { Connections } from '../store/connections.js'
+import type { GroupView } from '../store/group-view.js'
 import type { KeepAlives } from '../store/keep-alives.js'
 import type { LeaderMonitor } from '../store/leader-monitor.js'
 import type { TxnOutcome } from '../store/run-txn.js'
@@ -23,6 +25,9 @@ export interface Gateway {
   readonly users: Users
   readonly passwords: Passwords
   readonly leader: LeaderMonitor
+  readonly group: GroupView
+  /** Set if etcd's metrics are exported. */
+  readonly calls?: CallMetrics | undefined
   /** The etcd release that the API reports. */
   readonly version: string
   header(store: Store | undefined, revision: Revision): Header
@@ -38,8 +43,6 @@ export interface Call {
   readonly connection: object
   /** The caller's address. */
   readonly from: string
-  /** The host and port under which the caller has reached this replica. */
-  readonly authority: string
   /** The caller wants its call to fail when the group is unreachable. */
   readonly requiresLeader: boolean
   /**

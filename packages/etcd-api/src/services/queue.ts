@@ -21,6 +21,8 @@ export interface Place {
   readonly rev: Revision
   /** The revision at which this candidate was found to be first in the queue. */
   readonly revision: Revision
+  /** The revision at which the request has written the key. */
+  readonly written: Revision
 }
 
 interface Request {
@@ -32,8 +34,6 @@ interface Request {
 /** One request's claim to a key in the queue. */
 interface Claim extends Omit<Place, 'revision'> {
   readonly name: Uint8Array
-  /** The revision at which this request has written the key. */
-  readonly written: Revision
 }
 
 /**
@@ -51,7 +51,7 @@ export async function waitForTurn(store: Store, request: Request, signal: AbortS
       await leave(store, claim)
       throw error
     })
-    if (revision !== undefined) return { key, lease, rev, revision }
+    if (revision !== undefined) return { key, lease, rev, revision, written }
     if (!(await isRewritten(store, key, written, signal)))
       throw new EtcdError(Code.UNKNOWN, 'mutex: session is expired')
   }

@@ -13,7 +13,6 @@ const UNSUPPORTED: readonly (readonly [string, string, string])[] = [
   ['Cluster/MemberRemove', '/cluster/member/remove', '"coppice replica remove" makes a member a spare'],
   ['Cluster/MemberUpdate', '/cluster/member/update', '"coppice run --listen" gives a server another address'],
   ['Maintenance/Snapshot', '/maintenance/snapshot', '"coppice backup" writes a backup file'],
-  ['Maintenance/MoveLeader', '/maintenance/transfer-leadership', '"coppice handover" makes another member the primary'],
   ['Maintenance/Downgrade', '/maintenance/downgrade', '"coppice status" shows the versions that the servers run'],
 ]
 

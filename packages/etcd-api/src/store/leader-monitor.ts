@@ -12,7 +12,7 @@ import { STATUS_QUERY } from './tokens.js'
 const CONFIRMED_MS = 1_000
 /**
  * A call is refused when a read has been unanswered for this long, in ms. Most failovers take less. Lost links do not
- * shorten the wait, because a healthy replica does not reconnect to restarted servers that it has no messages for.
+ * shorten the wait, because they also fail while other servers restart.
  */
 const CALL_PATIENCE_MS = 2_000
 /** The same for a stream, which is expensive to start again. */

@@ -25,7 +25,10 @@ interface Format {
   events(part: Uint8Array, isFirst: boolean, mayKeep: boolean): Uint8Array
   readonly tail: readonly Uint8Array[]
   /** The responses that were last made of each batch. */
-  readonly made: WeakMap<EventBatch, { watchId: bigint; revision: Revision; bytes: Uint8Array }>
+  readonly made: WeakMap<
+    EventBatch,
+    { watchId: bigint; revision: Revision; raftTerm: Header['raftTerm']; bytes: Uint8Array }
+  >
 }
 
 const jsonOfPart = new WeakMap<Uint8Array, Uint8Array>()
@@ -87,7 +90,8 @@ export class Responses {
   encode(batch: EventBatch, watchId: bigint, revision: Revision): Uint8Array {
     const { made, splits } = this.#format
     const last = made.get(batch)
-    if (last?.watchId === watchId && last.revision === revision) return last.bytes
+    const { raftTerm } = this.#headerOf(revision)
+    if (last?.watchId === watchId && last.revision === revision && last.raftTerm === raftTerm) return last.bytes
     const groups = splits ? batch.entries.map((entry) => [entry]) : [batch.entries]
     const chunks = groups.flatMap((entries) => {
       const header = this.#headerOf(entries === groups.at(-1) ? revision : entries[0]!.revision)
@@ -97,7 +101,7 @@ export class Responses {
       )
     })
     const bytes = Buffer.concat(chunks)
-    made.set(batch, { watchId, revision, bytes })
+    made.set(batch, { watchId, revision, raftTerm, bytes })
     return bytes
   }
 

@@ -23,7 +23,8 @@ export function expositionOf(parts: readonly LabelledMetrics[]): Promise<string>
       const family = families.get(name) ?? { name, help, type, values: [] }
       families.set(name, family)
       const samples = metric.type === 'histogram' ? bucketsOf(name, metric.durations) : plain(metric.values)
-      for (const sample of samples) family.values.push({ ...sample, labels: { ...sample.labels, ...labels } })
+      const common = metric.type === 'histogram' ? { ...metric.labels, ...labels } : labels
+      for (const sample of samples) family.values.push({ ...sample, labels: { ...sample.labels, ...common } })
     }
   }
   const registry = new Registry()

@@ -3,6 +3,7 @@ import type { CountedDurations } from '@coppice/protocol'
 
 export type Labels = Readonly<Record<string, string>>
 
+/** @internal */
 export type Metric =
   | {
       readonly type: 'gauge' | 'counter'
@@ -10,7 +11,13 @@ export type Metric =
       readonly help: string
       readonly values: readonly (readonly [Labels, number])[]
     }
-  | { readonly type: 'histogram'; readonly name: string; readonly help: string; readonly durations: CountedDurations }
+  | {
+      readonly type: 'histogram'
+      readonly name: string
+      readonly help: string
+      readonly durations: CountedDurations
+      readonly labels?: Labels
+    }
 
 /** Metrics, and the labels that all of their samples carry. */
 export interface LabelledMetrics {
@@ -24,10 +31,12 @@ export interface LabelledMetrics {
  */
 export const FSYNC_HELP = 'Latency of durable disk writes.'
 
+/** @internal */
 export function gauge(name: string, help: string, value: number | undefined, labels: Labels = {}): Metric {
   return { type: 'gauge', name, help, values: value === undefined ? [] : [[labels, value]] }
 }
 
+/** @internal */
 export function counter(name: string, help: string, value: number): Metric {
   return { type: 'counter', name, help, values: [[{}, value]] }
 }
@@ -43,6 +52,7 @@ export function each(
   return { type, name, help, values: Object.entries(numbers).map(([word, value]) => [{ [label]: word }, value]) }
 }
 
+/** @internal */
 export function histogram(name: string, help: string, durations: CountedDurations): Metric {
   return { type: 'histogram', name, help, durations }
 }

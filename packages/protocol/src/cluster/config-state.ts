@@ -1,6 +1,7 @@
 // The value of a group's Paxos register (PROTOCOL 1), which is everything that the config service stores about the
 // group.
 import * as z from 'zod'
+import type { NodeId } from './ids.js'
 import { MAX_MEMBERS, MAX_ZONE_CHARS } from './limits.js'
 import { paramsSchema } from './params.js'
 import { timeoutBoundsSchema } from './timeouts.js'
@@ -160,6 +161,8 @@ export const configurationSchema = z.strictObject({
   version: index,
   epoch: index,
   members: z.array(nodeIdSchema),
+  /** The former members that have failed or stopped, and are neither replaced nor removed. Since protocol 11. */
+  absent: z.array(nodeIdSchema).optional(),
   start: index,
   checkpointId: z.string().max(64),
   servers: z.array(serverSchema),
@@ -175,5 +178,20 @@ export type Configuration = z.infer<typeof configurationSchema>
 /** @internal Extracts the configuration from a register's value. */
 export function configurationOf(s: ConfigState): Configuration {
   const { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params } = s
-  return { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params }
+  const stored = { clusterId, group, version, epoch, members, start, checkpointId, servers, configServers, params }
+  return epoch === 0 || members.length >= s.wanted ? stored : { ...stored, absent: absentMembers(s) }
+}
+
+/** Returns the registered servers that have last held the group's vacant places. */
+function absentMembers({ members, wanted, servers, history }: ConfigState): NodeId[] {
+  const outside = servers.map(({ id }) => id).filter((id) => !members.includes(id))
+  // A server that left before the group was last complete has been replaced.
+  const complete = history.findLastIndex((each) => each.members.length >= wanted)
+  const former = history
+    .slice(Math.max(0, complete))
+    .flatMap((each) => each.members)
+    .toReversed()
+  // The history is bounded, and may not reach back that far.
+  const candidates = new Set(complete < 0 ? [...former, ...outside] : former)
+  return [...candidates].filter((id) => outside.includes(id)).slice(0, wanted - members.length)
 }

@@ -146,7 +146,7 @@ const NEWS: Readonly<Record<number, News>> = {
   11: {
     // An older config leader compares only epochs. The replica itself then notices entries that the group lacks.
     report: without('committedIn', 'restarted'),
-    answer: without('forkedAt'),
+    answer: without('forkedAt', 'configuration.absent'),
     // An older learner truncates its log one epoch at a time.
     fetchRefused: without('lineage'),
     // An older config server learns the new address of another only from that server or from a leader.
@@ -154,6 +154,10 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older replica knows no users, and cannot give a token a new lifetime.
     tokens: (m) => (m.users !== undefined || (m.change?.kind === 'rotate' && m.change.ttlMs) ? undefined : m),
     tokensAnswer: without('result.users'),
+    // The etcd API of an older replica lists only the current members.
+    grant: without('configuration.absent'),
+    activate: without('configuration.absent'),
+    config: without('configuration.absent'),
   },
 }
 

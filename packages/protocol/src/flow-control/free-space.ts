@@ -29,6 +29,18 @@ export function roomOf({ freeDiskBytes, memory }: Room): number {
 }
 
 /**
+ * The bytes of disk space or memory, whichever are fewer, that a server can use until it rejects writes. Undefined if
+ * neither is measured.
+ * @internal
+ */
+export function usableBytesOf({ freeDiskBytes, memory }: Room): number | undefined {
+  const ofMemory = memory === undefined ? Infinity : memory.freeBytes - memoryWatermark(memory)
+  const bytes = Math.min(freeDiskBytes - FREE_DISK_WATERMARK_BYTES, ofMemory)
+  // A disk that is not measured reports nearly the largest integer.
+  return bytes > Number.MAX_SAFE_INTEGER / 2 ? undefined : Math.max(0, Math.floor(bytes))
+}
+
+/**
  * Describes a server's shortage of disk space or memory, as a phrase that follows the server's name. Returns undefined
  * if there is no shortage.
  * @internal

@@ -18,6 +18,8 @@ export interface ReplicaStats {
   readonly isPrimary: 0 | 1
   /** 1 if the replica is the primary or has recently received a message from one. */
   readonly hasPrimary: 0 | 1
+  /** The number of new primaries that this process has learned of, including the first. */
+  readonly primaryChanges?: number
   readonly epoch: Epoch
   readonly nextIndex: Index
   readonly commitIndex: Index
@@ -27,6 +29,8 @@ export interface ReplicaStats {
   /** The size of the log and of the newest snapshot on disk, in bytes. */
   readonly logBytes: number
   readonly stateBytes: number
+  /** The size of the state in memory, if the state machine reports it. */
+  readonly machineBytes?: number | undefined
   /** The free bytes on the data directory's disk, minus the space needed for the next snapshot. */
   readonly freeDiskBytes: number
   /** The memory limit and the free memory; undefined if the system does not report them. */

@@ -17,11 +17,18 @@ export class Counts {
   readonly queries = new Float64Array(256)
   /** Timer commands that have failed while this replica was the primary. */
   failedTimers = 0
+  /** The last known primary, and the number of times that it has changed. */
+  readonly primary = { id: '', changes: 0 }
   /** The time from a record's first operation until all members have the record. */
   readonly writes = new Durations()
   readonly reads = new Durations()
   /** The time until a write to the log is durable. */
   readonly fsyncs = new Durations()
+
+  sawPrimary(id = ''): void {
+    if (id !== this.primary.id) this.primary.changes++
+    this.primary.id = id
+  }
 
   /** Counts calls that were answered or rejected with this outcome. */
   ended(kind: CallKind, outcome: CallOutcome, count: number): void {

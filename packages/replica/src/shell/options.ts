@@ -3,13 +3,15 @@ import type {
   BytesPort,
   ClusterId,
   Configuration,
+  Epoch,
   GroupName,
   ListHistory,
   NodeId,
   Release,
+  ReplicaStats,
   ServerAddress,
 } from '@coppice/protocol'
-import type { ClientCertificate, HttpRefusal, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
+import type { ClientCertificate, HttpRefusal, Metric, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
 import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
@@ -120,7 +122,13 @@ export interface GroupAccess {
     outcome: 'ok' | 'denied' | 'failed' | 'unknown',
     details?: Readonly<Record<string, string>>,
   ) => void
-  /** Whether this replica has lost its links to at least half of the other servers. */
+  /** Returns the newest epoch that this replica knows. It is cheap enough for every response. */
+  readonly epoch: () => Epoch
+  /** Returns the replica's statistics, or undefined while it is loading. */
+  readonly stats: () => ReplicaStats | undefined
+  /** Adds the results of `collect` to `/metrics`. */
+  readonly exportMetrics: (collect: () => Promise<Metric[]>) => void
+  /** Whether this replica fails to reach most of the servers for which it has messages. */
   readonly isCutOff: () => boolean
   /** Whether this replica is a member that hears from the config leader. Asking does not wake the replica. */
   readonly isMemberInContact: () => boolean

@@ -33,6 +33,8 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly etcdVersion?: string | undefined
   /** The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. */
   readonly etcdClientCa?: string | undefined
+  /** Whether `/metrics` also has the metrics that etcd's standard alerts use. Default: false. */
+  readonly etcdMetrics?: boolean | undefined
   /** User-defined types and rules for mergeable values. */
   readonly mergeables?: readonly Mergeable[] | undefined
   /** The path of a module whose state machine replaces the key-value store in the first group. */

@@ -106,6 +106,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return this.#s.activity.quiescent
   }
 
+  /** The newest epoch that the replica knows to be active; undefined until a config server has answered. */
+  get activeEpoch(): number | undefined {
+    return this.#s.role.configuration?.epoch
+  }
+
   /** Whether the replica is a member of a running epoch, and the config leader answers its reports. */
   get isMemberInContact(): boolean {
     const { activity, role } = this.#s

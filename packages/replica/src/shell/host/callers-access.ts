@@ -1,6 +1,6 @@
 // Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
 // runs.
-import type { Rights } from '@coppice/lookout'
+import type { Metric, Rights } from '@coppice/lookout'
 import { clearTimeout, monotonicMs, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { HostedCore } from '../groups/core-thread.js'
@@ -13,6 +13,7 @@ export class CallersAccess {
   /** The number of open watches of those protocols. */
   watchers = 0
   readonly certificates = new ClientCertificates(monotonicMs)
+  metrics = async (): Promise<Metric[]> => []
   readonly #beforeStop: (() => Promise<void>)[] = []
   readonly #atEnd: (() => Promise<void>)[] = []
 
@@ -29,6 +30,8 @@ export class CallersAccess {
       | 'backup'
       | 'audit'
       | 'isCutOff'
+      | 'epoch'
+      | 'stats'
       | 'isMemberInContact'
       | 'visit'
       | 'rightsOf'
@@ -43,6 +46,7 @@ export class CallersAccess {
       connect: transport.connect ?? plainConnect,
       countWatchers: (change) => void (this.watchers += change),
       countCertificate: (certificate) => this.certificates.add(certificate),
+      exportMetrics: (collect) => void (this.metrics = collect),
       beforeStop: (run) => void this.#beforeStop.push(run),
       atEnd: (run) => void this.#atEnd.push(run),
     }

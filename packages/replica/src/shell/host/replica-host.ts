@@ -42,6 +42,7 @@ import { BulkReads } from '../store/bulk-reads.js'
 import { CallersAccess, rightsAmong } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
+import { isCutOffBy } from './cut-off.js'
 import { FinalSnapshot } from './final-snapshot.js'
 import { LoadingInbox, type ClientInput } from '../../core/parts/inbox/loading-inbox.js'
 import { internalDials } from './internal-dials.js'
@@ -136,11 +137,8 @@ export class ReplicaHost implements LivingServer {
     const visit: GroupAccess['visit'] = (who, onAnswer) => this.#wire.visit(who, onAnswer)
     const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.authMode)
     const isMemberInContact = (): boolean => this.#core?.isMemberInContact === true
-    const isCutOff = (): boolean => {
-      // A server that was never dialed, such as a spare, says nothing about this replica's network.
-      const links = this.#wire.links.filter(({ connected, address }) => connected || address !== '')
-      return 2 * links.filter(({ connected }) => connected).length <= links.length
-    }
+    const isCutOff = (): boolean => isCutOffBy(this.#wire.links)
+    const state = { epoch: () => this.#core?.activeEpoch ?? store.meta.epoch, stats: () => this.#core?.stats }
     const lookout = new Lookout(
       {
         ...shared,
@@ -153,6 +151,7 @@ export class ReplicaHost implements LivingServer {
         clusterId: () => store.meta.clusterId,
         door: shared.authMode,
         figures: () => this.#stats(),
+        foreignMetrics: () => this.#access.metrics(),
         certificate: () => this.#wire.certificate,
         links: () => this.#wire.links,
         stranded: () => this.#own?.successors.stranded ?? [],
@@ -167,6 +166,7 @@ export class ReplicaHost implements LivingServer {
             this.#access.within(options, {
               ...shared,
               ...dials,
+              ...state,
               configuration,
               audit,
               isCutOff,

@@ -53,6 +53,7 @@ export class Membership {
     if (configuration.version < (s.role.configuration?.version ?? 0)) return
     const isNewEpoch = configuration.epoch > (s.role.configuration?.epoch ?? 0)
     s.role.adoptConfiguration(configuration)
+    s.counts.sawPrimary(configuration.members[0])
     for (const server of [...configuration.servers, ...configuration.configServers]) this.address(server)
     this.#keep(configuration)
     if (configuration.epoch > s.role.meta.epoch) this.retire()
