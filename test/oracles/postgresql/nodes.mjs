@@ -19,15 +19,20 @@ export class PostgresNodes {
   #port
   #password
   #etcd
+  #security
   #owner = ownerOfPostgres()
   #bin = binOfPostgres()
   #running = new Map()
 
-  /** `etcd` lists the host:port of the replicas. Node i listens on `port` + i, and its Patroni 10 ports higher. */
-  constructor({ dir, etcd, port, count = 3 }) {
+  /**
+   * `etcd` lists the host:port of the replicas, and `security` has Patroni's other settings for them. Node i listens on
+   * `port` + i, and its Patroni 10 ports higher.
+   */
+  constructor({ dir, etcd, security = {}, port, count = 3 }) {
     this.#dir = dir
     this.#port = port
     this.#etcd = etcd
+    this.#security = security
     this.names = Array.from({ length: count }, (_, i) => `pg${i + 1}`)
     mkdirSync(dir, { recursive: true, mode: 0o700 })
     const secret = join(dir, 'password')
@@ -109,7 +114,7 @@ export class PostgresNodes {
       scope: SCOPE,
       name,
       restapi: { listen: api, connect_address: api },
-      etcd3: { hosts: this.#etcd },
+      etcd3: { hosts: this.#etcd, ...this.#security },
       bootstrap: {
         dcs: {
           ...TIMING,
