@@ -3,6 +3,7 @@ import type { ReplicaStats } from '@coppice/protocol'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
 import type { OperationNames } from '../state/state-machine.js'
+import { REPLICATION } from '../tuning.js'
 
 type Needs = Pick<
   Services,
@@ -13,10 +14,12 @@ export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts
   const { counts, log } = s
   const leads = s.role.leading && s.role.running
   const { operations = {}, queries = {} } = s.rules.names ?? {}
+  // A backup cannot tell whether its primary is idle, and sends only slow heartbeats.
+  const silentMs = REPLICATION.quiescentHeartbeatMs + s.role.params.failMs
   return {
     isMember: isMember(s) ? 1 : 0,
     isPrimary: leads ? 1 : 0,
-    hasPrimary: leads || (s.role.running && s.step.now - backup.lastContactAt < s.role.params.failMs) ? 1 : 0,
+    hasPrimary: leads || (s.role.running && s.step.now - backup.lastContactAt < silentMs) ? 1 : 0,
     primaryChanges: counts.primary.changes,
     epoch: s.role.meta.epoch,
     nextIndex: log.nextIndex,
