@@ -29,6 +29,13 @@ test('a time that arrives during a save is saved next', async () => {
   file.close()
 })
 
+test('closing saves the waiting time with the newest commit index', async () => {
+  const file = new TimeFile(freshDir(), 'store', logger)
+  for (const elapsedMs of [1, 2]) file.write({ epoch: 3, elapsedMs, commit: [7, 3] })
+  file.close([8, 3])
+  await expect.poll(() => file.read(), { timeout: 20_000 }).toMatchObject({ elapsedMs: 2, commit: [8, 3] })
+})
+
 test('a damaged, foreign or missing time file is ignored', async () => {
   const dir = freshDir()
   expect(new TimeFile(dir, 'store', logger).read()).toBeUndefined()

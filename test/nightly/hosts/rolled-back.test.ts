@@ -2,20 +2,20 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from '@coppice/vkv'
-import { afterAll, expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { freeAddress, until } from '../../kit/index.mjs'
 import { Host } from '../../process/support/host.js'
 
-const hosts = [0, 1, 2].map(() => new Host([]))
-const snapshots = [1, 2].map(() => new Host([]))
-afterAll(() => Promise.all([...hosts, ...snapshots].map((host) => host.remove())))
 const port = (await freeAddress()).split(':')[1]!
 const at = (i: number): string => `127.0.82.${i + 1}:${port}`
 
 // Other systems have one address on loopback.
-test.runIf(process.platform === 'linux')(
-  'a host with writes that two rolled-back hosts lack is fenced and named, and exports exactly those writes',
-  async () => {
+test.runIf(process.platform === 'linux').each(['SIGKILL', 'SIGINT'] as const)(
+  'after %s, a host with writes that two rolled-back hosts lack is fenced and named, and exports exactly those writes',
+  async (signal) => {
+    const hosts = [0, 1, 2].map(() => new Host([]))
+    const snapshots = [1, 2].map(() => new Host([]))
+    onTestFinished(async () => void (await Promise.all([...hosts, ...snapshots].map((host) => host.remove()))))
     const [intact] = hosts as [Host]
     const { join: line, url, token } = JSON.parse(await intact.start(['init', '--listen', at(0), '-o', 'json']))
     for (const i of [1, 2]) await hosts[i]!.start(['join', '--listen', at(i)], `${line}\n`)
@@ -36,20 +36,23 @@ test.runIf(process.platform === 'linux')(
     for (const host of hosts) host.signalAll('SIGSTOP')
     for (const [i, snapshot] of snapshots.entries()) snapshot.copyFrom(hosts[i + 1]!)
     for (const host of hosts) host.signalAll('SIGCONT')
-    const keys = Array.from({ length: 50 }, (_, n) => `order/${n}`)
+    // No later record tells of the commit of a single write.
+    const keys = Array.from({ length: signal === 'SIGINT' ? 1 : 50 }, (_, n) => `order/${n}`)
     await write(keys)
-    for (const host of hosts) host.signalAll('SIGKILL')
-    await Promise.all(hosts.map((host) => host.crash()))
+    for (const host of hosts) if (host !== intact || signal === 'SIGKILL') host.signalAll('SIGKILL')
+    await Promise.all(hosts.map((host) => host.stop(signal)))
 
     await Promise.all(snapshots.map((host) => host.start(['run'])))
     await write(['after'])
     const fenced = await intact.coppice(['run'])
     expect(fenced).toMatchObject({
       code: 4,
-      err: expect.stringContaining('It holds 50 writes that the new cluster lacks'),
+      err: expect.stringMatching(`It holds ${keys.length} writes? that the new cluster lacks`),
     })
     for (const host of snapshots)
-      expect((await host.coppice(['doctor'])).out.replace(/\s+/g, ' ')).toMatch(/r1 \S+ holds 50 writes/)
+      expect((await host.coppice(['doctor'])).out.replace(/\s+/g, ' ')).toMatch(
+        new RegExp(`r1 \\S+ holds ${keys.length} write`),
+      )
 
     const into = join(snapshots[0]!.dataDir, 'stranded')
     expect(await intact.coppice(['recover', '--export', into])).toMatchObject({ code: 0 })

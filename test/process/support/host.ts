@@ -66,8 +66,8 @@ export class Host {
   }
 
   /** Stops the host as systemd does, and resolves with its exit code. */
-  async stop(): Promise<number | null> {
-    this.#child?.kill('SIGTERM')
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<number | null> {
+    this.#child?.kill(signal)
     return within('end of a host', this.#ended)
   }
 

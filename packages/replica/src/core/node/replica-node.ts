@@ -22,6 +22,8 @@ export interface ReplicaEnd {
   readonly isWhole: boolean
   readonly nextIndex: Index
   readonly commitIndex: Index
+  /** The epoch of the last committed entry. */
+  readonly commitEpoch: number
   readonly durableIndex: Index
   /** The group's version as of the last applied entry. */
   readonly version: string
@@ -56,7 +58,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const { stateless } = this.#s.state
     const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
     const { durableIndex } = disk
-    return { isWhole, nextIndex: log.nextIndex, commitIndex, durableIndex, version: versions.current }
+    const commitEpoch = this.#s.role.epochAt(commitIndex - 1)
+    return { isWhole, nextIndex: log.nextIndex, commitIndex, commitEpoch, durableIndex, version: versions.current }
   }
 
   /** The replica's statistics as of its last step. */

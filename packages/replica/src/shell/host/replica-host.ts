@@ -391,6 +391,8 @@ export class ReplicaHost implements LivingServer {
   async quieten(): Promise<void> {
     this.#driver?.stop()
     this.#thread?.stop()
+    const end = this.#core?.end
+    this.#times.close(end?.isWhole === true ? [end.commitIndex, end.commitEpoch] : undefined)
     this.#finalSnapshot.end()
     this.#own?.watch.stop()
     this.#own?.successors.stop()
@@ -401,7 +403,6 @@ export class ReplicaHost implements LivingServer {
     await this.#wire.close()
     this.#lookout.close()
     await this.#loading?.catch(() => undefined)
-    this.#times.close()
   }
 
   /** Tells a new core which clients are connected, and passes it the messages that arrived meanwhile. */

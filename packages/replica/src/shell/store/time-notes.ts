@@ -29,7 +29,8 @@ export interface TimeNotes {
   read(): (NotedTime & { readonly agoMs: Millis }) | undefined
   /** Saves a reading of the log's time without waiting for the disk. Only the first write failure is reported. */
   write(time: NotedTime): void
-  close(): void
+  /** Adds `commit` to the last reading, so that an orderly stop forgets no commit (M9). Does not wait for the disk. */
+  close(commit?: CommitPoint): void
 }
 
 interface Note extends NotedTime {
@@ -47,6 +48,7 @@ export class TimeFile implements TimeNotes {
   #writing = false
   /** The newest reading that is waiting for the current file write to finish. */
   #next: Note | undefined
+  #last: Note | undefined
   #closed = false
   #reported = false
 
@@ -76,14 +78,22 @@ export class TimeFile implements TimeNotes {
   }
 
   write({ epoch, elapsedMs, commit }: NotedTime): void {
-    this.#next = { format: FORMAT, storeId: this.#storeId, epoch, elapsedMs, commit, clocks: machineTime() }
+    if (this.#closed) return
+    this.#next = this.#last = {
+      format: FORMAT,
+      storeId: this.#storeId,
+      epoch,
+      elapsedMs,
+      commit,
+      clocks: machineTime(),
+    }
     this.#writeNext()
   }
 
   #writeNext(): void {
     const note = this.#next
     // Only one write is in flight at a time, in case the disk hangs.
-    if (note === undefined || this.#writing || this.#closed) return
+    if (note === undefined || this.#writing) return
     this.#next = undefined
     const sealed = withChecksum(Buffer.from(JSON.stringify(note).padEnd(FILE_BYTES), 'utf8'))
     try {
@@ -95,12 +105,17 @@ export class TimeFile implements TimeNotes {
     write(this.#fd, sealed, 0, sealed.length, 0, (error) => {
       this.#writing = false
       if (error !== null) this.#report(error)
-      if (this.#closed) this.#release()
+      if (this.#closed && this.#next === undefined) this.#release()
       else this.#writeNext()
     })
   }
 
-  close(): void {
+  close(commit?: CommitPoint): void {
+    const last = this.#last
+    if (last !== undefined && commit !== undefined && commit[0] > (last.commit?.[0] ?? 0)) {
+      this.#next = this.#last = { ...last, commit }
+      this.#writeNext()
+    }
     this.#closed = true
     if (!this.#writing) this.#release()
   }
@@ -151,7 +166,7 @@ export class TimeKeeper {
     this.#notes?.write({ epoch, elapsedMs, commit })
   }
 
-  close(): void {
-    this.#notes?.close()
+  close(commit?: CommitPoint): void {
+    this.#notes?.close(commit)
   }
 }
