@@ -126,6 +126,12 @@ test('the printed commands resume groups that lost too many members, and keep th
   await cluster.byId('r4').stop()
   await Promise.all(['r2', 'r3'].map((id) => cluster.byId(id).kill()))
   expect((await runShell(`coppice status --check --config ${cluster.addresses.join()}`)).code).toBe(4)
+  const report = await until('the reason of the config leader', async () => {
+    const { out } = await runShell(`coppice doctor -o json --config ${cluster.addresses.join()}`)
+    return /The config leader reports: only r1 is healthy[^"]*/.exec(out)?.[0]
+  })
+  // A second remedy would compete with that of the finding, and would lower the target size.
+  expect(report).not.toContain('reconfigure')
   await followAdvice('members', /group orders is stopped/)
   await coppice('kv put shipped yes --group orders')
   await coppice('status --check')

@@ -23,7 +23,7 @@ function findingsOfGroup(health: GroupHealth, context: Context): Finding[] {
         name: NAME,
         cause: `group ${group} is stopped, although ${describeCount(members, 'member')}`,
         effect: `It accepts no writes${leaderSays(waiting)}`,
-        ...manually('If this lasts, follow that report, and start any replica that is down'),
+        ...manually(waiting.remedy ?? 'If this lasts, follow that report, and start any replica that is down'),
       },
     ]
   const failed = (ids: readonly string[], name: string, effect: string): Finding[] =>

@@ -109,7 +109,7 @@ export interface GroupLiveness extends ServerLiveness {
   /** The servers that are clearly slower than the members: those that delay writes, and those that are kept out. */
   readonly slow?: readonly SlowServer[]
   /** What keeps the leader from repairing the group, and whether the group accepts no writes meanwhile. */
-  readonly waiting?: { readonly reason: string; readonly isStopped: boolean }
+  readonly waiting?: { readonly reason: string; readonly remedy?: string; readonly isStopped: boolean }
   /** For each running member that lacks a part of the key history, the bytes that it has yet to copy or verify. */
   readonly missingHistory?: readonly { readonly id: NodeId; readonly bytes: number }[]
 }

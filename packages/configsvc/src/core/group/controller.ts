@@ -112,6 +112,7 @@ export class GroupController {
   #lastFailure = ''
   /** Whether the current epoch cannot commit. */
   #isStopped = false
+  #shortage: Planned['shortage']
   /** Whether the last attempt was a planned change, and has failed. */
   #wasPlanned = false
   #tooFewSince: Millis | undefined
@@ -163,8 +164,8 @@ export class GroupController {
 
   /** The failure detector's current verdict on each registered server. */
   get liveness(): GroupLiveness {
-    const reason = [this.note, this.#lastFailure].filter(Boolean).join('; ')
-    const waiting = reason === '' ? {} : { waiting: { reason, isStopped: this.#isStopped } }
+    const reason = [this.#shortage?.reason ?? this.note, this.#lastFailure].filter(Boolean).join('; ')
+    const waiting = reason === '' ? {} : { waiting: { ...this.#shortage, reason, isStopped: this.#isStopped } }
     return { ...livenessOf(this.detector, this.#slow), ...waiting }
   }
 
@@ -437,6 +438,7 @@ export class GroupController {
     this.#planAgainAt = Infinity
     const planned = nextPlan(this.#situation())
     this.note = planned.note
+    this.#shortage = planned.shortage
     this.#isStopped = planned.stoppedAt !== undefined
     if (!this.#isStopped && planned.plan === undefined && chosen.members.length >= chosen.wanted) this.#lastFailure = ''
     this.#noteTooFew(planned)

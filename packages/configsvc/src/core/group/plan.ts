@@ -30,6 +30,8 @@ export interface Planned {
   /** The result of an operator's request that needs no attempt. */
   readonly answer: AdminResult | undefined
   readonly note: string
+  /** The two parts of a note about too few members. `coppice doctor` often knows a better remedy. */
+  readonly shortage?: { readonly reason: string; readonly remedy: string }
   /** True if too few members are left for the group to continue. */
   readonly tooFew: boolean
   /** The time since which the current epoch has been unable to commit, or undefined if the epoch can commit. */

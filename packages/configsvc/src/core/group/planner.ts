@@ -216,9 +216,9 @@ function failover(at: Situation, trigger: Trigger): Planned {
     const tooOld = tooOldNote(chosen, detector)
     if (tooOld !== undefined) return { ...NOTHING, tooFew: true, note: tooOld }
     const planned = bySpares(at, trigger, next, least)
-    const note =
-      copyNote(chosen, planned.plan, next) ?? tooFewNote(chosen, detector, next, least, trigger, planned.note)
-    return { ...planned, tooFew: true, note }
+    const note = copyNote(chosen, planned.plan, next)
+    if (note !== undefined) return { ...planned, tooFew: true, note }
+    return { ...planned, tooFew: true, ...tooFewNote(chosen, detector, next, least, trigger, planned.note) }
   }
   // After a shortage of members, the leader waits briefly so that several returning members can join in the same epoch.
   const waitUntil = at.enoughSince === undefined ? undefined : at.enoughSince + chosen.params.failMs / 2

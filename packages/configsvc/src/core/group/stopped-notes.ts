@@ -2,6 +2,7 @@
 import { groupOptionOf, type ConfigState, type NodeId } from '@coppice/protocol'
 import type { AttemptPlan } from '../attempt/attempt.js'
 import { machineMismatch, type Detector } from '../liveness/detector.js'
+import type { Planned } from './plan.js'
 import type { Trigger } from './triggers.js'
 
 /**
@@ -29,7 +30,7 @@ export function tooFewNote(
   trigger: Trigger,
   /** Why the spares cannot help, or ''. */
   obstacle: string,
-): string {
+): Pick<Planned, 'note' | 'shortage'> {
   const gone = chosen.members.filter((id) => !able.includes(id))
   const mismatches = chosen.servers.flatMap(({ id }) => {
     const why = machineMismatch(detector, able, id)
@@ -39,10 +40,9 @@ export function tooFewNote(
   const reasons = [trigger.detail, obstacle || mismatches[0]].filter(Boolean).join('; ')
   const have =
     able.length === 0 ? 'no member is healthy' : `only ${able.join(', ')} ${able.length === 1 ? 'is' : 'are'} healthy`
-  return (
-    `group ${chosen.group} is stopped: ${have}, but ${least} of its members are needed (${reasons}). ` +
-    `Start ${gone.join(', ')} again, or continue with the remaining members: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
-  )
+  const reason = `${have}, but ${least} of its members are needed (${reasons})`
+  const remedy = `Start ${gone.join(', ')} again, or continue with the remaining members: coppice reconfigure --to ${able.join(',') || 'ID,…'}${groupOptionOf(chosen.group)}`
+  return { note: `group ${chosen.group} is stopped: ${reason}. ${remedy}`, shortage: { reason, remedy } }
 }
 
 /** Returns the notice for a group that needs no operator, because other replicas copy the state of the members `left`. */
