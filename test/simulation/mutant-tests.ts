@@ -42,6 +42,13 @@ export const CENTRAL_MUTANTS = [
   'a tail is dropped without a copy',
 ]
 
+/** These mutants show that one particular check of the majority model can fail. */
+const VIOLATIONS: Readonly<Record<string, string>> = {
+  'the shortest log wins after a restart': 'lost',
+  'a complete epoch counts as a fork': 'fenced',
+  'a fork is never reported': 'unreported',
+}
+
 /** Each of these mutants must fail its scenario, and the real code must pass that scenario. */
 export function testMutants(names: string[]): void {
   const used = MUTANTS.filter(({ name }) => names.includes(name)).map(({ scenario }) => scenario)
@@ -62,6 +69,7 @@ export function testMutants(names: string[]): void {
     test.each(names)('"%s" is caught by its scenario', (name) => {
       const result = results.find((r) => r.name === name)
       expect(result?.ok, result?.by).toBe(true)
+      if (name in VIOLATIONS) expect(result?.by).toContain(`(${VIOLATIONS[name]})`)
     })
   })
 }

@@ -48,5 +48,9 @@ test.runIf(process.platform === 'linux')(
       process.stdout.write(`  without host ${i + 1}: served after ${Math.round(performance.now() - startedAt)} ms\n`)
       await Promise.all(pair.map((host) => host.remove()))
     }
+
+    // The only host with all writes returns at a new address, for which it has no certificate yet.
+    await Promise.all([hosts[0]!.start(['run']), hosts[1]!.start(['run', '--listen', at(3)])])
+    expect(await writeAndRead(['probe'], keys), 'with a moved host').toEqual(keys)
   },
 )

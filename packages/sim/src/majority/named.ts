@@ -11,6 +11,8 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'moved-host-completes-the-majority': 'crash1+ crash2 move1',
   'primary-returns-to-two-older-disks': 'crash1+ crash2+ crash3 rollback2+ rollback3 start1',
   'backup-returns-to-two-older-disks': 'crash1+ crash2+ crash3 rollback1+ rollback2 start3',
+  'older-disk-returns-with-two-intact-ones': 'crash1+ crash2+ crash3 rollback1+ start2+ start3',
+  'stopped-host-returns': 'stop3 start3',
   'two-older-disks-offer-a-snapshot': 'snapshotBytes=200 crash1+ crash2+ crash3 rollback2+ rollback3 start1',
   'three-of-five-return-after-a-shutdown': 'hosts=5 members=5 stop1 stop2 stop3 stop4 stop5 start1+ start2+ start3',
   'two-of-five-move-and-meet-at-a-third': 'hosts=5 members=5 crash1+ crash2+ crash4+ crash5 move1+ move2',

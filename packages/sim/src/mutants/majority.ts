@@ -106,6 +106,42 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'the shortest log wins after a restart',
+    rule: 'M9',
+    edits: [
+      {
+        file: 'replica/dist/core/storage/log/known-commit.js',
+        find: 'return Math.max(',
+        replace: 'return Math.min(0, ',
+      },
+      {
+        file: 'configsvc/dist/core/attempt/seal.js',
+        find: 'a.nextIndex - b.nextIndex',
+        replace: 'b.nextIndex - a.nextIndex',
+      },
+    ],
+    scenario: 'older-disk-returns-with-two-intact-ones',
+    seeds: 4,
+  },
+  {
+    name: 'a complete epoch counts as a fork',
+    rule: 'M6',
+    edits: [
+      { file: 'configsvc/dist/core/register/forks.js', find: '> endOf(s, epoch)', replace: '>= endOf(s, epoch)' },
+    ],
+    scenario: 'stopped-host-returns',
+    seeds: 1,
+  },
+  {
+    name: 'a fork is never reported',
+    rule: 'M6',
+    edits: [
+      { file: 'replica/dist/core/parts/epochs/divergence.js', find: "step.event('historyForked',", replace: 'void (' },
+    ],
+    scenario: 'primary-returns-to-two-older-disks',
+    seeds: 1,
+  },
+  {
     name: 'a tail is dropped without a copy',
     rule: 'M10',
     edits: [
