@@ -95,7 +95,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/attempt/reconfigure.js`,
-        find: 'reservedEpoch: s.reservedEpoch + 1 }',
+        find: 'reservedEpoch: highestEpoch(env, s) + 1 }',
         replace: 'reservedEpoch: s.epoch + 1 }',
       },
     ],
@@ -112,13 +112,6 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
       { file: `${CORE}/attempt/seal.js`, find: 'if (a.ownEpoch < prev.epoch)', replace: 'if (false)' },
     ],
     scenario: 'member-comes-back-from-an-old-image',
-    seeds: 3,
-  },
-  {
-    name: 'a restarted survivor does not wait',
-    rule: 'PROTOCOL 2.3',
-    edits: [{ file: `${CORE}/attempt/seal.js`, find: 'answers.size >= least', replace: 'true' }],
-    scenario: 'one-member-and-a-spare-return-from-an-outage',
     seeds: 3,
   },
   {

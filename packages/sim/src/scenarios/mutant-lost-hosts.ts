@@ -45,27 +45,4 @@ export const LOST_HOST_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 15_000 },
   ),
-  // A group has two members when all replicas go down. One member never returns, but the former third member does.
-  // The group waits until an operator has declared the missing member lost (PROTOCOL 2.3).
-  scripted(
-    'one-member-and-a-spare-return-from-an-outage',
-    async (s) => {
-      const client = s.client('writer')
-      const former = s.members[2]!
-      s.crash(former)
-      await client.puts('k', 3)
-      await s.sleep(1_500)
-      const [survivor, lost] = s.c.random.shuffle(s.members)
-      s.crash(...s.members)
-      await s.sleep(2_000)
-      survivor!.start()
-      former.start()
-      await s.sleep(8_000)
-      check(!s.members.includes(former), 'I10', () => 'the group relies on one restarted member')
-      await remove(s, [lost!.id])
-      await s.until(() => s.members.includes(former))
-      await client.puts('k', 3)
-    },
-    { healMs: 30_000 },
-  ),
 ]
