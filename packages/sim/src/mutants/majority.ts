@@ -3,6 +3,13 @@ import type { MutantDefinition } from './mutant.js'
 
 export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
   {
+    name: 'two histories number their epochs alike',
+    rule: '2.1',
+    edits: [{ file: 'configsvc/dist/core/attempt/epoch-numbers.js', find: 's.epoch + skipped', replace: 's.epoch' }],
+    scenario: 'same-disks-start-twice',
+    seeds: 1,
+  },
+  {
     name: 'a former member does not count towards the majority',
     rule: '2',
     edits: [

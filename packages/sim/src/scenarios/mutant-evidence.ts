@@ -56,6 +56,22 @@ export const EVIDENCE_SCENARIOS: readonly Scenario[] = [
     await expectFenced(s, intact)
   }),
 
+  withCopies('same-disks-start-twice', async (s, copies) => {
+    await s.client('writer').puts('x', 2)
+    const hosts = [...s.c.configs.slice(1), ...s.members.slice(1)]
+    const starts = [0, 1].map(() => hosts.map((host) => copies.take(host, { address: host.address })))
+    s.crash(...s.c.hosts)
+    copies.expectFork()
+    const epochs = new Set<number>()
+    for (const start of starts) {
+      for (const copy of start) copies.startInstead(copy)
+      await untilForked(s)
+      epochs.add(s.leader.view!.chosen('main')!.epoch)
+      s.crash(...start)
+    }
+    expect(epochs.size === 2, 'the two histories number their epochs differently')
+  }),
+
   withCopies('group-lacks-a-single-old-write', async (s, copies) => {
     const intact = await rollBackTwo(s, copies, 1, 1_500)
     await untilForked(s)

@@ -9,6 +9,7 @@ import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import { drain, resume } from './drain.js'
 import { enter } from './enter.js'
 import type { EnterMessage, Entered, Patience } from './enter.js'
+import { checkpointOf, highestEpoch } from './epoch-numbers.js'
 import { prepare } from './prepare.js'
 import type { Learned } from './prepare.js'
 import { outlast, relinquish } from './relinquish.js'
@@ -37,7 +38,7 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   const acquittal = plan.byTimeout === true ? env.interrupted() : undefined
   if (acquittal !== undefined) return abandoned(acquittal, [], true)
   const r = prev.reservedEpoch
-  const checkpointId = `e${r}-b${env.ballot.round}-${env.ballot.node.slice(0, 32)}`
+  const checkpointId = checkpointOf(r, env.ballot)
 
   // 2 PREPARE: new members copy the state while writes continue.
   let learned: ReadonlyMap<NodeId, Learned> = new Map()
@@ -125,11 +126,6 @@ export function* reconfigure(env: AttemptEnv, plan: AttemptPlan, from: Epoch): S
   for (const id of prev.members)
     if (!next.includes(id)) env.out.send(id, { kind: 'activate', group: prev.group, configuration })
   return { kind: 'activated', state: chosen }
-}
-
-/** A replica has promised an epoch that the register has not reserved only if the register was rolled back. */
-function highestEpoch({ detector }: AttemptEnv, { reservedEpoch, servers }: ConfigState): Epoch {
-  return Math.max(reservedEpoch, ...servers.map(({ id }) => detector.report(id)?.sealedFor ?? 0))
 }
 
 /**
