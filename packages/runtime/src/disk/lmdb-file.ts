@@ -1,5 +1,5 @@
 // Validates an lmdb file before lmdb opens it. If the first pages are corrupt or the file is shorter than its page
-// count, lmdb-js 3.5.6 kills the process with a signal instead of throwing. If one of the two meta pages is lost,
+// count, lmdb-js 3.5 kills the process with a signal instead of throwing. If one of the two meta pages is lost,
 // lmdb-js silently uses the older page.
 //
 // A separate file (`-written`) therefore records the last durable transaction. With this record, a store that has lost
@@ -22,7 +22,7 @@ import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
 import { treeProblem } from './lmdb-tree.js'
 
-// The layout of a meta page as lmdb-js 3.5.6 writes it, little-endian.
+// The layout of a meta page as lmdb-js 3.5 writes it, little-endian.
 const FLAGS_AT = 18
 const META_FLAG = 0x08
 const MAGIC_AT = 24

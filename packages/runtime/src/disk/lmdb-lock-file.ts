@@ -9,7 +9,7 @@
 // other process that opens the environment. lmdb restores the magic number for the next process that is the only user.
 import { closeSync, constants, fstatSync, openSync, readSync, writeSync } from 'node:fs'
 
-// The layout of lmdb's lock file in lmdb-js 3.5.6: u32 magic · u32 format · u64 last transaction · u32 reader slots
+// The layout of lmdb's lock file in lmdb-js 3.5: u32 magic · u32 format · u64 last transaction · u32 reader slots
 // ever used …
 const MAGIC_BYTES = 4
 const TXN_AT = 8

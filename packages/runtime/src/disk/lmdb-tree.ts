@@ -1,5 +1,5 @@
 // Walks the B-tree pages of an lmdb environment in the same way as lmdb, and finds pointers that lead outside the file.
-// lmdb-js 3.5.6 would follow such a pointer and kill the process with a signal. The values have their own checksums and
+// lmdb-js 3.5 would follow such a pointer and kill the process with a signal. The values have their own checksums and
 // are not read here.
 import { readSync } from 'node:fs'
 
