@@ -107,7 +107,8 @@ export function sendRequest(url: URL, { method, headers, body, agent, signal }: 
     signal?.addEventListener('abort', onAbort)
     request.once('close', () => signal?.removeEventListener('abort', onAbort))
     let tunnelStatus = 200
-    request.once('proxyConnect', ({ statusCode }: { statusCode: number }) => (tunnelStatus = statusCode))
+    // A plain request needs no tunnel, so its event has no status.
+    request.once('proxyConnect', ({ statusCode = 200 }: { statusCode?: number }) => (tunnelStatus = statusCode))
     request.on('error', fail).once('response', (response) => {
       if (tunnelStatus !== 200) return fail(new TunnelRefused(tunnelStatus))
       clearTimeout(timer)
