@@ -10,8 +10,9 @@ import { fileURLToPath } from 'node:url'
 import grpc from '@grpc/grpc-js'
 import { loadSync } from '@grpc/proto-loader'
 import Long from 'long'
-import protobuf from 'protobufjs'
 
+// The loader has its own version of protobufjs.
+const protobuf = createRequire(createRequire(import.meta.url).resolve('@grpc/proto-loader'))('protobufjs')
 // Under the export conditions of the test runner protobufjs fails to load this library, and would round lease IDs.
 protobuf.util.Long = Long
 protobuf.configure()
