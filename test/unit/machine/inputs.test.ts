@@ -48,3 +48,39 @@ test('a timer from before an upgrade is parsed by the new schema', () => {
 test('a forbidden call fails its command even if the error is caught', () => {
   expect(hosted(first).do('swallow', undefined)).toMatchObject({ code: 'FORBIDDEN' })
 })
+
+const row = z.object({ id: z.number(), tip: z.number().default(0) })
+const notes = z.array(z.object({ note: z.string().optional() }))
+const prefixed = (names: object) => Object.fromEntries(Object.entries(names).map(([name, n]) => [`x-${name}`, n]))
+
+test.each<[string, z.ZodType, unknown, unknown]>([
+  ['an object gets its defaults', row, { id: 1 }, { id: 1, tip: 0 }],
+  ['a missing input gets its default', row.prefault({ id: 1 }), undefined, { id: 1, tip: 0 }],
+  ['the elements of an array get their defaults', z.array(row), [{ id: 1 }], [{ id: 1, tip: 0 }]],
+  [
+    'the values of a Map get their defaults',
+    z.map(z.number(), row),
+    new Map([[1, { id: 1 }]]),
+    new Map([[1, { id: 1, tip: 0 }]]),
+  ],
+  ['a tuple gets its defaults', z.tuple([cents, z.number().default(7)]), [200], [200, 7]],
+  [
+    'a reversed list stays as it was sent',
+    notes.transform((all) => all.reverse()),
+    [{ note: 'a' }, {}],
+    [{ note: 'a' }, {}],
+  ],
+  ['an extended list stays as it was sent', notes.transform((all) => [...all, {}]), [{}], [{}]],
+  ['renamed keys stay as they were sent', z.looseObject({}).transform(prefixed), { 'x-a': 1 }, { 'x-a': 1 }],
+])('in version 1, %s', (_, schema, sent, expected) => {
+  const commands = { echo: command(schema, (_: object, input) => input) }
+  const queries = { look: query(schema, (_: object, input) => input) }
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands, queries }))
+  expect([replica.do('echo', sent).value, replica.ask('look', sent).value]).toEqual([expected, expected])
+})
+
+test('an entry in log format 6 replays without the defaults of version 1', () => {
+  const replica = hosted(defineMachine(shop(1, row)), { logFormat: 6 })
+  replica.do('take', { id: 1 })
+  expect(replica.state.taken).toEqual([{ id: 1 }])
+})

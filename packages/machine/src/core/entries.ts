@@ -6,13 +6,13 @@ import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './compat/unindexed-work
 import { copyOf } from './data/copy.js'
 import type { Data } from './data/data.js'
 import { pooled } from './data/pooled.js'
-import { upgradedSchema, withDefaults } from './run/defaults.js'
+import { commandInput, withDefaults } from './run/defaults.js'
 import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
 import { MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.js'
 import { TAKE } from './work/leases.js'
 import { OUTBOX_COMMANDS } from './work/outbox.js'
 import { KIND_PUBLISHED } from './outcomes.js'
-import { CLOCK_FORMAT, type MachinePorts } from './ports.js'
+import type { MachinePorts } from './ports.js'
 import { answersTo, RECEIVE, type IncomingCalls } from './work/received-calls.js'
 import type { RootHolder } from './root-holder.js'
 import type { Effect, SentCall, Timer } from './root.js'
@@ -128,7 +128,7 @@ export class Entries {
   get workAt(): Millis {
     const { root, work } = this.#holder
     if (root.poisoned !== undefined) return Infinity
-    const [key] = this.#supervisor.hasOutcomes ? work.nextKeys(root, 1) : []
+    const [key] = this.#supervisor.rules.indexesWork ? work.nextKeys(root, 1) : []
     const keyAt = key === undefined ? Infinity : Math.ceil(key.at / KEY_SWEEP_MS) * KEY_SWEEP_MS - root.clock!
     return Math.min(keyAt, work.nextTimer(root)?.at ?? Infinity)
   }
@@ -137,8 +137,8 @@ export class Entries {
   tick(index: Index, elapsedMs: Millis, changes: ChangeSink): TimerRun[] {
     this.#restamp(index, elapsedMs - this.elapsedMs)
     this.elapsedMs = elapsedMs
-    if (this.#supervisor.hasOutcomes) this.#freeKeys(index, nowAt(this.#holder.root, elapsedMs))
-    const keepsFailed = this.#supervisor.logFormat >= CLOCK_FORMAT
+    const { rules } = this.#supervisor
+    if (rules.indexesWork) this.#freeKeys(index, nowAt(this.#holder.root, elapsedMs))
     const timeMs = elapsedMs + shiftOf(this.#holder.root)
     const runs: TimerRun[] = []
     for (let part = 0; part < TIMERS_PER_TICK; part++) {
@@ -146,15 +146,15 @@ export class Entries {
       if (at > timeMs) break
       const timer = this.#holder.root.timers.get(id)!
       const { command: name, input, everyMs, isRaw, tries = 0 } = timer
-      // An upgrade may have removed the command. Before CLOCK_FORMAT, such a timer ends without a trace.
+      // An upgrade may have removed the command.
       const command = namedIn(this.#versions.definition.commands, name)
       this.#reschedule(id, everyMs === 0 || command === undefined ? undefined : at + everyMs)
       this.lastChange = index
-      if (command === undefined && !keepsFailed) continue
+      if (command === undefined && !rules.managesWork) continue
       const invocation = {
         name,
         command: isRaw || command === undefined ? checkedCommand(this.#versions.definition, name) : command,
-        input: () => copyOf(input),
+        input: () => withDefaults(isRaw || rules.defaults !== 'always' ? undefined : command?.schema, copyOf(input)),
         retryKey: () => `timer ${id} at ${at}`,
       }
       const outcome = this.#supervisor.runOne(this.#task(invocation, { index, part, nonce: part + 1, elapsedMs }))
@@ -163,8 +163,8 @@ export class Entries {
       runs.push({ command: name, failure })
       const hasOverrun = reply.kind === 'failed' && reply.name === 'LimitError' && reply.code !== 'STATE_TOO_LARGE'
       const earliest = hasOverrun ? timeMs + OVERRUN_BACKOFF_MS : -Infinity
-      if (failure !== undefined && keepsFailed) {
-        const isDead = command === undefined || (outcome.overrun === 'host' && this.#supervisor.hasOutcomes)
+      if (failure !== undefined && rules.managesWork) {
+        const isDead = command === undefined || (outcome.overrun === 'host' && rules.records === 'outcomes')
         const next = isDead ? Infinity : everyMs > 0 ? at + everyMs : timeMs + retryDelayMs(tries + 1)
         this.#putTimer(id, { ...timer, at: Math.max(next, earliest), tries: tries + 1, error: failure })
       } else if (hasOverrun && everyMs > 0) this.#reschedule(id, Math.max(at + everyMs, earliest))
@@ -216,18 +216,18 @@ export class Entries {
   #invocationOf(call: Call, bytes: Uint8Array): Invocation {
     const { definition } = this.#versions
     const port = this.#ports.bytes
+    const { rules } = this.#supervisor
     const isRaw = call.name.startsWith(RAW_INPUT)
     const name = isRaw ? call.name.slice(RAW_INPUT.length) : call.name
-    const builtIn =
-      call.name === TAKE && !this.#supervisor.hasOutcomes ? SCANNING_TAKE : namedIn(OUTBOX_COMMANDS, call.name)
+    const builtIn = call.name === TAKE && !rules.indexesWork ? SCANNING_TAKE : namedIn(OUTBOX_COMMANDS, call.name)
     const parsedByClient = isRaw ? undefined : (builtIn ?? namedIn(definition.commands, name))
-    const schema = this.#supervisor.isLegacy ? undefined : upgradedSchema(definition, parsedByClient)
     let uses = 0
     return {
       name,
       command: parsedByClient ?? checkedCommand(definition, name),
       isBuiltIn: builtIn !== undefined,
-      input: () => withDefaults(schema, (uses++ === 0 ? call : decodeCall(bytes, port)).input),
+      input: () =>
+        commandInput(rules, definition, parsedByClient?.schema, (uses++ === 0 ? call : decodeCall(bytes, port)).input),
       retryKey: () => `${name} ${call.nonce} ${port.crc32(bytes, 0, bytes.length)}`,
     }
   }
@@ -296,7 +296,7 @@ export class Entries {
     }
     const { answers, caller } = answersTo(sent, this.#holder.root.received?.get(sent.from), perform, port)
     this.#holder.update((root) => (root.received ??= new Map()).set(sent.from, caller))
-    if (this.#supervisor.hasOutcomes) this.lastChange = entry.index
+    if (this.#supervisor.rules.records === 'outcomes') this.lastChange = entry.index
     encodeDone(answers, out, port)
   }
 
@@ -371,12 +371,13 @@ export class Entries {
     const { root } = this.#holder
     const { inputs } = this
     const port = this.#ports.bytes
-    if (root.clock === undefined || this.#supervisor.logFormat < CLOCK_FORMAT) return
+    const { rules, aborts } = this.#supervisor
+    if (root.clock === undefined || !rules.hasWallClock) return
     const choose = (): Uint8Array | undefined => {
       const stamp = inputs && nextStamp(root, correctedShift(root, inputs.originMs(), passedMs), index, inputs.random)
       return stamp && encodeStamp(stamp, port)
     }
-    const noted = this.#supervisor.hasOutcomes ? choose() : this.#supervisor.aborts.decide(index, STAMP_PART, choose)
+    const noted = rules.records === 'aborts' ? aborts.decide(index, STAMP_PART, choose) : choose()
     if (noted === undefined) return
     this.#holder.update((draft) => (draft.stamp = decodeStamp(noted, port)))
     this.lastChange = index
@@ -394,7 +395,8 @@ export class Entries {
       const message = `${command}: the idempotency key was already used for a call of ${known.command}`
       return failedReply({ name: 'StateError', message, code: 'INVALID_ARGUMENT' }, port)
     }
-    const addsData = (): boolean => this.#supervisor.hasOutcomes || !hasExpiredKey(this.#holder.root, now)
+    const { indexesWork } = this.#supervisor.rules
+    const addsData = (): boolean => indexesWork || !hasExpiredKey(this.#holder.root, now)
     if ((this.#holder.root.keys?.size ?? 0) >= MAX_KEYS && addsData()) {
       const message = `${command}: a group remembers at most ${MAX_KEYS} idempotency keys: use a shorter idempotencyTtl`
       return failedReply({ name: 'StateError', message, code: 'TOO_LARGE' }, port)
@@ -402,7 +404,7 @@ export class Entries {
     const reply = this.#run({ ...invocation, addsData }, position, changes)
     if (!isDone(reply)) return reply
     this.#holder.update((root) => {
-      if (!this.#supervisor.hasOutcomes) sweepKeys(root, now)
+      if (!indexesWork) sweepKeys(root, now)
       rememberReply(root, key, { command, reply, until: now + ttlMs })
     })
     this.lastChange = position.index

@@ -13,13 +13,14 @@ import type {
 } from '@coppice/replica'
 import { aliasRuleOf } from './run/attempt.js'
 import { correctedShift, dueAtOf, MAX_SKEW_MS, nowAt, type GroupClock } from './clock.js'
+import { beginsOutcomes, MIN_WANTED_FORMAT, rulesOf, type LogRules } from './compat/log-rules.js'
 import { copyOf } from './data/copy.js'
 import type { AnyDefinition } from './definition.js'
 import { Entries } from './entries.js'
 import { HASHED_PIECE_BYTES, hashingOf } from './hashing.js'
 import { newOutbox } from './work/outbox.js'
 import { OutcomeReader, type OutcomeWriter } from './outcomes.js'
-import { CLOCK_FORMAT, type MachinePorts } from './ports.js'
+import type { MachinePorts } from './ports.js'
 import { imageOf, RootHolder } from './root-holder.js'
 import type { Root } from './root.js'
 import { queryTask } from './run/run-query.js'
@@ -28,7 +29,7 @@ import { Transaction } from './state/transaction.js'
 import { StateWalk } from './state/walk.js'
 import { Supervisor } from './run/supervisor.js'
 import type { Task } from './task.js'
-import { firstPoisoned, NEEDS_CLOCK_FORMAT, validate } from './validate.js'
+import { firstPoisoned, NEEDS_NEWER_FORMAT, validate } from './validate.js'
 import { MachineVersions } from './versions.js'
 import { isNoClock } from './wire.js'
 import { WorkIndex } from './work/work-index.js'
@@ -80,8 +81,8 @@ export class DefinedMachine implements StateMachine {
     this.#versions = new MachineVersions({ stored, deployed }, this.#holder, supervisor, ports)
     this.#entries = new Entries(this.#holder, this.#versions, supervisor, ports)
     this.supervision = {
-      enable: (isEnabled, index, logFormat = isEnabled ? CLOCK_FORMAT : 0) => this.#useLogFormat(logFormat, index),
-      neededLogFormat: CLOCK_FORMAT,
+      enable: (isEnabled, index, logFormat) => this.#useRules(rulesOf(isEnabled, logFormat), index),
+      neededLogFormat: MIN_WANTED_FORMAT,
       attach: (inputs) => (this.#entries.inputs = inputs),
       outcomes: {
         take: () => this.#holder.outcomes.take(),
@@ -128,7 +129,7 @@ export class DefinedMachine implements StateMachine {
     const { clock, stamp } = this.#holder.root
     return {
       timerAt: this.#entries.workAt,
-      clock: this.#supervisor.logFormat < CLOCK_FORMAT ? undefined : { clock, ...(stamp && { stamp }) },
+      clock: this.#supervisor.rules.hasWallClock ? { clock, ...(stamp && { stamp }) } : undefined,
     }
   }
 
@@ -136,7 +137,7 @@ export class DefinedMachine implements StateMachine {
     if (index === undefined) return this.#versions.select(title)
     const { version: before } = this.#holder.root
     const now = nowAt(this.#holder.root, this.#entries.elapsedMs)
-    if (!this.#supervisor.hasOutcomes) this.#versions.upgradeStepwise(title, index, now)
+    if (this.#supervisor.rules.records !== 'outcomes') this.#versions.upgradeStepwise(title, index, now)
     else if (this.#replayed === undefined) this.#upgrade(title, index, now)
     else {
       this.#versions.select(title)
@@ -169,8 +170,8 @@ export class DefinedMachine implements StateMachine {
   }
 
   needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
-    if (this.#supervisor.logFormat >= CLOCK_FORMAT) return false
-    return this.validateOperation(buffer, start, end) === NEEDS_CLOCK_FORMAT
+    if (this.#supervisor.rules.managesWork) return false
+    return this.validateOperation(buffer, start, end) === NEEDS_NEWER_FORMAT
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
@@ -220,9 +221,8 @@ export class DefinedMachine implements StateMachine {
 
   /** Activates the guard once for many validations or commands, because that costs as much as one of them. */
   guarded<T>(kind: 'validate' | 'apply', run: () => T): T {
-    const { isLegacy, logFormat } = this.#supervisor
-    const scope = { name: kind, isLegacy, hasCreatedPromise: false }
-    return this.#ports.guard(kind === 'apply' ? { ...scope, logFormat } : scope, run)
+    const { rules } = this.#supervisor
+    return this.#ports.guard({ name: kind, rules, runsTasks: kind === 'apply', hasCreatedPromise: false }, run)
   }
 
   /** Passes a read-only view of the application's state to `see`. */
@@ -234,7 +234,7 @@ export class DefinedMachine implements StateMachine {
 
   getState(): StateCapture {
     const snapshot = [this.#holder.root, this.#entries.lastChange, this.#entries.elapsedMs]
-    const walk = new StateWalk(snapshot, this.#ports.bytes, !this.#supervisor.isLegacy)
+    const walk = new StateWalk(snapshot, this.#ports.bytes, this.#supervisor.rules.hasExactState)
     return { next: (maxBytes) => walk.next(maxBytes), release: this.#holder.track(walk) }
   }
 
@@ -268,9 +268,9 @@ export class DefinedMachine implements StateMachine {
   }
 
   #initialize({ initial, version, aliases }: AnyDefinition): void {
-    const { isLegacy } = this.#supervisor
-    const commit = this.#ports.guard({ name: 'initial', isLegacy, hasCreatedPromise: false }, () => {
-      const state = isLegacy ? copyOf(initial(), 'initial') : initial()
+    const { rules } = this.#supervisor
+    const commit = this.#ports.guard({ name: 'initial', rules, hasCreatedPromise: false }, () => {
+      const state = rules.hasExactState ? initial() : copyOf(initial(), 'initial')
       const fresh: Root = { version, state, timers: new Map(), outbox: newOutbox(), clock: undefined }
       return this.#holder.update((root) => Object.assign(root, fresh), aliasRuleOf(aliases))
     })
@@ -279,12 +279,12 @@ export class DefinedMachine implements StateMachine {
 
   /** Whether entries are applied from the primary's outcomes, instead of being run. */
   get #isFollowing(): boolean {
-    return this.#replayed !== undefined && this.#supervisor.hasOutcomes
+    return this.#replayed !== undefined && this.#supervisor.rules.records === 'outcomes'
   }
 
   #beginOutcome(index: Index, elapsedMs = this.#entries.elapsedMs): OutcomeWriter {
     const { outcomes } = this.#holder
-    if (this.#supervisor.isHosted && this.#supervisor.hasOutcomes) outcomes.begin(index, elapsedMs)
+    if (this.#supervisor.isHosted && this.#supervisor.rules.records === 'outcomes') outcomes.begin(index, elapsedMs)
     return outcomes
   }
 
@@ -299,12 +299,14 @@ export class DefinedMachine implements StateMachine {
     outcome.end()
   }
 
-  #useLogFormat(logFormat: number, index?: Index): void {
-    const hadOutcomes = this.#supervisor.hasOutcomes
-    this.#useRulesOf(logFormat, index)
-    if (hadOutcomes === this.#supervisor.hasOutcomes) return
-    this.#holder.work = new WorkIndex(hadOutcomes)
-    if (index === undefined || hadOutcomes) return
+  #useRules(rules: LogRules, index?: Index): void {
+    const supervisor = this.#supervisor
+    const { rules: before, isHosted: wasHosted } = supervisor
+    supervisor.isHosted = true
+    supervisor.rules = rules
+    if (rules.hasExactState !== before.hasExactState) this.#reinitialize(wasHosted, index)
+    if (rules.indexesWork !== before.indexesWork) this.#holder.work = new WorkIndex(!rules.indexesWork)
+    if (index === undefined || !beginsOutcomes(before, rules)) return
     // Until now, each replica has computed its own state. Patches need identical states, so all adopt the primary's.
     if (this.#replayed !== undefined) return this.applyOutcomes(this.#replayed.deliver(index))
     const outcome = this.#beginOutcome(index)
@@ -313,25 +315,24 @@ export class DefinedMachine implements StateMachine {
     this.#entries.lastChange = index
   }
 
-  #useRulesOf(logFormat: number, index?: Index): void {
-    const supervisor = this.#supervisor
+  /**
+   * Every group starts in an older log format. If it switches to the current format before its first command, its
+   * initial state is replaced by one that follows the current rules.
+   */
+  #reinitialize(wasHosted: boolean, index?: Index): void {
     const holder = this.#holder
-    const { isHosted, isLegacy } = supervisor
-    supervisor.isHosted = true
-    supervisor.logFormat = logFormat
-    // Every group starts in an older log format. If it switches to the current format before its first command, its
-    // initial state is replaced by one that follows the current rules.
-    if (isLegacy === supervisor.isLegacy || holder.root.clock !== undefined) return
-    if (!isHosted) this.#pristine = holder.root
+    if (holder.root.clock !== undefined) return
+    if (!wasHosted) this.#pristine = holder.root
     else if (index === undefined) return
-    if (!supervisor.isLegacy && this.#pristine?.version === holder.root.version) holder.root = this.#pristine
+    if (this.#supervisor.rules.hasExactState && this.#pristine?.version === holder.root.version)
+      holder.root = this.#pristine
     else this.#initialize(this.#versions.definition)
   }
 
   #validate(kind: 'command' | 'query', request: Uint8Array): string | undefined {
     const { definition } = this.#versions
-    const rules = { definition, poisoned: this.#holder.root.poisoned, logFormat: this.#supervisor.logFormat }
-    return validate(kind, request, rules, this.#ports)
+    const group = { definition, poisoned: this.#holder.root.poisoned, rules: this.#supervisor.rules }
+    return validate(kind, request, group, this.#ports)
   }
 
   /** The time of a query, which is the time that a command would get now. */
@@ -341,7 +342,7 @@ export class DefinedMachine implements StateMachine {
     const elapsedMs = Math.max(lastMs, Math.floor(position?.elapsedMs ?? 0))
     const originMs = inputs?.originMs()
     if (root.clock === undefined) return (originMs ?? 0) + elapsedMs
-    if (this.#supervisor.logFormat < CLOCK_FORMAT) return nowAt(root, elapsedMs)
+    if (!this.#supervisor.rules.hasWallClock) return nowAt(root, elapsedMs)
     return root.clock + elapsedMs + correctedShift(root, originMs, elapsedMs - lastMs, MAX_SKEW_MS)
   }
 
@@ -376,7 +377,7 @@ export class DefinedMachine implements StateMachine {
    * would have it.
    */
   #reload(index: Index): void {
-    if (this.#supervisor.isLegacy || this.#entries.isAhead) return
+    if (!this.#supervisor.rules.hasExactState || this.#entries.isAhead) return
     const capture = this.getState()
     const loader = this.setState()
     let bytes = 0

@@ -1,16 +1,7 @@
 // The services that a machine needs from its host process.
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import type { Outcomes } from '@coppice/replica'
-
-/** The first log format that records aborts. */
-export const ABORTS_FORMAT = 5
-/**
- * The first log format in which the group follows the wall clock, user code may read the clock, effects have globally
- * unique ids, failed timers are retried, and calls can have idempotency keys.
- */
-export const CLOCK_FORMAT = 6
-/** The first log format in which only the primary runs commands, and the log holds their outcomes. */
-export const OUTCOMES_FORMAT = 7
+import type { LogRules } from './compat/log-rules.js'
 
 /** The replacements for the clock and the randomness of the host. */
 export interface Sources {
@@ -27,10 +18,9 @@ export interface Sources {
 export interface GuardScope {
   /** The name of the running command, for error messages. */
   name: string
-  /** True for entries before log format 5, which use the host's time zone and locale. */
-  readonly isLegacy: boolean
-  /** The group's log format. Default: one before CLOCK_FORMAT. */
-  readonly logFormat?: number
+  readonly rules: LogRules
+  /** True for commands, queries and upgrades, as opposed to `initial` and the validation of requests. */
+  readonly runsTasks?: boolean
   /** Undefined where user code may read neither the clock nor random numbers. */
   sources?: Sources | undefined
   /** Set by the guard when user code creates a promise. */

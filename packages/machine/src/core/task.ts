@@ -48,7 +48,6 @@ export interface Outcome {
 
 /** The guard's scope, with the progress of the running task. */
 export interface TaskScope extends GuardScope {
-  readonly logFormat: number
   readonly beginStoring: (() => void) | undefined
   /** Runs work of Coppice that grows with the state. The task's time limit starts again afterwards. */
   readonly untimed: <T>(work: () => T) => T

@@ -1,41 +1,42 @@
 // Validates commands and queries before they enter the log or are answered.
 import { DecodeError } from '@coppice/protocol'
+import type { LogRules } from './compat/log-rules.js'
 import type { Data } from './data/data.js'
 import { namedIn, parseInput, titleOf, type AnyDefinition } from './definition.js'
 import { textOf } from './failure.js'
 import { isKeyedCall, ONCE, type KeyedCall } from './work/idempotency.js'
 import { BUILT_IN_QUERIES, OUTBOX_COMMANDS } from './work/outbox.js'
 import { CANCEL, RETRY } from './work/pending-work.js'
-import { ABORTS_FORMAT, CLOCK_FORMAT, type GuardScope, type MachinePorts } from './ports.js'
+import type { GuardScope, MachinePorts } from './ports.js'
 import { isIncoming, RECEIVE } from './work/received-calls.js'
 import type { Root } from './root.js'
 import { ACKNOWLEDGMENT, isAcknowledgment } from './work/sent-calls.js'
 import { decodeCall, decodeOperation, decodeQuery, decodeReply, RAW_INPUT, SKIP } from './wire.js'
 
 /** The state that validation depends on. */
-export interface Rules {
+export interface GroupState {
   readonly definition: AnyDefinition
   readonly poisoned: Root['poisoned']
-  readonly logFormat: number
+  readonly rules: LogRules
 }
 
-/** The reason to reject a request that needs CLOCK_FORMAT in a group that has not switched to it. */
-export const NEEDS_CLOCK_FORMAT =
+/** The reason to reject a request that needs `LogRules.managesWork`. */
+export const NEEDS_NEWER_FORMAT =
   'idempotency keys, and cancelling or retrying pending work, need every member to run Coppice 0.4.0 or later'
 
 /** Returns the reason to reject a request, or undefined if it is valid. */
 export function validate(
   kind: 'command' | 'query',
   request: Uint8Array,
-  rules: Rules,
+  group: GroupState,
   ports: MachinePorts,
 ): string | undefined {
   try {
     const call = (kind === 'query' ? decodeQuery : decodeOperation)(request, 0, request.length, ports.bytes)
-    return 'name' in call ? validateCall(kind, call.name, call.input, rules, ports) : undefined
+    return 'name' in call ? validateCall(kind, call.name, call.input, group, ports) : undefined
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return `this group hosts the custom state machine ${titleOf(rules.definition)}, and the request is not a call to such a machine`
+    return `this group hosts the custom state machine ${titleOf(group.definition)}, and the request is not a call to such a machine`
   }
 }
 
@@ -53,18 +54,17 @@ function validateCall(
   kind: 'command' | 'query',
   sent: string,
   input: Data,
-  rules: Rules,
+  group: GroupState,
   ports: MachinePorts,
 ): string | undefined {
-  const { definition, poisoned, logFormat } = rules
-  const isLegacy = logFormat < ABORTS_FORMAT
-  if (kind === 'command' && logFormat < CLOCK_FORMAT && (sent === ONCE || sent === CANCEL || sent === RETRY))
-    return NEEDS_CLOCK_FORMAT
+  const { definition, poisoned, rules } = group
+  if (kind === 'command' && !rules.managesWork && (sent === ONCE || sent === CANCEL || sent === RETRY))
+    return NEEDS_NEWER_FORMAT
   if (kind === 'command' && sent === ONCE) {
     const call = isKeyedCall(input) ? decodeCall((input as unknown as KeyedCall)[2], ports.bytes) : undefined
     if (call === undefined || (call.name.startsWith('$') && !call.name.startsWith(RAW_INPUT)))
       return `${ONCE} needs an idempotency key, a ttl and a call of a command`
-    return validateCall(kind, call.name, call.input, rules, ports)
+    return validateCall(kind, call.name, call.input, group, ports)
   }
   if (kind === 'command' && (sent === RECEIVE || sent === ACKNOWLEDGMENT)) return validateCourier(sent, input, ports)
   if (kind === 'command' && sent === SKIP) {
@@ -77,10 +77,10 @@ function validateCall(
   const name = isRaw ? sent.slice(RAW_INPUT.length) : sent
   const known = kind === 'command' ? namedIn(definition.commands, name) : namedIn(definition.queries ?? {}, name)
   if (known === undefined) return `machine ${titleOf(definition)} has no ${kind} ${JSON.stringify(name.slice(0, 100))}`
-  if (isRaw && isLegacy && kind === 'command')
+  if (isRaw && !rules.hasRawInput && kind === 'command')
     return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
   try {
-    const scope: GuardScope = { name, isLegacy, hasCreatedPromise: false }
+    const scope: GuardScope = { name, rules, hasCreatedPromise: false }
     const result = ports.guard(scope, () => parseInput(known.schema, input))
     if (!('problem' in result)) return undefined
     // If the schema made a forbidden call, such as `Date.now()`, report that error. Schema libraries catch it and

@@ -19,7 +19,7 @@ export const forbidden =
   (): never => {
     const user = running.scope?.name ?? 'a command'
     const error = new ForbiddenError(
-      `${user} uses ${name}, which is not the same at every replica: ${running.scope?.isLegacy === true ? legacyAdvice : advice}`,
+      `${user} uses ${name}, which is not the same at every replica: ${running.scope?.rules.hasStrictGuard === false ? legacyAdvice : advice}`,
     )
     if (running.scope !== undefined) running.scope.forbidden ??= error
     throw error

@@ -2,7 +2,7 @@
 // throw a ForbiddenError, and dates and locales behave the same on every host.
 import { promiseHooks } from 'node:v8'
 import { LEGACY } from '../core/data/legacy-messages.js'
-import { CLOCK_FORMAT, type Guard, type GuardScope } from '../core/ports.js'
+import type { Guard, GuardScope } from '../core/ports.js'
 import { uuidOf } from '../core/sources.js'
 import { cloneState } from './clone.js'
 import { forbidden, running, sourced } from './forbidden.js'
@@ -126,8 +126,8 @@ export function guardCapturedFunctions(): void {
   if (guardsCaptured) return
   guardsCaptured = true
   const { random, now } = readGlobals()
-  Math.random = () => (running.scope?.isLegacy === false ? RESTRICTED.random() : random())
-  Date.now = () => (running.scope?.isLegacy === false ? RESTRICTED.now() : now())
+  Math.random = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.random() : random())
+  Date.now = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.now() : now())
 }
 
 const promises: Promise<unknown>[] = []
@@ -156,13 +156,13 @@ function run<T>(scope: GuardScope, task: () => T): T {
   running.scope = scope
   writeGlobals(RESTRICTED)
   globalThis.Date = fixedDate(hostDate)
-  if (!scope.isLegacy) {
+  if (scope.rules.hasStrictGuard) {
     globalThis.Intl = fixedIntl
     globalThis.structuredClone = cloneState
   }
   // Libraries such as date-fns create dates with `new date.constructor(text)`.
   const { constructor: hostConstructor } = hostDate.prototype
-  if ((scope.logFormat ?? 0) >= CLOCK_FORMAT) hostDate.prototype.constructor = globalThis.Date
+  if (scope.runsTasks === true && scope.rules.hasWallClock) hostDate.prototype.constructor = globalThis.Date
   const stopWatchingPromises = promiseHooks.onInit(onPromise)
   try {
     return task()

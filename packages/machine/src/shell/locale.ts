@@ -18,7 +18,7 @@ const NativeDate = Date
 const nativeParse = Date.parse
 const NativeIntl = Intl
 
-const isFixed = (): boolean => running.scope?.isLegacy === false
+const isFixed = (): boolean => running.scope?.rules.hasStrictGuard === true
 
 /** Replaces a method by `fixed` while user code runs. */
 function wrap<Self>(

@@ -63,7 +63,8 @@ export class NotedAborts {
    */
   attempt(task: Task, scope: TaskScope, watchdog: Watchdog | undefined): Outcome {
     let outcome = task.attempt(scope)
-    if (outcome.mayHaveOverflowed !== true || scope.isLegacy || this.#replayed === undefined) return outcome
+    if (outcome.mayHaveOverflowed !== true || scope.rules.records === 'nothing' || this.#replayed === undefined)
+      return outcome
     if (watchdog === undefined || task.index === undefined) return outcome
     for (const end = watchdog.now() + OVERFLOW_RETRY_MS; watchdog.now() < end;) {
       outcome = task.attempt(scope)

@@ -29,8 +29,8 @@ const MAX_ENGINE_MESSAGE_LENGTH = 150
  * Returns the root of the state as a mutable view for user code. For entries before log format 5, also returns
  * `legacy`, the wrapper that reproduces the old behavior.
  */
-export function openRoot(transaction: Transaction, { isLegacy }: TaskScope): { root: Root; legacy?: LegacyDraft } {
-  if (!isLegacy) return { root: transaction.root.view as Root }
+export function openRoot(transaction: Transaction, { rules }: TaskScope): { root: Root; legacy?: LegacyDraft } {
+  if (rules.hasExactState) return { root: transaction.root.view as Root }
   const legacy = new LegacyDraft()
   return { root: legacy.wrap(transaction.root.view) as Root, legacy }
 }
@@ -46,7 +46,8 @@ export function commitOf(
 ): Commit | undefined {
   scope.beginStoring?.()
   legacy?.finish()
-  const commit = new Commit(transaction, !scope.isLegacy, scope.isLegacy ? 'copy' : aliasRuleOf(aliases))
+  const commit =
+    legacy === undefined ? new Commit(transaction, true, aliasRuleOf(aliases)) : new Commit(transaction, false)
   return transaction.root.isDirty ? commit : undefined
 }
 
@@ -61,14 +62,17 @@ export function failed(
   { bytes, guard }: MachinePorts,
 ): Outcome {
   const isLocal = guard.isEngineError(thrown)
-  let failure = scope.isLegacy && index !== undefined ? legacyFailureOf(thrown) : failureOf(thrown, bytes)
-  if (!scope.isLegacy) failure = { ...failure, code: failure.code ?? DEFAULT_CODES.get(failure.name) }
+  const { describesFailures } = scope.rules
+  let failure = describesFailures || index === undefined ? failureOf(thrown, bytes) : legacyFailureOf(thrown)
   const isMistake = isLocal || MISTAKES.has(failure.name)
-  if (!scope.isLegacy && (isMistake || failure.name === 'StateError') && !failure.message.includes(name.slice(0, 100)))
-    failure = { ...failure, message: `${name.slice(0, 100)}: ${failure.message}` }
-  if (isLocal && !scope.isLegacy) {
-    const message = textOf({ message: failure.message.slice(0, MAX_ENGINE_MESSAGE_LENGTH) }, 'message')!
-    failure = { name: failure.name.slice(0, 20), message, code: undefined }
+  if (describesFailures) {
+    failure = { ...failure, code: failure.code ?? DEFAULT_CODES.get(failure.name) }
+    if ((isMistake || failure.name === 'StateError') && !failure.message.includes(name.slice(0, 100)))
+      failure = { ...failure, message: `${name.slice(0, 100)}: ${failure.message}` }
+    if (isLocal) {
+      const message = textOf({ message: failure.message.slice(0, MAX_ENGINE_MESSAGE_LENGTH) }, 'message')!
+      failure = { name: failure.name.slice(0, 20), message, code: undefined }
+    }
   }
   const subject = index === undefined ? name : `${name}, entry ${index}`
   const report = isMistake ? `${subject}: ${textOf(thrown, 'stack') ?? failure.message}` : undefined

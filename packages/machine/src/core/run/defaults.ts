@@ -1,37 +1,102 @@
-// Completes the input of a client that has an older version of the machine.
+// Completes the input of a client that has an older module, which may have the same version number.
 //
 // A client sends input that its own schema has already parsed. Using the result of a second parse would apply the
 // schema's transformations twice. The replica therefore takes from that result only the missing properties, such as the
 // default of a new field.
+import type { LogRules } from '../compat/log-rules.js'
+import { withPlainDefaults } from '../compat/plain-defaults.js'
 import { copyOf } from '../data/copy.js'
 import { isObject, isPlain, putOwn } from '../data/data.js'
 import { parseInput, type AnyDefinition, type InputSchema } from '../definition.js'
 
-/**
- * Returns the schema of a command or query. Returns undefined for version 1 of a machine, because no client can have an
- * older schema.
- */
-export const upgradedSchema = (
-  { version }: AnyDefinition,
-  call: { readonly schema: InputSchema | undefined } | undefined,
-): InputSchema | undefined => (version > 1 ? call?.schema : undefined)
+type Container = Record<string, unknown> | unknown[] | Map<unknown, unknown>
 
-/** Adds to `input`, in place, the missing properties that `schema` supplies, and returns the completed input. */
-export function withDefaults(schema: InputSchema | undefined, input: unknown): unknown {
-  if (schema === undefined || (input !== undefined && !isObject(input))) return input
-  // Parse a copy, because some schemas modify their argument.
-  const result = parseInput(schema, copyOf(input))
-  return 'value' in result ? complete(input, result.value) : input
+/** An entry that `container`, a part of the input, lacks, and that the same part of the parsed input supplies. */
+interface Gap {
+  readonly container: Container
+  readonly key: unknown
+  readonly supplier: Container
 }
 
-function complete(input: unknown, parsed: unknown): unknown {
+/** Returns the input that a command gets under the rules of its log entry. */
+export function commandInput(
+  { defaults }: LogRules,
+  { version }: AnyDefinition,
+  schema: InputSchema | undefined,
+  input: unknown,
+): unknown {
+  if (defaults === 'always') return withDefaults(schema, input)
+  return defaults === 'fromVersion2' && version > 1 ? withPlainDefaults(schema, input) : input
+}
+
+/** Adds to `input`, in place, the missing entries that `schema` supplies, and returns the completed input. */
+export function withDefaults(schema: InputSchema | undefined, input: unknown): unknown {
+  if (schema === undefined || (input !== undefined && kindOf(input) === undefined)) return input
+  const parsed = parseCopy(schema, input)
   if (input === undefined) return parsed
-  if (Array.isArray(input) && Array.isArray(parsed) && input.length === parsed.length)
-    input.forEach((each, i) => (input[i] = complete(each, parsed[i])))
-  else if (isObject(input) && isObject(parsed) && isPlain(input) && isPlain(parsed)) {
-    const object = input as Record<string, unknown>
-    for (const [name, each] of Object.entries(parsed))
-      putOwn(object, name, complete(Object.hasOwn(object, name) ? object[name] : undefined, each))
+  const gaps = findGaps(input, parsed, [])
+  if (gaps.length === 0) return input
+  // A default fills its gap for good. A transformation that appends elements or renames keys opens more in every parse.
+  const recurring = findGaps(parsed, parse(schema, parseCopy(schema, input)), [])
+  const unstable = new Set(recurring.map(({ container }) => container))
+  for (const { container, key, supplier } of gaps) {
+    if (unstable.has(supplier)) continue
+    const value = entryOf(supplier, key)
+    if (container instanceof Map) container.set(key, value)
+    else putOwn(container as Record<string, unknown>, String(key), value)
   }
   return input
+}
+
+function kindOf(value: unknown): 'object' | 'array' | 'map' | undefined {
+  if (!isObject(value)) return undefined
+  return isPlain(value) ? 'object' : Array.isArray(value) ? 'array' : value instanceof Map ? 'map' : undefined
+}
+
+/** Returns undefined if the schema rejects the value. */
+function parse(schema: InputSchema, value: unknown): unknown {
+  const result = parseInput(schema, value)
+  return 'value' in result ? result.value : undefined
+}
+
+/** Some schemas modify their argument. Most inputs are flat objects, for which a shallow copy is enough. */
+function parseCopy(schema: InputSchema, input: unknown): unknown {
+  const isFlat = kindOf(input) === 'object' && !Object.values(input as object).some(isObject)
+  return parse(schema, isFlat ? { ...(input as object) } : copyOf(input, '', undefined, Infinity))
+}
+
+const keysIn = (container: Container): Iterable<unknown> =>
+  container instanceof Map || Array.isArray(container) ? container.keys() : Object.keys(container)
+
+function entryOf(container: Container, key: unknown): unknown {
+  if (container instanceof Map) return container.get(key)
+  return Object.hasOwn(container, key as string) ? (container as Record<string, unknown>)[key as string] : undefined
+}
+
+function findGaps(input: unknown, parsed: unknown, gaps: Gap[]): Gap[] {
+  const kind = kindOf(input)
+  if (kind === undefined || kind !== kindOf(parsed)) return gaps
+  if (kind === 'array' && (parsed as unknown[]).length < (input as unknown[]).length) return gaps
+  const container = input as Container
+  const first = gaps.length
+  for (const key of keysIn(parsed as Container)) {
+    const sent = entryOf(container, key)
+    const value = entryOf(parsed as Container, key)
+    if (sent !== undefined) findGaps(sent, value, gaps)
+    else if (value !== undefined) gaps.push({ container, key, supplier: parsed as Container })
+  }
+  if (kind !== 'array' || gaps.length === first) return gaps
+  // A transformation that reorders a list makes properties appear in other elements, but adds none.
+  const gained = countPaths(input, '', -1, countPaths(parsed, '', 1, new Map()))
+  if (![...gained.values()].some((count) => count > 0)) gaps.length = first
+  return gaps
+}
+
+/** Adds `step` to the count of each path in `value` that has a value. Paths omit the positions in arrays. */
+function countPaths(value: unknown, path: string, step: number, counts: Map<string, number>): Map<string, number> {
+  if (value !== undefined) counts.set(path, (counts.get(path) ?? 0) + step)
+  if (kindOf(value) === undefined) return counts
+  for (const key of keysIn(value as Container))
+    countPaths(entryOf(value as Container, key), `${path}.${Array.isArray(value) ? '' : String(key)}`, step, counts)
+  return counts
 }

@@ -11,9 +11,10 @@ export function checkSynchronous(name: string, run: unknown): void {
 }
 
 /** Throws if the user code has created a promise, or has caught the error of a forbidden call. */
-export function checkDeterministic({ name, hasCreatedPromise, forbidden, isLegacy }: GuardScope): void {
-  if (forbidden !== undefined && !isLegacy) throw forbidden
-  if (hasCreatedPromise && !isLegacy) throw promiseError(`${name} created a promise`)
+export function checkDeterministic({ name, hasCreatedPromise, forbidden, rules }: GuardScope): void {
+  if (!rules.hasStrictGuard) return
+  if (forbidden !== undefined) throw forbidden
+  if (hasCreatedPromise) throw promiseError(`${name} created a promise`)
 }
 
 const promiseError = (fact: string): Error =>

@@ -5,7 +5,7 @@ import { nowAt, shiftOf } from '../clock.js'
 import { CommandContext } from './command-context.js'
 import { timeLimitOf, type AnyCommand, type AnyDefinition } from '../definition.js'
 import { patchOf } from '../patch/write.js'
-import { CLOCK_FORMAT, OUTCOMES_FORMAT, type MachinePorts } from '../ports.js'
+import type { MachinePorts } from '../ports.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import { runTwice } from './run-twice.js'
@@ -65,7 +65,8 @@ export class CommandTask implements Task {
   attempt(scope: TaskScope): Outcome {
     const { root, revisiting } = this.#holder
     const { bytes } = this.#ports
-    const maxDrafts = scope.isLegacy || revisiting.has(this.name) ? Infinity : (this.#ports.maxDrafts ?? MAX_DRAFTS)
+    const maxDrafts =
+      !scope.rules.hasExactState || revisiting.has(this.name) ? Infinity : (this.#ports.maxDrafts ?? MAX_DRAFTS)
     const outcome = this.#runsTwice(scope)
       ? runTwice(this.name, root, (transaction) => this.#run(transaction, scope), bytes, maxDrafts)
       : this.#runOnce(scope, maxDrafts)
@@ -75,8 +76,8 @@ export class CommandTask implements Task {
     return this.attempt(scope)
   }
 
-  #runsTwice({ logFormat }: TaskScope): boolean {
-    return this.#ports.isSimulation === true || (this.#ports.isDevelopment && logFormat < OUTCOMES_FORMAT)
+  #runsTwice({ rules }: TaskScope): boolean {
+    return this.#ports.isSimulation === true || (this.#ports.isDevelopment && rules.records !== 'outcomes')
   }
 
   /** Returns undefined if the command must run again with all its drafts. */
@@ -94,9 +95,9 @@ export class CommandTask implements Task {
     const { elapsedMs } = this.#position
     const { bytes } = this.#ports
     const { root, legacy } = openRoot(transaction, scope)
-    const timers = new Timers(root, elapsedMs + shiftOf(this.#holder.root), commands, scope)
+    const timers = new Timers(root, elapsedMs + shiftOf(this.#holder.root), commands, scope.rules)
     const now = nowAt(this.#holder.root, elapsedMs)
-    const isRecorded = scope.logFormat >= OUTCOMES_FORMAT
+    const isRecorded = scope.rules.records === 'outcomes'
     const context = new CommandContext(
       this.#position,
       now,
@@ -104,13 +105,14 @@ export class CommandTask implements Task {
       root,
       bytes,
       legacy,
-      isRecorded ? this.#holder : undefined,
+      scope.rules.indexesWork ? this.#holder : undefined,
     )
-    if (scope.logFormat >= CLOCK_FORMAT) scope.sources = context
+    if (scope.rules.hasWallClock) scope.sources = context
     try {
       checkSynchronous(name, command.run)
       const reply = doneReply(command.run(isBuiltIn ? root.outbox : root.state, input(), context), bytes, isBuiltIn)
-      if (invariant !== undefined && (!isBuiltIn || scope.isLegacy)) checkInvariant(invariant, root.state, scope)
+      if (invariant !== undefined && !(isBuiltIn && scope.rules.exemptsBuiltIns))
+        checkInvariant(invariant, root.state, scope)
       checkDeterministic(scope)
       const published = context.finish()
       const commit = commitOf(transaction, scope, isBuiltIn ? 'copy' : this.#definition.aliases, legacy)
@@ -126,7 +128,7 @@ export class CommandTask implements Task {
 }
 
 export function checkInvariant(invariant: (state: unknown) => boolean, state: unknown, scope: TaskScope): void {
-  if (!scope.isLegacy) checkSynchronous('the invariant', invariant)
+  if (scope.rules.hasStrictGuard) checkSynchronous('the invariant', invariant)
   if (invariant(state) === false) throw new BrokenInvariant(scope.name)
 }
 

@@ -2,7 +2,7 @@
 import type { Millis } from '@coppice/protocol'
 import { failed } from './attempt.js'
 import { stateError } from '../data/data.js'
-import { upgradedSchema, withDefaults } from './defaults.js'
+import { withDefaults } from './defaults.js'
 import { namedIn, parsingQuery, timeLimitOf, type AnyDefinition } from '../definition.js'
 import { BUILT_IN_QUERIES } from '../work/outbox.js'
 import type { MachinePorts } from '../ports.js'
@@ -37,7 +37,7 @@ export function queryTask(
     checkSynchronous(name, query.look)
     const result = (isRaw ? parsingQuery(name, query) : query).look(
       builtIn === undefined ? root.state : { root, port: ports.bytes },
-      withDefaults(isRaw ? undefined : upgradedSchema(definition, query), input),
+      withDefaults(isRaw ? undefined : query.schema, input),
       { now },
     )
     const reply = doneReply(result, ports.bytes, builtIn !== undefined)

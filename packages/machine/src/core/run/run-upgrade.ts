@@ -6,7 +6,7 @@ import { describe, isObject, isPlain, StateError, stateError } from '../data/dat
 import { timeLimitOf, titleOf, type AnyDefinition } from '../definition.js'
 import { textOf } from '../failure.js'
 import { patchOf } from '../patch/write.js'
-import { CLOCK_FORMAT, OUTCOMES_FORMAT, type MachinePorts } from '../ports.js'
+import type { MachinePorts } from '../ports.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import { imageOf, type RootHolder } from '../root-holder.js'
 import type { Root } from '../root.js'
@@ -69,7 +69,7 @@ export class UpgradeTask implements Task {
 
   /** Returns undefined if the steps need too many drafts. */
   #onDrafts(scope: TaskScope): Pick<Outcome, 'commit' | 'patch'> | undefined {
-    const isRecorded = scope.logFormat >= OUTCOMES_FORMAT
+    const isRecorded = scope.rules.records === 'outcomes'
     const transaction = new Transaction(this.#holder.root)
     if (isRecorded) transaction.draftLimit = this.#ports.maxDrafts ?? MAX_DRAFTS
     try {
@@ -106,7 +106,7 @@ export class UpgradeTask implements Task {
   /** `isNew` tells whether the steps have created a value that is a property of the state. */
   #runSteps(root: Root, scope: TaskScope, isNew: (value: object) => boolean, legacy?: LegacyDraft): void {
     const { version, upgrade = {}, invariant, initial } = this.#definition
-    if (scope.logFormat >= CLOCK_FORMAT) scope.sources = sourcesAt(this.#now, this.#now + this.index)
+    if (scope.rules.hasWallClock) scope.sources = sourcesAt(this.#now, this.#now + this.index)
     for (let step = root.version + 1; step <= version; step++) {
       checkSynchronous(`upgrade step ${step}`, upgrade[step])
       const result = upgrade[step]?.(root.state)

@@ -1,7 +1,8 @@
 // Runs commands, queries and upgrade steps under time and memory limits, and commits their changes.
 import type { Millis } from '@coppice/protocol'
 import { NotedAborts, withStackReserve } from '../compat/aborts.js'
-import { ABORTS_FORMAT, OUTCOMES_FORMAT, type MachinePorts, type Overrun, type Watchdog } from '../ports.js'
+import { NEWEST_RULES } from '../compat/log-rules.js'
+import type { MachinePorts, Overrun, Watchdog } from '../ports.js'
 import type { Commit } from '../state/commit.js'
 import type { Outcome, Task, TaskScope } from '../task.js'
 import { failedReply, isDone } from '../wire.js'
@@ -21,8 +22,8 @@ const QUERY_MEMORY_FACTOR = 5
 const MAX_REMEMBERED_OVERRUNS = 256
 
 export class Supervisor {
-  /** The group's log format. */
-  logFormat = OUTCOMES_FORMAT
+  /** The rules of the group's log format. */
+  rules = NEWEST_RULES
   readonly aborts = new NotedAborts()
   /** False until a replica hosts the machine. Until then, tasks have no limits. */
   isHosted = false
@@ -35,17 +36,18 @@ export class Supervisor {
     this.#install = install
   }
 
-  get isLegacy(): boolean {
-    return this.logFormat < ABORTS_FORMAT
-  }
-
-  get hasOutcomes(): boolean {
-    return this.logFormat >= OUTCOMES_FORMAT
+  /** Whether this replica runs entries as the primary, and the other replicas will follow if it aborts one. */
+  get #mayAbort(): boolean {
+    return this.rules.records !== 'nothing' && !this.aborts.isReplaying
   }
 
   /** Returns true if log entries run under the watchdog now. */
   get limitsEntries(): boolean {
-    return this.isHosted && this.#ports.watchdog !== undefined && (this.isLegacy || !this.aborts.isReplaying)
+    return (
+      this.isHosted &&
+      this.#ports.watchdog !== undefined &&
+      (this.rules.records === 'nothing' || !this.aborts.isReplaying)
+    )
   }
 
   runOne(task: Task): Outcome {
@@ -59,13 +61,13 @@ export class Supervisor {
     const aborted = this.aborts.replyTo(first)
     if (aborted !== undefined) return [{ reply: aborted }]
     const watchdog = (isQuery ? this.isHosted : this.limitsEntries) ? this.#ports.watchdog : undefined
-    const decides = this.isHosted && !isQuery && !this.isLegacy && !this.aborts.isReplaying
-    const notesAborts = decides && !this.hasOutcomes
+    const decides = this.isHosted && !isQuery && this.#mayAbort
+    const notesAborts = decides && this.rules.records === 'aborts'
     const isHeapFull = decides && watchdog?.isHeapFull() === true
     const scope: TaskScope = {
       name: first.name,
-      isLegacy: this.isLegacy,
-      logFormat: this.logFormat,
+      rules: this.rules,
+      runsTasks: true,
       hasCreatedPromise: false,
       beginStoring: watchdog?.beginStoring,
       untimed: watchdog?.untimed ?? directly,
@@ -73,7 +75,7 @@ export class Supervisor {
     }
     const budget = watchdog && {
       limitMs: this.#limitOf(first, watchdog),
-      usesWholeHeap: this.isLegacy || first.isLarge === true,
+      usesWholeHeap: this.rules.records === 'nothing' || first.isLarge === true,
       mayBlame: decides || isQuery,
       stage: () => scope.stage,
     }
@@ -130,7 +132,7 @@ export class Supervisor {
   }
 
   #limitOf({ index, limitMs }: Task, { legacyLimitMs }: Watchdog): Millis {
-    return this.isLegacy && index !== undefined
+    return this.rules.records === 'nothing' && index !== undefined
       ? (legacyLimitMs ?? Math.max(limitMs, DEFAULT_LEGACY_LIMIT_MS))
       : limitMs
   }
@@ -146,7 +148,7 @@ export class Supervisor {
               ? 'was running each time that its server died,'
               : 'allocated too much memory, or ended its process,',
           )
-    return { ...outcome, overrun, isPoisoned: task.index !== undefined && (this.isLegacy || this.aborts.isReplaying) }
+    return { ...outcome, overrun, isPoisoned: task.index !== undefined && !this.#mayAbort }
   }
 
   #heapFull(task: Task): Outcome {

@@ -1,12 +1,11 @@
 // Commands that run later. Timers are part of the state.
 import { backoffMs, parseDuration, positiveDuration, type Duration, type Millis } from '@coppice/protocol'
+import type { LogRules } from '../compat/log-rules.js'
 import { copyOf } from '../data/copy.js'
 import { StateError, type Data } from '../data/data.js'
 import { formerly, LEGACY } from '../data/legacy-messages.js'
 import { parseInput, type AnyDefinition } from '../definition.js'
-import { CLOCK_FORMAT } from '../ports.js'
 import type { Timer } from '../root.js'
-import type { TaskScope } from '../task.js'
 
 /** A timer that runs once is dead after this many failures, which takes about half an hour. */
 const MAX_TRIES = 12
@@ -21,26 +20,25 @@ export const retryDelayMs = (tries: number): Millis =>
 export class Timers {
   readonly #root: { readonly timers: Map<string, Timer> }
   readonly #elapsedMs: Millis
-  readonly #isLegacy: boolean
-  readonly #acceptsPast: boolean
+  readonly #rules: LogRules
   readonly #commands: AnyDefinition['commands']
 
   constructor(
     root: { readonly timers: Map<string, Timer> },
     elapsedMs: Millis,
     commands: AnyDefinition['commands'],
-    { isLegacy, logFormat }: TaskScope,
+    rules: LogRules,
   ) {
-    this.#acceptsPast = logFormat >= CLOCK_FORMAT
-    this.#isLegacy = isLegacy
+    this.#rules = rules
     this.#root = root
     this.#elapsedMs = elapsedMs
     this.#commands = commands
   }
 
   set(id: string, delay: Duration, command: string, input: Data, repeats: boolean): string {
+    const { immediateDelays, hasRawInput } = this.#rules
     const isPast = typeof delay === 'number' ? delay <= 0 : parseDuration(delay) === 0
-    const isNow = this.#acceptsPast ? isPast : delay === 0 && !this.#isLegacy
+    const isNow = immediateDelays === 'past' ? isPast : immediateDelays === 'zero' && delay === 0
     const ms = isNow && !repeats ? 1 : positiveDuration(delay)
     if (ms === undefined)
       throw formerly(
@@ -52,8 +50,8 @@ export class Timers {
       : { problem: 'there is no such command' }
     if ('problem' in result) throw new StateError(`a timer for ${command}: ${result.problem}`)
     const at = this.#elapsedMs + ms
-    const timer = { at, command, input: copyOf(this.#isLegacy ? result.value : input), everyMs: repeats ? ms : 0 }
-    this.#root.timers.set(id, this.#isLegacy ? timer : { ...timer, isRaw: true })
+    const timer = { at, command, input: copyOf(hasRawInput ? input : result.value), everyMs: repeats ? ms : 0 }
+    this.#root.timers.set(id, hasRawInput ? { ...timer, isRaw: true } : timer)
     return id
   }
 

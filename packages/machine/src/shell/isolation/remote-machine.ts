@@ -7,8 +7,8 @@ import type { AwaitProcess, MakeMachine } from '@coppice/replica/server'
 import { dueAtOf } from '../../core/clock.js'
 import { hashingOf } from '../../core/hashing.js'
 import { OutcomeReader } from '../../core/outcomes.js'
-import { CLOCK_FORMAT, OUTCOMES_FORMAT } from '../../core/ports.js'
-import { NEEDS_CLOCK_FORMAT } from '../../core/validate.js'
+import { beginsOutcomes, MIN_WANTED_FORMAT, rulesOf } from '../../core/compat/log-rules.js'
+import { NEEDS_NEWER_FORMAT } from '../../core/validate.js'
 import { isNoClock } from '../../core/wire.js'
 import type { Method, Program } from './frames.js'
 import type { MachineProcess } from './machine-process.js'
@@ -52,15 +52,16 @@ class RemoteMachine implements StateMachine {
     this.#state = state
     this.#bytes = bytes
     this.supervision = {
-      enable: (isEnabled, index, logFormat = isEnabled ? CLOCK_FORMAT : 0) => {
+      enable: (isEnabled, index, logFormat) => {
         this.#problems = undefined
-        const entersOutcomes = index !== undefined && !state.hasOutcomes && logFormat >= OUTCOMES_FORMAT
+        const [before, rules] = [state.rules, rulesOf(isEnabled, logFormat)]
+        const method = { name: 'enable', logFormat: rules.format } as const
         state.catchUp()
-        state.logFormat = logFormat
-        if (entersOutcomes) this.#switch({ name: 'enable', logFormat, index })
-        else state.change({ name: 'enable', logFormat, index })
+        state.rules = rules
+        if (index !== undefined && beginsOutcomes(before, rules)) this.#switch({ ...method, index })
+        else state.change({ ...method, index })
       },
-      neededLogFormat: CLOCK_FORMAT,
+      neededLogFormat: MIN_WANTED_FORMAT,
       outcomes: {
         take: () => state.takeOutcomes(),
         replay: (outcomes) => (this.#replayed = outcomes && new OutcomeReader(outcomes)),
@@ -102,7 +103,7 @@ class RemoteMachine implements StateMachine {
 
   use(version: string, index?: Index): void {
     this.#problems = undefined
-    if (index !== undefined && this.#state.hasOutcomes) this.#switch({ name: 'use', version, index })
+    if (index !== undefined && this.#state.rules.records === 'outcomes') this.#switch({ name: 'use', version, index })
     else this.#state.change({ name: 'use', version, index })
   }
 
@@ -115,7 +116,7 @@ class RemoteMachine implements StateMachine {
   }
 
   needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
-    return this.validateOperation(buffer, start, end) === NEEDS_CLOCK_FORMAT
+    return this.validateOperation(buffer, start, end) === NEEDS_NEWER_FORMAT
   }
 
   readsTime(): boolean {
@@ -191,7 +192,7 @@ class RemoteMachine implements StateMachine {
 
   /** Whether entries are applied from the primary's outcomes, instead of being run. */
   get #isFollowing(): boolean {
-    return this.#replayed !== undefined && this.#state.hasOutcomes
+    return this.#replayed !== undefined && this.#state.rules.records === 'outcomes'
   }
 
   /** Applies an entry that changes the version, and that has an outcome. */

@@ -5,7 +5,7 @@ import type { Abort, LocalInputs, StateCapture } from '@coppice/replica'
 import type { AwaitProcess } from '@coppice/replica/server'
 import { monotonicMs } from '@coppice/runtime'
 import { drain, isImage } from '../../core/outcomes.js'
-import { OUTCOMES_FORMAT } from '../../core/ports.js'
+import { OLDEST_RULES } from '../../core/compat/log-rules.js'
 import { retainCode } from '../stored-code.js'
 import { NO_BODY, type AbortText, type Frame, type Method, type Program } from './frames.js'
 import type { Request, Response, Status } from './frames.js'
@@ -26,8 +26,8 @@ export class RemoteState {
   /** The machine's fields after the last request. */
   status!: Status
   inputs: LocalInputs | undefined
-  /** The group's log format. */
-  logFormat = 0
+  /** The rules of the group's log format. */
+  rules = OLDEST_RULES
   /** See `Supervision.workedMs`. */
   workedMs: Millis = 0
   readonly #redoLog = new RedoLog()
@@ -63,10 +63,6 @@ export class RemoteState {
     return this.#aborts.splice(0)
   }
 
-  get hasOutcomes(): boolean {
-    return this.logFormat >= OUTCOMES_FORMAT
-  }
-
   takeOutcomes(): Uint8Array {
     const outcomes = this.#outcomes.splice(0)
     return outcomes.length === 1 ? outcomes[0]! : Buffer.concat(outcomes)
@@ -89,7 +85,7 @@ export class RemoteState {
 
   /** Makes a request that runs log entries. From log format 7 on, a new process gets their outcomes instead. */
   run(method: Method, body: Uint8Array = NO_BODY): Frame<Response> {
-    if (!this.hasOutcomes) return this.change(method, body)
+    if (this.rules.records !== 'outcomes') return this.change(method, body)
     const { head, body: whole } = this.ask(method, body)
     const end = whole.length - head.outcomeBytes
     const outcomes = end === 0 ? whole : whole.slice(end)
@@ -172,7 +168,7 @@ export class RemoteState {
   /** The requests that must precede the loading of the current state. */
   get #prelude(): Frame<Request>[] {
     return [
-      redoOf({ name: 'enable', logFormat: this.logFormat, index: undefined }),
+      redoOf({ name: 'enable', logFormat: this.rules.format, index: undefined }),
       redoOf({ name: 'use', version: this.status.digest, index: undefined }),
     ]
   }

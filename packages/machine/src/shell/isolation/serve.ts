@@ -5,7 +5,7 @@ import { nodeBytes } from '@coppice/runtime'
 import { timeLimitOf } from '../../core/definition.js'
 import { DefinedMachine } from '../../core/machine.js'
 import { drain } from '../../core/outcomes.js'
-import { ABORTS_FORMAT, CLOCK_FORMAT } from '../../core/ports.js'
+import { rulesOf } from '../../core/compat/log-rules.js'
 import type { Definitions } from '../../core/versions.js'
 import { aliasWarnings } from '../alias-warnings.js'
 import { guard } from '../guard.js'
@@ -111,9 +111,9 @@ export class MachineServer {
       case 'status':
         return
       case 'enable':
-        this.#zone = method.logFormat >= CLOCK_FORMAT ? 'UTC' : this.#hostZone
+        this.#zone = rulesOf(true, method.logFormat).hasWallClock ? 'UTC' : this.#hostZone
         useTimeZone(this.#zone)
-        return machine.supervision.enable(method.logFormat >= ABORTS_FORMAT, method.index, method.logFormat)
+        return machine.supervision.enable(true, method.index, method.logFormat)
       case 'use':
         return machine.use(method.version, method.index)
       case 'validate':
