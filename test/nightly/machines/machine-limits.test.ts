@@ -224,7 +224,7 @@ test('a rolling upgrade keeps the old behavior and equal states until all member
   }
   await until('the corrected behavior', async () => (await calls.identity()) === true)
   await group.equalStates()
-  await expect(group.restart(2, RELEASED)).rejects.toThrow(/log\/7/)
+  await expect(group.restart(2, RELEASED)).rejects.toThrow(/log\/8/)
 })
 
 test.each((['0.4.0', '0.3.0'] as const).slice(0, rounds(1, 2)))(

@@ -30,7 +30,7 @@ function onPlainData(before, input, isQuery, rejectsAliases) {
 
 const isRejection = (reply) => reply.kind === 'failed' && /^(StateError|NoDataError)$/.test(reply.name)
 
-function expectSame(what, actual, expected) {
+export function expectSame(what, actual, expected) {
   if (actual === expected) return
   let at = 0
   while (actual[at] === expected[at]) at++
@@ -58,7 +58,13 @@ export function compareSeed(seed, newReplica, counts) {
   const r = randomFrom(seed ^ 0x5eed)
   const isDevelopment = seed % 32 === 0
   const aliases = seed % 10 === 5 ? 'reject' : seed % 32 === 0 ? 'copy' : undefined
-  const main = newReplica(seed, { isDevelopment, aliases, maxDrafts: seed % 7 < 2 ? 2 + r.int(4) : undefined })
+  const logFormat = seed % 6 === 3 ? 7 : 8
+  const main = newReplica(seed, {
+    logFormat,
+    isDevelopment,
+    aliases,
+    maxDrafts: seed % 7 < 2 ? 2 + r.int(4) : undefined,
+  })
   /** Applies the same log, but restarts from snapshots at other points. */
   const restarted = seed % 16 === 1 ? newReplica(seed, { aliases }) : undefined
   let state = treeOf(stateFrom(randomFrom(seed), false))

@@ -1,12 +1,14 @@
 // The oracle for user-defined machines: generated commands must do on a machine what they do on plain JavaScript data.
 //
 //   node test/oracles/machine/main.mjs [--commands 1000000] [--from SEED] [--root CHECKOUT] [--progress]
+//   node test/oracles/machine/main.mjs --sizes                 also bounds the records of commands on long values
 //   node test/oracles/machine/main.mjs --released CHECKOUT     compares the replay of old log formats with that release
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { compareSeed } from './compare.mjs'
 import { legacyTranscript } from './legacy.mjs'
 import { loadReplicas } from './replica.mjs'
+import { checkSizes } from './sizes.mjs'
 
 const { values } = parseArgs({
   options: {
@@ -14,6 +16,7 @@ const { values } = parseArgs({
     from: { type: 'string', default: '1' },
     root: { type: 'string', default: fileURLToPath(new URL('../../../', import.meta.url)) },
     progress: { type: 'boolean', default: false },
+    sizes: { type: 'boolean', default: false },
     released: { type: 'string' },
   },
 })
@@ -36,7 +39,8 @@ function compareWithRelease(seed) {
 for (let seed = Number(values.from); counts.commands < Number(values.commands); seed++) {
   if (values.progress && seed % 1_000 === 0) process.stderr.write(`before seed ${seed}: ${JSON.stringify(counts)}\n`)
   try {
-    if (newReleased === undefined) compareSeed(seed, newReplica, counts)
+    if (values.sizes) checkSizes(seed, newReplica, counts)
+    else if (newReleased === undefined) compareSeed(seed, newReplica, counts)
     else compareWithRelease(seed)
   } catch (error) {
     const text = error.constructor === Error ? error.message : error.stack

@@ -20,14 +20,14 @@ export async function loadReplicas(root) {
   const anything = { '~standard': { validate: (value) => ({ value }) } }
   const runs = Object.fromEntries(RUN_NAMES.map((name) => [name, command(anything, runProgram)]))
 
-  return (seed, { isLegacy = false, isDevelopment = false, aliases, maxDrafts } = {}) => {
+  return (seed, { isLegacy = false, isDevelopment = false, aliases, maxDrafts, logFormat = 8, initial, run } = {}) => {
     const definition = defineMachine({
       name: 'oracle',
       version: 1,
       aliases,
-      initial: () => stateFrom(randomFrom(seed), isLegacy),
+      initial: initial ?? (() => stateFrom(randomFrom(seed), isLegacy)),
       commands: {
-        ...runs,
+        ...(run === undefined ? runs : { run: command(anything, run) }),
         timer: command(anything, (_, input, context) => context.publish('timer', input)),
       },
       queries: {
@@ -41,9 +41,15 @@ export async function loadReplicas(root) {
     const machine = new DefinedMachine(definition.versions, ports)
     /** Has no commands, and gets only the outcomes. */
     const backup = isLegacy ? undefined : new DefinedMachine([{ ...definition.versions[0], commands: {} }], ports)
-    const replicate = () => backup?.applyOutcomes(machine.supervision.outcomes.take())
+    const last = { outcomeBytes: 0 }
+    const replicate = () => {
+      if (backup === undefined) return
+      const outcomes = machine.supervision.outcomes.take()
+      last.outcomeBytes = outcomes.length
+      backup.applyOutcomes(outcomes)
+    }
     if (isLegacy) machine.supervision?.enable(false)
-    else machine.supervision.enable(true, undefined, 7)
+    else machine.supervision.enable(true, undefined, logFormat)
     let index = 0
     let published = []
     const changes = {
@@ -63,6 +69,7 @@ export async function loadReplicas(root) {
     return {
       machine,
       backup,
+      last,
       call,
       ask(name, input, asked = machine) {
         const request = wire.encodeQuery(name, input, nodeBytes)

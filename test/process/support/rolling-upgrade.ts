@@ -112,7 +112,7 @@ export async function expectRollingUpgrade(from: string): Promise<void> {
     sellers.push(seller(shopDb.machine(name === 'today' ? shop : (await import(/* @vite-ignore */ stored)).shop)))
   }
 
-  // Without the hold, the group "shop" would switch to log/7 if a busy host left r3 out for a moment before its upgrade,
+  // Without the hold, the group "shop" would switch its log format if a busy host left r3 out for a moment before its upgrade,
   // and r3 could then not return. The switch comes with the last step. Since 0.5.0, a group switches when it is created.
   const steps: Parameters<typeof start>[] = [
     ['c1', 'today'],
@@ -131,7 +131,9 @@ export async function expectRollingUpgrade(from: string): Promise<void> {
     await whole(admins)
     await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])
   }
-  await until('the switch to log/7', () => /versionSwitched.*log\/7/.test(log))
+  // A group of 0.5.0 keeps its format, because these commands make only small changes.
+  const format = from === '0.5.0' ? 'log/7' : 'log/8'
+  await until(`the switch to ${format}`, () => new RegExp(`versionSwitched.*${format}`).test(log))
   await Promise.all(sellers.map(({ more }) => more()))
   await Promise.all([...loads, ...sellers].map((each) => each.finish()))
   expect(loads.map((load) => load.unknown)).toEqual([0, 0])

@@ -46,9 +46,29 @@ test.each<[string, () => unknown, (s: Any) => unknown]>([
 })
 
 test('a command whose changes exceed 64 MiB fails and changes nothing', () => {
-  const commands = { fill: command((s: Any) => void (s.x = [1, 2, 3].map(() => new Uint8Array(23e6)))) }
+  const commands = { fill: command((s: Any) => void (s.x = [1, 2, 3].map((n) => new Uint8Array(23e6).fill(n)))) }
   const { call, ask } = newPair([version(1, { initial: () => ({}), commands })])
   expect([call('fill').code, ask('all')]).toEqual(['TOO_LARGE', {}])
+})
+
+test('copies of a long string count once, unless they add more than 1 GiB', () => {
+  const copies = (count: number) => command((s: Any) => void (s.x = Array(count).fill('a'.repeat(2 ** 20))))
+  const { call, log } = newPair([
+    version(1, { initial: () => ({}), commands: { few: copies(3), many: copies(1_100) } }),
+  ])
+  expect([call('many').code, call('few').kind]).toEqual(['TOO_LARGE', 'done'])
+  expect(log.lastBytes).toBeLessThan(2 ** 20 + 200)
+})
+
+test('in log format 7, a command has no references, and asks for format 8 if its changes are large', () => {
+  const commands = { mark: command((s: Any) => (s.x[9] = 1)), ends: command((s: Any) => (s.x[0] = s.x[9_999] = 1)) }
+  const versions = [version(1, { initial: () => ({ x: new Uint8Array(10_000) }), commands })]
+  const { call, log, primary } = newPair(versions, {}, versions, 7)
+  const after = (name: string) => (call(name), [log.lastBytes > 10_000, primary.supervision.neededLogFormat])
+  expect([after('mark'), after('ends')]).toEqual([
+    [false, 6],
+    [true, 8],
+  ])
 })
 
 test('the commands of one record share a limit, which leaves room for small ones', () => {

@@ -12,7 +12,12 @@ type Any = any // oxlint-disable-line typescript/no-explicit-any
 
 const NOBODY = { change() {} }
 
-export function newPair(stored: readonly AnyDefinition[], more: Partial<MachinePorts> = {}, deployed = stored) {
+export function newPair(
+  stored: readonly AnyDefinition[],
+  more: Partial<MachinePorts> = {},
+  deployed = stored,
+  logFormat = 8,
+) {
   const reports: string[] = []
   const report = (message: string): void => void reports.push(message)
   const ports = { bytes: nodeBytes, guard, watchdog: undefined, report, isDevelopment: false, ...more }
@@ -37,7 +42,7 @@ export function newPair(stored: readonly AnyDefinition[], more: Partial<MachineP
       nodeBytes,
     )
   for (const each of [primary, backup]) each.supervision.enable(true)
-  entry((each) => each.supervision.enable(true, log.index, 7))
+  entry((each) => each.supervision.enable(true, log.index, logFormat))
   apply(encodeSetClock(0, 1))
   return {
     primary,

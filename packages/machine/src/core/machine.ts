@@ -13,7 +13,7 @@ import type {
 } from '@coppice/replica'
 import { aliasRuleOf } from './run/attempt.js'
 import { correctedShift, dueAtOf, MAX_SKEW_MS, nowAt, type GroupClock } from './clock.js'
-import { beginsOutcomes, MIN_WANTED_FORMAT, rulesOf, type LogRules } from './compat/log-rules.js'
+import { beginsOutcomes, neededFormat, rulesOf, type LogRules } from './compat/log-rules.js'
 import { copyOf } from './data/copy.js'
 import type { AnyDefinition } from './definition.js'
 import { Entries } from './entries.js'
@@ -74,15 +74,18 @@ export class DefinedMachine implements StateMachine {
 
   /** See `Definitions` for the two lists. */
   constructor(stored: readonly AnyDefinition[], ports: MachinePorts, deployed = stored) {
-    this.#holder = new RootHolder(ports.bytes)
-    const supervisor = new Supervisor(ports, this.#holder.install)
+    const holder = new RootHolder(ports.bytes)
+    const supervisor = new Supervisor(ports, holder.install)
+    this.#holder = holder
     this.#ports = ports
     this.#supervisor = supervisor
     this.#versions = new MachineVersions({ stored, deployed }, this.#holder, supervisor, ports)
     this.#entries = new Entries(this.#holder, this.#versions, supervisor, ports)
     this.supervision = {
       enable: (isEnabled, index, logFormat) => this.#useRules(rulesOf(isEnabled, logFormat), index),
-      neededLogFormat: MIN_WANTED_FORMAT,
+      get neededLogFormat() {
+        return neededFormat(holder.needsReferences)
+      },
       attach: (inputs) => (this.#entries.inputs = inputs),
       outcomes: {
         take: () => this.#holder.outcomes.take(),

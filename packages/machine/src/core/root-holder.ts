@@ -27,6 +27,8 @@ export class RootHolder {
   root = NO_ROOT
   /** True if the application's state may contain byte arrays, which cannot be frozen. */
   hasBytes = false
+  /** True once a command has had a large patch in a log format without references. */
+  needsReferences = false
   work = new WorkIndex(false)
   readonly outcomes = new OutcomeWriter()
   /**
@@ -62,7 +64,7 @@ export class RootHolder {
     const transaction = new Transaction(this.root)
     change(transaction.root.view as Root)
     const commit = new Commit(transaction, false, aliasRule)
-    if (this.outcomes.isOpen) this.outcomes.patch(patchOf(commit, this.#port))
+    if (this.outcomes.isOpen) this.outcomes.patch(patchOf(commit, this.#port, false))
     this.install(commit)
     transaction.close()
     return commit

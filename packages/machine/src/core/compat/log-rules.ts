@@ -29,6 +29,8 @@ export interface LogRules {
   readonly managesWork: boolean
   /** Whether effects and expired idempotency keys are found through an index, instead of as in `unindexed-work.ts`. */
   readonly indexesWork: boolean
+  /** Whether a patch can refer to values anywhere in the state, and to several runs of a long value. */
+  readonly hasReferences: boolean
 }
 
 const FORMAT_2: LogRules = {
@@ -44,6 +46,7 @@ const FORMAT_2: LogRules = {
   hasWallClock: false,
   managesWork: false,
   indexesWork: false,
+  hasReferences: false,
 }
 const FORMAT_5: LogRules = {
   ...FORMAT_2,
@@ -59,15 +62,17 @@ const FORMAT_5: LogRules = {
 }
 const FORMAT_6: LogRules = { ...FORMAT_5, format: 6, immediateDelays: 'past', hasWallClock: true, managesWork: true }
 const FORMAT_7: LogRules = { ...FORMAT_6, format: 7, records: 'outcomes', defaults: 'always', indexesWork: true }
-const ALL = [FORMAT_2, FORMAT_5, FORMAT_6, FORMAT_7]
+const FORMAT_8: LogRules = { ...FORMAT_7, format: 8, hasReferences: true }
+const ALL = [FORMAT_2, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8]
 
 export const OLDEST_RULES = FORMAT_2
 export const NEWEST_RULES = ALL.at(-1)!
-/** The oldest log format in which every kind of request is valid. */
-export const MIN_WANTED_FORMAT = FORMAT_6.format
+
+/** Returns the log format that a machine asks for. Format 6 is the oldest in which every kind of request is valid. */
+export const neededFormat = (needsReferences: boolean): number => (needsReferences ? FORMAT_8 : FORMAT_6).format
 
 /** Returns the rules that the arguments of `Supervision.enable` select. */
-export const rulesOf = (isEnabled: boolean, logFormat = isEnabled ? MIN_WANTED_FORMAT : 0): LogRules =>
+export const rulesOf = (isEnabled: boolean, logFormat = isEnabled ? FORMAT_6.format : 0): LogRules =>
   ALL.findLast(({ format }) => format <= logFormat) ?? OLDEST_RULES
 
 /** Whether the entry that switches between these rules carries the primary's whole state. */

@@ -16,6 +16,17 @@
 //     at · position · value             in an array; its base is that element of the base
 //     value, or hole                    in an array; it has no base
 //
+// Log format 8 adds the following, and allows a long key to be any value without a base:
+//
+//   a path may lead to a string, and may have `u8 2 · position` as its last step, for that key of a Map or a Set
+//   clone                               a deep copy of the base
+//   keep · value                        the value gets the next number, counted from 0 in each patch
+//   kept · number · value               the value has that earlier value as its base
+//   runs · tag · length · parts         a string or bytes; each part is one of the following
+//     copy · start · count              these UTF-16 code units or bytes of the source, which is at first the base
+//     from · path, kept · number, same  makes that value, or the base again, the source
+//     a string or bytes                 new content
+//
 // Sizes, counts and positions are unsigned LEB128.
 import type { Reader, Writer } from '@coppice/protocol'
 import { isObject } from '../data/data.js'
@@ -24,12 +35,30 @@ import { TAG } from '../data/encode.js'
 import { elementsOf, inPropertyOrder, keyOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.js'
 
 /** These tags extend those of data. */
-export const PATCH = { same: 32, from: 33, splice: 34, copy: 35, at: 36 } as const
+export const PATCH = {
+  same: 32,
+  from: 33,
+  splice: 34,
+  copy: 35,
+  at: 36,
+  clone: 37,
+  keep: 38,
+  kept: 39,
+  runs: 40,
+} as const
+/** The kinds of steps in a path. */
+export const STEP = { end: 0, child: 1, key: 2 } as const
 
 export function writeCount(out: Writer, count: number): void {
   let rest = count
   for (; rest >= 0x80; rest >>>= 7) out.u8((rest & 0x7f) | 0x80)
   out.u8(rest)
+}
+
+export function writePair(out: Writer, tag: number, first: number, second: number): void {
+  out.u8(tag)
+  writeCount(out, first)
+  writeCount(out, second)
 }
 
 export function readCount(from: Reader): number {

@@ -8,7 +8,9 @@ import { TAG } from '../data/encode.js'
 import { EDIT, type Change, type Edit } from '../state/edit.js'
 import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../state/stored.js'
 import { putEntry, storedArray, storedDate } from '../state/stored.js'
-import { childOf, containerTagOf, keysOf, PATCH, readCount } from './format.js'
+import type { Sequence } from '../state/reads.js'
+import { cloneOf } from './clone.js'
+import { childOf, containerTagOf, keysOf, PATCH, readCount, STEP } from './format.js'
 
 /** Throws a DecodeError if the patch refers to something that the state lacks. */
 export const changeOf = (patch: Uint8Array, root: object, port: BytesPort): Change =>
@@ -20,6 +22,9 @@ class PatchReader {
   readonly #from: Reader
   readonly #root: object
   readonly #port: BytesPort
+  readonly #kept: unknown[] = []
+  /** The keys of Maps and Sets, as far as paths have needed them. */
+  #listed: Map<object, { readonly keys: unknown[]; readonly rest: Iterator<unknown> }> | undefined
 
   constructor(patch: Uint8Array, root: object, port: BytesPort) {
     this.#from = new Reader(patch)
@@ -34,8 +39,8 @@ class PatchReader {
     const edits: Edit[] = []
     for (let container = root; from.at < from.end;) {
       const kind = from.u8()
-      if (from.u8() === 1) container = this.#path()
-      const key = decodeData(from, this.#port)
+      if (from.u8() === 1) container = this.#path() as object
+      const key = this.#value(undefined)
       edits.push({ container, kind, key, value: kind === EDIT.put ? this.#value(childOf(container, key)) : undefined })
     }
     return { root, edits, storesBytes }
@@ -49,17 +54,31 @@ class PatchReader {
   }
 
   #key(): unknown {
-    return this.#accept(TAG.text) ? decodeName(this.#from, this.#port) : decodeData(this.#from, this.#port)
+    return this.#accept(TAG.text) ? decodeName(this.#from, this.#port) : this.#value(undefined)
   }
 
-  #path(): object {
-    let found = this.#root
-    while (this.#from.u8() === 1) {
-      const child = childOf(found, this.#key())
-      if (!isObject(child)) throw mismatch()
-      found = child
+  #path(): unknown {
+    let found: unknown = this.#root
+    for (let step = this.#from.u8(); step !== STEP.end; step = this.#from.u8()) {
+      if (!isObject(found)) throw mismatch()
+      found = step === STEP.key ? this.#keyAt(found, readCount(this.#from)) : childOf(found, this.#key())
     }
+    if (!isObject(found) && typeof found !== 'string') throw mismatch()
     return found
+  }
+
+  #keyAt(collection: object, position: number): unknown {
+    if (!(collection instanceof Map || collection instanceof Set) || position >= collection.size) throw mismatch()
+    let listed = (this.#listed ??= new Map()).get(collection)
+    if (listed === undefined) this.#listed.set(collection, (listed = { keys: [], rest: collection.keys() }))
+    while (listed.keys.length <= position) listed.keys.push(listed.rest.next().value)
+    return listed.keys[position]
+  }
+
+  #earlierValue(): unknown {
+    const value = this.#kept[readCount(this.#from)]
+    if (value === undefined) throw mismatch()
+    return value
   }
 
   #value(base: unknown): unknown {
@@ -70,6 +89,15 @@ class PatchReader {
         return base
       case PATCH.from:
         return this.#value(this.#path())
+      case PATCH.clone:
+        return cloneOf(base)
+      case PATCH.keep:
+        this.#kept.push(this.#value(base))
+        return this.#kept.at(-1)
+      case PATCH.kept:
+        return this.#value(this.#earlierValue())
+      case PATCH.runs:
+        return this.#runs(base)
       case PATCH.splice:
         return this.#splice(base)
       case TAG.bytes:
@@ -88,6 +116,32 @@ class PatchReader {
         return isDate(value) ? storedDate(value.getTime()) : value
       }
     }
+  }
+
+  #runs(base: unknown): unknown {
+    const from = this.#from
+    const [tag, length] = [from.u8(), readCount(from)]
+    const bytes = tag === TAG.text ? undefined : new Uint8Array(length)
+    const texts: string[] = []
+    for (let at = 0, source = base; at < length;) {
+      if (this.#accept(PATCH.from)) source = this.#path()
+      else if (this.#accept(PATCH.kept)) source = this.#earlierValue()
+      else if (this.#accept(PATCH.same)) source = base
+      const part = this.#accept(PATCH.copy) ? this.#run(source) : (this.#value(undefined) as Sequence)
+      if ((typeof part === 'string') !== (bytes === undefined) || at + part.length > length) throw mismatch()
+      if (typeof part === 'string') texts.push(part)
+      else bytes!.set(part, at)
+      at += part.length
+    }
+    if (bytes !== undefined) return storedBytes(tag, bytes)
+    // A whole string shares its memory with its source, as it does on the primary.
+    return texts.length === 1 ? texts[0] : texts.join('')
+  }
+
+  #run(source: unknown): Sequence {
+    if (typeof source === 'string') return source.slice(...this.#range(source.length))
+    if (source instanceof Uint8Array) return source.subarray(...this.#range(source.length))
+    throw mismatch()
   }
 
   #splice(base: unknown): unknown {

@@ -1,51 +1,35 @@
 // Encodes a commit as a patch (format.ts), before the commit is applied. The size of a patch follows what has changed:
 // entries that a new container shares with an old one are named by their positions, and moved objects by their paths.
+// From log format 8 on, the same holds for copies of what the command has read.
 import type { BytesPort, Writer } from '@coppice/protocol'
-import { isBuffer } from '../data/bytes.js'
 import { isObject, stateError } from '../data/data.js'
-import { Encoder, TAG } from '../data/encode.js'
+import { TAG } from '../data/encode.js'
 import { pooled } from '../data/pooled.js'
 import type { Commit } from '../state/commit.js'
 import type { Draft } from '../state/draft.js'
 import { EDIT } from '../state/edit.js'
+import type { Reads } from '../state/reads.js'
 import { elementsOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.js'
-import { childOf, containerTagOf, keysOf, PATCH, valuesOf, writeCount } from './format.js'
+import { isCloneOf } from './clone.js'
+import { ContainerSources, MAX_SHRINKAGE } from './container-sources.js'
+import { childOf, containerTagOf, keysOf, PATCH, valuesOf, writeCount, writePair } from './format.js'
+import { LeafWriter } from './leaf-writer.js'
+import { Locator, Positions } from './positions.js'
 
-/** A shorter string or byte array is written in full. */
-const MIN_SPLICED_LENGTH = 256
 /** An array element is first looked for within this distance of the position at which it is expected. */
 const NEARBY = 8
 /** Equal primitives are told apart by up to this many elements that follow them. */
 const LOOKAHEAD = 32
-/** The keys of a base that has this many times more entries than the new container are not worth listing. */
-const MAX_SHRINKAGE = 16
-/** A list is scanned this often before it is indexed. */
-const MAX_SCANS = 16
+/**
+ * A commit that adds more data than this gets no references, so the limit on its patch applies to all of that data.
+ * Copies of a string share their memory, but a snapshot holds each of them, and must remain loadable.
+ */
+const MAX_COPIED_BYTES = 1024 * 1024 * 1024
 
-/** Throws TOO_LARGE if the patch exceeds `maxBytes`. */
-export function patchOf(commit: Commit, port: BytesPort, maxBytes = Infinity): Uint8Array {
-  return pooled((out) => new PatchWriter(commit, out, port, maxBytes).write())
-}
-
-/** Finds the first position of a value in a list. */
-class Positions {
-  readonly #list: readonly unknown[]
-  #scans = 0
-  #index: Map<unknown, number> | undefined
-
-  constructor(list: readonly unknown[]) {
-    this.#list = list
-  }
-
-  /** Returns -1 if the list lacks the value. */
-  of(value: unknown): number {
-    if (this.#scans++ < MAX_SCANS) return this.#list.indexOf(value)
-    if (this.#index === undefined) {
-      this.#index = new Map()
-      for (let i = this.#list.length - 1; i >= 0; i--) this.#index.set(this.#list[i], i)
-    }
-    return this.#index.get(value) ?? -1
-  }
+/** Throws TOO_LARGE if the patch exceeds `maxBytes`. See `LogRules.hasReferences`. */
+export function patchOf(commit: Commit, port: BytesPort, hasReferences: boolean, maxBytes = Infinity): Uint8Array {
+  const mayRefer = hasReferences && (commit.addedBytes <= MAX_COPIED_BYTES || !commit.growsState)
+  return pooled((out) => new PatchWriter(commit, out, port, mayRefer ? commit.reads : undefined, maxBytes).write())
 }
 
 class PatchWriter {
@@ -53,16 +37,20 @@ class PatchWriter {
   readonly #out: Writer
   /** The offset of the patch in `#out`. */
   readonly #start: number
-  readonly #encoder: Encoder
+  readonly #leaves: LeafWriter
   readonly #maxBytes: number
   readonly #settled: Positions
-  #arrays: Map<readonly unknown[], Positions> | undefined
+  readonly #locator = new Locator()
+  /** Undefined if the patch must not have references. */
+  readonly #reads: Reads | undefined
+  #containers: ContainerSources | undefined
 
-  constructor(commit: Commit, out: Writer, port: BytesPort, maxBytes: number) {
+  constructor(commit: Commit, out: Writer, port: BytesPort, reads: Reads | undefined, maxBytes: number) {
     this.#commit = commit
     this.#out = out
     this.#start = out.length
-    this.#encoder = new Encoder(out, port, 'state', Infinity)
+    this.#leaves = new LeafWriter(out, port, this.#locator, reads)
+    this.#reads = reads
     this.#maxBytes = maxBytes
     this.#settled = new Positions(commit.settled)
   }
@@ -75,9 +63,9 @@ class PatchWriter {
     for (const { container, kind, key, value } of edits) {
       this.#out.u8(kind)
       this.#out.u8(container === previous ? 0 : 1)
-      if (container !== previous) this.#path(this.#originOf(container)!)
+      if (container !== previous) this.#leaves.path(this.#originOf(container)!)
       previous = container
-      this.#encoder.value(key)
+      this.#leaves.value(key)
       if (kind === EDIT.put) this.#value(value, childOf(container, key))
     }
     this.#checkSize()
@@ -97,66 +85,33 @@ class PatchWriter {
     return at < 0 ? undefined : this.#commit.origins[at]
   }
 
-  #positionsIn(elements: readonly unknown[]): Positions {
-    let positions = (this.#arrays ??= new Map()).get(elements)
-    if (positions === undefined) this.#arrays.set(elements, (positions = new Positions(elements)))
-    return positions
-  }
-
-  #path(draft: Draft): void {
-    this.#steps(draft)
-    this.#out.u8(0)
-  }
-
-  #steps({ parent, key, base }: Draft): void {
-    if (parent === undefined) return
-    this.#steps(parent)
-    this.#out.u8(1)
-    // A draft that was opened after a splice has its new position as its key.
-    const hasMoved = Array.isArray(parent.base) && childOf(parent.base, key) !== base
-    this.#encoder.value(hasMoved ? this.#positionsIn(elementsOf(parent.base as unknown[])).of(base) : key)
-  }
-
   #value(value: unknown, base: unknown): void {
     this.#checkSize()
     if (Object.is(value, base)) return this.#out.u8(PATCH.same)
     const origin = this.#originOf(value)
     if (origin !== undefined && origin.base !== base) {
       this.#out.u8(PATCH.from)
-      this.#path(origin)
+      this.#leaves.path(origin)
       return this.#value(value, origin.base)
     }
     const tag = containerTagOf(value)
-    if (tag === undefined) return this.#leaf(value, base)
-    const related = containerTagOf(base) === tag ? (base as object) : undefined
+    if (tag === undefined) return this.#leaves.value(value, base)
+    let related = containerTagOf(base) === tag ? (base as object) : undefined
+    if (origin === undefined && this.#reads !== undefined && this.#reads.containers.length > 0) {
+      const better = (this.#containers ??= new ContainerSources(this.#reads.containers)).betterBase(
+        value as object,
+        related,
+      )
+      if (better !== undefined) {
+        this.#out.u8(PATCH.from)
+        this.#leaves.path(better)
+        related = better.base
+      }
+      if (isCloneOf(value, related, (each) => this.#originOf(each) === undefined)) return this.#out.u8(PATCH.clone)
+    }
     this.#out.u8(tag)
     if (tag === TAG.array) this.#array(elementsOf(value as unknown[]), elementsOf((related ?? []) as unknown[]))
     else this.#entries(value as object, related, tag !== TAG.set)
-  }
-
-  #leaf(value: unknown, base: unknown): void {
-    if (typeof value === 'string' && typeof base === 'string' && value.length >= MIN_SPLICED_LENGTH)
-      return this.#encoder.value(value.slice(...this.#splice(value, base)))
-    if (!(value instanceof Uint8Array)) return this.#encoder.value(value)
-    const middle = base instanceof Uint8Array ? value.subarray(...this.#splice(value, base)) : value
-    this.#out.u8(isBuffer(value) ? TAG.buffer : TAG.bytes)
-    this.#out.bytes(middle)
-  }
-
-  /** Writes the lengths of the ends that `value` shares with `base`, and returns the range that remains to be written. */
-  #splice<T extends string | Uint8Array>(value: T, base: T): [start: number, end: number] {
-    const shared = Math.min(value.length, base.length)
-    if (shared < MIN_SPLICED_LENGTH) return [0, value.length]
-    let head = 0
-    let tail = 0
-    while (head < shared && value[head] === base[head]) head++
-    while (head + tail < shared && value[value.length - 1 - tail] === base[base.length - 1 - tail]) tail++
-    // UTF-8 cannot represent half of a surrogate pair.
-    const splitsPair = (at: number): boolean => typeof value === 'string' && (value.charCodeAt(at) & 0xfc00) === 0xdc00
-    if (splitsPair(head)) head--
-    if (splitsPair(value.length - tail)) tail--
-    this.#pair(PATCH.splice, head, tail)
-    return [head, value.length - tail]
   }
 
   #entries(container: object, base: object | undefined, hasValues: boolean): void {
@@ -177,9 +132,9 @@ class PatchWriter {
         while (i + count < keys.length && isKept(i + count, start + count)) count++
         expected = start + (count || 1)
       }
-      if (count > 0) this.#pair(PATCH.copy, start, count)
+      if (count > 0) writePair(this.#out, PATCH.copy, start, count)
       else {
-        this.#encoder.value(key)
+        this.#leaves.value(key)
         if (hasValues) this.#value(values[i], start >= 0 ? oldValues[start] : base && childOf(base, key))
       }
       i += count || 1
@@ -193,7 +148,7 @@ class PatchWriter {
       const found = old.length === 0 ? -1 : this.#locate(elements, i, old, expected)
       const start = found < 0 ? expected : found
       const count = sharedRun(elements, i, old, start, Infinity)
-      if (count > 0) this.#pair(PATCH.copy, start, count)
+      if (count > 0) writePair(this.#out, PATCH.copy, start, count)
       else if (!(i in elements)) this.#out.u8(TAG.hole)
       else if (start >= old.length || typeof element === 'number') this.#value(element, undefined)
       else {
@@ -218,13 +173,7 @@ class PatchWriter {
     }
     if (longest > 0) return best
     const wanted = this.#originOf(element)?.base ?? element
-    return old[expected] === wanted ? expected : this.#positionsIn(old).of(wanted)
-  }
-
-  #pair(tag: number, first: number, second: number): void {
-    this.#out.u8(tag)
-    writeCount(this.#out, first)
-    writeCount(this.#out, second)
+    return old[expected] === wanted ? expected : this.#locator.positionIn(old, wanted)
   }
 }
 

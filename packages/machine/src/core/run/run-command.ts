@@ -9,6 +9,7 @@ import type { MachinePorts } from '../ports.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import { runTwice } from './run-twice.js'
+import type { Commit } from '../state/commit.js'
 import { Transaction } from '../state/transaction.js'
 import type { Outcome, Position, Task, TaskScope } from '../task.js'
 import { Timers } from '../work/timers.js'
@@ -16,6 +17,8 @@ import { doneReply } from '../wire.js'
 
 /** See `Transaction.maxDrafts`. */
 const MAX_DRAFTS = 1_000
+/** A larger patch makes its group switch to a log format with references. */
+const LARGE_PATCH_BYTES = 4 * 1024
 
 export interface Invocation extends Pick<Task, 'addsData'> {
   readonly name: string
@@ -97,7 +100,6 @@ export class CommandTask implements Task {
     const { root, legacy } = openRoot(transaction, scope)
     const timers = new Timers(root, elapsedMs + shiftOf(this.#holder.root), commands, scope.rules)
     const now = nowAt(this.#holder.root, elapsedMs)
-    const isRecorded = scope.rules.records === 'outcomes'
     const context = new CommandContext(
       this.#position,
       now,
@@ -116,13 +118,27 @@ export class CommandTask implements Task {
       checkDeterministic(scope)
       const published = context.finish()
       const commit = commitOf(transaction, scope, isBuiltIn ? 'copy' : this.#definition.aliases, legacy)
-      const needsPatch = commit !== undefined && (isRecorded || this.#runsTwice(scope))
-      const patch = needsPatch
-        ? patchOf(commit, bytes, isRecorded && !isBuiltIn ? this.#holder.outcomes.allowanceAt(elapsedMs) : Infinity)
-        : undefined
-      return { reply, commit, patch, published }
+      return { reply, commit, patch: commit && this.#patchOf(commit, scope), published }
     } catch (thrown) {
       return failed(thrown, this, scope, this.#ports)
+    }
+  }
+
+  #patchOf(commit: Commit, scope: TaskScope): Uint8Array | undefined {
+    const { records, hasReferences } = scope.rules
+    const { bytes } = this.#ports
+    if (records !== 'outcomes') return this.#runsTwice(scope) ? patchOf(commit, bytes, false) : undefined
+    if (this.#invocation.isBuiltIn === true) return patchOf(commit, bytes, hasReferences)
+    let patch: Uint8Array | undefined
+    try {
+      return (patch = patchOf(
+        commit,
+        bytes,
+        hasReferences,
+        this.#holder.outcomes.allowanceAt(this.#position.elapsedMs),
+      ))
+    } finally {
+      if (!hasReferences && (patch?.length ?? Infinity) > LARGE_PATCH_BYTES) this.#holder.needsReferences = true
     }
   }
 }

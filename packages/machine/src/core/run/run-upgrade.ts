@@ -76,7 +76,10 @@ export class UpgradeTask implements Task {
       const { root, legacy } = openRoot(transaction, scope)
       this.#runSteps(root, scope, (value) => draftOf(value) === undefined, legacy)
       const commit = commitOf(transaction, scope, this.#definition.aliases, legacy)!
-      return { commit, patch: isRecorded ? patchOf(commit, this.#ports.bytes, MAX_RESULT_BYTES) : undefined }
+      return {
+        commit,
+        patch: isRecorded ? patchOf(commit, this.#ports.bytes, scope.rules.hasReferences, MAX_RESULT_BYTES) : undefined,
+      }
     } catch (thrown) {
       if (transaction.isTooWide) return undefined
       throw thrown

@@ -35,6 +35,7 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
     this.#items = elementsOf(base)
     this.#end = this.#items.length
     this.view = new Proxy(TARGET, this)
+    transaction.reads?.addContainer(this)
   }
 
   get length(): number {
@@ -44,7 +45,11 @@ export class ArrayDraft extends ProxyDraft<readonly unknown[]> {
 
   /** Returns the element that the command sees at `index`. */
   element(index: number): unknown {
-    return this.reveal(this.#contentAt(index), this.#start + index)
+    const content = this.#contentAt(index)
+    const at = this.#start + index
+    // If a string that the command has assigned counted as a read, the patch would search the whole array for it.
+    if (typeof content === 'string' && !this.#isCopied && content !== this.#items[at]) return content
+    return this.reveal(content, at)
   }
 
   get(_: object, name: string | symbol, receiver: unknown): unknown {

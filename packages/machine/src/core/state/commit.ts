@@ -33,6 +33,7 @@ import {
   storedDate,
   VALUE_BYTES,
 } from './stored.js'
+import type { Reads } from './reads.js'
 import type { Transaction } from './transaction.js'
 
 /**
@@ -100,6 +101,10 @@ export class Commit implements Change, Settlement {
     this.#keepsCopies = false
     this.#assigned('state', state)
     this.#keepsCopies = true
+  }
+
+  get reads(): Reads | undefined {
+    return this.#transaction.reads
   }
 
   /** Returns true if the command has added more data than it has removed. */

@@ -1,6 +1,7 @@
 // A draft is a copy-on-write view of one object of the committed state. It collects a command's writes and never
 // modifies the committed object, so the command can be abandoned at any instruction without a rollback.
 import { isObject, StateError } from '../data/data.js'
+import type { Reads } from './reads.js'
 import { isStored, Mark, sizeOf } from './stored.js'
 
 /** The property through which a view (the object that a command sees) exposes its Draft. */
@@ -28,6 +29,7 @@ const CLEARED = 16
 /** The methods of a `Transaction` that its drafts use. */
 export interface DraftOwner {
   readonly released: unknown[]
+  readonly reads: Reads | undefined
   writtenBytes: number
   viewOf(stored: object, parent: Draft, key: unknown): object
   recall(stored: object): Draft | undefined
@@ -99,6 +101,7 @@ export abstract class Draft<Base extends object = object> {
    * object, and otherwise `content` itself.
    */
   reveal(content: unknown, key: unknown): unknown {
+    if (typeof content === 'string') this.transaction.reads?.addSequence(content, this, key)
     if (typeof content !== 'object' || content === null || !Mark.has(content)) return content
     return this.transaction.viewOf(content, this, key)
   }

@@ -8,6 +8,7 @@ export class LeafDraft extends Draft<Date | Uint8Array> {
   constructor(transaction: DraftOwner, base: Date | Uint8Array, parent: Draft | undefined, key: unknown) {
     super(transaction, base, parent, key)
     this.view = isDate(base) ? dateOf(base.getTime()) : copyBytes(base)
+    if (!isDate(base)) transaction.reads?.addSequence(base, parent!, key)
   }
 
   /** Marks the draft as dirty if the command has modified its copy. */

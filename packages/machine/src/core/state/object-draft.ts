@@ -58,6 +58,7 @@ export class SmallObjectDraft extends ObjectDraft {
 
   ownKeys(): string[] {
     this.transaction.checkOpen()
+    this.transaction.reads?.addContainer(this)
     return Object.keys(this.current)
   }
 

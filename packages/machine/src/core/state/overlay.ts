@@ -78,6 +78,11 @@ export class Overlay {
     const keys = this.#base.keys()
     const values = this.#base.values()
     let appended: Iterator<unknown, undefined> | undefined
+    const { reads } = owner.transaction
+    // The order in which a large object holds its properties can differ between replicas.
+    const hasPositions = owner.base === this.#base
+    let position = -1
+    reads?.addContainer(owner)
     return () => {
       owner.transaction.checkOpen()
       while (appended === undefined) {
@@ -87,7 +92,9 @@ export class Overlay {
           break
         }
         const stored: unknown = values.next().value
+        position++
         if (this.#deleted?.has(key) === true) continue
+        if (typeof key === 'string' && hasPositions) reads?.addSequence(key, owner, position, true)
         if (kind === 'keys') return { value: key, done: false }
         const value = this.#updated?.has(key) === true ? this.#updated.get(key) : owner.reveal(stored, key)
         return { value: kind === 'values' ? value : [key, value], done: false }

@@ -7,6 +7,7 @@ import { CollectionDraft } from './collection-drafts.js'
 import { draftOf, type Draft } from './draft.js'
 import { LeafDraft } from './leaf-draft.js'
 import { LargeObjectDraft, SmallObjectDraft } from './object-draft.js'
+import { Reads } from './reads.js'
 import { Mark, propertiesOf } from './stored.js'
 
 /**
@@ -37,6 +38,8 @@ export class Transaction {
   readonly released: unknown[] = []
   /** The estimated size of the primitive values that the command has assigned. */
   writtenBytes = 0
+  /** Undefined in a read-only transaction. */
+  readonly reads: Reads | undefined
   readonly root: Draft
   /**
    * The kept drafts. Each committed object records its draft's index in its Mark. `find` detects an outdated index from
@@ -61,6 +64,7 @@ export class Transaction {
    */
   constructor(root: object, reader?: string) {
     this.#reader = reader
+    this.reads = reader === undefined ? new Reads() : undefined
     this.root = this.#open(root, undefined, undefined)
   }
 

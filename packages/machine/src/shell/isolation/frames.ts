@@ -84,6 +84,7 @@ export interface OpenFailure {
 /** The fields of the machine after a request. */
 export interface Status extends Pick<StateMachine, 'digest' | 'problem' | 'poisonedEntry'> {
   readonly versions: readonly string[]
+  readonly neededLogFormat: number
   readonly hasClock: boolean
   /** Null if no timer is waiting. */
   readonly timerAt: Millis | null

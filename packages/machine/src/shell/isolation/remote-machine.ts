@@ -7,7 +7,7 @@ import type { AwaitProcess, MakeMachine } from '@coppice/replica/server'
 import { dueAtOf } from '../../core/clock.js'
 import { hashingOf } from '../../core/hashing.js'
 import { OutcomeReader } from '../../core/outcomes.js'
-import { beginsOutcomes, MIN_WANTED_FORMAT, rulesOf } from '../../core/compat/log-rules.js'
+import { beginsOutcomes, rulesOf } from '../../core/compat/log-rules.js'
 import { NEEDS_NEWER_FORMAT } from '../../core/validate.js'
 import { isNoClock } from '../../core/wire.js'
 import type { Method, Program } from './frames.js'
@@ -61,7 +61,9 @@ class RemoteMachine implements StateMachine {
         if (index !== undefined && beginsOutcomes(before, rules)) this.#switch({ ...method, index })
         else state.change({ ...method, index })
       },
-      neededLogFormat: MIN_WANTED_FORMAT,
+      get neededLogFormat() {
+        return state.status.neededLogFormat
+      },
       outcomes: {
         take: () => state.takeOutcomes(),
         replay: (outcomes) => (this.#replayed = outcomes && new OutcomeReader(outcomes)),

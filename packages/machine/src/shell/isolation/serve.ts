@@ -100,6 +100,7 @@ export class MachineServer {
     const { digest, versions, problem, poisonedEntry, schedule, repeats } = this.#machine
     return {
       ...{ digest, versions, problem, poisonedEntry, ...schedule },
+      neededLogFormat: this.#machine.supervision.neededLogFormat!,
       hasClock: !repeats.isPossible(0, this.#reply.buffer, 0, 0),
     }
   }

@@ -27,6 +27,8 @@ export const ABORTS_LOG_FORMAT = 5
 const CLOCK_LOG_FORMAT = 6
 /** Records hold the outcomes of their entries. Only groups whose machine has `supervision.outcomes` use this format. */
 export const OUTCOMES_LOG_FORMAT = 7
+/** Outcomes can refer to any value that the state holds. Only the state machine reads the difference. */
+const REFERENCES_LOG_FORMAT = 8
 
 /** @internal Whether the state of a group with this version name can be rebuilt without running the user's code. */
 export const hasOutcomes = (name = ''): boolean => Number(/ log\/(\d+)$/.exec(name)?.[1]) >= OUTCOMES_LOG_FORMAT
@@ -72,7 +74,7 @@ export class Versions {
   constructor(
     machine: StateMachine,
     newestLogFormat = machine.supervision?.outcomes
-      ? OUTCOMES_LOG_FORMAT
+      ? REFERENCES_LOG_FORMAT
       : machine.supervision
         ? CLOCK_LOG_FORMAT
         : NEWEST_LOG_FORMAT,
@@ -87,7 +89,6 @@ export class Versions {
     this.#current = current
     this.#neededMachines = machine.needsNewer === undefined || machine.switchesEagerly === true ? 'any' : new Set()
     if (machine.supervision !== undefined && newestLogFormat >= ABORTS_LOG_FORMAT) this.#needed = ABORTS_LOG_FORMAT
-    if (machine.supervision?.outcomes !== undefined) this.#needed = newestLogFormat
     machine.supervision?.enable(false)
     this.#newer = this.#findNewer()
   }
@@ -258,7 +259,9 @@ export class Versions {
    */
   #findNewer(): readonly Version[] {
     const { logFormat, machine } = this.#current
-    const most = Math.max(logFormat, this.#needed)
+    // A group that has yet to record outcomes must switch anyway, and takes the newest format that its members have.
+    const lacksOutcomes = this.#machine.supervision?.outcomes !== undefined && logFormat < OUTCOMES_LOG_FORMAT
+    const most = lacksOutcomes ? Infinity : Math.max(logFormat, this.#needed)
     const behind = this.#all.slice(this.#all.indexOf(this.#current) + 1)
     const needed = this.#neededMachines
     const isWanted = (each: Version): boolean =>
@@ -274,12 +277,12 @@ export class Versions {
   }
 
   /**
-   * A group enters log format 7 with the version that it has. From then on, it upgrades only to the version that is
-   * deployed on every member, and never to one that was withdrawn or superseded.
+   * A group enters log format 7 or a later one with the version that it has, because an upgrade can fail. From then on,
+   * it upgrades only to the version that is deployed on every member, and never to one that was withdrawn or superseded.
    */
   #mayFollow(version: Version): boolean {
-    const entersOutcomes = this.logFormat < OUTCOMES_LOG_FORMAT && version.logFormat >= OUTCOMES_LOG_FORMAT
-    return entersOutcomes ? version.machine === this.machine : this.#isCurrentOrDeployed(version)
+    const changesFormat = this.logFormat < version.logFormat && version.logFormat >= OUTCOMES_LOG_FORMAT
+    return changesFormat ? version.machine === this.machine : this.#isCurrentOrDeployed(version)
   }
 
   #isCurrentOrDeployed({ machine, logFormat }: Version): boolean {
