@@ -5,6 +5,7 @@ import './base/dispose.js'
 
 export { backoffMs } from './flow-control/backoff.js'
 export * from './flow-control/adaptive-window.js'
+export * from './cluster/deployed-code.js'
 export * from './cluster/ids.js'
 export * from './cluster/limits.js'
 export * from './cluster/params.js'

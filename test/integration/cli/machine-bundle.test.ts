@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
+import { nodeBytes } from '@coppice/runtime'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { loadMachine } from '../../../packages/server/src/machines/own-machine.js'
 
@@ -43,6 +44,18 @@ async function installation(storedBy: string) {
     },
   }
 }
+
+test("the digest of a module follows the user's files, and not their place, line endings or libraries", async () => {
+  const [one, other] = [await installation('this release'), await installation('0.2.0')]
+  const digestIn = async ({ load }: typeof one, ...accepted: string[]) =>
+    (await load(...accepted))(nodeBytes, expect.fail).supervision!.code!()!.digest
+  other.edit('seats.mjs', '\n', '\r\n')
+  other.edit('node_modules/limits/index.js', 'Math.min(n, most)', 'n < most ? n : most')
+  const digest = await digestIn(one)
+  expect(await digestIn(other)).toBe(digest)
+  one.edit('prices.cjs', '* 12', '* 13')
+  expect(await digestIn(one, idIn(await one.load().then(String, (error) => error.message)))).not.toBe(digest)
+}, 120_000)
 
 describe.each(['0.2.0', 'this release'])('a bundle stored by %s', { timeout: 120_000 }, (storedBy) => {
   test('is unchanged after a move, new comments and new line endings', async () => {

@@ -1,6 +1,7 @@
 // A machine that gets a new version while its group serves.
 import { startEmbedded } from '@coppice/embedded'
 import { command, defineMachine, query } from '@coppice/machine'
+import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import { hosted } from '../../unit/machine/hosted.js'
 
@@ -68,6 +69,13 @@ test('a new version runs once all replicas have it, and keeps the state', async 
   expect(await calls.total()).toBe(sum + 10)
   await clerk.close()
   await cluster.close()
+})
+
+test('the digest of a machine that a program hosts follows the text of its functions', () => {
+  const digestWith = (step: (old: First) => Second) => secondAs(step)(nodeBytes).supervision!.code!()!.digest
+  const digest = digestWith(() => ({ counts: [10] }))
+  expect(digestWith(() => ({ counts: [10] }))).toBe(digest)
+  expect(digestWith(() => ({ counts: [100] }))).not.toBe(digest)
 })
 
 test('an upgrade that throws leaves the group unchanged', async () => {

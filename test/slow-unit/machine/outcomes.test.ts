@@ -107,6 +107,18 @@ test('an upgrade runs no step of a stored version that was withdrawn', () => {
   expect(ask('all')).toEqual({ cents: 2_500 })
 })
 
+test('an upgrade takes a missing step from a stored module, unless the deployed one defines that version', () => {
+  const marking = (number: number) =>
+    version(number, { initial: () => [], upgrade: { [number]: (s: Any) => void s.push(number) } })
+  const stepsWith = (...previous: Any[]) => {
+    const stored = [1, 2, 3].map(marking)
+    const { use, ask } = newPair(stored, {}, [...previous, stored[2]])
+    use('app/3')
+    return ask('all')
+  }
+  expect([stepsWith(), stepsWith(version(2, {}))]).toEqual([[2, 3], [3]])
+})
+
 /** A machine in which no two runs of any function give the same result. Its outcomes continue in further records. */
 function erratic(mutate?: (machine: DefinedMachine) => void) {
   let runs = 0

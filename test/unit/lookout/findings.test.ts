@@ -312,3 +312,17 @@ test.each([
   expect(findings[0]!.isAdvice).toBe(isAdvice)
   expect(restartBlockersOf(inspected, 'server')).toEqual(findings.map(describeFinding))
 })
+
+test('a replica with other code is named, even if it is a spare, and so is the upgrade that waits for a member', () => {
+  const has = (version: string, digest: string): Changes => ({
+    status: { machine: 'till/1', code: { version, of: 'files', digest } },
+  })
+  const linesOf = (changes: Record<string, Changes>) =>
+    findingsOf(cluster(changes), 'server').map(({ cause, effect }) => `${cause}. ${effect}`)
+  const fixed = has('till/1', 'aa')
+  expect(linesOf({ r1: fixed, r2: fixed })).toEqual([])
+  expect(linesOf({ r1: fixed, r2: fixed, r4: has('till/1', 'bb') })).toEqual([
+    expect.stringContaining('different code: till/1 (aa) on r1 and r2; till/1 (bb) on r4. A failover'),
+  ])
+  expect(linesOf({ r1: fixed, r2: has('till/2', 'cc') })).toEqual([expect.stringContaining('upgrade to till/2 waits')])
+})

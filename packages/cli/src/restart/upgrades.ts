@@ -1,7 +1,7 @@
 // Waits for the upgrades of user-defined machines that a restart has deployed, and finds those that have failed.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import { findCondition, type ProcessStatus } from '@coppice/protocol'
+import { codeDifference, findCondition, type ProcessStatus } from '@coppice/protocol'
 import { askNamedServer } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
@@ -10,8 +10,15 @@ import { groupsNow, KnowsOneGroup } from '../groups/ask-groups.js'
 const ASK_TIMEOUT_MS = 10_000
 const POLL_MS = 200
 
-/** Returns one line for each group whose upgrade has failed, or has not ended within `withinMs`. */
-export async function upgradeProblems(settings: Settings, withinMs: number): Promise<string[]> {
+/**
+ * Returns one line for each group whose upgrade has failed, or has not ended within `withinMs`. Members with different
+ * modules are no failure, because hosts may be deployed one at a time. They are reported to `onNote`.
+ */
+export async function upgradeProblems(
+  settings: Settings,
+  withinMs: number,
+  onNote?: (line: string) => void,
+): Promise<string[]> {
   const deadline = performance.now() + withinMs
   const groups = await groupsNow(settings, ASK_TIMEOUT_MS).then(
     (all) => [...all.keys()],
@@ -22,13 +29,18 @@ export async function upgradeProblems(settings: Settings, withinMs: number): Pro
   )
   const problems: string[] = []
   for (const group of groups) {
-    const problem = await withAdmin({ ...settings, group }, ASK_TIMEOUT_MS, (admin) => problemOf(admin, deadline))
+    const note = (text: string): void => onNote?.(`group ${group}: ${text}`)
+    const problem = await withAdmin({ ...settings, group }, ASK_TIMEOUT_MS, (admin) => problemOf(admin, deadline, note))
     if (problem !== undefined) problems.push(`group ${group}: ${problem}`)
   }
   return problems
 }
 
-async function problemOf(admin: AdminClient, deadline: number): Promise<string | undefined> {
+async function problemOf(
+  admin: AdminClient,
+  deadline: number,
+  note: (text: string) => void,
+): Promise<string | undefined> {
   for (; ; await pause(POLL_MS)) {
     const { members, servers } = (await admin.getGroup()).state
     const statusOf = async (id: string): Promise<ProcessStatus | undefined> => {
@@ -38,9 +50,15 @@ async function problemOf(admin: AdminClient, deadline: number): Promise<string |
     }
     const all = await Promise.all(members.map(statusOf))
     const failure = findCondition(all[0], 'upgrade-failed')
+    const difference = codeDifference(all.map((status) => status?.code))
+    if (difference === 'module') {
+      note('its members have different code, and any upgrade waits until they agree. See "coppice doctor"')
+      return failure?.message
+    }
     // A primary does not answer while it runs an upgrade. A member without the new version defers the upgrade.
     const targets = new Set(all.flatMap((status) => (status === undefined ? [] : [status.upgradesTo])))
     if (members.length === 0 || targets.size > 1 || targets.has(undefined)) return failure?.message
+    if (difference === 'storedSteps') return 'its upgrade waits for steps that the module lacks'
     if (performance.now() >= deadline) return 'the upgrade of its state machine has not finished'
   }
 }

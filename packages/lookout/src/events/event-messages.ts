@@ -80,6 +80,8 @@ const FORMATTERS: Readonly<Record<LoggedEvent['name'], Formatter>> = {
   clerkExpired: ({ clerks }) => `expired ${textOf(clerks)} idle client ${clerks === 1 ? 'session' : 'sessions'}`,
   versionWaits: ({ version, lacking }) =>
     `cannot switch to the data format ${textOf(version)} before the upgrade of ${listed(lacking)}`,
+  upgradeWaits: ({ version, differing }) =>
+    `cannot upgrade to ${textOf(version)} while its code differs from that of ${listed(differing)}`,
   versionSwitched: ({ version }) => `switched to the data format ${textOf(version)}`,
   diskLow: ({ freeDiskBytes }) => `has only ${size(freeDiskBytes)} left on its disk`,
   memoryLow: ({ freeBytes }) => `has only ${size(freeBytes)} of memory left`,

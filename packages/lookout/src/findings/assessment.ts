@@ -1,6 +1,7 @@
 // The one definition of a healthy cluster: the findings that follow from the servers' status and from the config leader's
 // view. `status`, `doctor`, `restart` and the dashboard all report these. Pure.
 import { DEFAULT_GROUP, type ConfigState, type Liveness } from '@coppice/protocol'
+import { codeFindings } from './code.js'
 import { configServerFindings, quorumOf, removedConfigServers, unknownGroup } from './config-servers.js'
 import { cutOffFindings } from './cut-off.js'
 import { mergedAcrossGroups, type Finding } from './finding.js'
@@ -84,5 +85,6 @@ export function healthFindings({
     ...removedConfigServers(state, seen),
     ...freeSpaceFindings(seen),
     ...groups.flatMap((health) => stateMachineFindings(health.group, health.seen, health.eligible, context)),
+    ...groups.flatMap(codeFindings),
   ]
 }

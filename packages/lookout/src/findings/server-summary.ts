@@ -1,5 +1,13 @@
 // Servers as they appear to a client that asks for their status.
-import type { FullIn, MemoryRoom, NodeId, ProcessStatus, ServerLiveness, StatusCondition } from '@coppice/protocol'
+import type {
+  DeployedCode,
+  FullIn,
+  MemoryRoom,
+  NodeId,
+  ProcessStatus,
+  ServerLiveness,
+  StatusCondition,
+} from '@coppice/protocol'
 import type { Diagnosis } from './inspection.js'
 
 /** The status of a server, as far as it is known. */
@@ -21,6 +29,10 @@ export interface ServerSummary {
   readonly freeDiskBytes?: number | null
   readonly memory?: MemoryRoom | null
   readonly fullIn?: FullIn
+  /** The state machine version that the server's group uses, if reported. */
+  readonly machine?: string | null | undefined
+  /** The user's code on a replica, if reported. */
+  readonly code?: DeployedCode | null | undefined
   /** The reason why the server does not respond, if that was investigated. */
   readonly diagnosis?: Diagnosis | undefined
 }
@@ -48,6 +60,8 @@ export function summarize(
     freeDiskBytes,
     memory,
     fullIn,
+    machine: status?.machine,
+    code: status?.code,
     diagnosis,
     isWithheld: status?.version === '',
   }

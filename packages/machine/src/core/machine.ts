@@ -86,6 +86,7 @@ export class DefinedMachine implements StateMachine {
       get neededLogFormat() {
         return neededFormat(holder.needsReferences)
       },
+      code: () => ports.identify?.(this.stepSources),
       attach: (inputs) => (this.#entries.inputs = inputs),
       outcomes: {
         take: () => this.#holder.outcomes.take(),
@@ -112,6 +113,11 @@ export class DefinedMachine implements StateMachine {
 
   get problem(): string | undefined {
     return this.#versions.problem
+  }
+
+  /** See `MachineVersions.stepSources`. */
+  get stepSources(): readonly number[] {
+    return this.#versions.stepSources
   }
 
   get poisonedEntry(): StateMachine['poisonedEntry'] {

@@ -1,5 +1,5 @@
 // The services that a machine needs from its host process.
-import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { BytesPort, DeployedCode, Index, Millis } from '@coppice/protocol'
 import type { Outcomes } from '@coppice/replica'
 import type { LogRules } from './compat/log-rules.js'
 
@@ -87,6 +87,9 @@ export interface Watchdog {
   readonly overruns: Map<string, { readonly overrun: Overrun; readonly expiresAt: Millis }>
 }
 
+/** Implements `Supervision.code`, given `MachineVersions.stepSources`. */
+export type Identify = (stepSources: readonly number[]) => DeployedCode | undefined
+
 export interface MachinePorts {
   readonly bytes: BytesPort
   readonly guard: Guard
@@ -105,6 +108,7 @@ export interface MachinePorts {
   readonly isDevelopment: boolean
   /** Runs every command twice and fails it if the runs differ, because a seed must always give the same simulation. */
   readonly isSimulation?: boolean
+  readonly identify?: Identify | undefined
   /** See `Outcomes.retain`. */
   readonly retain?: Outcomes['retain'] | undefined
 }

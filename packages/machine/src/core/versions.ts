@@ -13,7 +13,7 @@ import { decodeReply } from './wire.js'
 export interface Definitions {
   /** The newest definition of each module that the server has stored. A new group starts with the first. */
   readonly stored: readonly AnyDefinition[]
-  /** The definitions in the deployed module. Only their steps run in an upgrade. */
+  /** The definitions in the deployed module. */
   readonly deployed: readonly AnyDefinition[]
 }
 
@@ -73,11 +73,23 @@ export class MachineVersions {
     this.#title = title
   }
 
+  /** The versions of the stored modules from which an upgrade to the deployed version would take steps. */
+  get stepSources(): number[] {
+    const { deployed } = this.#definitions
+    const target = deployed.at(-1)!.version
+    if (this.#holder.root.version >= target) return []
+    const sources = new Set(this.#stepsUpTo(target).values())
+    return [...sources]
+      .filter((each) => !deployed.includes(each))
+      .map(({ version }) => version)
+      .sort((a, b) => a - b)
+  }
+
   /** Runs the steps up to version `title`. Returns undefined if they fail, in which case nothing has changed. */
   upgrade(title: string, index: Index, now: Millis): Outcome | undefined {
     const target = this.#named(title)
-    const steps = this.#definitions.deployed.map(({ version, upgrade }) => version <= target.version && upgrade)
-    const outcome = this.#run({ ...target, upgrade: Object.assign({}, ...steps) }, index, now)
+    const steps = Array.from(this.#stepsUpTo(target.version), ([step, { upgrade }]) => [step, upgrade![step]])
+    const outcome = this.#run({ ...target, upgrade: Object.fromEntries(steps) }, index, now)
     if (outcome !== undefined) this.select(title)
     else if (!this.#supervisor.isHosted) this.#failed = title
     return outcome
@@ -89,6 +101,23 @@ export class MachineVersions {
     const target = this.#named(title)
     const known = [...this.#definitions.stored.filter(({ version }) => version < target.version), target]
     upgradeStepwise(known, this.#holder.root.version, target.version, (each) => !!this.#run(each, index, now))
+  }
+
+  /**
+   * Returns the definition that supplies each pending step: the newest one that has it. A stored module supplies a step
+   * only if the deployed module has neither that step nor the definition of its version.
+   */
+  #stepsUpTo(target: number): Map<number, AnyDefinition> {
+    const { stored, deployed } = this.#definitions
+    const isDeployed = (version: number): boolean => deployed.some((each) => each.version === version)
+    const earlier = stored.filter(({ version }) => !isDeployed(version))
+    const steps = new Map<number, AnyDefinition>()
+    for (const definition of [...earlier, ...deployed].filter(({ version }) => version <= target))
+      for (const step of Object.keys(definition.upgrade ?? {}).map(Number)) {
+        const applies = earlier.includes(definition) ? step <= definition.version && !isDeployed(step) : step <= target
+        if (applies && step > this.#holder.root.version) steps.set(step, definition)
+      }
+    return steps
   }
 
   #named(title: string): AnyDefinition {

@@ -6,6 +6,7 @@ import type { AnyDefinition } from '../core/definition.js'
 import { DefinedMachine } from '../core/machine.js'
 import type { Watchdog } from '../core/ports.js'
 import { aliasWarnings } from './alias-warnings.js'
+import { identifyFiles, identifyFunctions } from './code-identity.js'
 import { guard } from './guard.js'
 import { sendCalls } from './send-calls.js'
 import { retainCode, type StoredCode } from './stored-code.js'
@@ -34,7 +35,8 @@ export function hostStored(
       // finding, and an embedded cluster has no log by default.
       const onAlias = aliasWarnings(warned, isDevelopment ? warn : report)
       const retain = code && ((version?: string) => retainCode(code, version, report))
-      const ports = { bytes, guard, watchdog, report, onAlias, isDevelopment, isSimulation, retain }
+      const identify = code === undefined ? identifyFunctions(deployed.at(-1)!) : identifyFiles(code)
+      const ports = { bytes, guard, watchdog, report, onAlias, isDevelopment, isSimulation, retain, identify }
       return new DefinedMachine(versions.slice(from), ports, deployed.slice(from))
     }
     return Object.assign(make, { whileLeading: sendCalls })

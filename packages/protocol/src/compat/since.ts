@@ -158,6 +158,9 @@ const NEWS: Readonly<Record<number, News>> = {
     grant: without('configuration.absent'),
     activate: without('configuration.absent'),
     config: without('configuration.absent'),
+    // An older primary upgrades a machine as soon as all members have its version, whatever their code.
+    versions: without('code'),
+    statusAnswer: without('status.code'),
   },
 }
 

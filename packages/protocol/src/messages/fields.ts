@@ -23,3 +23,10 @@ export type MemoryRoom = z.infer<typeof memory>
 export const fullIn = z.strictObject({ diskMs: index.optional(), memoryMs: index.optional() })
 /** @internal The projected time until a server's disk and memory are full, in ms. */
 export type FullIn = z.infer<typeof fullIn>
+/** See `DeployedCode`. Since protocol 11. */
+export const deployedCode = z.strictObject({
+  version: text,
+  of: z.enum(['files', 'functions']),
+  digest: tag,
+  storedSteps: tag.optional(),
+})

@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../cluster/limits.js'
 import { access, askAccess } from './access.js'
-import { group, index, lineage, tag, versions } from './fields.js'
+import { deployedCode, group, index, lineage, tag, versions } from './fields.js'
 
 const fetchLog = z.strictObject({
   kind: z.literal('fetchLog'),
@@ -91,7 +91,14 @@ const diverged = z.strictObject({
 })
 /** The primary asks the other members which state machine versions their programs support. */
 const askVersions = z.strictObject({ kind: z.literal('askVersions'), group, epoch: index, round: index })
-const versionsAnswer = z.strictObject({ kind: z.literal('versions'), group, epoch: index, round: index, versions })
+const versionsAnswer = z.strictObject({
+  kind: z.literal('versions'),
+  group,
+  epoch: index,
+  round: index,
+  versions,
+  code: deployedCode.optional(),
+})
 /**
  * Measures a round trip (PROTOCOL 2.8). The receiver returns the message with `isEcho` set. An echo of round 0 is sent
  * unasked, by a backup of 0.4.0 whose acknowledgement waits for user code (S7). Since protocol 9.

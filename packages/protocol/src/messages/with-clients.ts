@@ -12,7 +12,7 @@ import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../cluster/limits.js'
 import { affinitySchema } from '../cluster/params.js'
 import { timeoutsChangeSchema } from '../cluster/timeouts.js'
 import { denied, tokensAnswer, tokensRequest } from './access.js'
-import { fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.js'
+import { deployedCode, fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.js'
 
 const statusRequest = z.strictObject({ kind: z.literal('status'), requestId: index })
 export const processStatusSchema = z.strictObject({
@@ -62,6 +62,8 @@ export const processStatusSchema = z.strictObject({
   fullIn: fullIn.optional(),
   /** The version of a user's machine that this replica has, and to which its group has yet to upgrade. */
   upgradesTo: text.optional(),
+  /** The user's code on this replica. Since protocol 11. */
+  code: deployedCode.optional(),
   /** The state machine version that the group uses. Sent by replicas since protocol 7. */
   machine: tag.optional(),
 })

@@ -52,6 +52,7 @@ export const EVENT_NAMES = [
   'historyNotCopied',
   'clerkExpired',
   'versionWaits',
+  'upgradeWaits',
   'versionSwitched',
   'diskLow',
   'memoryLow',

@@ -46,7 +46,7 @@ export class Cluster {
   readonly callers = new Map<number, Caller>()
   /** Pairs `a>b` whose messages are lost. */
   readonly cut = new Set<string>()
-  makeMachine = (): CounterMachine => new CounterMachine()
+  makeMachine: (id: string) => CounterMachine = () => new CounterMachine()
   snapshotEveryBytes = 1e9
   minLogBytesKept = 0
   changeLogBytes = 1_000_000
@@ -101,7 +101,7 @@ export class Cluster {
   start(id: string, rebuilt?: Rebuilt): void {
     const server = this.server(id)
     server.incarnation++
-    server.machine = (rebuilt?.machine as CounterMachine | undefined) ?? this.makeMachine()
+    server.machine = (rebuilt?.machine as CounterMachine | undefined) ?? this.makeMachine(id)
     const options: ReplicaOptions = {
       id,
       address: `${id}:1`,

@@ -85,7 +85,7 @@ Examples:
               steps.map(({ action, id, part, tookMs, writePauseMs }) => [action, id, part, tookMs, writePauseMs]),
             ),
           )
-        const problems = (await upgradeProblems(settings, within)).filter((each) => !known.includes(each))
+        const problems = (await upgradeProblems(settings, within, note)).filter((each) => !known.includes(each))
         if (problems.length > 0)
           throw new ExitError(
             EXIT.error,

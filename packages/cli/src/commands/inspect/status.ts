@@ -3,6 +3,7 @@ import { availabilityOf, problemsOf, describeFinding, type InspectedCluster } fr
 import {
   conditionsOf,
   type Affinity,
+  type DeployedCode,
   type FullIn,
   type GroupStats,
   type MemoryRoom,
@@ -59,6 +60,8 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
   readonly fullIn: FullIn
   /** The state machine version that the server's group uses, or null if not reported. */
   readonly machine: string | null
+  /** The module of a user-defined state machine that is deployed on the server, or null if not reported. */
+  readonly code: DeployedCode | null
   /** The server's authentication mode, or null if it does not respond. */
   readonly authMode: AuthModeName | null
   /** The deprecated form of `authMode`. */
@@ -237,6 +240,7 @@ function lineOf(server: Answers, group: string, own: Own): Line {
       memory: null,
       fullIn: {},
       machine: null,
+      code: null,
       authMode,
       door: mode,
       lacking: 0,
@@ -262,6 +266,7 @@ function lineOf(server: Answers, group: string, own: Own): Line {
     memory: answer.memory ?? null,
     fullIn: answer.fullIn ?? {},
     machine: answer.machine ?? null,
+    code: answer.code ?? null,
     authMode,
     door: mode,
     lacking: Math.max((answer.lacking ?? 0) - own.lacking, 0),

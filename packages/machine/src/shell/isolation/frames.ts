@@ -85,6 +85,7 @@ export interface OpenFailure {
 export interface Status extends Pick<StateMachine, 'digest' | 'problem' | 'poisonedEntry'> {
   readonly versions: readonly string[]
   readonly neededLogFormat: number
+  readonly stepSources: readonly number[]
   readonly hasClock: boolean
   /** Null if no timer is waiting. */
   readonly timerAt: Millis | null

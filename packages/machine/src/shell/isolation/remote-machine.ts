@@ -72,6 +72,7 @@ class RemoteMachine implements StateMachine {
       get workedMs() {
         return state.workedMs
       },
+      code: () => state.code(),
       attach: (inputs) => (state.inputs = inputs),
       replay: (aborts) => state.replay(aborts),
       takeAborts: () => state.takeAborts(),

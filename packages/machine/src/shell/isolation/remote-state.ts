@@ -1,11 +1,13 @@
 // Sends requests to a machine's process, and keeps the redo log from which the process can be replaced.
 import { existsSync, statSync } from 'node:fs'
-import { DecodeError, Writer, type Millis } from '@coppice/protocol'
+import { DecodeError, Writer, type DeployedCode, type Millis } from '@coppice/protocol'
 import type { Abort, LocalInputs, StateCapture } from '@coppice/replica'
 import type { AwaitProcess } from '@coppice/replica/server'
 import { monotonicMs } from '@coppice/runtime'
 import { drain, isImage } from '../../core/outcomes.js'
 import { OLDEST_RULES } from '../../core/compat/log-rules.js'
+import type { Identify } from '../../core/ports.js'
+import { identifyFiles } from '../code-identity.js'
 import { retainCode } from '../stored-code.js'
 import { NO_BODY, type AbortText, type Frame, type Method, type Program } from './frames.js'
 import type { Request, Response, Status } from './frames.js'
@@ -41,6 +43,7 @@ export class RemoteState {
   /** The outcomes that a backup has not passed to the process yet. */
   readonly #unapplied = new Writer(2 * FOLLOW_BYTES)
   #followBytes = 0
+  #identify: Identify | undefined
   #compiledAt: number | undefined
   #lastCapture = CHECKPOINT
   /** A checkpoint must not replace the request that began a capture which is still open. */
@@ -94,6 +97,13 @@ export class RemoteState {
       for (const frame of this.#prelude) this.#redoLog.add(frame, 0)
     this.#keepOutcomes(outcomes, head.cpuMs)
     return { head, body: whole.subarray(0, end) }
+  }
+
+  /** See `Supervision.code`. In development mode, the next call runs the module that was saved last. */
+  code(): DeployedCode | undefined {
+    const { code, isDevelopment } = this.#guest.program
+    if (isDevelopment || this.#identify === undefined) this.#identify = code && identifyFiles(code)
+    return this.#identify?.(this.status.stepSources)
   }
 
   /** See `Outcomes.retain`. */

@@ -97,9 +97,9 @@ export class MachineServer {
   }
 
   get #status(): Status {
-    const { digest, versions, problem, poisonedEntry, schedule, repeats } = this.#machine
+    const { digest, versions, stepSources, problem, poisonedEntry, schedule, repeats } = this.#machine
     return {
-      ...{ digest, versions, problem, poisonedEntry, ...schedule },
+      ...{ digest, versions, stepSources, problem, poisonedEntry, ...schedule },
       neededLogFormat: this.#machine.supervision.neededLogFormat!,
       hasClock: !repeats.isPossible(0, this.#reply.buffer, 0, 0),
     }

@@ -5,12 +5,13 @@ import type { Services } from '../services/services.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'versions'
+  'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'supervision' | 'versions'
 >
 
 export function statusOf(s: Needs, { lease }: Pick<Parts, 'lease'>): ProcessStatus {
   const left = lease.left(s.step.now)
   const upgradesTo = s.versions.awaitedUpgrade
+  const code = s.supervision?.code?.()
   const { lacking } = s.access.callers
   const { freeDiskBytes, memory, forecast } = s.space
   const journal = s.recovered.changes
@@ -36,6 +37,7 @@ export function statusOf(s: Needs, { lease }: Pick<Parts, 'lease'>): ProcessStat
     version: s.options.version,
     machine: s.versions.machine,
     ...(upgradesTo === undefined ? {} : { upgradesTo }),
+    ...(code === undefined ? {} : { code }),
     protocol: NEWEST_PROTOCOL,
     freeDiskBytes,
     ...(memory === undefined ? {} : { memory }),

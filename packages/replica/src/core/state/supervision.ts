@@ -8,6 +8,7 @@ import {
   Reader,
   readRun,
   RECORD_HEADER_BYTES,
+  type DeployedCode,
   type Index,
   type Millis,
 } from '@coppice/protocol'
@@ -62,6 +63,11 @@ export interface Supervision {
   readonly workedMs?: Millis
   /** @internal */
   readonly outcomes?: Outcomes
+  /**
+   * Identifies the user's code. The group upgrades only while the members agree on it (PROTOCOL 5 R7).
+   * @internal
+   */
+  code?(): DeployedCode | undefined
   /** Releases the state machine's resources, such as its process. It is not used afterwards. */
   close?(): void
   /** Called when a replica starts to host the state machine. */

@@ -221,13 +221,17 @@ export class Versions {
     return this.#all.some((each) => each.name === name)
   }
 
-  /** Like `next`, but considers only versions that appear in every list in `programs`. */
-  newestOf(programs: Iterable<readonly string[]>): string | undefined {
+  /**
+   * Like `next`, but considers only versions that appear in every list in `programs`. Without `mayUpgrade`, only the log
+   * format may change.
+   */
+  newestOf(programs: Iterable<readonly string[]>, mayUpgrade = true): string | undefined {
     const all = [...programs]
     // An entry that blocks the group must stay replayable, and log format 7 would end that.
     const limit = this.poisonedEntry === undefined ? Infinity : OUTCOMES_LOG_FORMAT
     return this.#newer.findLast(
-      ({ name, logFormat }) => logFormat < limit && all.every((names) => names.includes(name)),
+      ({ name, machine, logFormat }) =>
+        logFormat < limit && (mayUpgrade || machine === this.machine) && all.every((names) => names.includes(name)),
     )?.name
   }
 

@@ -6,7 +6,18 @@ import { onControlRequest } from './control-requests.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'time' | 'versions'
+  | 'access'
+  | 'disk'
+  | 'log'
+  | 'options'
+  | 'recovered'
+  | 'role'
+  | 'space'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'time'
+  | 'versions'
 >
 
 export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId, m: ClientToReplica): void {

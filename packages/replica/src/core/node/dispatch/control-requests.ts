@@ -9,7 +9,18 @@ import { statusOf } from '../status.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'time' | 'versions'
+  | 'access'
+  | 'disk'
+  | 'log'
+  | 'options'
+  | 'recovered'
+  | 'role'
+  | 'space'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'time'
+  | 'versions'
 >
 type ControlRequest = Extract<ClientToReplica, { kind: 'status' | 'getConfig' | 'time' | 'hash' }>
 

@@ -1,8 +1,9 @@
 // Switches a group to a newer version of its state machine or log format. The primary asks all members which versions
 // they support. Once all of them support a newer version, a single log entry makes that version current; before this
 // entry, any member can be downgraded. A member with an older program does not answer, or names fewer versions. The
-// group then keeps its version, and the primary logs which members the group is waiting for.
-import { GENESIS_NEXT } from '@coppice/protocol'
+// group then keeps its version, and the primary logs which members the group is waiting for. The upgrade of a user's
+// machine cannot be undone, so it also waits until the members have the same code (PROTOCOL 5 R7).
+import { codeDifference, GENESIS_NEXT } from '@coppice/protocol'
 import type { Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
@@ -32,7 +33,7 @@ export class VersionSwitch implements Task {
   /** The value of `due.runs` for which `settle` has done its work, or -1. */
   #settledRuns = -1
   /** The members' answers in this round. */
-  readonly #supportedByMember = new Map<NodeId, readonly string[]>()
+  readonly #answers = new Map<NodeId, Answer>()
   /** The members that were last logged as delaying the version switch. */
   #lastReported = ''
   /** The argument of the last call of `Outcomes.retain`. */
@@ -87,7 +88,7 @@ export class VersionSwitch implements Task {
     this.#askAt = s.step.now + UPKEEP.askVersionsEveryMs
     this.#askedIn = s.role.meta.epoch
     this.#round++
-    this.#supportedByMember.clear()
+    this.#answers.clear()
     const { group, epoch } = s.role.meta
     for (const id of s.role.members)
       if (id !== s.options.id) s.step.send(id, { kind: 'askVersions', group, epoch, round: this.#round })
@@ -97,19 +98,22 @@ export class VersionSwitch implements Task {
   onAsk(from: Sender, { epoch, round }: Ask): void {
     const s = this.#s
     if (epoch !== s.role.meta.epoch || from.id !== s.role.primary || !s.role.isMember(from)) return
+    const code = s.supervision?.code?.()
     s.step.send(from.id, {
       kind: 'versions',
       group: s.role.meta.group,
       epoch,
       round,
       versions: [...s.versions.offered],
+      ...(code === undefined ? {} : { code }),
     })
   }
 
-  onVersions(from: Sender, { epoch, round, versions }: Answer): void {
+  onVersions(from: Sender, answer: Answer): void {
+    const { epoch, round } = answer
     const s = this.#s
     if (epoch !== s.role.meta.epoch || round !== this.#round || !s.role.isMember(from)) return
-    this.#supportedByMember.set(from.id, versions)
+    this.#answers.set(from.id, answer)
     this.#decide()
   }
 
@@ -118,7 +122,12 @@ export class VersionSwitch implements Task {
     if (this.wakeAt === Infinity || this.#missing().length > 0) return
     this.#log.admitNow()
     if (!this.configKnows) return
-    const version = s.versions.newestOf(this.#supportedByMember.values())
+    const answers = [...this.#answers.values()]
+    const isSameCode = codeDifference([s.supervision?.code?.(), ...answers.map(({ code }) => code)]) === undefined
+    const version = s.versions.newestOf(
+      answers.map(({ versions }) => versions),
+      isSameCode,
+    )
     if (version === undefined) return
     this.#log.switchTo(version)
     this.#settledRuns = -1
@@ -141,23 +150,33 @@ export class VersionSwitch implements Task {
 
   #missing(): NodeId[] {
     const s = this.#s
-    return s.role.members.filter((id) => id !== s.options.id && !this.#supportedByMember.has(id))
+    return s.role.members.filter((id) => id !== s.options.id && !this.#answers.has(id))
   }
 
   #reportUnsupportedMembers(): void {
     const s = this.#s
     const version = s.versions.next!
     const lacking = this.#lacking(version)
-    const names = lacking.join(' ')
+    const differing = this.#withOtherCode().filter((id) => !lacking.includes(id))
+    const names = `${lacking.join(' ')}/${differing.join(' ')}`
     if (names === this.#lastReported) return
     this.#lastReported = names
     if (lacking.length > 0) s.step.event('versionWaits', { version, lacking })
+    if (differing.length > 0) s.step.event('upgradeWaits', { version: s.versions.awaitedUpgrade!, differing })
+  }
+
+  /** The members whose code delays an upgrade, because it differs from this replica's. */
+  #withOtherCode(): NodeId[] {
+    const { role, supervision, versions } = this.#s
+    if (versions.awaitedUpgrade === undefined) return []
+    const own = supervision?.code?.()
+    return role.members.filter((id) => codeDifference([own, this.#answers.get(id)?.code]) !== undefined)
   }
 
   #lacking(version: string): NodeId[] {
     const s = this.#s
     return s.role.members.filter(
-      (id) => id !== s.options.id && this.#supportedByMember.get(id)?.includes(version) !== true,
+      (id) => id !== s.options.id && this.#answers.get(id)?.versions.includes(version) !== true,
     )
   }
 
