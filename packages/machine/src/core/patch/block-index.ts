@@ -5,6 +5,9 @@ import { unitAt } from './sketch.js'
 export const BLOCK = 32
 /** Bounds the table at 96 MiB. Further blocks are not indexed. */
 const MAX_BLOCKS = 2 ** 22
+/** In a source above this length, only every SPARSE_STEP units begin a block. */
+const MAX_DENSE_LENGTH = 64 * 1024
+const SPARSE_STEP = 8 * BLOCK
 /** A slot holds the number of a source counted from 1, the hash of a block, and the block's offset in the source. */
 const SLOT = 3
 const FACTOR = 0x0100_0193
@@ -27,9 +30,10 @@ export class BlockIndex<Source extends { readonly base: Sequence }> {
   add(source: Source): void {
     const { base } = source
     const number = this.#sources.push(source)
-    const count = Math.min(Math.floor(base.length / BLOCK), MAX_BLOCKS - this.#blocks)
+    const step = base.length > MAX_DENSE_LENGTH ? SPARSE_STEP : BLOCK
+    const count = Math.min(Math.floor(base.length / step), MAX_BLOCKS - this.#blocks)
     this.#reserve(this.#blocks + count)
-    for (let i = 0; i < count; i++) this.#put(number, hashAt(base, i * BLOCK), i * BLOCK)
+    for (let i = 0; i < count; i++) this.#put(number, hashAt(base, i * step), i * step)
   }
 
   /** Reports each block that probably occurs in `value` at one of the BLOCK positions from `from` on. */

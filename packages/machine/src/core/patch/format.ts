@@ -91,9 +91,7 @@ export function keysOf(container: object): readonly unknown[] {
 export function valuesOf(container: object, keys: readonly unknown[]): readonly unknown[] {
   if (container instanceof Map) return [...container.values()]
   if (container instanceof Set) return []
-  return keys.length > MAX_SMALL_OBJECT
-    ? keys.map((key) => childOf(container, key))
-    : keys.map((key) => (container as Record<string, unknown>)[key as string])
+  return keys.length > MAX_SMALL_OBJECT ? keys.map((key) => childOf(container, key)) : Object.values(container)
 }
 
 /** Returns the entry of a stored container, or undefined if it has none. */

@@ -10,7 +10,7 @@ import { elementsOf, Mark, newStoredMap, newStoredSet, ObjectBuilder } from '../
 import { putEntry, storedArray, storedDate } from '../state/stored.js'
 import type { Sequence } from '../state/reads.js'
 import { cloneOf } from './clone.js'
-import { childOf, containerTagOf, keysOf, PATCH, readCount, STEP } from './format.js'
+import { childOf, containerTagOf, keysOf, PATCH, readCount, STEP, valuesOf } from './format.js'
 
 /** Throws a DecodeError if the patch refers to something that the state lacks. */
 export const changeOf = (patch: Uint8Array, root: object, port: BytesPort): Change =>
@@ -190,11 +190,13 @@ class PatchReader {
       remaining--
     }
     let oldKeys: readonly unknown[] | undefined
+    let oldValues: readonly unknown[] | undefined
     while (remaining > 0) {
       if (this.#accept(PATCH.copy)) {
         oldKeys ??= base === undefined ? [] : keysOf(base)
         const [start, end] = this.#range(oldKeys.length)
-        for (let i = start; i < end; i++) put(oldKeys[i], childOf(base!, oldKeys[i]))
+        oldValues ??= valuesOf(base!, oldKeys)
+        for (let i = start; i < end; i++) put(oldKeys[i], oldValues[i])
       } else {
         const key = this.#key()
         put(key, tag === TAG.set ? undefined : this.#value(base && childOf(base, key)))

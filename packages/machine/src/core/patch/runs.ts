@@ -7,8 +7,10 @@ import { unitAt } from './sketch.js'
 const MIN_RUN = 16
 /** Candidates are compared up to this length. A run that reaches it is accepted without a search. */
 const GOOD_RUN = 256
-/** Searches become rarer while they find no good run, down to one for this many units. */
-const MAX_SEARCH_GAP = 1_024
+/** Searches become rarer while they find no good run, down to this distance. The odd factor meets sparse blocks too. */
+const MAX_SEARCH_GAP = 31 * BLOCK
+/** The engine compares slices of this length much faster than a loop does. */
+const CHUNK = 512
 
 /** The `length` units of the value from `at` on equal those of `source` from `start` on. */
 export interface Run<Source> {
@@ -22,7 +24,10 @@ export interface Run<Source> {
 export function sharedAfter(a: Sequence, i: number, b: Sequence, j: number, limit: number): number {
   const most = Math.min(limit, a.length - i, b.length - j)
   let n = 0
-  while (n < most && unitAt(a, i + n) === unitAt(b, j + n)) n++
+  if (typeof a === 'string' && typeof b === 'string') {
+    while (n + CHUNK <= most && a.slice(i + n, i + n + CHUNK) === b.slice(j + n, j + n + CHUNK)) n += CHUNK
+    while (n < most && a.charCodeAt(i + n) === b.charCodeAt(j + n)) n++
+  } else while (n < most && a[i + n] === b[j + n]) n++
   return n
 }
 
@@ -63,7 +68,8 @@ export function runsOf<Source extends { readonly base: Sequence }>(
     let best = last && continuationOf(last, value, at, end)
     if ((best?.length ?? 0) < GOOD_RUN && at >= searchAt && at + 2 * BLOCK <= end) {
       searchAt = at + Math.min(MAX_SEARCH_GAP, (at - goodUntil) >> 2)
-      for (const index of (indexes ??= indexesFor(end - at)))
+      indexes ??= indexesFor(end - at)
+      for (const index of indexes)
         index.find(value, at, (found, source, start) => {
           if (typeof source.base !== typeof value) return
           const length = sharedAfter(value, found, source.base, start, Math.min(GOOD_RUN, end - found))
@@ -71,7 +77,7 @@ export function runsOf<Source extends { readonly base: Sequence }>(
         })
     }
     if (best === undefined) {
-      at += BLOCK
+      at = Math.max(at + BLOCK, Math.min(searchAt, at + ((at - covered) >> 2)))
       continue
     }
     const { source, start } = best

@@ -10,6 +10,8 @@ import { sketchOf } from './sketch.js'
 const UNITS_PER_SKETCH = 4
 /** Each unit that is searched for pays for indexing this many units. */
 const INDEXED_PER_UNIT = 32
+/** A patch is not worth an index of blocks until it has this many units that simpler comparisons have not matched. */
+const MIN_SEARCHED_UNITS = 512
 /** Bounds the memory for the values of the patch itself. */
 const MAX_KEPT = 1_000_000
 
@@ -21,7 +23,10 @@ export class SequenceSources {
   readonly #unsketched: Backlog<Place<Sequence>>
   readonly #unindexed: Backlog<Place<Sequence>>
   readonly #bySketch = new Map<number, Source>()
-  readonly #blocks = new BlockIndex<Source>()
+  #blocks: BlockIndex<Source> | undefined
+  #unmatchedUnits = 0
+  /** The value that was kept last, until a later one needs its sketch. */
+  #unsketchedKept: Source | undefined
   #lastKept: Source | undefined
   #keptCount = 0
 
@@ -39,7 +44,10 @@ export class SequenceSources {
       if ((place.isKey === true || !this.#bySketch.has(sketch)) && this.#exists(place))
         this.#bySketch.set(sketch, place)
     }
-    const source = this.#bySketch.get(sketchOf(value))
+    if (this.#unsketchedKept !== undefined)
+      this.#bySketch.set(sketchOf(this.#unsketchedKept.base), this.#unsketchedKept)
+    this.#unsketchedKept = undefined
+    const source = this.#bySketch.size === 0 ? undefined : this.#bySketch.get(sketchOf(value))
     return typeof source?.base === typeof value ? source : undefined
   }
 
@@ -53,6 +61,8 @@ export class SequenceSources {
     const kept = this.#keptWithMiddleOf(value)
     const likely = own ?? similar ?? kept
     return runsOf(value, likely, (units) => {
+      if ((this.#unmatchedUnits += units) < MIN_SEARCHED_UNITS) return []
+      this.#blocks ??= new BlockIndex()
       const credit = units * INDEXED_PER_UNIT
       const nearby = new BlockIndex<Source>()
       for (const source of new Set([likely, similar, kept]))
@@ -69,7 +79,7 @@ export class SequenceSources {
   /** Makes a value of the patch a source for the later ones. */
   keep(base: Sequence): void {
     this.#lastKept = { base, number: this.#keptCount++ }
-    this.#bySketch.set(sketchOf(base), this.#lastKept)
+    this.#unsketchedKept = this.#lastKept
   }
 
   /** Recognizes a series of strings from one template, without the cost of indexing everything that is new. */

@@ -165,6 +165,9 @@ class PatchWriter {
   #locate(elements: readonly unknown[], i: number, old: readonly unknown[], expected: number): number {
     const element = elements[i]
     const fromEnd = i + old.length - elements.length
+    // An object occurs only once, so there is nothing to tell apart.
+    if (isObject(element) && old[expected] === element) return expected
+    if (isObject(element) && old[fromEnd] === element) return fromEnd
     let best = fromEnd
     let longest = sharedRun(elements, i, old, fromEnd, LOOKAHEAD)
     for (let at = expected - NEARBY; at <= expected + NEARBY; at++) {

@@ -81,9 +81,9 @@ function findGaps(input: unknown, parsed: unknown, gaps: Gap[]): Gap[] {
   const first = gaps.length
   for (const key of keysIn(parsed as Container)) {
     const sent = entryOf(container, key)
-    const value = entryOf(parsed as Container, key)
-    if (sent !== undefined) findGaps(sent, value, gaps)
-    else if (value !== undefined) gaps.push({ container, key, supplier: parsed as Container })
+    if (isObject(sent)) findGaps(sent, entryOf(parsed as Container, key), gaps)
+    else if (sent === undefined && entryOf(parsed as Container, key) !== undefined)
+      gaps.push({ container, key, supplier: parsed as Container })
   }
   if (kind !== 'array' || gaps.length === first) return gaps
   // A transformation that reorders a list makes properties appear in other elements, but adds none.

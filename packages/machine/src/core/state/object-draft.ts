@@ -27,9 +27,10 @@ abstract class ObjectDraft extends ProxyDraft<Properties> {
   }
 
   getOwnPropertyDescriptor(_: object, name: string | symbol): PropertyDescriptor | undefined {
-    return this.owns(name) ? dataProperty((this.view as Properties)[name]) : undefined
+    return this.owns(name) ? dataProperty(this.get(_, name, this.view)) : undefined
   }
 
+  abstract get(target: object, name: string | symbol, receiver: unknown): unknown
   protected abstract owns(name: string | symbol): name is string
 
   protected inherited(name: string | symbol, receiver: unknown): unknown {
