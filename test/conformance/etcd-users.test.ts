@@ -1,4 +1,5 @@
 // etcd's users and roles on a secured cluster: what the comparison with Debian's etcd cannot show.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { startEmbedded } from '@coppice/embedded'
 import { userCertificateToken } from '@coppice/runtime'
 import { connect } from '@coppice/vkv'
@@ -188,6 +189,23 @@ test('names, passwords and keys that are too long are refused', async () => {
     expect(await call(name, request, cluster.adminToken)).toMatchObject({ error: { code: 3 } })
 })
 
+test('a replica serves more than 1,024 tokens, and opens no connection to check them or to read', async () => {
+  const secrets = await cluster.createReaders(1_100)
+  let connections = 0
+  const count = () => void connections++
+  subscribe('net.server.socket', count)
+  onTestFinished(() => void unsubscribe('net.server.socket', count))
+  for (let at = 0; at < secrets.length; at += 10)
+    for (const response of await Promise.all(
+      secrets.slice(at, at + 10).map((each) => call('range', prefix('many'), each)),
+    ))
+      expect(response).toMatchObject(OK)
+  for (const password of secrets.slice(0, 250))
+    expect(await clients[3]!.call('authenticate', { password })).toMatchObject(OK)
+  // After a stall of the host, the reads in flight also try the other members.
+  expect(connections).toBeLessThan(secrets.length / 5)
+}, 200_000)
+
 test('a cluster that is held at an earlier release refuses users', async () => {
   const held = await startSecured({ holdVersion: '0.5.0' })
   onTestFinished(held.close)
@@ -205,4 +223,19 @@ test('an unsecured cluster refuses users, and says how to secure it', async () =
     expect(await client.call(name, { name: 'root' })).toMatchObject({
       error: { code: 9, message: expect.stringContaining('coppice secure') },
     })
+})
+
+test('logins, watches and writes continue at every replica when the primary is replaced', async () => {
+  const token = await addUser('steady', 'steady')
+  const watches = clients.map((client) => client.watch({ create_request: prefix('steady') }, token))
+  for (const { responses } of watches) await expect.poll(() => responses.length, PATIENCE).toBe(1)
+  const { members, servers } = await cluster.admin.getConfig()
+  const spare = servers.find(({ id }) => !members.includes(id))!.id
+  expect(await cluster.admin.reconfigure([spare, ...members.slice(1)], 'replace')).toMatchObject({ ok: true })
+  await manage('put', { key: b64('steady/a') })
+  for (const { responses } of watches) await expect.poll(() => responses[1], PATIENCE).toHaveProperty('events')
+  for (const client of clients) {
+    expect(await client.call('authenticate', { name: 'steady', password: 'secret' })).toMatchObject({ token })
+    expect(await client.call('put', { key: b64('steady/b') }, token)).toMatchObject(OK)
+  }
 })

@@ -50,6 +50,8 @@ function well() {
     add('coppice_primary', { server, group }, () => (server === 'r1' ? 1 : 0))
     add('coppice_certificate_left_seconds', { server, group }, (i) => 12 * DAY_S - i * EVERY_S)
     add('coppice_certificate_valid_seconds', { server, group }, () => 30 * DAY_S)
+    add('coppice_client_certificate_left_seconds', { server, group, client: 'token api' }, () => 60 * DAY_S)
+    add('coppice_client_certificate_valid_seconds', { server, group, client: 'token api' }, () => 365 * DAY_S)
   }
   // A replica that is slow at a single scrape now and then.
   add('coppice_replica_slow', { server: 'c1', group, replica: 'r2', cause: 'link' }, (i) => (i % HOUR === 7 ? 1 : 0))
@@ -152,6 +154,11 @@ const FAULTS = [
     what: 'certificates are not renewed',
     alerts: ['CoppiceCertificateExpiring'],
     change: ({ name }, i) => (name === 'coppice_certificate_left_seconds' ? 7 * DAY_S - i * EVERY_S : undefined),
+  },
+  {
+    what: 'a client certificate is not reissued',
+    alerts: ['CoppiceClientCertificateExpiring'],
+    change: ({ name }) => (name === 'coppice_client_certificate_left_seconds' ? 29 * DAY_S : undefined),
   },
   {
     what: 'backups have stopped',

@@ -309,6 +309,11 @@ export interface ClerkPorts {
    */
   readonly servers?: ServerList | undefined
   /**
+   * The address of a replica in this process. The clerk connects to no other as long as that one serves all its calls.
+   * @internal
+   */
+  readonly onlyAt?: string | undefined
+  /**
    * Called with true when the clerk is created and with false when it is closed. The I/O layer keeps the process alive
    * between these two calls.
    */

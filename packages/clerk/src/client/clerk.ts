@@ -108,6 +108,7 @@ export class Clerk implements ClerkLike {
         configDialer: ports.configDialer,
         replicaDialer: ports.replicaDialer,
         servers: ports.servers,
+        onlyAt: ports.onlyAt,
         group,
         awaitGroup: options.awaitGroup ?? true,
         zone,
@@ -216,6 +217,7 @@ export class Clerk implements ClerkLike {
 
   time(options?: CallOptions): Promise<TimeRange> {
     const { promise, call } = newCall<TimeRange>(this.#times, EMPTY_BYTES)
+    this.#routing.needPrimary()
     if (this.#begin(call, options)) this.#times.submit(call)
     return promise
   }
@@ -411,7 +413,10 @@ export class Clerk implements ClerkLike {
     this.#scheduled = false
     if (this.#closed) return
     if (!this.#pace.isActive && this.#calls.size > 0) this.#routing.onRenewalWaiting()
-    for (const session of this.#sessions) session.flush()
+    for (const session of this.#sessions) {
+      if (!session.idle) this.#routing.needPrimary()
+      session.flush()
+    }
     this.#reads.flush()
     this.#times.flush()
     this.#watches.flush()

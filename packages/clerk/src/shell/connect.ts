@@ -71,6 +71,8 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       diagnostics: diagnostics.of(configServers[0]),
       ...dialers,
       servers: dial?.servers,
+      // A gateway has a clerk for each token, and there may be thousands.
+      onlyAt: options.token ? dial?.servers?.localReplica?.(group) : undefined,
       hold: newHold(),
     },
   )

@@ -315,7 +315,7 @@ export class Reads implements CallOwner {
 
   #target(lane: Lane): Member | undefined {
     if (!lane.primary) return this.#choice.replica()
-    const primary = this.#ports.routing.primary()
+    const primary = this.#ports.routing.needPrimary()
     return primary === undefined || this.#avoided.has(primary.id) ? undefined : primary
   }
 

@@ -61,6 +61,7 @@ export interface RoutingPorts {
   readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
   /** Set for a clerk inside a server. */
   readonly servers?: ServerList | undefined
+  readonly onlyAt?: string | undefined
   readonly group: GroupName
   /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
@@ -99,12 +100,15 @@ export class Routing {
   /** The time of the next question while the connection to the primary is queued. */
   #askAt: Millis | undefined = undefined
   #refusals = 0
+  /** While this is set, the clerk is connected only to the member at this address. */
+  #onlyAt: string | undefined
   #newestEpoch: Epoch = 0
   #adoptedEpoch: Epoch = 0
   #refusedBy: ErrorCode | undefined = undefined
 
   constructor(ports: RoutingPorts, addresses: readonly string[]) {
     this.#ports = ports
+    this.#onlyAt = ports.onlyAt
     const { clock, random, pace, group } = ports
     this.members = new Members({
       clock,
@@ -112,7 +116,10 @@ export class Routing {
       pace,
       dialer: ports.replicaDialer,
       onOpen: (member) => this.#onOpen(member),
-      onMessage: ports.onMessage,
+      onMessage: (member, message) => {
+        if ((message.kind === 'refused' || message.kind === 'watchEnd') && message.reason !== 'denied') this.#widen()
+        ports.onMessage(member, message)
+      },
       onClose: (member, refusal) => this.#onClose(member, refusal),
     })
     this.#finder = new ConfigurationFinder(
@@ -157,6 +164,12 @@ export class Routing {
     return member?.link?.open === true ? member : undefined
   }
 
+  /** Like `primary`, for a call that only the primary can serve. */
+  needPrimary(): Member | undefined {
+    if (this.#onlyAt !== undefined && this.members.get(this.#primaryId()) === undefined) this.#widen()
+    return this.primary()
+  }
+
   /** Called when the clerk waits for nothing. No reply will then end a search that a slow or leaving member has caused. */
   onIdle(): void {
     this.#ports.pace.onIdle()
@@ -167,7 +180,7 @@ export class Routing {
   hurry(): void {
     this.members.hurryAll()
     this.#finder.hurry()
-    if (this.primary() === undefined) this.#finder.need()
+    if (this.primary() === undefined && this.#onlyAt === undefined) this.#finder.need()
   }
 
   /**
@@ -262,7 +275,7 @@ export class Routing {
       this.#hint = undefined
       this.#ports.onChange()
     }
-    if (this.primary() !== undefined || this.#blockedUntil > 0) return
+    if (this.primary() !== undefined || this.#blockedUntil > 0 || this.#onlyAt !== undefined) return
     const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
     if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#awaitQueued(now, silenceMs)
     this.#missPrimary()
@@ -292,6 +305,7 @@ export class Routing {
   }
 
   close(): void {
+    this.#onlyAt = undefined
     this.#cancelBlock?.()
     this.#cancelDial?.()
     this.#finder.close()
@@ -307,6 +321,7 @@ export class Routing {
   // Called when the primary is unreachable. Queries the config service and also the other members. The members are
   // contacted because an idle group does not notice the loss of its primary until another member receives a message.
   #missPrimary(silent?: Member): void {
+    this.#widen()
     if (this.#reliesOnMembers) return this.askMembers(silent)
     this.#finder.need()
     this.askMembers()
@@ -327,6 +342,7 @@ export class Routing {
 
   /** Looks for a newer configuration. */
   #search(): void {
+    this.#widen()
     if (this.#reliesOnMembers) this.askMembers()
     else this.#finder.need()
   }
@@ -364,13 +380,22 @@ export class Routing {
     if (this.members.get(id) === undefined) this.#follow()
   }
 
+  /** Connects to all members, because the one at `onlyAt` is not enough. */
+  #widen(): void {
+    if (this.#onlyAt === undefined) return
+    this.#onlyAt = undefined
+    this.#follow()
+  }
+
   #follow(): void {
     const { configuration } = this
     if (configuration === undefined) return
     const ids = new Set(configuration.members)
     if (this.#hint !== undefined) ids.add(this.#hint.id)
     for (const { id } of this.#announcedNow) ids.add(id)
-    this.members.follow(this.#known.filter((s) => ids.has(s.id)))
+    const only = this.#known.filter((s) => s.address === this.#onlyAt && configuration.members.includes(s.id))
+    if (only.length === 0) this.#onlyAt = undefined
+    this.members.follow(only.length > 0 ? only : this.#known.filter((s) => ids.has(s.id)))
   }
 
   get #announcedNow(): readonly ServerEntry[] {
@@ -386,6 +411,8 @@ export class Routing {
 
   #onConfiguration(configuration: Configuration): void {
     const begun = configuration.epoch > this.#adoptedEpoch
+    // A call may be waiting for the primary, which the new epoch may have moved.
+    if (this.#adoptedEpoch > 0) this.#onlyAt = undefined
     this.#adoptedEpoch = configuration.epoch
     if (begun) {
       // The primary of a new epoch overrides all earlier hints, announcements and rejections.
@@ -425,6 +452,7 @@ export class Routing {
 
   #onClose(member: Member, refusal: string | undefined): void {
     this.#ports.pace.onAnswer()
+    this.#widen()
     this.#refusedBy = codeOfRefusal(refusal) ?? this.#refusedBy
     if (this.isPrimary(member)) this.#lostPrimary = member.id
     if (this.isPrimary(member) && (member.dialFailed || this.#ports.pace.quietMs === 0)) this.#search()
