@@ -94,6 +94,6 @@ export const ETCDCTL_CHECKS = {
     assert.equal(JSON.parse(await etcdctl(['member', 'list', '-w', 'json'])).members.length, 3)
     assert.equal(await etcdctl(['alarm', 'list']), '')
     assert.match(await etcdctl(['defrag']), /Finished defragmenting/)
-    await assert.rejects(etcdctl(['user', 'list']), /coppice token ls/)
+    await assert.rejects(etcdctl(['user', 'list']), /coppice secure/)
   },
 }
