@@ -48,7 +48,7 @@ async function addUser(name: string, ...prefixes: string[]): Promise<string> {
 
 const tlsOf = ({ key, chain }: Issued) => ({ ...cluster.tls, key: Buffer.from(key), cert: Buffer.from(chain) })
 
-function clientWith(certificate: Issued, open: typeof jsonClient = grpcClient) {
+function clientWith(certificate: Issued, open: typeof jsonClient | typeof grpcClient = grpcClient) {
   const client = open(cluster.addresses[1], { tls: tlsOf(certificate) })
   onTestFinished(() => client.close())
   return client
