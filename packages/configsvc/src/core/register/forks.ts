@@ -3,13 +3,21 @@
 import type { Accepted, ConfigState, EpochSummary, Index, NodeId, Report } from '@coppice/protocol'
 import { compareAccepted } from './ballot.js'
 
-/** Whether `value` cannot have been derived from `earlier`, because it lacks an epoch that was active there. */
+/** Whether `value` cannot have been derived from `earlier`, because one lacks an active epoch of the other. */
 export function lacksEpochOf(value: ConfigState, earlier: ConfigState): boolean {
+  if (hasSkippedEpochOf(earlier, value)) return true
   return earlier.history.some((summary) => {
     const same = value.history.find(({ epoch }) => epoch === summary.epoch)
     if (same !== undefined) return same.start !== summary.start || same.members.join() !== summary.members.join()
     return wasActive(earlier, summary) && remembers(value, summary.epoch)
   })
+}
+
+/** Whether `value` has passed over an epoch that was active in `other`. Even an unchosen proposal cannot have done so. */
+function hasSkippedEpochOf(value: ConfigState, other: ConfigState): boolean {
+  const isSkipped = (epoch: number): boolean =>
+    epoch < value.epoch && remembers(value, epoch) && value.history.every((e) => e.epoch !== epoch)
+  return other.history.some((summary) => wasActive(other, summary) && isSkipped(summary.epoch))
 }
 
 /** Whether two acceptors hold values of different histories, in any group. */
