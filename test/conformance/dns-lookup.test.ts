@@ -7,6 +7,7 @@ import { createServer, isIP, type AddressInfo } from 'node:net'
 import { plainConnect, wsDialer } from '@coppice/runtime'
 import { wsTransport } from '@coppice/runtime/server'
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { startReplicaWire, stopAllWires } from './wire-kit.js'
 
 const THREADS = 2
 /** The look-ups that the system's resolver has been given and has not finished. */
@@ -141,4 +142,32 @@ test('new names are resolved while the system waits for a dead name server, and 
   isStalled = true
   for (const name of ['new-1.test', 'new-2.test', 'new-3.test']) expect(await reach(name)).toBe('connected')
   expect(pending.map(({ name }) => name)).toEqual(['new-1.test'])
+})
+
+test('a host that has moved is reached when DNS returns, although the system still waits', async () => {
+  isStalled = true
+  wsTransport.prefetch!(`moved.test:${port}`)
+  await answer('127.0.0.2')
+  const former = createServer((socket) => socket.destroy())
+  await once(former.listen(port, '127.0.0.2'), 'listening')
+  onTestFinished(() => void former.close())
+  vi.mocked(dns.getServers).mockReturnValueOnce([await nameServer(true)])
+  const dial = async () => {
+    const socket = await plainConnect(`moved.test:${port}`)
+    onTestFinished(() => void socket.destroy())
+    return socket.remoteAddress
+  }
+  expect(await dial()).toBe('127.0.0.2')
+  await expect.poll(dial, { timeout: 20_000, interval: 200 }).toBe('127.0.0.1')
+  expect(pending).toHaveLength(1)
+})
+
+test('a server resolves the name of a peer again when that peer connects, even if it has never dialed it', async () => {
+  onTestFinished(stopAllWires)
+  const prefetch = vi.fn()
+  const a = await startReplicaWire('a', { transport: { ...wsTransport, prefetch } })
+  const b = await startReplicaWire('b')
+  a.wire.setAddress('b', `b.test:${port}`)
+  b.wire.setAddress('a', a.address, true)
+  await expect.poll(() => prefetch.mock.calls, { timeout: 20_000 }).toEqual([[`b.test:${port}`], [`b.test:${port}`]])
 })

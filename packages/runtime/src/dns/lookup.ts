@@ -15,6 +15,8 @@ import { queryDirectly } from './direct-query.js'
 const TIMED_OUT_MS = 1_000
 /** When the system's resolver has not answered for this many ms, the name servers are also queried directly. */
 const SYSTEM_WAIT_MS = 100
+/** The direct query is repeated after this many ms, because a host may move while the system's resolver waits. */
+const REPEAT_MS = 1_000
 /**
  * The last good addresses are used when a look-up has run for this many ms. Without the wait, the first connection to a
  * host that has moved would go to its old address even though DNS works.
@@ -93,11 +95,13 @@ async function refresh(
   let isOver = false
   const query = async (): Promise<void> => {
     const found = await queryDirectly(name)
-    if (isOver || found.length === 0) return
+    if (isOver) return
+    timer = setTimeout(() => void query(), REPEAT_MS)
+    if (found.length === 0) return
     overtaken.add(name)
     onEarly(found)
   }
-  const timer = setTimeout(() => void query(), SYSTEM_WAIT_MS)
+  let timer = setTimeout(() => void query(), SYSTEM_WAIT_MS)
   try {
     return await system
   } finally {

@@ -272,7 +272,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
 
   #onLinked({ theirs, dialed }: Link): void {
     // A server that connects may have restarted, with a new address behind its name.
-    if (!dialed) this.#transport.prefetch?.(this.#peer(theirs!.id).state.address)
+    if (!dialed) for (const address of this.#peer(theirs!.id).addresses) this.#transport.prefetch?.(address)
     this.guard?.onLinked(theirs!)
     if (theirs?.role === 'replica') void this.#prober?.onLinked(theirs.id, theirs.address)
   }
