@@ -199,6 +199,18 @@ describe('rollingRestart', () => {
     })
     expect(missingHistory).toBe(0)
   })
+  it('keeps its time limit for a server that has not restarted, while another one copies the history', async () => {
+    const cluster = new FakeCluster()
+    let missingHistory = 0
+    const checkHealth = async (): Promise<Health> => ({
+      ...(await cluster.checkHealth()),
+      ...(missingHistory > 0 && { problems: ['r2 copies'], missingHistory: missingHistory-- }),
+    })
+    const restart = async (): Promise<void> => void (missingHistory = 20)
+    const options = { admin: cluster.admin, checkHealth, restart, withinMs: 600, onProgress: () => undefined }
+    await expect(rollingRestart(['r1'], options)).rejects.toThrow('not healthy within 0.6 s')
+    expect(missingHistory).toBeGreaterThan(0)
+  })
   it('stops if the cluster does not recover, and says how to continue', async () => {
     const cluster = new FakeCluster()
     const restart = cluster.restart.bind(cluster)

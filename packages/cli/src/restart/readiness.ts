@@ -1,6 +1,12 @@
 // Collects a cluster's state as `status` does, and lists what keeps a rolling restart from taking its next step.
 import type { AdminClient } from '@coppice/clerk'
-import { restartBlockersOf, type InspectedCluster, type StartedBy } from '@coppice/lookout/diagnostics'
+import {
+  describeFinding,
+  historyFindings,
+  restartBlockersOf,
+  type InspectedCluster,
+  type StartedBy,
+} from '@coppice/lookout/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
 import { messageOf } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
@@ -16,7 +22,7 @@ export interface Health {
   readonly servers: readonly AskedServer[]
   /** The reasons why no server may be restarted now. */
   readonly problems: readonly string[]
-  /** The bytes of history that the members of all groups have yet to copy. */
+  /** The bytes of history that the members of all groups have yet to copy. Absent if there are other problems. */
   readonly missingHistory?: number
 }
 
@@ -28,7 +34,9 @@ export async function checkHealth(settings: Settings, admin: AdminClient, option
   const problems = await blockersOf(cluster, askGroupStats(settings, cluster), startedBy(settings))
   const lacking = Object.values(cluster.liveness?.groups ?? {}).flatMap((group) => group.missingHistory ?? [])
   const missingHistory = lacking.reduce((sum, { bytes }) => sum + bytes, 0)
-  return { state, servers: registered(cluster.servers, state), problems, missingHistory }
+  const copies = historyFindings(cluster.liveness?.groups).map(describeFinding)
+  const isOnlyCopying = problems.every((problem) => copies.includes(problem))
+  return { state, servers: registered(cluster.servers, state), problems, ...(isOnlyCopying && { missingHistory }) }
 }
 
 /** Lists the problems of `cluster`. Without its `stats`, other groups may be at risk, unless the servers cannot host any. */

@@ -138,7 +138,7 @@ function healthyOrThrow(health: Health, message: string): Health {
 
 /**
  * Polls until the cluster is healthy and `problem` returns undefined, or until the timeout. The result lists the
- * remaining problems. The timeout is extended while a copy of the history makes progress.
+ * remaining problems. The timeout is extended while the only problem is a copy of the history that makes progress.
  */
 async function untilHealthy(
   asked: Asked & Partial<Pick<RollingOptions, 'onProgress'>>,
@@ -156,10 +156,12 @@ async function untilHealthy(
       return undefined
     })
     if (health !== undefined) {
-      const { missingHistory = 0 } = health
-      if (missingHistory < missingBefore) deadline = Math.max(deadline, performance.now() + SETTLE_MS)
-      missingBefore = missingHistory
       const own = problem(health)
+      const { missingHistory } = health
+      if (own === undefined && missingHistory !== undefined) {
+        if (missingHistory < missingBefore) deadline = Math.max(deadline, performance.now() + SETTLE_MS)
+        missingBefore = missingHistory
+      }
       const problems = [...(own === undefined ? [] : [own]), ...health.problems]
       if (problems.length === 0 || performance.now() >= deadline) return { ...health, problems }
       const message = describe(problems)
