@@ -83,7 +83,7 @@ export class ServerQueries {
   async #ask(server: KnownServer): Promise<ServerResponse> {
     const { address, kind } = server
     const events = new ServerEvents(server, this.way)
-    const happened = events.next().catch(() => undefined)
+    const happened = events.next(false, this.#timeoutMs).catch(() => undefined)
     const vitals = this.#json<Vitals>(address, '/process', this.way)
     // Ask the group that the process was started for, because only that group knows which other groups the process
     // hosts.

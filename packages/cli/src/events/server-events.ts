@@ -54,11 +54,13 @@ export class ServerEvents {
   }
 
   /** Returns the unread events. With `wait`, it waits up to 30 seconds for one. */
-  async next(wait = false): Promise<readonly SeenEvent[]> {
+  async next(wait = false, minTimeoutMs = 0): Promise<readonly SeenEvent[]> {
     const { run, number } = this.#newest
     const path = `/events?after=${number}${run === '' ? '' : `&run=${run}`}${wait ? '&wait' : ''}`
     const askedAt = Date.now()
-    const { status, body } = await askHttp(this.#server.address, path, this.#way, { withinMs: wait ? WAIT_MS : ASK_MS })
+    const { status, body } = await askHttp(this.#server.address, path, this.#way, {
+      withinMs: Math.max(minTimeoutMs, wait ? WAIT_MS : ASK_MS),
+    })
     const answeredAt = Date.now()
     if (status === 401 || status === 403) throw new ExitError(EXIT.auth, body.trim())
     if (status === NO_PAGE) throw new ExitError(EXIT.error, 'runs an older version, which does not report events')
