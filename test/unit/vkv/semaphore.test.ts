@@ -106,6 +106,17 @@ test.each(VERSIONS)(
   },
 )
 
+test.each(VERSIONS)('a semaphore with the longest possible name serves a waiter (%s)', async (version) => {
+  const { world, join } = setUp(1, version)
+  const acquire = (length: number) => join().db.semaphore('s'.repeat(length), { limit: 1 }).acquire()
+  const held = await world.run(acquire(976))
+  const waiting = acquire(976)
+  await world.pass(500)
+  const [next] = await world.run(Promise.all([waiting, held.release()]))
+  expect(next.token).toBeGreaterThan(held.token)
+  await expect(world.run(acquire(977))).rejects.toThrow('1024')
+})
+
 test('a limit or a weight that cannot work is rejected', async () => {
   const { db, acquire } = setUp(2).join()
   for (const options of [undefined, { limit: 0 }, { limit: 1.5 }])
