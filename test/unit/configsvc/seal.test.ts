@@ -70,7 +70,7 @@ function run(
     interrupted: () => undefined,
     lostData: (id) => lost.push(id),
   }
-  const steps = seal(env, prev, 5, next, 2)
+  const steps = seal(env, prev, 5, next)
   let state = steps.next()
   const give = (input: AttemptInput): void => {
     if (state.done !== true) state = steps.next(input)

@@ -13,11 +13,11 @@ export function lacksEpochOf(value: ConfigState, earlier: ConfigState): boolean 
   })
 }
 
-/** Whether `value` has passed over an epoch that was active in `other`. Even an unchosen proposal cannot have done so. */
+/** Whether `value` has passed over an epoch of the newer `other`. Once a number is reserved, no lower one is proposed. */
 function hasSkippedEpochOf(value: ConfigState, other: ConfigState): boolean {
   const isSkipped = (epoch: number): boolean =>
     epoch < value.epoch && remembers(value, epoch) && value.history.every((e) => e.epoch !== epoch)
-  return other.history.some((summary) => wasActive(other, summary) && isSkipped(summary.epoch))
+  return other.history.some(({ epoch }) => isSkipped(epoch))
 }
 
 /** Whether two acceptors hold values of different histories, in any group. */
