@@ -302,6 +302,8 @@ export const COPY_SCENARIOS: readonly Scenario[] = [
     await s.sleep(5_000)
     for (const { id, view } of c.configs)
       expect(view!.chosen(DEFAULT_GROUP)?.checkpointId === checkpointId, `${id} has the history that was serving`)
+    // Only the config leader can notice the history of a replica that is not asked to join.
+    s.lose((_from, _to, { kind }) => kind === 'learn')
     r2.start()
     expect((await s.until(() => !r2.alive, DECIDED_MS)) && r2.store.end === kept, 'the other history is kept and named')
   }),
