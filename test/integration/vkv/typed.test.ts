@@ -303,12 +303,6 @@ test('put demands only the fields that have no default', async () => {
   await world.run(steps.in(kv).put('text', '').in(queues).dynamic().put('f', { name: 'f' }).commit())
   await world.run((await world.run(queues.register('g', { name: '' }))).update({ name: 'g' }))
   expect(await world.run(queues.getMany([...'efg']))).toEqual([...'efg'].map((name) => ({ name, jobs: [] })))
-  await world.run(queues.condPut('h', undefined, { name: 'h' }))
-  await world.run(queues.update('i', (old) => old ?? { name: 'i' }))
-  expect(await world.run(queues.getMany([...'hi']))).toEqual([...'hi'].map((name) => ({ name, jobs: [] })))
-  expect((await world.run(queues.update('i', (old) => old)))?.value.jobs).toEqual([])
-  // @ts-expect-error: the name has no default.
-  await expect(world.run(queues.update('d', () => ({})))).rejects.toMatchObject({ path: ['name'] })
   // @ts-expect-error: the name has no default.
   expect(() => kv.txn().in(queues).put('d', {})).toThrow('name')
   expectTypeOf(queues.txn()).toExtend<ReturnType<Kv<string, z.output<typeof schema>>['txn']>>()

@@ -399,13 +399,13 @@ export class Kv<K = string, V = string, W = never> {
   async condPut(
     key: K | KeyLike,
     expected: V | Uint8Array | undefined,
-    next: V | W | Uint8Array | undefined,
+    next: V | Uint8Array | undefined,
     options: PutOptions = {},
   ): Promise<Conditional<K, V>> {
     checkOptions(options, KNOWN.update, 'condPut')
     const bytes = this.#view.key(key)
     const from = expected === undefined ? undefined : this.#view.value(bytes, expected, 'expected value')
-    const to = next === undefined ? undefined : this.#view.value(bytes, next as V, 'value')
+    const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array }
     const { reply, written } = await this.#call('condPut', key, () =>
       exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
@@ -434,29 +434,11 @@ export class Kv<K = string, V = string, W = never> {
    * key with a ttl becomes permanent unless `ttl` is 'keep'. f can be called several times. One client's updates of one
    * key are queued, so any number of them can be started at once.
    */
-  update(
-    key: K | KeyLike,
-    f: (value: V | undefined) => V | undefined,
-    options?: PutOptions,
-  ): Promise<KvEntry<K, V> | undefined>
-  /** If f omits fields that have defaults, the returned value lacks them too. */
-  update(
-    key: K | KeyLike,
-    f: (value: V | undefined) => V | W | undefined,
-    options?: PutOptions,
-  ): Promise<KvEntry<K, unknown> | undefined>
-  // `ReturnType` and `bind` use the last signature.
-  update(
-    key: K | KeyLike,
-    f: (value: V | undefined) => V | undefined,
-    options?: PutOptions,
-  ): Promise<KvEntry<K, V> | undefined>
   async update(
     key: K | KeyLike,
-    given: (value: V | undefined) => V | W | undefined,
+    f: (value: V | undefined) => V | undefined,
     options: PutOptions = {},
-  ): Promise<KvEntry<K, unknown> | undefined> {
-    const f = given as (value: V | undefined) => V | undefined
+  ): Promise<KvEntry<K, V> | undefined> {
     checkFunction(f, 'update')
     checkOptions(options, KNOWN.update, 'update')
     return this.#call('update', key, () => update(this.#writing, this.#view, key, f, options, this.#budget(options)))
