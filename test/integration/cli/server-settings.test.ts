@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { newMachine } from '../../../packages/cli/src/host/new-machine.js'
 import { placeAt } from '../../../packages/cli/src/host/place.js'
@@ -134,9 +134,6 @@ test('a stored setting of a later release is kept, and an invalid one is reporte
 })
 
 test.each([
-  ['init --allow-origin *', 'is not an origin'],
-  ['init --allow-origin localhost:8080', 'is not an origin'],
-  ['init --allow-origin https://a.test/shop', 'is not an origin'],
   ['init --bind 127.0.0.1:7101', 'without a port'],
   ['init --mergeables nowhere.mjs', 'does not exist'],
   ['init --backup-encrypt-to nonsense', 'age'],
@@ -159,4 +156,13 @@ test('the address to bind changes neither the port nor the advertised address', 
   expect(addressesOf(options, 'peer.test:1').advertise).toBe('peer.test:1')
   expect(addressesOf({ ...options, advertise: 'nat.test:2' }, 'peer.test:1').advertise).toBe('nat.test:2')
   expect(addressesOf({ ...options, listen: '0.0.0.0:7101' }).advertise).toBeUndefined()
+})
+
+test.each(['*', 'localhost:8080', 'https://a.test/shop'])('the origin "%s" is ignored with a warning', (item) => {
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+  onTestFinished(() => write.mockRestore())
+  expect(settingsOf({}, { COPPICE_ALLOW_ORIGIN: `${item},https://b.test` }, dir).allowOrigin).toEqual([
+    'https://b.test',
+  ])
+  expect(write.mock.calls.join()).toContain(`"${item}" is not an origin, and is ignored`)
 })

@@ -1,6 +1,7 @@
 // The kinds of values that settings have. Each schema takes the text of a flag or variable, or a value of coppice.json.
 import { parseHostPort, positiveDuration } from '@coppice/protocol'
 import { z } from 'zod'
+import { note } from '../base/output.js'
 import { parseSize } from '../base/size.js'
 
 /** A schema from a parser that returns undefined for invalid input. */
@@ -35,19 +36,20 @@ export function listOf(item: string) {
   return itemsSchema.pipe(z.array(z.string().min(1, `${item} is empty`)).min(1))
 }
 
-/** A list of origins, spelled as browsers send them. */
-export const originsSchema = itemsSchema.transform((items, context) =>
+/** A list of origins, spelled as browsers send them. Other items are no error, because earlier releases started with them. */
+export const originsSchema = itemsSchema.transform((items) =>
   items
     .filter((item) => item !== '')
-    .map((item) => {
+    .flatMap((item) => {
       // A page that was opened from a file has the origin "null".
       if (item === 'null') return item
       if (URL.canParse(item) && /^[^/]+:\/\/[^/?#@*]*\/?$/.test(item)) {
         const { protocol, host } = new URL(item)
         return `${protocol}//${host}`
       }
-      const message = `${JSON.stringify(item)} is not an origin: write https://HOST or https://HOST:PORT, without a path or wildcard`
-      context.addIssue({ code: 'custom', message })
-      return z.NEVER
+      note(
+        `${JSON.stringify(item)} is not an origin, and is ignored: write https://HOST or https://HOST:PORT, without a path or wildcard`,
+      )
+      return []
     }),
 )
