@@ -28,6 +28,15 @@ function active(net: Network): boolean {
 }
 
 describe('bootstrap', () => {
+  it.each([
+    [['r1'], '1 server registered'],
+    [['r1', 'r2'], '2 servers registered'],
+  ])('the first epoch of %j is described as "%s"', (ids, detail) => {
+    const net = new Network({ replicas: ids.length, wanted: ids.length })
+    net.untilActive(ids)
+    expect(net.main!.history[0]).toMatchObject({ detail })
+  })
+
   it('the first epoch starts once the wanted number of servers has registered', () => {
     const net = running()
     expect(net.main).toMatchObject({ epoch: 1, start: 1, wanted: 3 })

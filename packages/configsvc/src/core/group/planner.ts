@@ -178,11 +178,11 @@ function bootstrap(at: Situation): Planned {
       return why === undefined ? [] : [`${id} ${why}`]
     })
     if (full.length > 0) {
-      const needs = `group ${group} needs ${wanted} servers with enough free space, but has ${servers.length}`
+      const needs = `group ${group} needs ${serverCount(wanted)} with enough free space, but has ${servers.length}`
       return { ...NOTHING, note: `${needs}: ${full.sort().join(', ')}` }
     }
     const known = servers.length === 0 ? 'none yet' : `${servers.length} so far (${servers.join(', ')})`
-    return { ...NOTHING, note: `group ${group} waits for ${wanted} servers to register: ${known}` }
+    return { ...NOTHING, note: `group ${group} waits for ${serverCount(wanted)} to register: ${known}` }
   }
   // Servers that start together register at almost the same time. Wait for one report interval, so that the order in
   // which they start does not determine the members.
@@ -191,7 +191,7 @@ function bootstrap(at: Situation): Planned {
   if (at.now < waitUntil) return { ...NOTHING, waitUntil }
   const next = servers.slice(0, wanted)
   const from = next.find((id) => restored.includes(id))
-  const detail = from === undefined ? `${wanted} servers registered` : `${from} was restored from a backup`
+  const detail = from === undefined ? `${serverCount(wanted)} registered` : `${from} was restored from a backup`
   return planOf({ cause: 'bootstrap', detail, next, least: wanted, planned: false, wanted })
 }
 
@@ -353,6 +353,10 @@ function mostAdvanced(ids: readonly NodeId[], detector: Detector): NodeId {
     const [a, b] = [place(best), place(id)]
     return b[0] > a[0] || (b[0] === a[0] && b[1] > a[1]) ? id : best
   })
+}
+
+function serverCount(count: number): string {
+  return count === 1 ? '1 server' : `${count} servers`
 }
 
 function countOf(ids: readonly NodeId[], set: ReadonlySet<NodeId>): number {
