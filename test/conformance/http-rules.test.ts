@@ -82,3 +82,17 @@ test.each([overHttp1, overHttp2])('HEAD, OPTIONS and wrong methods are answered 
     expect(options.headers).not.toHaveProperty('access-control-allow-origin')
   }
 })
+
+test('an empty key is a bad request, and an empty prefix is not', async () => {
+  for (const [query, status] of Object.entries({ head: 400, value: 400, history: 400, list: 200 })) {
+    const path = `/page/keys?query=${query}&key=&start=&limit=1`
+    expect(await overHttp1(address, { path }), query).toMatchObject({ status })
+  }
+  const headers = { 'content-type': 'application/json' }
+  for (const action of ['put', 'restore', 'delete', 'revoke']) {
+    const body = JSON.stringify({ action, key: '', ifVersion: 1, version: 1, value: '' })
+    expect(await overHttp1(address, { path: '/page/keys/change', body, headers }), action).toMatchObject({
+      status: 400,
+    })
+  }
+})

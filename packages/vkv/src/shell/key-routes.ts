@@ -44,11 +44,11 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
       case 'list':
         return list(read, key, bytesIn(given, 'start'))
       case 'head':
-        return head(read, key, (access.rightsOf(call.who)?.prefixes.length ?? 0) === 0)
+        return head(read, nonEmpty(key), (access.rightsOf(call.who)?.prefixes.length ?? 0) === 0)
       case 'value':
-        return valueOf(read, key, 'version' in given ? numberIn(given, 'version') : undefined)
+        return valueOf(read, nonEmpty(key), 'version' in given ? numberIn(given, 'version') : undefined)
       case 'history':
-        return history(read, key, numberIn(given, 'limit'))
+        return history(read, nonEmpty(key), numberIn(given, 'limit'))
       default:
         throw new HttpError(400, 'query must be rights, list, head, value or history')
     }
@@ -83,7 +83,7 @@ async function change(db: Db, read: Read, key: Uint8Array, given: Record<string,
     case 'put':
       return put(bytesIn(given, 'value', Infinity))
     case 'restore': {
-      const saved = await put((await earlier(read, key, numberIn(given, 'version'))).value)
+      const saved = await put((await earlier(read, nonEmpty(key), numberIn(given, 'version'))).value)
       return ifVersion === 0 ? `${saved} The key is now permanent: it has no TTL, session or lease.` : saved
     }
     case 'delete':
@@ -121,6 +121,12 @@ function bytesIn(given: Record<string, unknown>, name: string, maxBytes = MAX_KE
     throw new HttpError(400, `${name} must be bytes in hexadecimal`)
   if (hex.length / 2 > maxBytes) throw new HttpError(400, `${name} is longer than ${maxBytes} bytes`)
   return Buffer.from(hex, 'hex')
+}
+
+/** A prefix may be empty, but a key may not. */
+function nonEmpty(key: Uint8Array): Uint8Array {
+  if (key.length === 0) throw new HttpError(400, 'key is empty')
+  return key
 }
 
 function numberIn(given: Record<string, unknown>, name: string): number {
