@@ -78,7 +78,7 @@ const YOUNG = {
 }
 /**
  * `change` returns the value of a series during the fault: null if the server does not answer, and undefined if the
- * value is unchanged.
+ * value is unchanged. `instances` is the number of servers for which the alert fires separately.
  */
 const FAULTS = [
   {
@@ -153,6 +153,7 @@ const FAULTS = [
   {
     what: 'certificates are not renewed',
     alerts: ['CoppiceCertificateExpiring'],
+    instances: 3,
     change: ({ name }, i) => (name === 'coppice_certificate_left_seconds' ? 7 * DAY_S - i * EVERY_S : undefined),
   },
   {
@@ -171,7 +172,15 @@ const FAULTS = [
 const KNOWN_AFTER = 65 * MINUTE
 const FORGOTTEN_AFTER = 70 * MINUTE
 
-function testOf({ what, alerts, change, after = false, lasts = KNOWN_AFTER, forgotten = FORGOTTEN_AFTER }) {
+function testOf({
+  what,
+  alerts,
+  change,
+  instances = 1,
+  after = false,
+  lasts = KNOWN_AFTER,
+  forgotten = FORGOTTEN_AFTER,
+}) {
   const healthy = well().map((each) => ({ ...each, labels: { ...each.labels, cluster: 'staging' } }))
   const series = [...well(), ...healthy].map((each) => {
     const values = Array.from({ length: END }, (_, i) => {
@@ -182,7 +191,7 @@ function testOf({ what, alerts, change, after = false, lasts = KNOWN_AFTER, forg
     const labels = Object.entries(each.labels).map(([label, value]) => `${label}="${value}"`)
     return { series: `${each.name}{${labels.join(',')}}`, values: values.join(' ') }
   })
-  const expectedAlerts = alerts.map((alert) => ({ labels: `{alertname="${alert}",cluster="abc"}`, value: 1 }))
+  const expectedAlerts = alerts.map((alert) => ({ labels: `{alertname="${alert}",cluster="abc"}`, value: instances }))
   const looks = []
   for (let i = 0; i < END; i += 2 * MINUTE) {
     const isFiring = i >= FROM + lasts && i < TO
