@@ -19,6 +19,13 @@ export function issuerOf(leaf: X509Certificate, cas: TrustedCas): keyof TrustedC
   const presented: X509Certificate[] = []
   for (let each = leaf.issuerCertificate; each && presented.length < MAX_ISSUERS; each = each.issuerCertificate)
     presented.push(each)
+  return issuerOfChain([leaf, ...presented], cas)
+}
+
+/** @internal Like `issuerOf`, for a certificate that is followed by its intermediate certificates. */
+export function issuerOfChain(chain: readonly X509Certificate[], cas: TrustedCas): keyof TrustedCas | undefined {
+  const leaf = chain[0]!
+  const presented = chain.slice(1)
   for (let current = leaf; ;) {
     const isIssuer = (ca: X509Certificate): boolean => current.checkIssued(ca) && current.verify(ca.publicKey)
     const ofCluster = cas.cluster.some(isIssuer)

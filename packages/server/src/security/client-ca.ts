@@ -1,12 +1,22 @@
 // Checks the CAs that an operator names for the client certificates of etcd's users.
-import { certificatesIn } from '@coppice/runtime'
-import { certificateProblem } from '@coppice/runtime/server'
+import { certificatesIn, type Credentials } from '@coppice/runtime'
+import { certificateProblem, issuerOfChain } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 
 /** `name` identifies the PEM text in the error. */
 export function checkClientCa(pem: string, name: string): void {
   const problem = certificateProblem(pem) ?? caProblem(pem)
   if (problem !== undefined) throw new ExitError(EXIT.usage, `${name} cannot be used: ${problem}`)
+}
+
+/** Throws if the servers would take each other for users, and so could not form a cluster. */
+export function checkServerIsNoUser({ chain, roots }: Credentials, clientCa: string): void {
+  const cas = { cluster: certificatesIn(roots), users: certificatesIn(clientCa) }
+  if (issuerOfChain(certificatesIn(chain), cas) !== 'users') return
+  throw new ExitError(
+    EXIT.usage,
+    "a CA in --etcd-client-ca has issued this server's certificate, so other servers would take it for a user's: use a separate CA for users, or add that CA to the file of --ca on every host",
+  )
 }
 
 function caProblem(pem: string): string | undefined {

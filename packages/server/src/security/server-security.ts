@@ -23,7 +23,7 @@ import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
 import { isReachable, openTo } from './auth-mode-findings.js'
-import { checkClientCa } from './client-ca.js'
+import { checkClientCa, checkServerIsNoUser } from './client-ca.js'
 import { PendingRequest } from './pending-request.js'
 import { recordExternalCertificates } from './external-certificates.js'
 import { checkTlsSan } from './first-certificates.js'
@@ -74,6 +74,8 @@ export class ServerSecurity {
     if (tlsSan !== undefined) await checkTlsSan(tlsSan)
     if (options.etcdClientCa !== undefined) checkClientCa(options.etcdClientCa, 'etcdClientCa')
     const credentials = certificates === undefined ? Credentials.open(dataDir) : Credentials.ofFiles(certificates)
+    if (credentials !== undefined && options.etcdClientCa !== undefined)
+      checkServerIsNoUser(credentials, options.etcdClientCa)
     // If a certificate exists but authentication is still disabled (`open`), the server crashed after storing its first
     // certificate and before storing the new mode. Complete that change.
     if (credentials?.authMode === 'open') credentials.setAuthMode('both')
