@@ -2,11 +2,13 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { startEmbedded } from '@coppice/embedded'
 import { userCertificateToken } from '@coppice/runtime'
+import { serveReplica } from '@coppice/server'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { freeAddress } from '../kit/index.mjs'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { overHttp1 } from './http-kit.js'
-import { addRoot, startSecured } from './secured-kit.js'
+import { addRoot, serverOptions, startSecured } from './secured-kit.js'
 import { TestCa, type Issued } from './tls-kit.js'
 
 const DENIED = { error: { code: 7, message: 'etcdserver: permission denied' } }
@@ -155,6 +157,38 @@ test('a certificate of the named CA identifies its user, also after a renewal', 
   for (let i = 0; i < 2; i++) expect(await first.call('range', prefix('shop'))).toMatchObject(DENIED)
 })
 
+test('a user who is added again has neither the old logins nor the old roles, and its certificate works at once', async () => {
+  const before = await addUser('again', 'again')
+  const client = clientWith(await userCa.issue('again'))
+  const put = { key: b64('again/a') }
+  const addAgain = async () => {
+    await manage('userDelete', { name: 'again' })
+    await manage('userAdd', { name: 'again', password: 'secret' })
+  }
+  expect(await call('put', put, before)).toMatchObject(OK)
+  expect(await client.call('put', put)).toMatchObject(OK)
+  await addAgain()
+  await manage('userGrantRole', { user: 'again', role: 'again' })
+  expect(await call('put', put, before)).toMatchObject(INVALID_TOKEN)
+  expect(await client.call('put', put)).toMatchObject(OK)
+  await addAgain()
+  expect(await client.call('grant', { TTL: 600 })).toMatchObject(OK)
+  expect(await client.call('put', put)).toMatchObject(DENIED)
+})
+
+test('a watch can be opened again once its permission is back', async () => {
+  const token = await addUser('back', 'back')
+  const { stream, responses } = clients[1]!.watch({ create_request: prefix('back') }, token)
+  await expect.poll(() => responses.length, PATIENCE).toBe(1)
+  await manage('userRevokeRole', { name: 'back', role: 'back' })
+  await expect.poll(() => responses[1], PATIENCE).toMatchObject({ canceled: true })
+  await manage('userGrantRole', { user: 'back', role: 'back' })
+  stream.write({ create_request: prefix('back') })
+  await expect.poll(() => responses.length, PATIENCE).toBe(3)
+  await manage('put', { key: b64('back/a') })
+  await expect.poll(() => responses[3], PATIENCE).toHaveProperty('events')
+})
+
 test('a client whose certificate names no user can log in with a password', async () => {
   await addUser('both-ways', 'both-ways')
   const client = clientWith(await userCa.issue('some-host'), jsonClient)
@@ -175,6 +209,34 @@ test("a certificate of the named CA never passes as a server's", async () => {
           (await overHttp1(cluster.addresses[0]!, { path }, tlsOf({ ...issued, chain }))).status,
         )
   }
+})
+
+test("a replica refuses to start if its own certificate would count as a user's", async () => {
+  const root = await TestCa.create()
+  const shared = await root.intermediate()
+  const issued = await shared.issue('test/replica/r1', { ip: '127.0.0.1' })
+  const start = async (roots: string) => {
+    const options = await serverOptions('replica', 'r1', { ...issued, roots })
+    const configServers = [{ id: 'c1', address: await freeAddress() }]
+    const replica = await serveReplica({ ...options, configServers, etcdClientCa: shared.pem })
+    onTestFinished(async () => void (await replica.stop()))
+    return options.listen
+  }
+  await expect(start(root.pem)).rejects.toThrow('add that CA to the file of --ca')
+  const address = await start(`${root.pem}\n${shared.pem}`)
+  expect(await overHttp1(address, { path: '/audit' }, { ...tlsOf(issued), ca: root.pem })).toMatchObject({
+    status: 200,
+  })
+})
+
+test('a user without the role root gets no keys, locks, tokens or backups over HTTP', async () => {
+  const headers = { authorization: `Bearer ${await addUser('viewer', 'viewer')}` }
+  const statusOf = async (path: string) =>
+    (await overHttp1(cluster.addresses[0]!, { path, headers }, cluster.tls)).status
+  expect(await statusOf('/status')).toBe(200)
+  const keys = ['list', 'head', 'value', 'history'].map((query) => `/keys?query=${query}&key=61&start=&limit=1`)
+  for (const path of [...keys, '/locks', '/sessions', '/tokens', '/audit', '/backup', '/backup/code'])
+    expect(await statusOf(path), path).toBe(403)
 })
 
 test('names, passwords and keys that are too long are refused', async () => {

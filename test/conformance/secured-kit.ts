@@ -8,25 +8,27 @@ import { serveConfig, serveReplica, type ServeReplicaOptions } from '@coppice/se
 import { freeAddress, until } from '../kit/index.mjs'
 import type { jsonClient } from '../oracles/etcd/clients.mjs'
 import { ROOT_LOGIN } from '../oracles/etcd/random-users.mjs'
-import { newDataDir, TestCa } from './tls-kit.js'
+import { newDataDir, TestCa, type Issued } from './tls-kit.js'
+
+export async function serverOptions(role: 'config' | 'replica', id: string, { key, chain, roots }: Issued) {
+  const dir = newDataDir()
+  const certificates = { ca: join(dir, 'ca'), cert: join(dir, 'cert'), key: join(dir, 'key') }
+  writeFileSync(certificates.ca, roots)
+  writeFileSync(certificates.cert, chain)
+  writeFileSync(certificates.key, key)
+  return {
+    id,
+    listen: await freeAddress(),
+    dataDir: newDataDir(),
+    certificates,
+    logger: createLogger({ id, role, level: 'silent' }),
+  }
+}
 
 export async function startSecured(options: Partial<ServeReplicaOptions> = {}) {
   const ca = await TestCa.create()
-  const optionsOf = async (role: 'config' | 'replica', id: string) => {
-    const { key, chain, roots } = await ca.issue(`test/${role}/${id}`, { ip: '127.0.0.1' })
-    const dir = newDataDir()
-    const certificates = { ca: join(dir, 'ca'), cert: join(dir, 'cert'), key: join(dir, 'key') }
-    writeFileSync(certificates.ca, roots)
-    writeFileSync(certificates.cert, chain)
-    writeFileSync(certificates.key, key)
-    return {
-      id,
-      listen: await freeAddress(),
-      dataDir: newDataDir(),
-      certificates,
-      logger: createLogger({ id, role, level: 'silent' }),
-    }
-  }
+  const optionsOf = async (role: 'config' | 'replica', id: string) =>
+    serverOptions(role, id, await ca.issue(`test/${role}/${id}`, { ip: '127.0.0.1' }))
   const config = await optionsOf('config', 'c1')
   const configServers = [{ id: 'c1', address: config.listen }]
   const servers: { stop(): Promise<unknown> }[] = [await serveConfig({ ...config, peers: configServers })]

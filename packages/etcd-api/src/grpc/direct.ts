@@ -8,7 +8,7 @@ import type { TxnRequest } from '@coppice/vkv/etcd'
 import type { Call, UnaryMethod } from '../services/method.js'
 import { checkTxn, needsPreparation } from '../store/check-txn.js'
 import { completeTxn, runTxn } from '../store/run-txn.js'
-import { checked, UNORDERED, type Store } from '../store/store.js'
+import { checked, needsNewSession, UNORDERED, type Store } from '../store/store.js'
 import { ProtoWriter } from './proto-writer.js'
 
 const BUFFER_BYTES = 64 * 1024
@@ -46,7 +46,9 @@ export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): P
     ? direct.submit(start + length, onReply, context, UNORDERED)
     : direct.read(start + length, onReply, context)
   return (replied as Promise<Response>).catch((error: unknown) =>
-    call.gateway.connections.rethrow(error, call.token, store),
+    needsNewSession(error)
+      ? runGenerally(call, method, txn)
+      : call.gateway.connections.rethrow(error, call.token, store),
   )
 }
 

@@ -164,13 +164,25 @@ export class Store {
     let deadline: number | undefined
     for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
       if (caller?.isCanceled === true) throw CANCELED
-      const reply = decodeEtcdReply(await this.clerk.submit(operation, options))
+      const bytes = await this.clerk.submit(operation, options).catch((error: unknown) => {
+        if (!needsNewSession(error)) throw error
+        return this.clerk.submit(operation, options)
+      })
+      const reply = decodeEtcdReply(bytes)
       if (reply.status !== EtcdStatus.BLOCKED) return checked(reply, tolerated)
       deadline ??= monotonicMs() + this.clerk.timeoutMs
       if (monotonicMs() > deadline) throw timedOut('client caches still hold leases on a key, so nothing was written')
       await pause(pauseMs)
     }
   }
+}
+
+/**
+ * Whether a write had no effect, and can be repeated in the clerk's next session. A user who is deleted and added again
+ * has the same certificate, and thus the same clerk, but does not own that clerk's session.
+ */
+export function needsNewSession(error: unknown): boolean {
+  return error instanceof CoppiceError && error.code === 'SESSION_EXPIRED' && error.outcome === 'not-applied'
 }
 
 export function pause(ms: number): Promise<void> {
