@@ -140,8 +140,8 @@ class Group {
 
   get problems(): string[] {
     const replicas = HOSTS.map((id) => {
-      const { role, machine, code, conditions } = this.statusOf(id)
-      return { id, kind: 'replica', role, machine, code, conditions } as const
+      const { role, machine, code, conditions, uptimeMs } = this.statusOf(id)
+      return { id, kind: 'replica', role, machine, code, conditions, uptimeMs } as const
     })
     const state: Any = { ...this.setup.config.configuration, wanted: HOSTS.length, formerConfigServers: [] }
     return problemsOf(state, [{ id: 'c1', kind: 'config', role: 'leader' }, ...replicas], 'server')

@@ -326,3 +326,12 @@ test('a replica with other code is named, even if it is a spare, and so is the u
   ])
   expect(linesOf({ r1: fixed, r2: has('till/2', 'cc') })).toEqual([expect.stringContaining('upgrade to till/2 waits')])
 })
+
+test('different code is advice until no replica has started for five minutes', () => {
+  const has = (digest: string, uptimeMs: number): Changes => ({
+    status: { uptimeMs, machine: 'till/1', code: { version: 'till/1', of: 'files', digest } },
+  })
+  const after = (ms: number) =>
+    findingsOf(cluster({ r1: has('aa', 3_600_000), r2: has('bb', ms) }), 'server').map(({ isAdvice }) => isAdvice)
+  expect([after(299_000), after(300_000)]).toEqual([[true], [undefined]])
+})

@@ -4,12 +4,16 @@ import { listOf, type Finding } from './finding.js'
 import type { GroupHealth } from './group-health.js'
 import type { ServerSummary } from './server-summary.js'
 
+/** A deployment counts as in progress for this long after a replica of the group has started. */
+const DEPLOYMENT_MS = 5 * 60_000
+
 export function codeFindings({ group, members, seen }: GroupHealth): Finding[] {
   const ofMembers = seen.filter(({ id }) => members.ids.includes(id))
   const target = ofMembers.find(({ code, machine }) => code && code.version !== machine)?.code?.version
   const amongMembers = differenceIn(ofMembers)
   const waits = `The upgrade to ${target} waits until all members have the same code`
   const findings: Omit<Finding, 'name'>[] = []
+  const isDeploying = seen.some(({ code, uptimeMs }) => code && (uptimeMs ?? Infinity) < DEPLOYMENT_MS)
   // A spare counts, because it brings its module when it replaces a member.
   if (differenceIn(seen) === 'module')
     findings.push({
@@ -19,6 +23,7 @@ export function codeFindings({ group, members, seen }: GroupHealth): Finding[] {
           ? waits
           : 'A failover can change what commands and queries do',
       next: 'Unless a deployment is in progress, install the same module on all hosts, and restart the servers with coppice restart',
+      ...(isDeploying && { isAdvice: true }),
     })
   // The members apply an upgrade at slightly different times.
   if (amongMembers === 'storedSteps' && ofMembers.every(({ machine }) => machine !== target))

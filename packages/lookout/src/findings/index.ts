@@ -32,7 +32,7 @@ const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'slow-cpu', '
 /**
  * Returns the problems that the servers' status reveals, one line each; the list is empty when the cluster is healthy.
  * `state` is undefined if no config server returned the group's state. If `more.liveness` (the config leader's view) is
- * given, the result covers all groups.
+ * given, the result covers all groups. Different code is listed during a deployment too, because it shows the progress.
  */
 export function problemsOf(
   state: ConfigState | undefined,
@@ -41,7 +41,7 @@ export function problemsOf(
   more: Pick<InspectedCluster, 'liveness' | 'options' | 'isGroupUnknown'> = {},
 ): string[] {
   return healthFindings(assess(state, seen, [], by, more))
-    .filter(({ isAdvice }) => isAdvice !== true)
+    .filter(({ name, isAdvice }) => isAdvice !== true || name === 'code')
     .map(describeFinding)
 }
 

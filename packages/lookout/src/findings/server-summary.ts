@@ -31,6 +31,8 @@ export interface ServerSummary {
   readonly fullIn?: FullIn
   /** The state machine version that the server's group uses, if reported. */
   readonly machine?: string | null | undefined
+  /** The time since the server started, if reported. */
+  readonly uptimeMs?: number | null | undefined
   /** The user's code on a replica, if reported. */
   readonly code?: DeployedCode | null | undefined
   /** The reason why the server does not respond, if that was investigated. */
@@ -62,6 +64,7 @@ export function summarize(
     fullIn,
     machine: status?.machine,
     code: status?.code,
+    uptimeMs: status?.uptimeMs,
     diagnosis,
     isWithheld: status?.version === '',
   }
