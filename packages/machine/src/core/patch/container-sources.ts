@@ -38,6 +38,13 @@ function featuresOf(container: object, { entries } = sampleOf(container, SAMPLED
   )
 }
 
+/** A quick test that spares most short commands a `ContainerSources`. */
+export function mayHaveOtherBase(reads: readonly Place<object>[], tag: number, related: object | undefined): boolean {
+  if (reads.length > SAMPLED_ENTRIES) return true
+  for (const { base } of reads) if (base !== related && containerTagOf(base) === tag) return true
+  return false
+}
+
 export class ContainerSources {
   readonly #reads: readonly Place<object>[]
   readonly #unindexed: Backlog<Place<object>>
@@ -56,7 +63,6 @@ export class ContainerSources {
   betterBase(container: object, related: object | undefined): Place<object> | undefined {
     const tag = containerTagOf(container)
     const fits = ({ base }: Place<object>): boolean => base !== related && containerTagOf(base) === tag
-    if (this.#reads.length <= SAMPLED_ENTRIES && !this.#reads.some(fits)) return undefined
     const sample = sampleOf(container, SAMPLED_ENTRIES)
     // A sample cannot refute a long base that the command has read, because a prepend changes just the sampled entries.
     if (

@@ -5,6 +5,8 @@ import { childOf } from './format.js'
 
 /** A list is scanned this often before it is indexed. */
 const MAX_SCANS = 16
+/** An array of up to this length is always scanned. */
+const MAX_UNINDEXED = 64
 
 /** Finds the first position of a value in a list. */
 export class Positions {
@@ -32,6 +34,7 @@ export class Locator {
 
   /** Returns -1 if the elements lack the value. */
   positionIn(elements: readonly unknown[], value: unknown): number {
+    if (elements.length <= MAX_UNINDEXED) return elements.indexOf(value)
     let positions = (this.#arrays ??= new Map()).get(elements)
     if (positions === undefined) this.#arrays.set(elements, (positions = new Positions(elements)))
     return positions.of(value)

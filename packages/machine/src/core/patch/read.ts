@@ -183,12 +183,7 @@ class PatchReader {
   #entries(tag: number, base: object | undefined): object {
     let remaining = readCount(this.#from)
     const collection = tag === TAG.map ? newStoredMap() : tag === TAG.set ? newStoredSet() : undefined
-    const builder = collection === undefined ? new ObjectBuilder(remaining, tag === TAG.object) : undefined
-    const put = (key: unknown, value: unknown): void => {
-      if (builder === undefined) putEntry(collection!, key, value)
-      else builder.put(key as string, value)
-      remaining--
-    }
+    const target = collection ?? new ObjectBuilder(remaining, tag === TAG.object)
     let oldKeys: readonly unknown[] | undefined
     let oldValues: readonly unknown[] | undefined
     while (remaining > 0) {
@@ -196,14 +191,21 @@ class PatchReader {
         oldKeys ??= base === undefined ? [] : keysOf(base)
         const [start, end] = this.#range(oldKeys.length)
         oldValues ??= valuesOf(base!, oldKeys)
-        for (let i = start; i < end; i++) put(oldKeys[i], oldValues[i])
+        for (let i = start; i < end; i++) put(target, oldKeys[i], oldValues[i])
+        remaining -= end - start
       } else {
         const key = this.#key()
-        put(key, tag === TAG.set ? undefined : this.#value(base && childOf(base, key)))
+        put(target, key, tag === TAG.set ? undefined : this.#value(base && childOf(base, key)))
+        remaining--
       }
     }
-    return collection ?? builder!.finish()
+    return target instanceof ObjectBuilder ? target.finish() : target
   }
+}
+
+function put(target: ObjectBuilder | Map<unknown, unknown> | Set<unknown>, key: unknown, value: unknown): void {
+  if (target instanceof ObjectBuilder) target.put(key as string, value)
+  else putEntry(target, key, value)
 }
 
 const storedBytes = (tag: number, bytes: Uint8Array): object => Mark.add(tag === TAG.buffer ? asBuffer(bytes) : bytes)

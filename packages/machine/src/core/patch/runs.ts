@@ -102,6 +102,8 @@ function continuationOf<Source extends { readonly base: Sequence }>(
   // The caller extends a run backwards, so not every position has to be tried.
   for (let at = from + MIN_RUN / 2; at <= from + BLOCK; at += MIN_RUN / 2) {
     const start = at + last.start - last.at
+    if (at + MIN_RUN > end || start + MIN_RUN > last.source.base.length) break
+    if (unitAt(value, at) !== unitAt(last.source.base, start)) continue
     const length = sharedAfter(value, at, last.source.base, start, Math.min(GOOD_RUN, end - at))
     if (length >= MIN_RUN) return { source: last.source, at, start, length }
   }

@@ -12,6 +12,8 @@ const UNITS_PER_SKETCH = 4
 const INDEXED_PER_UNIT = 32
 /** A patch is not worth an index of blocks until it has this many units that simpler comparisons have not matched. */
 const MIN_SEARCHED_UNITS = 512
+/** A shorter value is not compared with its base, unless it may have been made from another long value. */
+const MIN_UNRELATED_LENGTH = 256
 /** Bounds the memory for the values of the patch itself. */
 const MAX_KEPT = 1_000_000
 
@@ -20,6 +22,7 @@ export type Source = Place<Sequence> | { readonly base: Sequence; readonly numbe
 
 export class SequenceSources {
   readonly #locator: Locator
+  readonly #hasReads: boolean
   readonly #unsketched: Backlog<Place<Sequence>>
   readonly #unindexed: Backlog<Place<Sequence>>
   readonly #bySketch = new Map<number, Source>()
@@ -32,6 +35,7 @@ export class SequenceSources {
 
   constructor(reads: readonly Place<Sequence>[], locator: Locator) {
     this.#locator = locator
+    this.#hasReads = reads.length > 0
     this.#unsketched = new Backlog(reads)
     this.#unindexed = new Backlog(reads, ({ base }) => base.length)
   }
@@ -54,6 +58,7 @@ export class SequenceSources {
   /** Returns the parts of `value` that need not be written. `own` is its base. */
   runsOf(value: Sequence, own: Source | undefined): Run<Source>[] {
     const { length } = value
+    if (length < MIN_UNRELATED_LENGTH && !this.#hasReads && this.#keptCount === 0) return []
     const similar = this.similarTo(value)
     const isOther = similar !== undefined && similar.base !== own?.base
     if (isOther && (similar.base === value || sharedAfter(value, 0, similar.base, 0, length) === length))

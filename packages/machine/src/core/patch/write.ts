@@ -11,7 +11,7 @@ import { EDIT } from '../state/edit.js'
 import type { Reads } from '../state/reads.js'
 import { elementsOf, MAX_SMALL_OBJECT, propertiesOf } from '../state/stored.js'
 import { isCloneOf } from './clone.js'
-import { ContainerSources, MAX_SHRINKAGE } from './container-sources.js'
+import { ContainerSources, MAX_SHRINKAGE, mayHaveOtherBase } from './container-sources.js'
 import { childOf, containerTagOf, keysOf, PATCH, valuesOf, writeCount, writePair } from './format.js'
 import { LeafWriter } from './leaf-writer.js'
 import { Locator, Positions } from './positions.js'
@@ -98,20 +98,24 @@ class PatchWriter {
     if (tag === undefined) return this.#leaves.value(value, base)
     let related = containerTagOf(base) === tag ? (base as object) : undefined
     if (origin === undefined && this.#reads !== undefined && this.#reads.containers.length > 0) {
-      const better = (this.#containers ??= new ContainerSources(this.#reads.containers)).betterBase(
-        value as object,
-        related,
-      )
+      const { containers } = this.#reads
+      const better = mayHaveOtherBase(containers, tag, related)
+        ? (this.#containers ??= new ContainerSources(containers)).betterBase(value as object, related)
+        : undefined
       if (better !== undefined) {
         this.#out.u8(PATCH.from)
         this.#leaves.path(better)
         related = better.base
       }
-      if (isCloneOf(value, related, (each) => this.#originOf(each) === undefined)) return this.#out.u8(PATCH.clone)
+      if (related !== undefined && this.#isClone(value, related)) return this.#out.u8(PATCH.clone)
     }
     this.#out.u8(tag)
     if (tag === TAG.array) this.#array(elementsOf(value as unknown[]), elementsOf((related ?? []) as unknown[]))
     else this.#entries(value as object, related, tag !== TAG.set)
+  }
+
+  #isClone(value: unknown, base: object): boolean {
+    return isCloneOf(value, base, (each) => this.#originOf(each) === undefined)
   }
 
   #entries(container: object, base: object | undefined, hasValues: boolean): void {
@@ -120,16 +124,15 @@ class PatchWriter {
     const oldKeys = base === undefined || baseSize > MAX_SHRINKAGE * keys.length + MAX_SMALL_OBJECT ? [] : keysOf(base)
     const values = valuesOf(container, keys)
     const oldValues = oldKeys.length === 0 ? oldKeys : valuesOf(base!, oldKeys)
-    const isKept = (at: number, old: number): boolean =>
-      keys[at] === oldKeys[old] && Object.is(values[at], oldValues[old])
-    const positions = new Positions(oldKeys)
+    let positions: Positions | undefined
     writeCount(this.#out, keys.length)
     for (let i = 0, expected = 0; i < keys.length;) {
       const key = keys[i]
-      const start = oldKeys[expected] === key ? expected : positions.of(key)
+      const start = oldKeys[expected] === key ? expected : (positions ??= new Positions(oldKeys)).of(key)
       let count = 0
       if (start >= 0) {
-        while (i + count < keys.length && isKept(i + count, start + count)) count++
+        for (let at = i, old = start; at < keys.length; at++, old++, count++)
+          if (keys[at] !== oldKeys[old] || !Object.is(values[at], oldValues[old])) break
         expected = start + (count || 1)
       }
       if (count > 0) writePair(this.#out, PATCH.copy, start, count)
@@ -166,16 +169,23 @@ class PatchWriter {
     const element = elements[i]
     const fromEnd = i + old.length - elements.length
     // An object occurs only once, so there is nothing to tell apart.
-    if (isObject(element) && old[expected] === element) return expected
-    if (isObject(element) && old[fromEnd] === element) return fromEnd
+    if (isObject(element)) {
+      if (old[expected] === element) return expected
+      if (old[fromEnd] === element) return fromEnd
+      const last = Math.min(expected + NEARBY, old.length - 1)
+      for (let at = Math.max(expected - NEARBY, 0); at <= last; at++) if (old[at] === element) return at
+      return this.#search(this.#originOf(element)?.base ?? element, old, expected)
+    }
     let best = fromEnd
     let longest = sharedRun(elements, i, old, fromEnd, LOOKAHEAD)
     for (let at = expected - NEARBY; at <= expected + NEARBY; at++) {
       const length = sharedRun(elements, i, old, at, LOOKAHEAD)
       if (length > longest || (length === longest && at === expected)) [best, longest] = [at, length]
     }
-    if (longest > 0) return best
-    const wanted = this.#originOf(element)?.base ?? element
+    return longest > 0 ? best : this.#search(element, old, expected)
+  }
+
+  #search(wanted: unknown, old: readonly unknown[], expected: number): number {
     return old[expected] === wanted ? expected : this.#locator.positionIn(old, wanted)
   }
 }

@@ -61,8 +61,14 @@ function parse(schema: InputSchema, value: unknown): unknown {
 
 /** Some schemas modify their argument. Most inputs are flat objects, for which a shallow copy is enough. */
 function parseCopy(schema: InputSchema, input: unknown): unknown {
-  const isFlat = kindOf(input) === 'object' && !Object.values(input as object).some(isObject)
-  return parse(schema, isFlat ? { ...(input as object) } : copyOf(input, '', undefined, Infinity))
+  return parse(schema, isFlat(input) ? { ...input } : copyOf(input, '', undefined, Infinity))
+}
+
+function isFlat(input: unknown): input is object {
+  if (kindOf(input) !== 'object') return false
+  const object = input as Record<string, unknown>
+  for (const name in object) if (isObject(object[name])) return false
+  return true
 }
 
 const keysIn = (container: Container): Iterable<unknown> =>

@@ -76,18 +76,20 @@ export class SmallObjectDraft extends ObjectDraft {
     const { current, base } = this
     const names = Object.keys(current)
     let isSame = current === base
-    const values = names.map((name) => {
+    const values: unknown[] = names.slice()
+    for (let i = 0; i < names.length; i++) {
+      const name = names[i]!
       const content = current[name]
       const isNew = current !== base && !Object.hasOwn(base, name)
-      const isKept = typeof content !== 'object' && !isNew && Object.is(content, base[name])
+      const isKept = typeof content !== 'object' && (current === base || (!isNew && Object.is(content, base[name])))
       const stored = isKept ? content : commit.child(name, content)
       isSame &&= Object.is(stored, content)
       if (isNew) commit.key(name)
-      return stored
-    })
+      values[i] = stored
+    }
     if (isSame) return base
     const builder = new ObjectBuilder(names.length, this.getPrototypeOf() !== null)
-    names.forEach((name, i) => builder.put(name, values[i]))
+    for (let i = 0; i < names.length; i++) builder.put(names[i]!, values[i])
     return builder.finish()
   }
 
