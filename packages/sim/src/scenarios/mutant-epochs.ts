@@ -108,6 +108,11 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       await client.puts('x', 3)
       s.crash(first!, second!, spare!, s.leader)
       restore()
+      // As on an earlier release, no stored commit index gives the old image away (M9).
+      for (const host of [first!, spare!]) {
+        host.store.commitIndex = 0
+        host.forgetTime()
+      }
       const found = s.lose((_from, to, message) => message.kind === 'seal' && to !== second!.id)
       for (const host of [first!, second!, spare!]) host.start()
       let sealing = false
@@ -119,8 +124,7 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       await s.until(() => s.c.oracle.registers.epoch > 2)
       await client.puts('x', 2)
     },
-    // Allow an epoch with one member, so that the leader does not wait for other members to estimate how long the
-    // outage lasted.
+    // Allow an epoch with one member, so that the leader does not wait for the others.
     { params: { ...NEW_GROUP_PARAMS, minReplicas: 1 }, spares: 1, healMs: 12_000 },
   ),
 ]
