@@ -132,7 +132,7 @@ export class Endings {
       if (lease === undefined || this.#extended.has(id)) continue
       const half = lease.ttlMs / 2
       const gapMs = now - Math.max(this.#tickedAt, lease.expiry - half, lease.expiry - 30_000)
-      if (gapMs < 1_000 || (gapMs < half && gapMs < 3_000)) continue
+      if (gapMs < 1_000 || (gapMs < half - 500 && gapMs < 3_000)) continue
       this.#renew(id, now)
       this.#extended.add(id)
     }

@@ -23,6 +23,8 @@ const MAX_NEAR_MS = 30_000
 /** An outage is a gap of half the lease's TTL, within these bounds. An ordinary failover is below the upper one. */
 const MIN_OUTAGE_MS = 2 * OUTAGE_CHECK_MS
 const MAX_OUTAGE_MS = 3_000
+/** A gap that is shorter by less than this counts too, because it leaves the holder no time to renew. */
+const RENEWAL_MS = 500
 
 export class LeaseGrace {
   /** Whether the group's version has this rule. */
@@ -86,7 +88,7 @@ export class LeaseGrace {
         const session = readOrdered(key, 1 + ID_BYTES)
         const ttlMs = this.#sessions.ttlOf(session)
         const gapMs = now - Math.max(this.#checkedAt, readOrdered(key, 1))
-        if (gapMs >= Math.max(MIN_OUTAGE_MS, Math.min(MAX_OUTAGE_MS, ttlMs / 2))) {
+        if (gapMs >= Math.max(MIN_OUTAGE_MS, Math.min(MAX_OUTAGE_MS, ttlMs / 2 - RENEWAL_MS))) {
           this.#sessions.restart(index, now, session)
           // Only once, so that repeated outages do not keep the lease of a dead holder.
           this.#remove(index, session, nearFrom(this.#sessions.expiryOf(session), ttlMs))
