@@ -38,7 +38,7 @@ function definitionOf(module: Module): AnyDefinition {
   const { id, version, steps } = module
   const pay = command(schemaOf(module), (s: Any, input) => {
     for (const i of range(1, id)) s.balance += input[`fee${i}`]
-    // In later modules, this change is large enough to ask for log format 8.
+    // In later modules, this change is large enough for log format 8 to encode it differently.
     s.receipt = `${id}`.repeat(2_000 * id)
     return { by: id, balance: s.balance, steps: s.steps }
   })

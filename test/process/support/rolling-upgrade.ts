@@ -131,9 +131,7 @@ export async function expectRollingUpgrade(from: string): Promise<void> {
     await whole(admins)
     await Promise.all([...loads.map((load) => load.moreWrites(20)), ...sellers.map(({ more }) => more())])
   }
-  // A group of 0.5.0 keeps its format, because these commands make only small changes.
-  const format = from === '0.5.0' ? 'log/7' : 'log/8'
-  await until(`the switch to ${format}`, () => new RegExp(`versionSwitched.*${format}`).test(log))
+  await until('the switch to log/8', () => /versionSwitched.*log\/8/.test(log))
   await Promise.all(sellers.map(({ more }) => more()))
   await Promise.all([...loads, ...sellers].map((each) => each.finish()))
   expect(loads.map((load) => load.unknown)).toEqual([0, 0])

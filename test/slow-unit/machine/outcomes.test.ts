@@ -60,15 +60,12 @@ test('copies of a long string count once, unless they add more than 1 GiB', () =
   expect(log.lastBytes).toBeLessThan(2 ** 20 + 200)
 })
 
-test('in log format 7, a command has no references, and asks for format 8 if its changes are large', () => {
+test('in log format 7, a command has no references', () => {
   const commands = { mark: command((s: Any) => (s.x[9] = 1)), ends: command((s: Any) => (s.x[0] = s.x[9_999] = 1)) }
   const versions = [version(1, { initial: () => ({ x: new Uint8Array(10_000) }), commands })]
-  const { call, log, primary } = newPair(versions, {}, versions, 7)
-  const after = (name: string) => (call(name), [log.lastBytes > 10_000, primary.supervision.neededLogFormat])
-  expect([after('mark'), after('ends')]).toEqual([
-    [false, 6],
-    [true, 8],
-  ])
+  const { call, log } = newPair(versions, {}, versions, 7)
+  const after = (name: string) => (call(name), log.lastBytes > 10_000)
+  expect([after('mark'), after('ends')]).toEqual([false, true])
 })
 
 test('the commands of one record share a limit, which leaves room for small ones', () => {

@@ -13,7 +13,7 @@ import type {
 } from '@coppice/replica'
 import { aliasRuleOf } from './run/attempt.js'
 import { correctedShift, dueAtOf, MAX_SKEW_MS, nowAt, type GroupClock } from './clock.js'
-import { beginsOutcomes, neededFormat, rulesOf, type LogRules } from './compat/log-rules.js'
+import { beginsOutcomes, NEEDED_FORMAT, rulesOf, type LogRules } from './compat/log-rules.js'
 import { copyOf } from './data/copy.js'
 import type { AnyDefinition } from './definition.js'
 import { Entries } from './entries.js'
@@ -83,9 +83,7 @@ export class DefinedMachine implements StateMachine {
     this.#entries = new Entries(this.#holder, this.#versions, supervisor, ports)
     this.supervision = {
       enable: (isEnabled, index, logFormat) => this.#useRules(rulesOf(isEnabled, logFormat), index),
-      get neededLogFormat() {
-        return neededFormat(holder.needsReferences)
-      },
+      neededLogFormat: NEEDED_FORMAT,
       code: () => ports.identify?.(this.stepSources),
       attach: (inputs) => (this.#entries.inputs = inputs),
       outcomes: {

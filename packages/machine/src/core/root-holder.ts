@@ -27,8 +27,6 @@ export class RootHolder {
   root = NO_ROOT
   /** True if the application's state may contain byte arrays, which cannot be frozen. */
   hasBytes = false
-  /** True once a command has had a large patch in a log format without references. */
-  needsReferences = false
   work = new WorkIndex(false)
   readonly outcomes = new OutcomeWriter()
   /**

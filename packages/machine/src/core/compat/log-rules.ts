@@ -68,8 +68,8 @@ const ALL = [FORMAT_2, FORMAT_5, FORMAT_6, FORMAT_7, FORMAT_8]
 export const OLDEST_RULES = FORMAT_2
 export const NEWEST_RULES = ALL.at(-1)!
 
-/** Returns the log format that a machine asks for. Format 6 is the oldest in which every kind of request is valid. */
-export const neededFormat = (needsReferences: boolean): number => (needsReferences ? FORMAT_8 : FORMAT_6).format
+/** The oldest log format in which a machine accepts all its operations. */
+export const NEEDED_FORMAT = FORMAT_6.format
 
 /** Returns the rules that the arguments of `Supervision.enable` select. */
 export const rulesOf = (isEnabled: boolean, logFormat = isEnabled ? FORMAT_6.format : 0): LogRules =>

@@ -17,8 +17,6 @@ import { doneReply } from '../wire.js'
 
 /** See `Transaction.maxDrafts`. */
 const MAX_DRAFTS = 1_000
-/** A larger patch makes its group switch to a log format with references. */
-const LARGE_PATCH_BYTES = 4 * 1024
 
 export interface Invocation extends Pick<Task, 'addsData'> {
   readonly name: string
@@ -129,17 +127,7 @@ export class CommandTask implements Task {
     const { bytes } = this.#ports
     if (records !== 'outcomes') return this.#runsTwice(scope) ? patchOf(commit, bytes, false) : undefined
     if (this.#invocation.isBuiltIn === true) return patchOf(commit, bytes, hasReferences)
-    let patch: Uint8Array | undefined
-    try {
-      return (patch = patchOf(
-        commit,
-        bytes,
-        hasReferences,
-        this.#holder.outcomes.allowanceAt(this.#position.elapsedMs),
-      ))
-    } finally {
-      if (!hasReferences && (patch?.length ?? Infinity) > LARGE_PATCH_BYTES) this.#holder.needsReferences = true
-    }
+    return patchOf(commit, bytes, hasReferences, this.#holder.outcomes.allowanceAt(this.#position.elapsedMs))
   }
 }
 

@@ -89,6 +89,7 @@ export class Versions {
     this.#current = current
     this.#neededMachines = machine.needsNewer === undefined || machine.switchesEagerly === true ? 'any' : new Set()
     if (machine.supervision !== undefined && newestLogFormat >= ABORTS_LOG_FORMAT) this.#needed = ABORTS_LOG_FORMAT
+    if (machine.supervision?.outcomes !== undefined) this.#needed = newestLogFormat
     machine.supervision?.enable(false)
     this.#newer = this.#findNewer()
   }
@@ -263,9 +264,7 @@ export class Versions {
    */
   #findNewer(): readonly Version[] {
     const { logFormat, machine } = this.#current
-    // A group that has yet to record outcomes must switch anyway, and takes the newest format that its members have.
-    const lacksOutcomes = this.#machine.supervision?.outcomes !== undefined && logFormat < OUTCOMES_LOG_FORMAT
-    const most = lacksOutcomes ? Infinity : Math.max(logFormat, this.#needed)
+    const most = Math.max(logFormat, this.#needed)
     const behind = this.#all.slice(this.#all.indexOf(this.#current) + 1)
     const needed = this.#neededMachines
     const isWanted = (each: Version): boolean =>
