@@ -222,7 +222,7 @@ test("a replica refuses to start if its own certificate would count as a user's"
     onTestFinished(async () => void (await replica.stop()))
     return options.listen
   }
-  await expect(start(root.pem)).rejects.toThrow('add that CA to the file of --ca')
+  await expect(start(root.pem)).rejects.toThrow('add that CA to the CA file of the servers')
   const address = await start(`${root.pem}\n${shared.pem}`)
   expect(await overHttp1(address, { path: '/audit' }, { ...tlsOf(issued), ca: root.pem })).toMatchObject({
     status: 200,

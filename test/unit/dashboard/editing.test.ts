@@ -1,5 +1,4 @@
 // The bytes that the dashboard's editor saves.
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import {
   bestFormat,
@@ -10,6 +9,7 @@ import {
   render,
   textOf,
 } from '../../../packages/dashboard/src/browser/value-text.js'
+import fc from '../seeded-fast-check.js'
 
 function saved(stored: string, edit: (shown: string) => string): string {
   const hex = hexOf(stored)
@@ -43,7 +43,7 @@ test('untouched lines keep their ends, wherever lines are added, changed or remo
     expect(result.replace(/\r\n?/g, '\n')).toBe(edited)
     for (const [, i, end] of result.matchAll(/<(\d+)>(\r\n?|\n)/g)) expect(end).toBe(lines[Number(i)]!.end)
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test('JSON and bytes are checked, and text is not', () => {

@@ -1,15 +1,15 @@
 // The addresses of the dashboard's views.
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/links.js'
 import { hexOf } from '../../../packages/dashboard/src/browser/value-text.js'
+import fc from '../seeded-fast-check.js'
 
 test('every key has a link that leads back to it', () => {
   const property = fc.property(fc.uint8Array({ minLength: 1 }), (key) => {
     const subject = Buffer.from(key).toString('hex')
     expect(addressOf(new URL(linkTo('key', subject), 'http://localhost').hash)).toEqual({ view: 'key', subject })
   })
-  fc.assert(property, { seed: 1, numRuns: 500 })
+  fc.assert(property, { numRuns: 500 })
 })
 
 test.each([

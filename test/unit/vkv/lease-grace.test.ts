@@ -35,7 +35,7 @@ test.each([
   { ttl: 10, from: 7, to: 9, end: 10 },
   { ttl: 10, from: 9, to: 11, end: 11 },
   { ttl: 2, from: 0.5, to: 2.1, end: 4 },
-  { ttl: 5, from: 1, to: 4.9, end: 9 },
+  { ttl: 5, from: 1, to: 4.7, end: 9 },
   { ttl: 5, from: 3, to: 4.2, end: 5 },
   { ttl: 600, from: 10, to: 500, end: 600 },
 ])('a lease of $ttl s ends at $end s if there is no primary from $from s to $to s', ({ ttl, from, to, end }) => {

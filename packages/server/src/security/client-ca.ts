@@ -15,7 +15,7 @@ export function checkServerIsNoUser({ chain, roots }: Credentials, clientCa: str
   if (issuerOfChain(certificatesIn(chain), cas) !== 'users') return
   throw new ExitError(
     EXIT.usage,
-    "a CA in --etcd-client-ca has issued this server's certificate, so other servers would take it for a user's: use a separate CA for users, or add that CA to the file of --ca on every host",
+    "a CA in --etcd-client-ca has issued this server's certificate, so other servers would take it for a user's: use a separate CA for users, or add that CA to the CA file of the servers on every host",
   )
 }
 
