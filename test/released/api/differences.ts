@@ -84,4 +84,15 @@ export const INTERNAL: readonly Difference[] = [
       'The interface `supervision.neededLogFormat` is documented, but not when `defineMachine` raises its value. ' +
       "0.5.0's tests check the results of these commands in format 5.",
   },
+  ...Object.entries({
+    '0.4.0': 'versions_withOwnTypes_eachAdditionInAllVersions',
+    '0.5.0': 'each added custom type exists in all versions',
+  }).map(([release, title]) => ({
+    release,
+    file: 'vkv/delete-range.test.ts',
+    titles: [title],
+    line: 103,
+    error: '+   "vkv/9",',
+    reason: 'The test lists every data format of the store, and a later release adds formats to that list.',
+  })),
 ]
