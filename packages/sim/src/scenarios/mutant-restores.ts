@@ -44,8 +44,8 @@ export const RESTORE_SCENARIOS: readonly Scenario[] = [
       () => c.requestReconfiguration(c.replicas.slice(0, -1)),
     ),
   ),
-  // The old primary has an entry that no other replica received. After a restart, the old primary no longer knows the
-  // commit index. It therefore truncates all entries of its last epoch before copying the log again.
+  // The old primary has an entry that no other replica received. As with earlier releases, it has stored no commit index,
+  // and its source sends no lineage. It therefore truncates all entries of its last epoch before copying the log again.
   scripted('former-primary-cuts-committed-entries-to-catch-up', async (s) => {
     const old = s.members[0]!
     const client = s.client('writer')
@@ -55,6 +55,9 @@ export const RESTORE_SCENARIOS: readonly Scenario[] = [
     await s.until(() => s.running(2) && !s.members.includes(old))
     await s.client('later').puts('k', 1)
     old.crash()
+    old.store.commitIndex = 0
+    old.forgetTime()
+    s.onMessage((_from, _to, message) => message.kind === 'fetchRefused' && delete message.lineage)
     old.start()
     s.join(old.id, s.c.names)
     await s.until(() => s.members.includes(old))

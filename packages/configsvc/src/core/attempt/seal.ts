@@ -86,7 +86,12 @@ export function* seal(
         const untilAt = next.includes(id) ? nextOverAt : overAt
         return answers.get(id)?.ok === true || env.detector.silent(env.now, id) || env.now >= untilAt
       })
-      return waited && ranked(env, prev, answers).length > 0
+      // One restarted member cannot determine the log's time (vouched-time.ts), and others may have just returned too.
+      const awaitsTime =
+        [...answers.keys()].every((id) => env.detector.report(id)?.restarted === true) &&
+        2 * answers.size <= prev.members.length &&
+        prev.members.some((id) => next.includes(id) && !answers.has(id))
+      return waited && ranked(env, prev, answers).length > 0 && !awaitsTime
     },
     wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
   })
