@@ -119,7 +119,7 @@ export const EPOCH_SCENARIOS: readonly Scenario[] = [
       s.c.onEvent = (_node, name, fields) => (sealing ||= name === 'attemptStep' && fields['step'] === 'seal')
       await s.until(() => sealing)
       // Wait for longer than the config leader waits for seal replies from the members of the next epoch.
-      await s.sleep(1.3 * NEW_GROUP_PARAMS.failMs)
+      await s.sleep(2.3 * NEW_GROUP_PARAMS.failMs)
       found()
       await s.until(() => s.c.oracle.registers.epoch > 2)
       await client.puts('x', 2)
