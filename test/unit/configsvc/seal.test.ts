@@ -7,6 +7,7 @@ import { describe, expect, it } from 'vitest'
 import type { AttemptEnv, AttemptInput } from '../../../packages/configsvc/src/core/attempt/attempt.js'
 import { seal, type SealReply } from '../../../packages/configsvc/src/core/attempt/seal.js'
 import { Detector } from '../../../packages/configsvc/src/core/liveness/detector.js'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
 import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
 import { Leases } from '../../../packages/configsvc/src/core/liveness/leases.js'
 import { Outbox } from '../../../packages/configsvc/src/core/outbox.js'
@@ -48,7 +49,7 @@ function run(
   next: readonly NodeId[] = prev.members,
   prepareDetector: (detector: Detector) => void = () => undefined,
 ): { result: unknown; lost: NodeId[]; tookMs: number } {
-  const detector = new Detector({ now: 0, chosen: prev, lateMs: () => 0 })
+  const detector = new Detector({ now: 0, chosen: prev, health: new OwnHealth() })
   for (const r of reports) {
     const server = { id: 'r1', storeId: 's', address: 'a:1', ...r.server }
     detector.onReport(0, { epoch: 4, durableIndex: 0, commitIndex: 0, ...r, server } as Report, prev)

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { ended } from '../../../packages/configsvc/src/core/group/ended.js'
 import { SlowServers } from '../../../packages/configsvc/src/core/group/slow-servers.js'
 import { Detector } from '../../../packages/configsvc/src/core/liveness/detector.js'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
 import { Network } from './network.js'
 
 type Timing = NonNullable<Report['timing']>
@@ -81,18 +82,18 @@ test('a standby that was removed as slow stays out while some of its waits are s
   }
   waits('r1', { id: 'r2', ms: 1 }, { id: 'r3', ms: 200 })
   net.untilActive(['r1', 'r2'])
-  waits('r1', { id: 'r2', ms: 1 })
-  waits('r3', { id: 'r1', ms: 1, highMs: 200 })
+  waits('r3')
+  waits('r1', { id: 'r2', ms: 1 }, { id: 'r3', ms: 1, highMs: 200 })
   net.runFor(10_000)
   expect(net.main!.members).toEqual(['r1', 'r2'])
-  waits('r3', { id: 'r1', ms: 1, highMs: 2 })
+  waits('r1', { id: 'r2', ms: 1 }, { id: 'r3', ms: 1, highMs: 2 })
   net.untilActive(IDS)
 })
 
 test('a group that is removed while it has a standby leaves no timer behind', () => {
   const net = new Network({ configs: 1, replicas: 3 })
   net.untilActive(IDS)
-  const judge = { now: 0, chosen: { ...net.main!, members: ['r1', 'r2'] }, lateMs: () => 0 }
+  const judge = { now: 0, chosen: { ...net.main!, members: ['r1', 'r2'] }, health: new OwnHealth() }
   const detector = new Detector(judge)
   const slow = new SlowServers(detector, { send: () => undefined } as never)
   detector.onContact(0, 'r3')

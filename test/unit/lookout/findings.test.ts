@@ -120,7 +120,6 @@ test.each([
     'coppice restart',
     cluster({ r1: { status: { note: `${UPGRADE_FAILED} desk/3 has failed, and the group goes on with desk/2` } } }),
   ],
-  ['slow-disk', 'r3', 'coppice replica replace r3 r4', cluster({ r3: replica({ diskMs: 90 }) })],
   ['clock', 'r2', 'timedatectl', cluster({ r2: { more: { clockAheadMs: -3_600_000 } } })],
   ['link', 'r1', 'nc -vz', cluster({ r1: { vitals: { links: [unreached('r3')] } } })],
   ['version', 'c3', 'coppice restart', cluster({ c3: { status: { version: '1.0', protocol: 4 } } })],

@@ -120,8 +120,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     // A stall is handled before any input that arrived during it, because the input may be stale and this server may no
     // longer be the leader.
     const stalledMs = Math.max(lateMs, input.kind === 'slept' ? input.sleptMs : 0)
-    this.#health.onDelay(now, Math.max(stalledMs, input.kind === 'slept' ? (input.lateMs ?? 0) : 0))
-    if (stalledMs > 0) this.#leadership?.onStall(stalledMs)
+    this.#health.stalls.add(now, Math.max(stalledMs, input.kind === 'slept' ? (input.lateMs ?? 0) : 0))
+    this.#health.onPause(now, stalledMs)
     if (this.#leadership?.lostTouch === true) this.#stepDown('a quorum did not confirm its leadership in time', false) // P5
     if (this.#leadership?.isStuck === true) this.#stepDown('a quorum did not accept its proposal in time', false) // P5
     this.#take(input)
@@ -142,7 +142,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     const leadership = this.#leadership
     if (leadership === undefined || !this.#health.shouldHandOver(this.#now)) return
     if (leadership.areReplicasPrompt && leadership.attempt === undefined && leadership.handOver())
-      this.#health.handedOver(this.#now)
+      this.#health.handedOverAt = this.#now
   }
 
   #take(input: ConfigInput): void {
@@ -214,6 +214,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       case 'confirm': {
         if (message.ballot.node !== from.id) return
         const answer = this.#acceptor.onConfirm(message.ballot, message.round, message.chosen)
+        if (answer.reply.kind === 'confirmed') this.#election.isLeaderOverloaded = message.overloaded === true
         for (const value of answer.learned) this.#learned.forgetForked(value)
         for (const value of answer.learned) this.#onLearned(value)
         return this.#answerLeader(from, message.ballot, answer)
@@ -454,6 +455,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         random: new SeededRandom(this.#options.seed),
         incarnation: new SeededRandom(~this.#options.seed).next(),
         fsyncs: this.#fsyncs,
+        health: this.#health,
         get promised() {
           return node.#acceptor.promised
         },
@@ -490,7 +492,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       get now() {
         return node.#now
       },
-      lateMs: (ms) => this.#health.lateMs(this.#now, ms),
+      health: this.#health,
       options: this.#options,
       out: this.#out,
       relocated: (value) => relocated(value, this.#options, this.#accepted?.value),

@@ -24,7 +24,8 @@ import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller.js'
 import type { AdminRequest } from './group/operators.js'
 import { IdlePace } from './liveness/idle-pace.js'
-import { isPrompt, stretchOf } from './liveness/timeouts.js'
+import type { OwnHealth } from './liveness/own-health.js'
+import { isPrompt } from './liveness/timeouts.js'
 import { Processes } from './liveness/processes.js'
 import { genesisState } from './register/formation.js'
 import type { Won } from './register/formation.js'
@@ -39,8 +40,7 @@ import { refusalOfSecondGroup } from './several-groups.js'
 export interface LeadershipHost {
   /** The time at which the current step of the core began. */
   readonly now: Millis
-  /** The longest recent delay of this server's process or disk. */
-  lateMs(ms?: Millis): Millis
+  readonly health: OwnHealth
   readonly options: ConfigOptions
   /** M4: the value without its addresses if they are from before a relocation, and otherwise undefined. */
   relocated(value: ConfigState): ConfigState | undefined
@@ -127,7 +127,8 @@ export class Leadership {
 
   /** A leader that was itself late cannot conclude from late answers that it is cut off. */
   get #stepDownMs(): Millis {
-    return this.#host.options.election.stepDownMs * stretchOf(this.#host.lateMs())
+    const { now, options, health } = this.#host
+    return health.timeoutMs(options.election.stepDownMs, this.#rounds.confirmedSince, health.stalls.isOverloaded(now))
   }
 
   /** P5: whether a proposal has not been chosen for too long, although a quorum may still confirm this leader. */
@@ -252,10 +253,6 @@ export class Leadership {
     return true
   }
 
-  onStall(sleptMs: Millis): void {
-    for (const [group, c] of this.#controllerByGroup) if (c.onStall(sleptMs)) this.#alarm.touch(group)
-  }
-
   /** Called when a replica's process appears to be dead. */
   onServerGone(server: ServerStore): void {
     this.#alarm.touchAll()
@@ -360,8 +357,9 @@ export class Leadership {
     this.#heartbeatAt = now + options.election.heartbeatMs
     const round = this.#rounds.begin(now)
     const chosen = this.#chosenToSend()
+    const load = this.#host.health.stalls.isOverloaded(now) && ({ overloaded: true } as const)
     for (const id of this.#electorate.audience)
-      this.#host.out.send(id, { kind: 'confirm', ballot: this.ballot, round, chosen })
+      this.#host.out.send(id, { kind: 'confirm', ballot: this.ballot, round, chosen, ...load })
     this.#pace.onRound(now, this.#host.out)
   }
 
@@ -483,7 +481,7 @@ export class Leadership {
       get now() {
         return host.now
       },
-      lateMs: (ms) => host.lateMs(ms),
+      health: host.health,
       get chosen() {
         return proposer.chosen!
       },

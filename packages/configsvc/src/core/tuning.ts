@@ -4,27 +4,26 @@ import { assert, SHORT_ROUND_MS, TYPICAL_MS } from '@coppice/protocol'
 
 // ---- Failure detection (PROTOCOL 2.8)
 
-/** A process whose timers are at most this many ms late is prompt. Longer delays stretch the timeouts in proportion. */
-export const PROMPT_MS = 25
+/** A process whose timers are at most this many ms late is prompt. */
+export const PROMPT_MS = 40
 /** A durable write counts as a delay of this fraction of its duration, because disks vary more than timers do. */
 export const WRITE_WEIGHT = 1 / 4
-/** The largest factor by which delays stretch the leader's step-down timeout. */
-export const MAX_STRETCH = 4
-/**
- * The factor that a judgment leaves to spare where it is in doubt: for a primary, whose replacement disturbs every
- * client, for a member that a new leader has not heard yet, and between two measurements that fluctuate.
- */
+/** The number of its own pauses that a config server remembers. Together they exceed the default timeouts. */
+export const MAX_PAUSES = 128
+/** The factor that a judgment leaves to spare: for a primary, and between two measurements that fluctuate. */
 export const MARGIN = 2
-/** A delay is clearly longer than another if it is this multiple of it. Healthy hosts differ by less. */
-export const SLOWER_FACTOR = 5
-/** A member is removed after it has been slow for this many ms. By then every witness has reported the same period. */
-export const SLOW_FOR_MS = 1_500
+/** A replica lags if its typical delay is this multiple of the others' longest. Healthy hosts differ by less. */
+export const LAG_FACTOR = 3
+/** A delay explains a wait of this multiple, because a write passes through each process and link several times. */
+export const ALLOWANCE_FACTOR = 5
+/** How long a member may lag, in ms: usually, while no write waits, and while its own traffic fills its link. */
+export const LAG_BUDGET_MS = { usual: 1_500, idle: 10_000, saturated: 30_000 }
 /** The first and the longest period of a probation, in ms. Slowness takes seconds to notice, so a relapse costs more. */
 export const PROBATION = { firstMs: 500, longestMs: 15_000 }
 export const SLOW_PROBATION = { firstMs: 5_000, longestMs: 600_000 }
 /** The minimum time between two handovers by one sick config leader, in ms. Its successor may be just as sick. */
 export const HANDOVER_PAUSE_MS = 60_000
-/** The longest time for which user code excuses a missing acknowledgement, or load a member's slow link, in ms. */
+/** The longest time for which user code excuses a missing acknowledgement, in ms. */
 export const MAX_EXCUSED_MS = 30_000
 /** The number of times per T_fail that a quiescent server is asked to report while other members are active. */
 export const ASKED_PER_FAIL_MS = 4
@@ -118,7 +117,7 @@ export const ENDING_PART = 1 / 2
 
 // ---- The config servers and their registers
 
-/** The largest factor by which slow fsyncs may stretch the election timeout. */
+/** The factor by which an overload stretches the timeouts of config servers (S1), and the most that slow fsyncs do. */
 export const MAX_TIMEOUT_FACTOR = 4
 /** The time within which a new config server must answer and receive all chosen values, in ms. */
 export const JOIN_TIMEOUT_MS = 5_000
@@ -179,8 +178,8 @@ export const MAX_PROCESSES = 4_096
 
 // ---- Relations
 
-assert(MARGIN < SLOWER_FACTOR && MARGIN <= MAX_STRETCH, 'a margin is smaller than a clear difference')
-assert(SLOW_FOR_MS < TYPICAL_MS / 2, 'the measurements of a slow member last until it is removed')
+assert(MARGIN < LAG_FACTOR, 'a margin is smaller than a clear difference')
+assert(LAG_BUDGET_MS.usual < TYPICAL_MS / 2, 'the measurements of a slow member last until it is removed')
 assert(SLOW_PROBATION.firstMs > TYPICAL_MS / 2, 'a probation is long enough for slowness to show')
 assert(2 * LEARN_REPEAT_MS < SHORT_ROUND_MS, 'a short round leaves time for the reply that reports it')
 assert(LARGEST_RECORD_MS < LEARN_TIMEOUT_MS, 'a learner has time for the largest record')

@@ -16,7 +16,6 @@ import { nameFindings } from './names.js'
 import { noteFindings } from './notes.js'
 import { refusedClientFindings } from './refused-clients.js'
 import type { ServerSummary, StartedBy } from './server-summary.js'
-import { slowDisks } from './slow-disks.js'
 import { strandedFindings, unfencedFindings } from './stranded.js'
 import { notAdmitted } from './token.js'
 import { versionFindings } from './versions.js'
@@ -51,7 +50,6 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
   const assessment = assessInspected(looked, by)
   const { groups, configServers, context } = assessment
   const perGroup = [looked, ...(looked.otherGroups ?? [])]
-  const eligible = groups[0]?.eligible ?? []
   const replicasUp = looked.servers.filter(({ kind, status }) => kind === 'replica' && status !== undefined).length
   const found = [
     ...healthFindings(assessment),
@@ -64,8 +62,6 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...linkFindings(looked),
     ...hostedGroupFindings(looked, context),
     ...backupFindings(looked),
-    // The disks' own measurements reveal a slow one before the leader's verdict, and under a leader of an older release.
-    ...(groups.some(({ slow }) => slow.length > 0) ? [] : slowDisks(looked, eligible, context)),
     ...loadFindings(looked),
     ...clockFindings(looked),
     ...refusedClientFindings(looked),

@@ -145,7 +145,9 @@ const NEWS: Readonly<Record<number, News>> = {
   },
   11: {
     // An older config leader compares only epochs. The replica itself then notices entries that the group lacks.
-    report: without('committedIn', 'restarted'),
+    report: without('committedIn', 'restarted', 'timing.overloaded'),
+    // An older follower keeps its usual election timeout.
+    confirm: without('overloaded'),
     answer: without('forkedAt', 'configuration.absent'),
     // An older learner truncates its log one epoch at a time.
     fetchRefused: without('lineage'),

@@ -79,6 +79,8 @@ const confirm = z.strictObject({
   ballot: ballotSchema,
   round: index,
   chosen: z.array(z.tuple([group, index])),
+  /** The leader is overloaded, so its followers wait longer for it (S1). Since protocol 11. */
+  overloaded: z.literal(true).optional(),
 })
 /**
  * The answer to a confirm. `missing` lists the groups whose chosen version this acceptor does not hold; the leader

@@ -47,6 +47,8 @@ const timing = z.strictObject({
     .optional(),
   /** The replicas to or from which a slow message has made progress since the last report. */
   transfers: z.array(nodeIdSchema).max(MAX_PROBED).optional(),
+  /** Whether the process has stalled repeatedly (S1). Since protocol 11. */
+  overloaded: z.boolean().optional(),
   /** Set if there is any `load`. */
   busy: z.literal(true).optional(),
   /** From the primary: the number of records that it committed in the last ten seconds, and the longest wait for one. */
@@ -54,8 +56,8 @@ const timing = z.strictObject({
   /** The member that has stopped in the midst of steady writes: the primary, or the only backup that owes it an answer. */
   overdue: nodeIdSchema.optional(),
   /**
-   * How long this replica typically waits for each server: a primary for acknowledgements, a standby for the log, and
-   * any member for probes. `lowMs` and `highMs` are nearly the shortest and the longest wait, since protocol 10.
+   * How long this replica typically waits for each server: a primary for acknowledgements, and any replica for
+   * probes. `lowMs` and `highMs` are nearly the shortest and the longest wait, since protocol 10.
    */
   roundTrips: z
     .array(z.strictObject({ id: nodeIdSchema, ms, lowMs: ms.optional(), highMs: ms.optional() }))

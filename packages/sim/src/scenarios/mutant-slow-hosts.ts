@@ -1,5 +1,6 @@
 // Directed scenarios about hosts that are slow rather than dead (PROTOCOL 2.8), judged by the progress invariants.
 import { check } from '../kernel/violation.js'
+import type { Host } from '../hosts/host.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { checkNoFailover } from '../oracle/progress.js'
 import { scripted, type Script } from './mutant-kit.js'
@@ -36,6 +37,13 @@ function sickMember(
 function slowLink(s: Script, { id }: ReplicaHost): () => void {
   s.c.network.delayByHost.set(id, 150)
   return () => s.c.network.delayByHost.delete(id)
+}
+
+async function stallTwice(s: Script, host: Host): Promise<void> {
+  for (let stalls = 0; stalls < 2; stalls++) {
+    host.pause(200, false)
+    await s.sleep(400)
+  }
 }
 
 /** Freezes member number `place` during steady writes on quiet hosts. No write may wait for longer than `boundMs`. */
@@ -155,6 +163,18 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1 },
   ),
+  // Probes are small, so only the log shows that the standby's link is still thin.
+  untilDone('backup-has-a-thin-link', async (s) => {
+    steady(s)
+    const writer = new SteadyWriter(s, 100, 400)
+    const { id } = s.members[1]!
+    s.c.network.bytesPerMsByHost.set(id, 7)
+    // The regular probes then never happen to queue behind records.
+    s.c.network.delayByHost.set(id, 3)
+    await writer.checkRecovers(10_000)
+    await s.sleep(15_000)
+    check(writer.history.length === 2, 'I16', () => `${id} was taken back while it was sick`)
+  }),
   untilDone('primary-alone-has-a-thin-link', async (s) => {
     const writer = new SteadyWriter(s, 400, 10_000)
     const { id } = s.members[0]!
@@ -411,10 +431,49 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
   // The leader is starved, so the silence that it perceives proves little.
   scripted('leader-is-starved-while-a-member-hiccups', async (s) => {
     const writer = new SteadyWriter(s, 50)
-    s.leader.pause(200, false)
-    await s.sleep(300)
+    await stallTwice(s, s.leader)
     s.members[1]!.pause(1_500, false)
     await s.sleep(2_000)
     writer.checkEpochs()
+  }),
+  // One stall is no overload, and must not slow down the detection of a later fault.
+  untilDone(
+    'members-freeze-after-a-stall-of-the-leader',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 250)
+      for (const place of [1, 0]) {
+        s.leader.pause(220, false)
+        await s.sleep(400)
+        const from = s.c.kernel.now
+        s.members[place]!.pause(3_000, false)
+        await s.sleep(5_000)
+        writer.checkLongest(from, 1_200)
+      }
+    },
+    { idles: true },
+  ),
+  // The leader could not have heard the member while it did not run itself.
+  scripted('leader-and-a-member-pause-together', async (s) => {
+    s.leader.pause(500, false)
+    s.members[1]!.pause(1_150, false)
+    await s.sleep(2_000)
+    checkNoFailover(s.c.oracle.registers.newest!.history)
+  }),
+  untilDone('overloaded-leader-pauses', async (s) => {
+    // A leader that has stalled for most of its life would hand over (S6).
+    await s.sleep(5_000)
+    const { leader } = s
+    await stallTwice(s, leader)
+    leader.pause(2_000, false)
+    await s.sleep(3_000)
+    check(s.leader === leader, 'I19', () => `the followers did not wait for ${leader.id}`)
+  }),
+  // The host of all config servers stops, and the leader is the last to run again.
+  scripted('config-servers-pause-together', async (s) => {
+    const { leader } = s
+    for (const host of s.c.configs) host.pause(host === leader ? 1_700 : 1_500, false)
+    await s.sleep(3_000)
+    check(s.leader === leader, 'I19', () => `the followers did not wait for ${leader.id}`)
   }),
 ]

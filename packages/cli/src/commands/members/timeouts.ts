@@ -31,7 +31,7 @@ export function addTimeouts(program: Command): void {
     .addHelpText(
       'after',
       `
-The config leader picks a timeout between --min and --max, by the delays that the servers measure. A change takes
+The config leader picks one of --min, --fail and --max, by the stalls that the servers measure. A change takes
 effect at once, for one group, and never affects consistency. Run "coppice timeouts --reset" before a downgrade to 0.3.0.
 
 Examples:

@@ -189,13 +189,6 @@ export class GroupController {
     if (this.#running === undefined && this.#measured.isDue(now)) this.#update((s) => s)
   }
 
-  /** PROTOCOL 2: the detector restarts its timers after the leader itself has stalled. */
-  onStall(sleptMs: Millis): boolean {
-    if (sleptMs <= this.#host.chosen.params.failMs / 4) return false
-    this.detector.countAnew(this.#host.now)
-    return true
-  }
-
   /**
    * P6: announces this leader to the silent replicas. Such a replica may know only the addresses of config servers that
    * no longer exist.

@@ -1,7 +1,7 @@
 // Decides whether events have overtaken a running attempt (PROTOCOL 2), so that another plan is better.
 import { timeoutsOf } from '@coppice/protocol'
 import type { AttemptEnv, AttemptPlan } from '../attempt/attempt.js'
-import { delayOf } from '../liveness/delays.js'
+import { delayOf } from '../liveness/lag.js'
 import type { Situation } from './plan.js'
 import { moreUrgent } from './planner.js'
 import { failoverTrigger, fewestAfterFailover, leavers, membersLeft, membersWithout, type Trigger } from './triggers.js'
@@ -33,7 +33,7 @@ export function interruptionOf(plan: AttemptPlan, situation: () => Situation): A
   const cured = (): string | undefined => {
     for (const [id, offence] of plan.removes ?? []) {
       if (offence !== 'slow' || slow.servers.some((server) => server.id === id)) continue
-      if (delayOf(detector, id).ms < timeoutsOf(judge.chosen).slowMs) return `${id} keeps pace again`
+      if (delayOf(detector, id) < timeoutsOf(judge.chosen).slowMs) return `${id} keeps pace again`
     }
     return undefined
   }

@@ -5,9 +5,9 @@ import type { NodeId } from '@coppice/protocol'
 import type { AttemptPlan } from '../attempt/attempt.js'
 import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cures.js'
 import type { Cure } from './cures.js'
-import { SLOWER_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
+import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
 import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
-import { backupsByWait, delayOf } from '../liveness/delays.js'
+import { delayOf, hostOf } from '../liveness/lag.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
@@ -105,10 +105,9 @@ function withoutSlow(at: Situation): Planned | undefined {
   const who = `${slow.id} ${slow.why}`
   const removes = new Map([[slow.id, 'slow'] as const])
   const spares = trusted(at, healthyServers(chosen, detector, now)).filter((id) => !chosen.members.includes(id))
-  const spare = spares.find((id) => {
-    const { disk, ms } = delayOf(detector, id)
-    return disk !== undefined && SLOWER_FACTOR * ms <= delayOf(detector, slow.id).ms
-  })
+  const spare = spares.find(
+    (id) => hostOf(detector, id).isKnown && LAG_FACTOR * delayOf(detector, id) <= delayOf(detector, slow.id),
+  )
   const stay = chosen.members.filter((id) => id !== slow.id)
   if (spare !== undefined)
     return cure(at, { next: [...stay, spare], detail: `${who}: ${spare} takes its place` }, removes)
@@ -123,7 +122,8 @@ function withoutSlow(at: Situation): Planned | undefined {
 }
 
 function handOver(at: Situation, why: string): Planned | undefined {
-  const heir = trusted(at, backupsByWait(at.detector)).find((id) => unwell(at.detector, at.now, id) === undefined)
+  const backups = at.chosen.members.slice(1).sort((a, b) => delayOf(at.detector, a) - delayOf(at.detector, b))
+  const heir = trusted(at, backups).find((id) => unwell(at.detector, at.now, id) === undefined)
   return heir === undefined
     ? undefined
     : cure(at, { next: handedTo(at.chosen, heir)!, detail: `${why}: ${heir} leads` })

@@ -26,8 +26,7 @@ export class Probation {
     const before = this.#termById.get(id)
     const isRelapse = before !== undefined && now - before.until < MARGIN * longestMs
     const times = isRelapse ? before.times + 1 : 1
-    // A relapse into slowness delays writes for seconds, so it doubles the period twice.
-    const forMs = backoffMs((offence === 'slow' ? 2 : 1) * (times - 1), firstMs, longestMs)
+    const forMs = backoffMs(times - 1, firstMs, longestMs)
     const until = offence === 'failed' ? now + forMs : Infinity
     this.#termById.set(id, { offence, since: now, times, forMs, until, keptPaceSince: Infinity })
   }

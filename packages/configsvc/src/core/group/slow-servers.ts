@@ -1,31 +1,29 @@
-// Follows the verdicts on a group's servers over time (PROTOCOL 2.8, S4, S5), and asks for the evidence that commits do
-// not yield. Removed members follow the log as standbys. A healthy group sends nothing extra.
-import { RECENT_MS, timeoutsOf } from '@coppice/protocol'
+// Applies the lag rule over time (PROTOCOL 2.8, S4, S5): a member leaves when it has used up its budget, and a standby
+// returns after a clean period. A healthy group sends nothing extra.
+import { MAX_PROBED, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { entryOf } from '../attempt/attempt.js'
-import { canStandBy } from '../compat/timing.js'
-import { commitWaits } from '../liveness/delays.js'
 import type { Detector } from '../liveness/detector.js'
-import { verdictOf } from '../liveness/verdict.js'
+import { answerMs, describeLag, hostOf, lags } from '../liveness/lag.js'
 import type { Outbox } from '../outbox.js'
-import { LEARN_REPEAT_MS, MARGIN, MAX_EXCUSED_MS, SLOW_FOR_MS, SLOW_PROBATION } from '../tuning.js'
+import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.js'
 import { Probation, type Offence } from './probation.js'
 
 export class SlowServers {
   readonly probation = new Probation()
-  /** The members that have been slow for long enough, and the standbys that are kept out as slow. */
+  /** The members that have used up their budgets, and the standbys that are kept out as slow. */
   servers: readonly SlowServer[] = []
   /** Whether the primary reports that writes are delayed. */
   isFelt = false
-  /** A primary whose link has been saturated for so long that another member should try. */
+  /** A primary that lags because its writes fill its link. Only a handover shows whether another link carries more. */
   saturated: NodeId | undefined
   wakeAt: Millis = Infinity
   readonly #detector: Detector
   readonly #out: Outbox
-  #slowSince = new Map<NodeId, Millis>()
-  readonly #saturations = new Map<NodeId, { readonly since: Millis; seenAt: Millis }>()
-  #triedAt: Millis = -Infinity
-  #dueAt: Millis = -Infinity
+  /** The fraction of its budget that each member has used. */
+  #used = new Map<NodeId, number>()
+  #handedOverAt: Millis = -Infinity
+  #comparedAt: Millis = -Infinity
 
   constructor(detector: Detector, out: Outbox) {
     this.#detector = detector
@@ -36,59 +34,54 @@ export class SlowServers {
   compare(joining: readonly NodeId[] = []): void {
     const detector = this.#detector
     const { now, chosen } = detector.judge
-    if (now < this.#dueAt) return
-    this.wakeAt = Infinity
-    if (chosen.members.length === 0) return
-    this.#dueAt = now + LEARN_REPEAT_MS
     const { group, epoch, members } = chosen
+    const [primary] = members
+    if (now < this.#comparedAt + LEARN_REPEAT_MS) return
+    this.wakeAt = Infinity
+    if (primary === undefined) return
     const slowMs = timeoutsOf(chosen).slowMs || Infinity
-    const { timing, idle, rests } = detector.freshReport(now, members[0]!) ?? {}
+    const { timing, idle, rests } = detector.freshReport(now, primary) ?? {}
     this.isFelt = (idle ?? rests) !== true && (timing?.commits?.worstMs ?? 0) >= slowMs
-    // S4: a thin link prolongs a reconfiguration, during which nothing is measured. That is no end of its saturation.
-    const isPaused = joining.length > 0 && commitWaits(detector).length === 0
-    // The measurements have gaps, for example when backups join or leave.
-    for (const [id, saturation] of this.#saturations)
-      if (now - saturation.seenAt >= RECENT_MS) this.#saturations.delete(id)
-      else if (isPaused) saturation.seenAt = now
-    this.servers = [...this.#slowMembers(), ...this.probation.watched.flatMap((each) => this.#observe(each))]
-    const standbys = this.probation.watched.filter(({ id }) => detector.alive(now, id) && !joining.includes(id))
-    const source = entryOf(chosen, members[0]!)
-    for (const { id } of standbys)
-      this.#out.send(id, { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, source, standby: true })
-    // If commits wait for every backup, only the paths between the backups can show whether the primary is at fault.
-    const isUnclear = this.isFelt && members.length > 2 && commitWaits(detector).every(({ highMs }) => highMs >= slowMs)
-    if (isUnclear) for (const id of members) this.#out.send(id, { kind: 'measure', group, servers: members })
-    if (isUnclear || standbys.length > 0) this.wakeAt = this.#dueAt
+    this.servers = [...this.#overBudget(), ...this.probation.watched.flatMap((each) => this.#observe(each))]
+    this.#comparedAt = now
+    const standbys = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
+    const learn = { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, standby: true } as const
+    for (const id of standbys)
+      if (!joining.includes(id)) this.#out.send(id, { ...learn, source: entryOf(chosen, primary) })
+    // Probes stand in for acknowledgements: among all members if no backup is known to be prompt, and for standbys.
+    const isUnclear = this.isFelt && members.length > 2 && (answerMs(detector, primary, 'highMs') ?? Infinity) >= slowMs
+    if (!isUnclear && standbys.length === 0) return
+    const all = [...members, ...standbys].slice(0, MAX_PROBED)
+    for (const id of isUnclear ? members : [primary])
+      this.#out.send(id, { kind: 'measure', group, servers: id === primary ? all : members })
+    this.wakeAt = now + LEARN_REPEAT_MS
   }
 
-  #slowMembers(): SlowServer[] {
-    const { now, chosen } = this.#detector.judge
-    const before = this.#slowSince
-    this.#slowSince = new Map()
-    if (this.saturated !== undefined && this.saturated !== chosen.members[0]) this.#triedAt = now
+  /** Lag uses up a member's budget, and time without lag restores it. */
+  #overBudget(): SlowServer[] {
+    const detector = this.#detector
+    const { now, chosen } = detector.judge
+    const before = this.#used
+    this.#used = new Map()
+    if (this.saturated !== undefined && this.saturated !== chosen.members[0]) this.#handedOverAt = now
     this.saturated = undefined
     return chosen.members.flatMap((id) => {
-      const verdict = verdictOf(this.#detector, id)
-      if (verdict.kind !== 'slow') return []
-      if (verdict.isSaturated) {
-        const { since = now } = this.#saturations.get(id) ?? {}
-        this.#saturations.set(id, { since, seenAt: now })
-        if (now - since < MAX_EXCUSED_MS) return []
-        // Only a handover can show whether another member's link carries more. It would prolong a single large write.
-        if (id === chosen.members[0]) {
-          const isSteady = this.#detector.report(id)!.timing!.commits !== undefined
-          if (isSteady && now - this.#triedAt >= SLOW_PROBATION.longestMs) this.saturated = id
-          return []
-        }
+      const { ms, load } = hostOf(detector, id)
+      const isSaturated = load.includes('link') && ms < timeoutsOf(chosen).slowMs
+      const budgetMs = LAG_BUDGET_MS[isSaturated ? 'saturated' : this.isFelt ? 'usual' : 'idle']
+      const part = Math.min(now - this.#comparedAt, chosen.params.failMs / 2) / budgetMs
+      const used = (before.get(id) ?? 0) + (lags(detector, id) ? part : -part)
+      this.#used.set(id, Math.max(0, Math.min(1, used)))
+      if (used < 1) return []
+      if (isSaturated && id === chosen.members[0]) {
+        // A handover would only prolong a single large write, during which nothing commits.
+        if (this.isFelt && now - this.#handedOverAt >= SLOW_PROBATION.longestMs) this.saturated = id
+        return []
       }
-      // The end of a saturation starts a new period, because the measurements take some time to follow.
-      const since = before.get(id) ?? now
-      this.#slowSince.set(id, since)
-      if (!this.servers.some((server) => server.id === id)) {
-        if (now - since < (this.isFelt ? SLOW_FOR_MS : RECENT_MS)) return []
-        this.#out.event('memberSuspected', { group: chosen.group, id, why: verdict.why })
-      }
-      return [{ id, cause: verdict.cause, why: verdict.why }]
+      const slow = describeLag(detector, id)
+      if (!this.servers.some((server) => server.id === id))
+        this.#out.event('memberSuspected', { group: chosen.group, id, why: slow.why })
+      return slow
     })
   }
 
@@ -101,22 +94,15 @@ export class SlowServers {
       this.probation.end(now, id)
       return []
     }
-    const verdict = verdictOf(detector, id)
-    // Reports disprove silence. Only the log can disprove the other faults.
-    const needsProof =
-      offence !== 'silent' && [id, chosen.members[0]!].every((each) => canStandBy(detector.report(each)))
-    const trip = detector.report(id)?.timing?.roundTrips?.find((each) => each.id === chosen.members[0])
+    // Reports disprove silence. The other faults need the primary's measurement, which releases before 0.4.0 lack.
+    const needsProof = offence !== 'silent' && [id, chosen.members[0]!].every((each) => detector.report(each)?.timing)
+    const [isAlive, isLagging] = [detector.alive(now, id), lags(detector, id)]
+    // A lagging primary delays all answers, which would hide the standby's own lag.
+    const limitMs = lags(detector, chosen.members[0]!) ? timeoutsOf(chosen).slowMs : Infinity
+    const isClean = isAlive && !isLagging && (!needsProof || (answerMs(detector, id) ?? Infinity) < limitMs)
     // A standby exchanges fewer packets than a member, so their loss may show only in its longest waits.
-    const usualMs = Math.max(
-      timeoutsOf(chosen).slowMs,
-      trip?.ms ?? 0,
-      ...commitWaits(detector).map(({ highMs }) => highMs),
-    )
-    const isErratic = offence === 'slow' && (trip?.highMs ?? 0) > MARGIN * usualMs
-    this.probation.observe(now, id, verdict.kind === 'healthy' && (!needsProof || trip !== undefined), !isErratic)
-    if (verdict.kind === 'slow') return [{ id, cause: verdict.cause, why: verdict.why }]
-    // Operators see the last cause for as long as it keeps the server out.
-    const isKeptOut = verdict.kind === 'healthy' && this.probation.until(id) === Infinity
-    return isKeptOut ? this.servers.filter((server) => server.id === id) : []
+    this.probation.observe(now, id, isClean, offence !== 'slow' || !lags(detector, id, 'highMs'))
+    if (!isAlive || this.probation.until(id) !== Infinity) return []
+    return isLagging ? [describeLag(detector, id)] : this.servers.filter((server) => server.id === id)
   }
 }

@@ -1,4 +1,4 @@
-// Records what the config leader hears from the servers of one group (PROTOCOL 2). `verdictOf` draws the conclusions.
+// Records what the config leader hears from the servers of one group (PROTOCOL 2). `deathOf` and `lags` judge it.
 import { firstStoreOf, shortageOf, Recent, TYPICAL_MS } from '@coppice/protocol'
 import type { ConfigState, Epoch, Index, Millis, NodeId, Report } from '@coppice/protocol'
 import { ASKED_PER_FAIL_MS } from '../tuning.js'
@@ -58,8 +58,8 @@ export class Detector implements Evidence {
   readonly #cuts = new Map<NodeId, { readonly epoch: Epoch; readonly at: Index }>()
   /** For each id, the time of the last report from a store that is not registered yet. */
   readonly #unregisteredAt = new Map<NodeId, Millis>()
-  /** Silence is measured from this time at the earliest: this leader's election, or the end of its last stall. */
-  #countFrom: Millis
+  /** Silence is measured from this time at the earliest: this leader's election. */
+  readonly #countFrom: Millis
   /** Highest commit index any member reported in `commitEpoch`. */
   #commitEpoch: Epoch = 0
   #commitIndex: Index = 0
@@ -99,11 +99,6 @@ export class Detector implements Evidence {
   /** The last time at which a slow message between `id` and another replica made progress. */
   progressAt(id: NodeId): Millis {
     return this.#knownById.get(id)?.progressAt ?? -Infinity
-  }
-
-  /** Restarts all failure timeouts. Called after this process has stalled, because it may have missed messages. */
-  countAnew(now: Millis): void {
-    this.#countFrom = now
   }
 
   /**
@@ -210,10 +205,11 @@ export class Detector implements Evidence {
     return deadlineOf(this, id)
   }
 
-  /** The time of the last sign of life from `id`, or the time at which monitoring began. */
+  /** S1: the time of the last sign of life from `id`, plus the time for which the judge has not run since. */
   silentSince(id: NodeId): Millis {
     const k = this.#knownById.get(id)
-    return Math.max(this.#countFrom, k?.lastContactAt ?? -Infinity, this.progressAt(id), this.#vouchedAt(k))
+    const at = Math.max(this.#countFrom, k?.lastContactAt ?? -Infinity, this.progressAt(id), this.#vouchedAt(k))
+    return at + this.judge.health.pausedSince(at)
   }
 
   /** The time of the last message that the server's process sent for any group. */

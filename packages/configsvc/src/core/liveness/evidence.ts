@@ -1,13 +1,13 @@
 // The facts from which the verdict on a server is computed (PROTOCOL 2.8). Only the detector records them.
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
+import type { OwnHealth } from './own-health.js'
 
 /** The config leader, as the judge of one group's servers. */
 export interface Judge {
   readonly now: Millis
   /** The group's newest chosen register value. */
   readonly chosen: ConfigState
-  /** The longest delay of the leader's own process or disk in the last `ms`, or else in RECENT_MS. */
-  lateMs(ms?: Millis): Millis
+  readonly health: OwnHealth
 }
 
 /** See `Detector` for the meaning of each fact. */

@@ -1,35 +1,47 @@
-// A config server's view of its own promptness (PROTOCOL 2.8). A late leader stretches its timeouts (S1), and one that
-// stays late while the replicas are prompt hands over (S6).
-import { Recent } from '@coppice/protocol'
+// A config server's view of its own stalls (PROTOCOL 2.8). They prolong its timeouts (S1), and a leader that keeps
+// stalling while the replicas are prompt hands over (S6).
+import { CURRENT_MS, OVERLOAD_STALL_MS, Stalls } from '@coppice/protocol'
 import type { Millis } from '@coppice/protocol'
-import { HANDOVER_PAUSE_MS, MAX_STRETCH, PROMPT_MS, WRITE_WEIGHT } from '../tuning.js'
+import { HANDOVER_PAUSE_MS, MAX_PAUSES, MAX_TIMEOUT_FACTOR, PROMPT_MS, WRITE_WEIGHT } from '../tuning.js'
 
 export class OwnHealth {
-  readonly #delays = new Recent()
-  #handedOverAt: Millis = -Infinity
+  readonly stalls = new Stalls()
+  /** The last periods in which the process did not run, newest first. */
+  readonly #pauses: { readonly from: Millis; readonly to: Millis }[] = []
+  handedOverAt: Millis = -Infinity
 
-  /** Records that the process was held up for `ms`. */
-  onDelay(now: Millis, ms: Millis): void {
-    this.#delays.add(now, ms)
+  /** Records that the process has not run for the last `ms`. */
+  onPause(now: Millis, ms: Millis): void {
+    const from = Math.max(now - ms, this.#pauses[0]?.to ?? -Infinity)
+    if (now - from > PROMPT_MS && this.#pauses.unshift({ from, to: now }) > MAX_PAUSES) this.#pauses.pop()
   }
 
-  /** Records the duration of a durable write. */
   onWrite(now: Millis, ms: Millis): void {
-    this.onDelay(now, ms * WRITE_WEIGHT)
+    this.stalls.onWrite(now, ms)
+    this.stalls.recent.add(now, ms * WRITE_WEIGHT)
   }
 
-  /** The longest delay of the last `ms`. */
-  lateMs(now: Millis, ms?: Millis): Millis {
-    return this.#delays.over(now, ms).max
+  /** For how long the process has not run since `at`, and so could not receive messages. */
+  pausedSince(at: Millis): Millis {
+    let ms = 0
+    for (const { from, to } of this.#pauses) {
+      if (to <= at) break
+      ms += to - Math.max(from, at)
+    }
+    return ms
   }
 
-  /** Whether this server, if it is the leader, should look for a successor. */
+  /** S1: how long this server waits for other config servers from `since` on. */
+  timeoutMs(baseMs: Millis, since: Millis, isOverload: boolean): Millis {
+    return Math.min(MAX_TIMEOUT_FACTOR * baseMs, isOverload ? Infinity : baseMs + this.pausedSince(since))
+  }
+
+  isPrompt(now: Millis): boolean {
+    return this.stalls.recent.over(now, CURRENT_MS).max <= PROMPT_MS
+  }
+
   shouldHandOver(now: Millis): boolean {
-    const isSick = (this.#delays.typical(now)?.ms ?? 0) >= MAX_STRETCH * PROMPT_MS
-    return isSick && now - this.#handedOverAt >= HANDOVER_PAUSE_MS
-  }
-
-  handedOver(now: Millis): void {
-    this.#handedOverAt = now
+    const isSick = (this.stalls.recent.typical(now)?.ms ?? 0) >= OVERLOAD_STALL_MS
+    return isSick && now - this.handedOverAt >= HANDOVER_PAUSE_MS
   }
 }

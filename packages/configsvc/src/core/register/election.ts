@@ -17,6 +17,7 @@ import { roundAbove, sameBallot } from './ballot.js'
 import { isVoter, majorityOf, tally } from './formation.js'
 import type { Promised, Voters, Won } from './formation.js'
 import type { FsyncMeter } from './fsync-meter.js'
+import type { OwnHealth } from '../liveness/own-health.js'
 import type { Outbox } from '../outbox.js'
 
 export interface ElectionHost {
@@ -27,6 +28,7 @@ export interface ElectionHost {
   /** M5: a number in [0, 1) that this process has drawn at its start. */
   readonly incarnation: number
   readonly fsyncs: FsyncMeter
+  readonly health: OwnHealth
   /** Highest ballot this server's own acceptor promised. */
   readonly promised: Ballot
   readonly voters: Voters
@@ -64,6 +66,8 @@ type Role =
   | { readonly kind: 'leader'; readonly ballot: Ballot }
 
 export class Election {
+  /** What the leader has said of itself in its last heartbeat. */
+  isLeaderOverloaded = false
   #role: Role = { kind: 'follower' }
   /** The time at which this server becomes a candidate, unless a leader's message arrives first. */
   #deadline: Millis
@@ -105,6 +109,9 @@ export class Election {
 
   onTick(now: Millis): void {
     if (this.#role.kind === 'leader') return
+    // S1: a follower waits as long as the leader may, and then for a random time.
+    if (now >= this.#deadline && this.#role.kind === 'follower' && now < this.#leaderDueAt)
+      this.#deadline = this.#leaderDueAt + this.#host.random.between(0, this.#host.params.timeoutMs)
     if (now >= this.#deadline) return this.#stand(now)
     if (this.#role.kind === 'candidate' && now >= this.#role.repeatAt) this.#sendPrepare(now)
   }
@@ -185,7 +192,14 @@ export class Election {
     // P5: reject the pre-vote while the leader is responsive. The exception is a pre-vote from the leader itself, which
     // may ask after it has stepped down.
     const contact = this.#lastLeaderContact
-    return contact === undefined || contact.id === from.id || now - contact.at >= this.#host.params.timeoutMs
+    return contact === undefined || contact.id === from.id || now >= this.#leaderDueAt
+  }
+
+  /** The time from which the silence of another server that leads counts as a failure. */
+  get #leaderDueAt(): Millis {
+    const { health, params, self } = this.#host
+    const { id, at = -Infinity } = this.#lastLeaderContact ?? {}
+    return id === self.id ? -Infinity : at + health.timeoutMs(params.timeoutMs, at, this.isLeaderOverloaded)
   }
 
   #follow(now: Millis): void {

@@ -101,7 +101,7 @@ export function createParts(s: Services) {
     membership,
     searching,
     install,
-    learning: new Learning(s, fetch, membership, install, timing),
+    learning: new Learning(s, fetch, membership, install),
     announcement: new Announcement(s, membership, upkeep, questions),
     source: new TransferSource(s),
     timing,

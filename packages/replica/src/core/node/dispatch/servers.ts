@@ -3,6 +3,7 @@ import { VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { ConfigToReplica, Configuration, Sender, ToReplicaServer } from '@coppice/protocol'
 import { BLOCK_SNAPSHOT_ID } from '../../parts/history/block-fetcher.js'
 import { onFetchBlock } from '../../parts/history/block-source.js'
+import { sendProbes } from '../../parts/health/timing.js'
 import type { Parts } from '../../parts/parts.js'
 import type { Services } from '../../services/services.js'
 
@@ -50,7 +51,6 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'access':
       return parts.otherMembers.onVerdict(from.id, m)
     case 'logChunk':
-      parts.learning.onLogChunk()
       return parts.fetch.onLogChunk(from, m)
     case 'snapshotChunk':
       parts.timing.onCopy()
@@ -107,7 +107,7 @@ function onConfigMessage(s: Needs, parts: Parts, from: Sender, m: ConfigToReplic
     case 'resume':
       return parts.drain.onResume(m.epoch)
     case 'measure':
-      parts.timing.probe(m.servers)
+      sendProbes(s, m.servers)
       // A resting replica sends no regular reports that could carry the result.
       return s.activity.resting ? parts.reporter.soon() : undefined
     case 'heartbeat':

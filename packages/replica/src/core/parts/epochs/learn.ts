@@ -2,7 +2,7 @@
 // ENTER has little to transfer. The config leader sends LEARN repeatedly, and the replica catches up further each time.
 // A removed member does the same as a standby (S5), but copies no snapshot, because it may be too sick ever to finish.
 import { lastOf, SHORT_ROUND_MS } from '@coppice/protocol'
-import type { ConfigToReplica, Lineage, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
+import type { ConfigToReplica, Lineage, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Fetch } from '../transfer/fetch.js'
 import type { Install } from './install.js'
 import { reportFork, truncation } from './divergence.js'
@@ -11,7 +11,7 @@ import { refusalOfRestored } from '../../storage/restored.js'
 import { segmentStart } from '../../storage/log/plan-delta.js'
 import type { Membership } from './membership.js'
 import type { Services } from '../../services/services.js'
-import type { Timing } from '../health/timing.js'
+import { sendProbes } from '../health/timing.js'
 
 type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'step'>
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>
@@ -22,10 +22,7 @@ export class Learning {
   readonly #fetch: Fetch
   readonly #membership: Membership
   readonly #install: Install
-  readonly #timing: Timing
   #isStandby = false
-  /** The time since which the running fetch has waited for its next piece of the log. */
-  #askedAt: Millis = 0
   #attempt = ''
   #state: LearnReply['state'] = 'learning'
   #reason = ''
@@ -35,8 +32,7 @@ export class Learning {
   /** The source of the running fetch. */
   #source: NodeId | '' = ''
 
-  constructor(s: Needs, fetch: Fetch, membership: Membership, install: Install, timing: Timing) {
-    this.#timing = timing
+  constructor(s: Needs, fetch: Fetch, membership: Membership, install: Install) {
     this.#s = s
     this.#fetch = fetch
     this.#install = install
@@ -87,17 +83,6 @@ export class Learning {
     this.#answer(from, m, this.#state, this.#reason)
   }
 
-  onLogChunk(): void {
-    if (this.#isStandby && this.#running) this.#timing.waited(this.#source, this.#s.step.now - this.#askedAt)
-    this.#askedAt = this.#s.step.now
-  }
-
-  /** A standby is judged by how long it waits for the log, or for a probe if it cannot follow. */
-  #measure(source: NodeId): void {
-    if (this.#running) this.#timing.waited(source, this.#s.step.now - this.#askedAt, false)
-    else this.#timing.probe([source])
-  }
-
   /** Called on SEAL or ENTER: learning stops with the data that has arrived so far. */
   stop(): void {
     if (this.#running) this.#fetch.stop()
@@ -108,7 +93,7 @@ export class Learning {
     const s = this.#s
     this.#running = true
     this.#source = source
-    const begunAt = (this.#askedAt = s.step.now)
+    const begunAt = s.step.now
     this.#fetch.begin({
       what: 'log',
       standby: this.#isStandby,
@@ -210,7 +195,8 @@ export class Learning {
   }
 
   #answer(to: NodeId, m: LearnMessage, state: LearnReply['state'], reason: string): void {
-    if (this.#isStandby) return this.#measure(m.source.id)
+    // A config leader of 0.5.0 judges a standby by the standby's own round trips.
+    if (this.#isStandby) return sendProbes(this.#s, [m.source.id])
     const { group } = this.#s.role.meta
     const { attempt } = m
     const running = this.#running ? this.#fetch.bytes : 0

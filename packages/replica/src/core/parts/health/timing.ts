@@ -1,6 +1,6 @@
 // Measures how promptly this replica and the other members work, for its reports to the config leader (PROTOCOL 2.8).
 // The replica only measures. The leader compares the servers and decides.
-import { CURRENT_MS, MAX_PROBED, Recent, TYPICAL_MS } from '@coppice/protocol'
+import { CURRENT_MS, MAX_PROBED, Recent, Stalls, TYPICAL_MS } from '@coppice/protocol'
 import type { Millis, NodeId, Report, ToReplicaServer } from '@coppice/protocol'
 import type { Services } from '../../services/services.js'
 import type { Backup } from '../writes/backup.js'
@@ -8,6 +8,12 @@ import type { Replication } from '../writes/replication.js'
 import { HEALTH } from '../../tuning.js'
 
 type Needs = Pick<Services, 'activity' | 'disk' | 'due' | 'options' | 'role' | 'step' | 'supervision'>
+
+/** Measures the round trips to `servers`. A probe carries its time. */
+export function sendProbes(s: Pick<Needs, 'options' | 'role' | 'step'>, servers: readonly NodeId[]): void {
+  const probe = { kind: 'probe', group: s.role.meta.group, round: Math.floor(s.step.now), isEcho: false } as const
+  for (const id of servers) if (id !== s.options.id) s.step.send(id, probe)
+}
 
 export class Timing {
   /** Whether writes were steady at the last report. */
@@ -17,9 +23,9 @@ export class Timing {
   readonly #s: Needs
   readonly #replication: Replication
   readonly #backup: Backup
-  readonly #lateness = new Recent()
+  readonly #stalls = new Stalls()
   /** The delays during which the process hardly ran, and which its work therefore does not explain. */
-  readonly #idleLateness = new Recent()
+  readonly #idleStalls = new Stalls()
   /** For each health check, 1 if the resource was occupied and otherwise 0. */
   readonly #load = { cpu: new Recent(), link: new Recent(), disk: new Recent() }
   readonly #transfers = new Set<NodeId>()
@@ -43,7 +49,7 @@ export class Timing {
 
   /** The longest current delay of the process. */
   get lateMs(): Millis {
-    return this.#lateness.over(this.#s.step.now, CURRENT_MS).max
+    return this.#stalls.recent.over(this.#s.step.now, CURRENT_MS).max
   }
 
   onHealth(lateMs: Millis, cpuUsage: number, cpuMs: Millis, diskMs: Millis | undefined): void {
@@ -51,11 +57,8 @@ export class Timing {
     const { now } = this.#s.step
     this.diskMs = diskMs
     const hasWorked = cpuMs - this.#checked.cpuMs >= HEALTH.loadedPart * (now - this.#checked.at)
-    // A delay counts at its start and at its end, as it does for those who wait.
-    for (const at of [now - lateMs, now]) {
-      this.#lateness.add(at, lateMs)
-      this.#idleLateness.add(at, hasWorked ? 0 : lateMs)
-    }
+    this.#stalls.add(now, lateMs)
+    this.#idleStalls.add(now, hasWorked ? 0 : lateMs)
     const isSending = this.#sendingAt > this.#checked.at
     this.#checked = { at: now, cpuMs }
     this.#load.cpu.add(now, Number(cpuUsage >= HEALTH.loadedPart))
@@ -78,23 +81,11 @@ export class Timing {
     this.#sendingAt = this.#copiedAt = this.#s.step.now
   }
 
-  /** Records that this replica has waited `ms` for `peer`, and whether the answer has arrived. */
-  waited(peer: NodeId, ms: Millis, isComplete = true): void {
-    this.#replication.waitsFor(peer).add(this.#s.step.now, ms, isComplete)
-  }
-
-  /** Measures the round trips to servers with which this replica exchanges nothing else. A probe carries its time. */
-  probe(servers: readonly NodeId[]): void {
-    const { options, role, step } = this.#s
-    const probe = { kind: 'probe', group: role.meta.group, round: Math.floor(step.now), isEcho: false } as const
-    for (const id of servers) if (id !== options.id) step.send(id, probe)
-  }
-
   onProbe(from: NodeId, probe: Extract<ToReplicaServer, { kind: 'probe' }>): void {
     if (!probe.isEcho) this.#s.step.send(from, { ...probe, isEcho: true })
     // A backup of 0.4.0 says so that it is still running user code.
     else if (probe.round === 0) this.#replication.onProgress(from)
-    else this.waited(from, this.#s.step.now - probe.round)
+    else this.#replication.waitsFor(from).add(this.#s.step.now, this.#s.step.now - probe.round)
   }
 
   /** Returns the measurements for a report that is sent now. */
@@ -103,9 +94,11 @@ export class Timing {
     const { now } = this.#s.step
     const { recent, waits } = this.#replication
     const writes = disk.recent.over(now, CURRENT_MS)
-    const lateMs = Math.round(this.#lateness.over(now).max)
-    const stallMs = this.#lateness.typical(now)?.ms ?? 0
-    const isStopped = 2 * (this.#idleLateness.typical(now)?.ms ?? 0) > stallMs
+    const writeMs = Math.round(Math.max(writes.mean, now - disk.oldestBegunAt))
+    this.#stalls.onWrite(now, writeMs)
+    const lateMs = Math.round(this.#stalls.recent.over(now).max)
+    const stallMs = this.#stalls.recent.typical(now)?.ms ?? 0
+    const isStopped = 2 * (this.#idleStalls.recent.typical(now)?.ms ?? 0) > stallMs
     const load = (['cpu', 'link', 'disk'] as const).filter(
       (resource) =>
         this.#load[resource].over(now, TYPICAL_MS).mean >= HEALTH.loadedPart && !(resource === 'cpu' && isStopped),
@@ -122,10 +115,11 @@ export class Timing {
     this.#reportedAt = now
     return {
       lateMs,
-      meanLateMs: Math.round(this.#lateness.over(now, CURRENT_MS).mean),
+      meanLateMs: Math.round(this.#stalls.recent.over(now, CURRENT_MS).mean),
       stallMs,
+      overloaded: this.#stalls.isOverloaded(now),
       jitterMs: Math.round(Math.max(this.lateMs, recent.over(now, CURRENT_MS).max / 2)),
-      writeMs: Math.round(Math.max(writes.mean, now - disk.oldestBegunAt)),
+      writeMs,
       syncMs: disk.recent.typical(now)?.ms ?? 0,
       ...(load.length === 0 ? {} : { load, busy: true as const }),
       // Requests also wait while the primary's own process is held up.

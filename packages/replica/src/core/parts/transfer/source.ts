@@ -13,6 +13,7 @@ import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@co
 import type { ReplicaInput, SnapshotHeader } from '../../io.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
+import { sendProbes } from '../health/timing.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY, TRANSFER } from '../../tuning.js'
 
@@ -42,6 +43,7 @@ interface Question {
   readonly peer: NodeId
   readonly token: number
   readonly limit: Index
+  readonly isStandby?: boolean
   /** The offer that a chunk belongs to, or for a first chunk, the kind of offer that the peer can use. */
   readonly offer?: Offer | OfferKind
 }
@@ -104,7 +106,7 @@ export class TransferSource {
       })
       return
     }
-    const token = this.#ask({ peer: from.id, token: m.token, limit })
+    const token = this.#ask({ peer: from.id, token: m.token, limit, isStandby: m.standby === true })
     if (token !== 0) s.step.effects.push({ kind: 'readLog', token, from: m.from, to: limit, maxBytes: LOG_PIECE_BYTES })
   }
 
@@ -171,6 +173,8 @@ export class TransferSource {
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
     this.#s.step.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records })
+    // S5: the probe arrives behind the records, so its echo acknowledges them.
+    if (q.isStandby === true) sendProbes(this.#s, [q.peer])
   }
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {

@@ -75,6 +75,8 @@ export class Replication implements Task {
   begin(start: Index): void {
     const s = this.#s
     this.stop()
+    // S5: a removed member has to show anew that it answers.
+    for (const id of this.waits.keys()) if (!s.role.members.includes(id)) this.waits.delete(id)
     this.#closedTo = s.log.nextIndex
     const backup = (id: NodeId): Backup => {
       const rest = {
