@@ -33,6 +33,18 @@ test.each([616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586
   },
 )
 
+test.each([
+  'primary-dies-while-it-serves-rare-calls',
+  'primary-and-config-leader-exit-together',
+  'spare-copies-over-a-shared-disk',
+  'writes-wait-for-the-copy-of-a-spare',
+])('writes pause only briefly in the scenario %s', async (name) => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find((each) => each.name === name)!,
+    1,
+  )
+})
+
 test('on full disks, writes are refused, deletes succeed, and the group recovers', async () => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === 'disks-of-all-run-full')!,

@@ -36,6 +36,7 @@ interface Kit {
     start(options: { parent: string; forward: Forward | undefined; detached: boolean; replicas?: number }): Promise<{
       readonly addresses: string[]
       members(): Promise<ServerProcess[]>
+      leader(): Promise<ServerProcess>
       whole(): Promise<number>
       view(): Promise<{ state: { epoch: number; history: { epoch: number; detail: string }[] } }>
       stop(): Promise<void>

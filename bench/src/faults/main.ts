@@ -8,7 +8,7 @@ import { BUSY_LOOPS, FAULT_NAMES, FAULTS, type Fault, type FaultName } from './f
 import { load, percentile, PUTS_PER_S, type Timed } from './load.js'
 import { Network } from './network.js'
 import { measureOverload, overloadTable } from './overload.js'
-import { measureSeries, seriesTable } from './series.js'
+import { measureSeries, SERIES, seriesTable } from './series.js'
 import { measureStarved, starvedTable } from './starved.js'
 
 const HELP = `Starts 100 puts a second, injects one fault, and reports the latency of the puts. Each fault gets a new cluster of
@@ -32,6 +32,9 @@ Usage: npm run bench -- faults [options]
   --reads N        gets a second beside the puts, spread over the members (default: 0)
   --seconds N      for which a lasting fault is measured, or between the faults of "series" (default: 3)
   --runs N         of each fault of "series" (default: 10)
+  --only LIST      the faults of "series" (default: ${SERIES.join(',')})
+  --puts N         a second in "series" (default: ${PUTS_PER_S})
+  --stall MS       for which "series" stops the config leader before each fault (default: 0)
   --history N      the MiB of key history that "series" writes first (default: 0)
   --spares N       of "series" (default: 1)
   --loops N        the busy loops of "starved-groups" (default: ${BUSY_LOOPS})
@@ -42,6 +45,7 @@ Examples:
   npm run bench -- faults --faults quick
   npm run bench -- faults --faults quick --systems coppice --reads 300
   npm run bench -- faults --faults series --history 2048
+  npm run bench -- faults --faults series --only backup-freezes,primary-freezes --puts 1 --stall 220
   npm run bench -- faults --faults starved-groups --seconds 600`
 
 const SYSTEMS = ['coppice', 'etcd'] as const
@@ -113,6 +117,9 @@ await runTool(async (atEnd) => {
     seconds: '3',
     loops: String(BUSY_LOOPS),
     runs: '10',
+    only: SERIES.join(','),
+    puts: String(PUTS_PER_S),
+    stall: '0',
     history: '0',
     spares: '1',
     dir: '',
@@ -134,7 +141,9 @@ await runTool(async (atEnd) => {
   if (given.faults === 'series') {
     const runs = numberOf('runs', given.runs)
     const [historyMiB, spares] = [numberOf('history', given.history, 0), numberOf('spares', given.spares, 0)]
-    const results = await measureSeries(atEnd, { dir, runs, seconds, historyMiB, spares, reads })
+    const [puts, stallMs] = [numberOf('puts', given.puts), numberOf('stall', given.stall, 0)]
+    const faults = namesOf('only', given.only, SERIES)
+    const results = await measureSeries(atEnd, { dir, runs, seconds, historyMiB, spares, reads, puts, faults, stallMs })
     return print(results, seriesTable(results))
   }
   const sets: Record<string, FaultName[]> = { all: FAULT_NAMES, quick: FAULT_NAMES.slice(0, 6) }

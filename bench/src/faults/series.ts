@@ -5,9 +5,9 @@ import { kit } from '../base/kit.js'
 import { markdownTable, whole } from '../base/markdown.js'
 import { note, type AtEnd } from '../base/tool.js'
 import { TIMEOUT_MS, VALUE } from './clusters.js'
-import { load, percentile, PUTS_PER_S } from './load.js'
+import { load, percentile } from './load.js'
 
-const SERIES = ['backup-killed', 'backup-freezes', 'primary-killed', 'primary-freezes'] as const
+export const SERIES = ['backup-killed', 'backup-freezes', 'primary-killed', 'primary-freezes'] as const
 const LARGE_VALUE = 'x'.repeat(1024 * 1024)
 const LARGE_KEYS = 8
 /** The time for a new cluster to finish its snapshots and to compile its hot code, in ms. */
@@ -21,6 +21,10 @@ interface SeriesOptions {
   readonly historyMiB: number
   readonly spares: number
   readonly reads: number
+  readonly puts: number
+  readonly faults: readonly (typeof SERIES)[number][]
+  /** For how long the config leader is stopped just before each fault. */
+  readonly stallMs: number
 }
 
 interface SeriesResult {
@@ -31,7 +35,7 @@ interface SeriesResult {
 }
 
 export async function measureSeries(atEnd: AtEnd, options: SeriesOptions): Promise<SeriesResult[]> {
-  const { dir, runs, seconds, historyMiB, spares, reads } = options
+  const { dir, runs, seconds, historyMiB, spares, reads, faults, stallMs } = options
   const { Cluster } = await kit()
   const cluster = await Cluster.start({ parent: dir, forward: undefined, detached: true, replicas: 3 + spares })
   atEnd(() => cluster.stop())
@@ -39,16 +43,23 @@ export async function measureSeries(atEnd: AtEnd, options: SeriesOptions): Promi
   atEnd(() => db.close())
   // The history records the old and the new value of an overwritten key.
   for (let i = 0; i < historyMiB / 2; i++) await db.kv.put(`large${i % LARGE_KEYS}`, LARGE_VALUE, { timeout: '60s' })
-  const endPuts = load(PUTS_PER_S, (key) => db.kv.put(key, VALUE))
+  const endPuts = load(options.puts, (key) => db.kv.put(key, VALUE))
   const endGets = load(reads, (key) => db.kv.get(key))
   await sleep(WARM_UP_MS)
   const outages: { fault: string; from: number; to: number }[] = []
   for (let run = 1; run <= runs; run++) {
-    for (const fault of SERIES) {
+    for (const fault of faults) {
       await sleep(1_000 * seconds)
       const victim = (await cluster.members())[fault.startsWith('primary') ? 0 : 1]!
       const isKill = fault.endsWith('killed')
       const before = (await cluster.view()).state.epoch
+      if (stallMs > 0) {
+        const leader = await cluster.leader()
+        leader.signal('SIGSTOP')
+        await sleep(stallMs)
+        leader.signal('SIGCONT')
+        await cluster.view()
+      }
       const from = performance.now()
       if (isKill) await victim.kill()
       else victim.signal('SIGSTOP')
@@ -65,10 +76,11 @@ export async function measureSeries(atEnd: AtEnd, options: SeriesOptions): Promi
     }
   }
   const [puts] = await Promise.all([endPuts(), endGets()])
-  return SERIES.map((fault) => {
+  return faults.map((fault) => {
+    // The put that followed the fault counts too, because at a low rate it may be the only one.
     const affected = outages
       .filter((outage) => outage.fault === fault)
-      .map(({ from, to }) => puts.filter(({ at, ms }) => at + ms >= from && at <= to))
+      .map(({ from, to }) => [{ ms: to - from, ok: true }, ...puts.filter(({ at, ms }) => at + ms >= from && at <= to)])
     const failed = affected.flat().filter(({ ok }) => !ok).length
     return { fault, pausesMs: affected.map((each) => percentile(each, 1)), failed }
   })

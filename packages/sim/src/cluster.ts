@@ -291,11 +291,11 @@ export class Cluster {
   }
 
   #onEnd(host: Host): void {
-    const { id, storeId, role } = host
-    if (!this.plan.endsHeard || role === 'config' || !this.hosts.includes(host)) return
+    const { id, storeId } = host
+    if (!this.plan.endsHeard || !this.hosts.includes(host)) return
     const isCut = (c: ConfigHost): boolean => this.network.isBlocked(id, c.id) || this.network.isBlocked(c.id, id)
     this.kernel.after(NOTICE_MS, () => {
-      for (const c of this.configs) if (!isCut(c)) c.onEnd({ id, storeId })
+      for (const c of this.configs) if (c !== host && !isCut(c)) c.onEnd({ id, storeId })
     })
   }
 

@@ -296,6 +296,12 @@ export class Network {
     this.#give(this.leader!, { kind: 'serverGone', server: { id, storeId } })
   }
 
+  /** The port of the config server `id` refuses the connections of `observer`. */
+  refuses(id: NodeId, observer: NodeId): void {
+    const { storeId } = this.configs.get(id)!.disk
+    this.#give(this.configs.get(observer)!, { kind: 'serverGone', server: { id, storeId } })
+  }
+
   /** Sends an operator's request to the leader and runs until it is answered. */
   reconfigure(to: NodeId[], adminId = `admin-${to.join()}`, withinMs = 20_000): AdminResult {
     return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to }, adminId, withinMs)

@@ -35,3 +35,26 @@ it('a member whose port refused connections returns when it is heard again', () 
   net.runUntil(() => net.main!.members.includes('r3'), 30_000)
   expect(net.eventsNamed('serverGone')).toHaveLength(1)
 })
+
+it('a leader whose port refuses the connections of only one follower keeps leading', () => {
+  const net = running()
+  const leader = net.leader!.id
+  for (const id of net.configs.keys()) {
+    if (id !== leader) net.refuses(leader, id)
+    net.runFor(1_000)
+  }
+  expect(net.eventsNamed('leaderElected')).toHaveLength(1)
+})
+
+it.each([false, true])('the followers replace an exited leader early, whichever notices first (%s)', (isReversed) => {
+  const net = running()
+  const leader = net.leader!.id
+  const followers = [...net.configs.keys()].filter((id) => id !== leader)
+  net.crash(leader)
+  for (const id of isReversed ? followers.toReversed() : followers) {
+    net.runFor(80)
+    net.refuses(leader, id)
+  }
+  net.untilOtherLeads(leader, 100)
+  expect(net.eventsNamed('leaderElected')).toHaveLength(2)
+})

@@ -18,7 +18,14 @@ test('a block of several chunks is sent whole, and is refused and repaired once 
     step: { send },
   }
   const fetch = (chunk: number): { kind: string; bytes: Uint8Array } => {
-    onFetchBlock(s as never, 'b', { kind: 'fetchSnapshot', group: 'g', token: 1, snapshotId: '', chunk, block })
+    onFetchBlock(s as never, { send } as never, 'b', {
+      kind: 'fetchSnapshot',
+      group: 'g',
+      token: 1,
+      snapshotId: '',
+      chunk,
+      block,
+    })
     return send.mock.lastCall![1]
   }
   expect(Buffer.concat([fetch(0).bytes, fetch(1).bytes]).equals(file)).toBe(true)

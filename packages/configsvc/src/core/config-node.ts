@@ -35,6 +35,7 @@ import { Learned } from './register/learned.js'
 import { Leaving } from './leaving.js'
 import type { LeadershipHost } from './leadership.js'
 import { OwnHealth } from './liveness/own-health.js'
+import { Exits } from './liveness/exits.js'
 import { MemberQuestions } from './member-questions.js'
 import { Outbox } from './outbox.js'
 import { VoterAddresses } from './voter-addresses.js'
@@ -59,6 +60,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   #leadership: Leadership | undefined
   readonly #learned = new Learned()
   readonly #leaving = new Leaving()
+  readonly #exits = new Exits()
   readonly #questions: MemberQuestions
   readonly #access: Access
   readonly #out: Outbox
@@ -154,6 +156,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         this.#questions.onTick()
         return this.#handOverIfSick()
       case 'message':
+        this.#exits.onContact(input.from.id)
         return this.#onMessage(input.from, input.message)
       case 'client':
         return this.#onClient(input.connection, input.message)
@@ -163,6 +166,8 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         this.#access.onClientGone(input.connection)
         return this.#leadership?.onClientGone(input.connection)
       case 'serverGone':
+        if (isVoter(this.#voters, input.server)) this.#election.onExit(this.#now, input.server.id)
+        this.#exits.add(this.#now, input.server)
         return this.#leadership?.onServerGone(input.server)
       case 'written':
         return this.#writes.onWritten(this.#now, input.token)
@@ -495,6 +500,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       health: this.#health,
       options: this.#options,
       out: this.#out,
+      exits: this.#exits,
       relocated: (value) => relocated(value, this.#options, this.#accepted?.value),
       onChosen: (value) => this.#onLearned(value),
       answerReport: (to, report, reason) => this.#answerReport(to, report, reason),

@@ -23,6 +23,7 @@ import { AlarmClock } from './group/alarm-clock.js'
 import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller.js'
 import type { AdminRequest } from './group/operators.js'
+import type { Exits } from './liveness/exits.js'
 import { IdlePace } from './liveness/idle-pace.js'
 import type { OwnHealth } from './liveness/own-health.js'
 import { isPrompt } from './liveness/timeouts.js'
@@ -45,6 +46,7 @@ export interface LeadershipHost {
   /** M4: the value without its addresses if they are from before a relocation, and otherwise undefined. */
   relocated(value: ConfigState): ConfigState | undefined
   readonly out: Outbox
+  readonly exits: Exits
   /** Called when a value has been chosen in this leader's ballot. */
   onChosen(value: ConfigState): void
   /**
@@ -504,6 +506,7 @@ export class Leadership {
     const controller = new GroupController(controllerHost)
     this.#controllerByGroup.set(group, controller)
     this.#alarm.touch(group)
+    for (const { server, at } of host.exits.recent(host.now)) controller.onServerGone(server, at)
     controller.onTick()
     // Notify the replicas that reported to the previous leader, so that they need not search for the new leader.
     controller.callSilent()

@@ -119,6 +119,10 @@ export const ENDING_PART = 1 / 2
 
 /** The factor by which an overload stretches the timeouts of config servers (S1), and the most that slow fsyncs do. */
 export const MAX_TIMEOUT_FACTOR = 4
+/** How long an exit counts for a new leader, in ms. The server may have restarted since without contacting this one. */
+export const EXIT_MEMORY_MS = 2_000
+/** After the leader's exit, the followers stand for election at this interval, in ms. It is enough for one to win. */
+export const SUCCESSION_MS = 50
 /** The time within which a new config server must answer and receive all chosen values, in ms. */
 export const JOIN_TIMEOUT_MS = 5_000
 /** The longest time for which a leader that is shutting down waits for a running attempt and for a successor, in ms. */

@@ -210,12 +210,14 @@ export const READS = {
   jumpMs: 5,
   /** The maximum number of outstanding lease requests. At the limit, the oldest request is forgotten. */
   maxLeaseRequests: 16,
-  /** The duration of a short lease. */
-  shortLeaseMs: 200,
+  /** The interval at which a short lease is renewed during steady writes. */
+  steadyRenewMs: 66,
+  /** A short lease survives a renewal that is this much later than any recent one. */
+  spareLeaseMs: 30,
   /** The duration of a lease that only a status shows. It ends about as soon as a failover can. */
   statusLeaseMs: 50,
-  /** A short lease is renewed in time if the process and the grants have lately been at most this many ms late. */
-  quickMs: 25,
+  /** Frequent renewals are affordable if the process and the grants have lately been at most this many ms late. */
+  quickMs: 40,
   /** A round that lacks an answer is abandoned after this many milliseconds. */
   pingRoundMs: 250,
   /**
@@ -285,8 +287,6 @@ export const REPORTS = {
    */
   slowestFactor: 4,
   slowestRestingFactor: 16,
-  /** A short lease is renewed this many times within its duration. */
-  renewalsPerLease: 3,
   /** The interval between two reports is renewMs, plus or minus this fraction of it. */
   jitter: 0.2,
   /** The minimum interval between two reports. */
@@ -341,6 +341,20 @@ export const TRANSFER = {
   /** The number of offers that are remembered. A transfer whose offer is forgotten begins again. */
   maxOffers: 8,
 } as const
+
+/** How fast a member supplies a copy while its group commits writes (PROTOCOL 5 R11). */
+export const COPY_PACE = {
+  /** The receiver writes several times as much: to a new log segment, to the log, and to the history. */
+  bytesPerMs: (32 * MiB) / 1_000,
+  /** The additional bytes for each byte that the log grows, so that a copy gains on any load. */
+  perLogByte: 4,
+  /** A replica that is at most this far behind never waits. */
+  burstBytes: MiB,
+  /** The longest wait of one piece, however large the previous ones were. */
+  maxWaitMs: 250,
+} as const
+
+assert(COPY_PACE.maxWaitMs < Math.min(TRANSFER.retryMs, HISTORY.retryMs), 'a waiting piece is not requested again')
 
 /** When and how fast snapshots are written (PROTOCOL 7). */
 export const SNAPSHOT = {
@@ -448,8 +462,8 @@ assert(REPLICATION.resendBytes >= MAX_RECORD_BYTES, 'a retransmission has space 
 assert(REPLICATION.maxResendPart < 1, 'a lost record is resent before its backup is blamed')
 assert(READS.quickMs < READS.statusLeaseMs, 'a prompt grant arrives before its lease has ended')
 assert(UPKEEP.tickMs < READS.overdueMs, 'a punctual tick is not overdue')
-assert(READS.quickMs < READS.shortLeaseMs / REPORTS.renewalsPerLease, 'a grant arrives before the next renewal')
-assert(REPORTS.hintPauseMs < READS.shortLeaseMs / REPORTS.renewalsPerLease, 'reports can renew a short lease')
+assert(READS.quickMs < READS.steadyRenewMs, 'a grant arrives before the next renewal')
+assert(REPORTS.hintPauseMs < READS.steadyRenewMs, 'reports can renew a short lease')
 assert(REPORTS.maxUnanswered < WATCHES.maxUnanswered, 'a replica looks for a leader before it sends watchers away')
 assert(TRANSFER.retryMs * TRANSFER.maxSilences < TRANSFER.pinMs, 'a source keeps a snapshot while its target retries')
 assert(SNAPSHOT.maxWait * (1 + SNAPSHOT.stagger / 2) < SNAPSHOT.maxPin, 'a transfer postpones the next snapshot')

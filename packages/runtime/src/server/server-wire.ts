@@ -60,7 +60,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   #authMode: AuthMode
   readonly #unsubscribeAuthMode: (() => void) | undefined
   readonly #encoder = new GroupEncoder()
-  /** Detects replica processes that have exited. */
+  /** Detects server processes that have exited. */
   readonly #prober: PortProber | undefined
 
   constructor(options: ServerWireOptions<R>) {
@@ -274,12 +274,12 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     // A server that connects may have restarted, with a new address behind its name.
     if (!dialed) for (const address of this.#peer(theirs!.id).addresses) this.#transport.prefetch?.(address)
     this.guard?.onLinked(theirs!)
-    if (theirs?.role === 'replica') void this.#prober?.onLinked(theirs.id, theirs.address)
+    void this.#prober?.onLinked(theirs!.id, theirs!.address)
   }
 
   #onUnlinked({ theirs }: Link): void {
     if (theirs !== undefined) this.guard?.onUnlinked(theirs)
-    if (theirs?.role === 'replica' && !this.#closed) void this.#prober?.onUnlinked(theirs)
+    if (theirs !== undefined && !this.#closed) void this.#prober?.onUnlinked(theirs)
   }
 
   #peer(id: NodeId): Peer {

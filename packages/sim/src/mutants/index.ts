@@ -6,6 +6,7 @@ import { MERGE_MUTANTS } from './merges.js'
 import type { Mutant } from './mutant.js'
 import { ORDER_MUTANTS } from './order.js'
 import { OVERLOAD_MUTANTS } from './overload.js'
+import { PAUSE_MUTANTS } from './pauses.js'
 import { PAXOS_MUTANTS } from './paxos.js'
 import { PAST_MUTANTS } from './past.js'
 import { COUNT_MUTANTS } from './counts.js'
@@ -60,6 +61,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RESTORE_MUTANTS,
   ...QUIESCENCE_MUTANTS,
   ...ORDER_MUTANTS,
+  ...PAUSE_MUTANTS,
   ...PAXOS_MUTANTS,
   ...COPY_MUTANTS,
   ...MAJORITY_MUTANTS,

@@ -1,10 +1,10 @@
 // Directed scenarios about waits that a change of epoch must not have (PROTOCOL 2, 3), and about needless copies (R6).
-import { NONCE_BYTES } from '@coppice/protocol'
+import { NEW_GROUP_PARAMS, NONCE_BYTES } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
-import { SteadyWriter, steady, untilDone } from './slow-kit.js'
+import { SteadyWriter, repeat, steady, untilDone } from './slow-kit.js'
 
 /** Kills the member that `prepare` returns, during steady writes. No write may then wait for more than 100 ms. */
 function killed(name: string, prepare: (s: Script) => Promise<ReplicaHost>, spares = 0): Scenario {
@@ -21,7 +21,30 @@ function killed(name: string, prepare: (s: Script) => Promise<ReplicaHost>, spar
   return untilDone(name, body, { idles: true, endsHeard: true, spares })
 }
 
+/** Kills a primary that serves a few calls a second. The recorded pause must be close to what a client notices. */
+function killedPrimary(name: string, withLeader: boolean, boundMs: number): Scenario {
+  const body = async (s: Script): Promise<void> => {
+    steady(s)
+    const writer = new SteadyWriter(s, 500)
+    const primary = s.members[0]!
+    const reader = s.reader(primary)
+    const stopReads = repeat(s, 100, () => void reader.read('other', 10))
+    await s.sleep(2_000)
+    stopReads()
+    const from = s.c.kernel.now
+    s.crash(primary, ...(withLeader ? [s.leader] : []))
+    check(await s.until(() => s.running(2), boundMs), 'I18', () => `writes paused for more than ${boundMs} ms`)
+    const ms = s.c.kernel.now - from
+    await s.sleep(500)
+    const recordedMs = writer.history.at(-1)!.writePauseMs ?? Infinity
+    check(Math.abs(recordedMs - ms) < 30, 'scenario', () => `a pause of ${ms} ms is recorded as ${recordedMs} ms`)
+  }
+  return untilDone(name, body, { idles: true, endsHeard: true, params: NEW_GROUP_PARAMS })
+}
+
 export const PAUSE_SCENARIOS: readonly Scenario[] = [
+  killedPrimary('primary-dies-while-it-serves-rare-calls', false, 270),
+  killedPrimary('primary-and-config-leader-exit-together', true, 600),
   killed('backup-dies-after-a-status-request', async (s) => {
     const backup = s.members[1]!
     const link = s.c.newClient('monitor').dial(backup.address)

@@ -34,6 +34,7 @@ import { VERIFY_SCENARIOS } from './mutant-verify.js'
 import { VERSION_SCENARIOS } from './mutant-versions.js'
 import { WATCH_SCENARIOS } from './mutant-watches.js'
 import type { Scenario } from './scenarios.js'
+import { COPY_PACE_SCENARIOS } from './mutant-copy-pace.js'
 import { COPY_SCENARIOS } from './mutant-copies.js'
 import { EVIDENCE_SCENARIOS } from './mutant-evidence.js'
 
@@ -72,6 +73,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...QUIESCENCE_SCENARIOS,
   ...ORDER_SCENARIOS,
   ...PAXOS_SCENARIOS,
+  ...COPY_PACE_SCENARIOS,
   ...COPY_SCENARIOS,
   ...EVIDENCE_SCENARIOS,
 ]

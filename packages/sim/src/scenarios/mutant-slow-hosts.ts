@@ -327,10 +327,11 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     'member-seems-dead-after-its-first-short-lease',
     async (s) => {
       steady(s)
-      const writer = new SteadyWriter(s, 10)
       const member = s.members[1]!
       const reader = s.reader(member)
       repeat(s, 20, () => void reader.read('other', 10))
+      await s.sleep(3_000)
+      const writer = new SteadyWriter(s, 10)
       let isShort = false
       s.onMessage(
         (from, _to, message) =>

@@ -203,8 +203,8 @@ export class GroupController {
    * Called when a server's process appears to be dead. The failover then starts without waiting for the failure timeout
    * T_fail. The process may still be alive, however, so the leader still waits for the server's lease to expire (L4).
    */
-  onServerGone(server: ServerStore): void {
-    if (!this.#isIn(server) || !this.detector.onGone(this.#host.now, server.id)) return
+  onServerGone(server: ServerStore, at = this.#host.now): void {
+    if (!this.#isIn(server) || !this.detector.onGone(at, server.id)) return
     this.#host.out.event('serverGone', { group: this.#host.chosen.group, id: server.id })
     if (this.#running?.until !== undefined) this.#resume({ kind: 'time' })
     this.#maybeBegin()

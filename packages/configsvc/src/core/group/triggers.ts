@@ -14,8 +14,8 @@ export interface Trigger {
   /** The condemned members that have timed out, although their processes may still run. */
   readonly removes: ReadonlyMap<NodeId, Offence>
   /**
-   * The time at which commits stopped, as far as this leader knows. This is the time of a silent member's last message,
-   * or the time at which a stalled operation started.
+   * The time at which commits stopped, as far as this leader knows. This is the time of a member's exit, of a silent
+   * member's last message, or at which a stalled operation started.
    */
   readonly stoppedAt: Millis
   /** True if nothing but timeouts calls for the failover. Such a verdict can turn out to be wrong. */

@@ -112,12 +112,11 @@ export class Detector implements Evidence {
   }
 
   /**
-   * Treats the server as silent until its next message. Returns false if the server is unknown or was already silent.
+   * Treats the server as silent until its next message. Returns false if the server was already silent.
    */
   onGone(now: Millis, id: NodeId): boolean {
-    const k = this.#knownById.get(id)
-    if (k === undefined || this.silent(now, id)) return false
-    k.goneAt = now
+    if (this.silent(now, id)) return false
+    this.#known(id).goneAt = now
     return true
   }
 

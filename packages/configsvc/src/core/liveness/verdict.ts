@@ -24,7 +24,7 @@ export function minReplicas(s: ConfigState): number {
 function absent(e: Evidence, id: NodeId): Dead | undefined {
   const { now, chosen } = e.judge
   const [since, deadline] = [e.silentSince(id), deadlineOf(e, id)]
-  if (now >= e.goneAt(id)) return { cause: 'ended', why: 'has ended', since }
+  if (now >= e.goneAt(id)) return { cause: 'ended', why: 'has ended', since: e.goneAt(id) }
   if (now >= deadline) return { cause: 'silent', why: `is silent for ${Math.round(deadline - since)} ms`, since }
   const hasLost = chosen.members.includes(id) && e.lostData(now, id)
   return hasLost ? { cause: 'lostData', why: 'has lost data', since: now } : undefined

@@ -12,7 +12,7 @@ import type {
   ServerStore,
   LatestVoters,
 } from '@coppice/protocol'
-import { MAX_TIMEOUT_FACTOR } from '../tuning.js'
+import { MAX_TIMEOUT_FACTOR, SUCCESSION_MS } from '../tuning.js'
 import { roundAbove, sameBallot } from './ballot.js'
 import { isVoter, majorityOf, tally } from './formation.js'
 import type { Promised, Voters, Won } from './formation.js'
@@ -162,6 +162,20 @@ export class Election {
    */
   standAtOnce(now: Millis): void {
     if (this.#role.kind !== 'leader' && isVoter(this.#host.voters, this.#host.self)) this.#campaign(now)
+  }
+
+  /**
+   * P5: a voter's port refuses connections. If it was the leader, the others stand in turn without awaiting the timeout.
+   * The pre-vote fails unless a majority has lost the leader too.
+   */
+  onExit(now: Millis, id: NodeId): void {
+    if (this.#role.kind !== 'follower' || this.#lastLeaderContact?.id !== id) return
+    this.#lastLeaderContact = undefined
+    const { promised, self, voters } = this.#host
+    // A successor is already being elected.
+    if (promised.node !== id) return
+    const turn = voters.servers.filter((s) => s.id !== id && s.id < self.id).length
+    this.#deadline = Math.min(this.#deadline, now + turn * SUCCESSION_MS)
   }
 
   onPreVoteReply(now: Millis, from: Sender, round: number, granted: boolean): void {

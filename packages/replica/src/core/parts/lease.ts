@@ -4,9 +4,9 @@
 import { CURRENT_MS, holderLeaseMs, LeaseDeadline, Recent } from '@coppice/protocol'
 import type { Epoch, Millis } from '@coppice/protocol'
 import type { Services } from '../services/services.js'
-import { READS } from '../tuning.js'
+import { READS, REPORTS } from '../tuning.js'
 
-type Needs = Pick<Services, 'options' | 'random' | 'role' | 'step'>
+type Needs = Pick<Services, 'disk' | 'options' | 'random' | 'role' | 'step'>
 
 export class Lease {
   /** The replica refuses lease grants for epochs below this one. RELINQUISH raises the value. */
@@ -68,16 +68,24 @@ export class Lease {
   }
 
   /**
-   * Whether a short lease could be renewed in time, given the process's recent delay. An additional group cannot do
-   * that, because it shares a coarse timer with the other groups.
+   * While the group is written to, returns a short lease: one that lasts little longer than its renewal takes, given
+   * the process's recent delay. An additional group gets none, because it shares a coarse timer with the other groups.
    */
-  canBeShort(lateMs: Millis): boolean {
-    const { options } = this.#s
+  shortTerm(lateMs: Millis, isSteady: boolean): { readonly ms: Millis; readonly renewMs: Millis } | undefined {
+    const { disk, options } = this.#s
     const { params } = this.#s.role
     const { now } = this.#s.step
-    if (options.idleAfterMs === undefined || params.leaseMs <= READS.shortLeaseMs) return false
-    const { count, max } = this.#grants.over(now, CURRENT_MS)
-    return count > 0 && Math.max(max, lateMs) <= READS.quickMs
+    if (options.idleAfterMs === undefined || disk.recent.over(now, CURRENT_MS).count === 0) return undefined
+    const delayMs = Math.max(this.#grants.over(now, CURRENT_MS).max, lateMs)
+    const renewMs = Math.min(params.renewMs, isSteady && delayMs <= READS.quickMs ? READS.steadyRenewMs : Infinity)
+    const heldMs = renewMs * (1 + REPORTS.jitter) + READS.spareLeaseMs + delayMs
+    const ms = Math.ceil((heldMs * params.leaseMs) / holderLeaseMs(params))
+    return ms < params.leaseMs ? { ms, renewMs } : undefined
+  }
+
+  /** Whether the newest lease was so short that one late renewal interrupts it. */
+  get isShort(): boolean {
+    return this.#grantedMs < this.#s.role.params.leaseMs
   }
 
   /** Whether the lease is worth renewing, because a request has asked for it lately. */

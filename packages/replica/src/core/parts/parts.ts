@@ -24,6 +24,7 @@ import type { Services } from '../services/services.js'
 import { SpaceAlarms } from './health/space-alarms.js'
 import { StatusLease } from './health/status-lease.js'
 import { Timing } from './health/timing.js'
+import { CopyPace } from './transfer/copy-pace.js'
 import { Fetch } from './transfer/fetch.js'
 import { Snapshots } from './snapshots/snapshots.js'
 import { TransferSource } from './transfer/source.js'
@@ -63,11 +64,12 @@ export function createParts(s: Services) {
   const install = new Install(s, fetch, sealing, membership, backup, lease)
   const timing = new Timing(s, replication, backup)
   const reporter = new Reporter(s, lease, replication, writes, timing)
-  const statusLease = new StatusLease(s, lease, reporter, timing)
+  const statusLease = new StatusLease(s, lease, reporter)
   const upkeep = new ClerkUpkeep(s, proposer)
   const versionSwitch = new VersionSwitch(s, proposer)
   const watches = new Watches(s, lease, reporter, reads.ping)
   const blocks = new BlockFetcher(s)
+  const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
   // The hooks of the parts are called in this order.
   const parts = {
@@ -103,7 +105,8 @@ export function createParts(s: Services) {
     install,
     learning: new Learning(s, fetch, membership, install),
     announcement: new Announcement(s, membership, upkeep, questions),
-    source: new TransferSource(s),
+    source: new TransferSource(s, copyPace),
+    copyPace,
     timing,
     alarms: new SpaceAlarms(s),
     backfill: new Backfill(s, blocks),

@@ -30,6 +30,8 @@ export class DiskQueue {
   durableMeta: ReplicaMeta
   /** The durations of recent writes in the log's lane. */
   readonly recent = new Recent()
+  /** The size of all log records that this core has begun to write. */
+  recordBytes = 0
   readonly #s: Needs
   readonly #took: Durations
   readonly #log: PendingWrite[] = []
@@ -57,6 +59,7 @@ export class DiskQueue {
     for (const w of writes) {
       if (w.kind === 'meta') meta = w.meta
       else if (w.kind === 'record' || w.kind === 'snapshotChunk') own += w.bytes.length
+      if (w.kind === 'record') this.recordBytes += w.bytes.length
     }
     this.#bytes += own
     const callbacks = then === undefined ? [] : [then]

@@ -30,7 +30,9 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
       return parts.source.onFetchLog(from, m)
     case 'fetchSnapshot':
       parts.timing.onCopy()
-      return m.snapshotId === BLOCK_SNAPSHOT_ID ? onFetchBlock(s, from.id, m) : parts.source.onFetchSnapshot(from, m)
+      return m.snapshotId === BLOCK_SNAPSHOT_ID
+        ? onFetchBlock(s, parts.copyPace, from.id, m)
+        : parts.source.onFetchSnapshot(from, m)
     case 'fetchRefused':
       parts.blocks.onRefused(from.id, m.token)
       return parts.fetch.onRefused(from, m)

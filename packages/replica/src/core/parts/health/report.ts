@@ -10,7 +10,7 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { Timing } from './timing.js'
 import type { WritesByZone } from '../writes/writes-by-zone.js'
-import { READS, REPORTS } from '../../tuning.js'
+import { REPORTS } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
@@ -31,8 +31,8 @@ export class Reporter implements Task {
   #at: Millis
   #sentAt: Millis = -Infinity
   #knowsEnd = false
-  /** Whether the last report requested a short lease. */
-  #isLeaseShort = false
+  /** The short lease that the last report requested, if any. */
+  #shortLease: ReturnType<Lease['shortTerm']>
   /** Whether this replica needed no lease at its last report. */
   #wentWithoutLease = false
   /** The last epoch for which this server has reported that it is the primary. */
@@ -170,7 +170,7 @@ export class Reporter implements Task {
   get #intervalMs(): Millis {
     const { quiescent, resting } = this.#s.activity
     const { params } = this.#s.role
-    if (this.#isLeaseShort) return READS.shortLeaseMs / REPORTS.renewalsPerLease
+    if (this.#shortLease !== undefined) return this.#shortLease.renewMs
     return quiescent && !resting ? Math.max(params.renewMs, params.failMs / IDLE_REPORTS_PER_FAIL_MS) : params.renewMs
   }
 
@@ -217,9 +217,9 @@ export class Reporter implements Task {
       s.role.params.leaseReads &&
       this.#lease.noLeaseBelow <= meta.epoch
     const timing = this.#timing.measure()
-    // While writes are steady, they would notice how long this member's lease outlives the member.
-    this.#isLeaseShort = asks && this.#timing.isSteady && this.#lease.canBeShort(this.#timing.lateMs)
-    const leaseMs = singleLeaseMs ?? (this.#isLeaseShort ? READS.shortLeaseMs : undefined)
+    // Writes would notice how long this member's lease outlives the member.
+    this.#shortLease = asks ? this.#lease.shortTerm(this.#timing.lateMs, this.#timing.isSteady) : undefined
+    const leaseMs = singleLeaseMs ?? this.#shortLease?.ms
     const { diskMs } = this.#timing
     const trouble = this.#trouble()
     const writes = this.#writes.due()

@@ -1,12 +1,11 @@
 // Obtains a lease before a member answers a status request, because health checks consider a member without one
-// unhealthy (PROTOCOL 3). During steady writes that lease is brief and not renewed, so monitoring prolongs no failover.
+// unhealthy (PROTOCOL 3). That lease is brief and not renewed, so monitoring prolongs no failover.
 import type { Millis } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { READS } from '../../tuning.js'
 import type { Lease } from '../lease.js'
 import type { Reporter } from './report.js'
-import type { Timing } from './timing.js'
 
 type Needs = Pick<Services, 'role' | 'scheduler' | 'step'>
 
@@ -16,15 +15,13 @@ export class StatusLease implements Task {
   readonly #s: Needs
   readonly #lease: Lease
   readonly #reporter: Reporter
-  readonly #timing: Timing
   readonly #waiting: (() => void)[] = []
   #isBrief = false
 
-  constructor(s: Needs, lease: Lease, reporter: Reporter, timing: Timing) {
+  constructor(s: Needs, lease: Lease, reporter: Reporter) {
     this.#s = s
     this.#lease = lease
     this.#reporter = reporter
-    this.#timing = timing
   }
 
   get isActive(): boolean {
@@ -40,11 +37,11 @@ export class StatusLease implements Task {
   whenHeld(run: () => void): void {
     const { scheduler, step } = this.#s
     if (this.#waiting.push(run) > 1) return
-    this.#isBrief = this.#timing.isSteady && !this.#lease.isNeeded
+    this.#isBrief = !this.#lease.isNeeded
     if (this.#lacksLease && this.#isBrief) {
       this.wakeAt = step.now + READS.statusLeaseMs
       this.#reporter.requestLease(READS.statusLeaseMs)
-    } else if (this.#s.role.running && !this.#timing.isSteady) this.#needLease()
+    } else if (this.#lacksLease && this.#lease.isShort) this.expect()
     scheduler.activate(this)
     this.settle()
   }
@@ -55,15 +52,10 @@ export class StatusLease implements Task {
     // The grant takes longer than a brief lease lasts.
     if (this.#lacksLease && this.#isBrief && now >= this.wakeAt) {
       this.expect()
-      this.#needLease()
+      this.#isBrief = false
+      this.#lease.valid(now)
     }
     if (!this.#lacksLease || now >= this.wakeAt) for (const run of this.#waiting.splice(0)) run()
-  }
-
-  #needLease(): void {
-    this.#isBrief = false
-    if (!this.#lease.isNeeded) this.expect()
-    this.#lease.valid(this.#s.step.now)
   }
 
   get #lacksLease(): boolean {

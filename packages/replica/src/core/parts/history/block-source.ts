@@ -4,12 +4,18 @@ import type { NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
 import type { Journal } from '../../journal/journal.js'
 import type { Block } from '../../journal/mark.js'
 import type { Services } from '../../services/services.js'
+import type { CopyPace } from '../transfer/copy-pace.js'
 
 type Needs = Pick<Services, 'bytes' | 'recovered' | 'role' | 'step'>
 type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
 
 /** Only the local copy is offered, because two replicas that lack a block would otherwise wait for each other. */
-export function onFetchBlock(s: Needs, to: NodeId, { token, snapshotId, chunk, block: name }: FetchSnapshot): void {
+export function onFetchBlock(
+  s: Needs,
+  pace: CopyPace,
+  to: NodeId,
+  { token, snapshotId, chunk, block: name }: FetchSnapshot,
+): void {
   const { changes: journal, journalIo } = s.recovered
   const refuse = (): void =>
     s.step.send(to, { kind: 'fetchRefused', group: s.role.meta.group, token, reason: 'noSnapshot' })
@@ -27,7 +33,7 @@ export function onFetchBlock(s: Needs, to: NodeId, { token, snapshotId, chunk, b
     const bytes = new Uint8Array(read.subarray(0, CHUNK_BYTES))
     const crc = bytes.length === block.length ? block.crc : s.bytes.crc32(bytes, 0, bytes.length)
     const sizes = { chunks: Math.ceil(block.length / CHUNK_BYTES), totalBytes: block.length }
-    s.step.send(to, {
+    pace.send(to, {
       kind: 'snapshotChunk',
       token,
       snapshotId,

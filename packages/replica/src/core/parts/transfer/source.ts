@@ -12,6 +12,7 @@ import {
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { ReplicaInput, SnapshotHeader } from '../../io.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
+import type { CopyPace } from './copy-pace.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
 import { sendProbes } from '../health/timing.js'
 import type { Services } from '../../services/services.js'
@@ -64,6 +65,7 @@ const MAX_REMEMBERED = 2 * TRANSFER.maxChunks
 
 export class TransferSource {
   readonly #s: Needs
+  readonly #pace: CopyPace
   readonly #questions = new Map<number, Question>()
   /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
@@ -71,8 +73,9 @@ export class TransferSource {
   readonly #offers = new Map<string, Offer>()
   #token = 0
 
-  constructor(s: Needs) {
+  constructor(s: Needs, pace: CopyPace) {
     this.#s = s
+    this.#pace = pace
   }
 
   onFetchLog(from: Sender, m: FetchLog): void {
@@ -172,9 +175,10 @@ export class TransferSource {
     // The log was compacted in the meantime.
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
-    this.#s.step.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records })
-    // S5: the probe arrives behind the records, so its echo acknowledges them.
-    if (q.isStandby === true) sendProbes(this.#s, [q.peer])
+    this.#pace.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records }, () => {
+      // S5: the probe arrives behind the records, so its echo acknowledges them.
+      if (q.isStandby === true) sendProbes(this.#s, [q.peer])
+    })
   }
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
@@ -210,7 +214,7 @@ export class TransferSource {
       version,
     } as const
     this.#shipped(q, bytes.length)
-    this.#s.step.send(q.peer, { ...message, crc, bytes })
+    this.#pace.send(q.peer, { ...message, crc, bytes })
   }
 
   /**

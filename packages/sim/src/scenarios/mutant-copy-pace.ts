@@ -1,0 +1,55 @@
+// Directed scenarios in which a spare copies a long log while the group is in use (PROTOCOL 5 R11).
+import { check } from '../kernel/violation.js'
+import type { Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+import { SteadyWriter, steady, untilDone } from './slow-kit.js'
+
+const MiB = 1024 * 1024
+const LOG_BYTES = 12 * MiB
+const VALUE_BYTES = MiB / 2
+const SHARED_DISK_BYTES_PER_MS = (64 * MiB) / 1_000
+
+function withLongLog(name: string, body: (s: Script) => Promise<void>): Scenario {
+  const play = async (s: Script): Promise<void> => {
+    steady(s)
+    const client = s.client('bulk')
+    for (let bytes = 0; bytes < LOG_BYTES; bytes += VALUE_BYTES) await client.put('large', undefined, VALUE_BYTES)
+    await s.sleep(1_000)
+    await body(s)
+  }
+  return untilDone(name, play, { idles: true, endsHeard: true, spares: 1, snapshotEveryBytes: 16 * LOG_BYTES })
+}
+
+/** The primary's writes queue behind the copied bytes, as if it shared its disk with the spare. */
+function shareDisk(s: Script): void {
+  const { kernel } = s.c
+  const { disk } = s.members[0]!
+  let busyUntil = 0
+  s.onMessage((_from, _to, message) => {
+    if (message.kind !== 'logChunk') return
+    busyUntil = Math.max(busyUntil, kernel.now) + message.records.length / SHARED_DISK_BYTES_PER_MS
+    disk.hanging = true
+    kernel.at(busyUntil, () => kernel.now < busyUntil || disk.release())
+  })
+}
+
+export const COPY_PACE_SCENARIOS: readonly Scenario[] = [
+  withLongLog('spare-copies-over-a-shared-disk', async (s) => {
+    const writer = new SteadyWriter(s, 10)
+    shareDisk(s)
+    s.members[1]!.crash()
+    await s.until(() => s.running(2))
+    const from = s.c.kernel.now
+    check(await s.until(() => s.running(3), 3_000), 'I10', () => 'the spare has not joined')
+    await s.sleep(200)
+    writer.checkLongest(from, 80)
+  }),
+  withLongLog('writes-wait-for-the-copy-of-a-spare', async (s) => {
+    const sentAt: number[] = []
+    s.onMessage((_from, _to, { kind }) => kind === 'logChunk' && sentAt.push(s.c.kernel.now))
+    s.crash(...s.members.slice(1))
+    check(await s.until(() => s.running(2), 10_000), 'I10', () => 'the spare has not joined')
+    const ms = sentAt.at(-1)! - sentAt[0]!
+    check(ms < 200, 'I18', () => `writes waited ${Math.round(ms)} ms for the copy`)
+  }),
+]
