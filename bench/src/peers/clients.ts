@@ -1,4 +1,4 @@
-// The clients of other stores, and other libraries of mergeable values, have their own directory and lock file. Only
+// The clients of other stores have their own directory and lock file. Only
 // people who run the comparisons install them.
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'

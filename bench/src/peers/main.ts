@@ -5,7 +5,7 @@ import { namesOf, note, numbersOf, optionsOf, runTool, tempDir } from '../base/t
 import { whole } from '../base/markdown.js'
 import { installClients } from './clients.js'
 import { measureFloor } from './floor.js'
-import { chartOf, reportOf, tableOf } from './report.js'
+import { reportOf, tableOf } from './report.js'
 import { fillAll, roundsOf, runRounds } from '../base/rounds.js'
 import { startSystems, SYSTEMS } from './systems.js'
 
@@ -29,7 +29,7 @@ Usage: npm run bench -- peers [options]
   --keys N         (default: 100000)
   --value LIST     bytes of a value (default: 128); all sizes are stored, each under keys of its own
   --dir DIR        where the data go, on the disk to be measured (default: the system's temporary directory)
-  --out DIR        peers.svg and peers.json are written there (default: bench-results)
+  --out DIR        peers.json is written there (default: bench-results)
   -o json          all runs, and ratios: [{ mix, callers, valueBytes, replicas, against, againstReplicas, ratio, min, max }]
 
 Examples:
@@ -76,8 +76,7 @@ await runTool(async (atEnd) => {
       : await measureFloor(atEnd, dir, three, { keys: options.keys, valueBytes: options.values[0]! }),
   )
   mkdirSync(given.out, { recursive: true })
-  writeFileSync(join(given.out, 'peers.svg'), chartOf(report))
   writeFileSync(join(given.out, 'peers.json'), `${JSON.stringify(report, undefined, 2)}\n`)
   process.stdout.write(`${given.output === 'json' ? JSON.stringify(report) : tableOf(report)}\n`)
-  note(`written: ${join(given.out, 'peers.svg')}, ${join(given.out, 'peers.json')}`)
+  note(`written: ${join(given.out, 'peers.json')}`)
 })

@@ -1,6 +1,5 @@
-// The report of a comparison: a table, a line with the host's lower bounds, a chart, and all results as JSON.
+// The report of a comparison: a table, a line with the host's lower bounds, and all results as JSON.
 import { machine } from '../base/machine.js'
-import { barChart } from '../charts/bar-chart.js'
 import { markdownTable, short, whole } from '../base/markdown.js'
 import { byCell, cellOf, isSameLoad, ratiosOf } from '../base/rounds.js'
 import type { Cell, Ratio, Rounds, Run } from '../base/rounds.js'
@@ -80,33 +79,10 @@ function floorText({ putMs, appendMs, getMs, roundTripMs }: Floor): string {
   ].join('\n')
 }
 
-export function chartOf({ cells }: Report): string {
-  const systems = [...new Set(cells.map(nameOf))]
-  const groups = [...new Set(cells.map(groupOf))]
-  return barChart({
-    title: 'Throughput by number of servers (×); whiskers from the slowest to the fastest run',
-    axis: 'operations per second',
-    series: systems,
-    groups: groups.map((name) => ({
-      name,
-      bars: systems.map((system) => {
-        const cell = cells.find((each) => nameOf(each) === system && groupOf(each) === name)
-        if (cell === undefined) return undefined
-        const { median: value, min, max } = cell.opsPerSecond
-        return { value, min, max }
-      }),
-    })),
-  })
-}
-
 function nameOf({ system, replicas }: Cell): string {
   return `${system} ×${replicas}`
 }
 
 function titleOf(cell: Cell): string {
   return nameOf(cell) + (cell.setting === undefined ? '' : `, ${cell.setting}`)
-}
-
-function groupOf({ mix, callers, valueBytes }: Cell): string {
-  return `${mix}, ${callers} callers, ${valueBytes} B`
 }
