@@ -40,7 +40,7 @@ export const CONFIG_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a refused port says nothing',
     rule: 'PROTOCOL 2',
-    edits: [{ file: `${CORE}/liveness/detector.js`, find: 'k.goneAt = now;', replace: '' }],
+    edits: [{ file: `${CORE}/liveness/detector.js`, find: 'this.#known(id).goneAt = now;', replace: '' }],
     scenario: 'primary-is-killed-and-its-port-refuses',
     seeds: 3,
   },
