@@ -26,7 +26,7 @@ test('a member that was rolled back under an old config leader is rebuilt after 
 })
 
 // These seeds combine thin, lossy or slow links with retransmissions, changes of members or a paused member.
-test.each([616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586, 2_952])(
+test.each([157, 616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586, 2_952])(
   'with the sicknesses of seed %i, latency recovers and no healthy member is removed',
   async (seed) => {
     await runCleanScenario(randomSickness(seed), seed)

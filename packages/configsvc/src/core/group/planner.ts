@@ -7,7 +7,7 @@ import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cure
 import type { Cure } from './cures.js'
 import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
 import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
-import { delayOf, hostOf } from '../liveness/lag.js'
+import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
@@ -122,8 +122,7 @@ function withoutSlow(at: Situation): Planned | undefined {
 }
 
 function handOver(at: Situation, why: string): Planned | undefined {
-  const backups = at.chosen.members.slice(1).sort((a, b) => delayOf(at.detector, a) - delayOf(at.detector, b))
-  const heir = trusted(at, backups).find((id) => unwell(at.detector, at.now, id) === undefined)
+  const heir = trusted(at, backupsBySpeed(at.detector)).find((id) => unwell(at.detector, at.now, id) === undefined)
   return heir === undefined
     ? undefined
     : cure(at, { next: handedTo(at.chosen, heir)!, detail: `${why}: ${heir} leads` })

@@ -38,6 +38,14 @@ export function answerMs(e: Source, id: NodeId, measure: Measure = 'ms'): Millis
   return shortestWait(e, members.slice(0, 1), id === members[0] ? members.slice(1) : [id], measure)
 }
 
+/** The backups, fastest first. A slow primary's waits hide their differences, so their probes of each other decide. */
+export function backupsBySpeed(e: Source): NodeId[] {
+  const backups = e.judge.chosen.members.slice(1)
+  const msOf = (id: NodeId): Millis =>
+    Math.max(hostOf(e, id).ms, shortestWait(e, backups, [id], 'highMs') ?? delayOf(e, id))
+  return backups.toSorted((a, b) => msOf(a) - msOf(b))
+}
+
 /** The replica's own measurements, which it also takes while there are no writes. */
 export function hostOf(e: Source, id: NodeId) {
   const { diskMs, timing } = e.freshReport(e.judge.now, id) ?? {}

@@ -73,7 +73,8 @@ export class Timing {
   onProgress(peer: NodeId): void {
     const { activity, role, step } = this.#s
     if (this.#transfers.size < MAX_PROBED && !activity.resting) this.#transfers.add(peer)
-    if (role.leading || step.now - this.#copiedAt < CURRENT_MS) this.#sendingAt = step.now
+    if ((role.leading && role.members.includes(peer)) || step.now - this.#copiedAt < CURRENT_MS)
+      this.#sendingAt = step.now
   }
 
   /** This replica sends or receives a chunk of a snapshot or of the history. */
