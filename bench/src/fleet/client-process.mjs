@@ -10,7 +10,8 @@ const now = () => Number(process.hrtime.bigint()) / 1e6
 
 const clients = []
 const latencies = []
-let [calls, published] = [0, 0]
+const made = { renewals: 0, puts: 0, gets: 0 }
+let published = 0
 
 const CALLS = {
   renewals: ({ api }) => api.renew(),
@@ -36,22 +37,26 @@ const COMMANDS = {
     for (let at = 0; at < ids.length; at += CONNECTING_AT_ONCE)
       await Promise.all(ids.slice(at, at + CONNECTING_AT_ONCE).map(connect))
   },
-  /** Makes calls at a fixed rate, whether or not the earlier ones are answered. */
-  async call(name, rate, seconds) {
-    const start = now()
-    const running = []
-    for (let i = 1; i <= rate * seconds; i++) {
-      const at = now()
-      running.push(CALLS[name](clients[calls++ % clients.length]).then(() => latencies.push(now() - at)))
-      const leftMs = start + (i * 1_000) / rate - now()
-      if (leftMs > 0) await sleep(leftMs)
-    }
-    await Promise.all(running)
+  async calls(rates, seconds) {
+    await Promise.all(rates.map(([name, rate]) => callAtRate(name, rate, seconds)))
   },
   publish: () => clients[0].api.put('config/a', `${++published} ${now()}`).then(() => published),
   takeLatencies: () => latencies.splice(0),
   countKeys: () => clients[0].api.count('member/'),
   wrongWatches: (changes) => clients.filter(({ last, isWrong }) => isWrong || last !== changes).map(({ id }) => id),
+}
+
+/** Makes calls at a fixed rate, whether or not the earlier ones are answered. The clients take turns. */
+async function callAtRate(name, rate, seconds) {
+  const start = now()
+  const running = []
+  for (let i = 1; i <= rate * seconds; i++) {
+    const at = now()
+    running.push(CALLS[name](clients[made[name]++ % clients.length]).then(() => latencies.push(now() - at)))
+    const leftMs = start + (i * 1_000) / rate - now()
+    if (leftMs > 0) await sleep(leftMs)
+  }
+  await Promise.all(running)
 }
 
 process.on('message', async ([name, ...args]) => process.send((await COMMANDS[name](...args)) ?? []))

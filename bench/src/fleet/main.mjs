@@ -1,19 +1,22 @@
 // npm run bench -- fleet: many quiet clients that each hold a lease and watch a prefix, beside etcd. Linux only.
 //
 //   --systems etcd,grpc,native   etcd, and Coppice through each of its APIs
-//   --part loads                 the servers' CPU time and the latency under each of five light loads
+//   --part loads                 the servers' CPU time, wake-ups and messages in the first minute of five light loads
+//                                together, and under each load after the warm-up. Needs ss. With --runs 3, it takes 8 minutes.
 //   --part restarts              leases of 10 s through a rolling restart and a killed primary. Exits with 1 if Coppice
 //                                loses a lease or an event, or begins an epoch that no fault explains.
 //   --pause 5                    the seconds from a member's return to the next fault
 //   --part history               300 resumed watches, 24 lists of an old revision, and a watched delete. Only over gRPC.
 //   --tls on                     TLS for clients. Coppice then also checks a token and encrypts between its servers.
-//   --clients 1000  --runs 1  --warm-up 8  --seconds 6  --loads idle,renewals,puts,gets,fan-out
+//   --warm-up 150  --seconds 2   the length of the warm-up and of a measurement. For restarts, the defaults are 8 and 6.
+//   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle
 import { markdownTable, short } from '../../dist/base/markdown.js'
-import { median } from '../../dist/base/stats.js'
+import { median, pairRatios } from '../../dist/base/stats.js'
 import { namesOf, note, numberOf, optionsOf, runTool } from '../../dist/base/tool.js'
 import { startFleet } from './fleet.mjs'
 import { measureHistory } from './history.mjs'
-import { LOADS, measureLoads, measureRestarts } from './parts.mjs'
+import { LOAD_NAMES, measureLoads } from './loads.mjs'
+import { measureRestarts } from './parts.mjs'
 import { SYSTEMS } from './systems.mjs'
 
 const PARTS = {
@@ -22,6 +25,11 @@ const PARTS = {
   history: oneByOne(measureHistory),
 }
 
+const RATIOS = [
+  ['grpc', 'etcd'],
+  ['native', 'grpc'],
+]
+
 await runTool(async (atEnd) => {
   const options = optionsOf('See npm run bench -- fleet --help.', {
     systems: Object.keys(SYSTEMS).join(),
@@ -29,10 +37,10 @@ await runTool(async (atEnd) => {
     tls: 'off',
     clients: '1000',
     runs: '1',
-    'warm-up': '8',
-    seconds: '6',
+    'warm-up': '',
+    seconds: '',
     pause: '5',
-    loads: Object.keys(LOADS).join(),
+    loads: LOAD_NAMES.join(),
   })
   const [part] = namesOf('part', options.part, Object.keys(PARTS))
   const names = namesOf('systems', options.systems, Object.keys(SYSTEMS)).filter(
@@ -42,10 +50,10 @@ await runTool(async (atEnd) => {
   const settings = {
     clients: numberOf('clients', options.clients),
     runs: numberOf('runs', options.runs),
-    warmUp: numberOf('warm-up', options['warm-up'], 0),
-    seconds: numberOf('seconds', options.seconds),
+    warmUp: numberOf('warm-up', options['warm-up'] || (part === 'loads' ? '150' : '8'), 0),
+    seconds: numberOf('seconds', options.seconds || (part === 'loads' ? '2' : '6')),
     pause: numberOf('pause', options.pause),
-    loads: namesOf('loads', options.loads, Object.keys(LOADS)),
+    loads: namesOf('loads', options.loads, LOAD_NAMES),
   }
   const start = async (name) => {
     const system = await SYSTEMS[name](tls)
@@ -54,11 +62,19 @@ await runTool(async (atEnd) => {
     return { system, fleet: part === 'history' ? undefined : await startFleet(atEnd, access, settings.clients) }
   }
   const results = await PARTS[part](names, start, settings)
+  const ratios = part === 'loads' ? RATIOS.filter((pair) => pair.every((name) => names.includes(name))) : []
+  const column = (name, row) => results[names.indexOf(name)].map((stats) => stats[row])
   const rows = Object.keys(results[0][0]).map((row) => [
     row,
-    ...results.map((runs) => format(median(runs.map((stats) => stats[row])))),
+    ...names.map((name) => format(median(column(name, row)))),
+    ...ratios.map(([a, b]) => pairRatios(column(a, row), column(b, row)).median.toFixed(2)),
   ])
-  console.log(markdownTable([part === 'history' ? part : `${settings.clients} clients`, ...names], rows))
+  console.log(
+    markdownTable(
+      [part === 'history' ? part : `${settings.clients} clients`, ...names, ...ratios.map((pair) => pair.join(' ÷ '))],
+      rows,
+    ),
+  )
 })
 
 function sideBySide(measure) {

@@ -1,6 +1,5 @@
-// The two measurements. Each returns its stats by the names of their rows.
+// A fleet's leases and watches through restarts. Returns its stats by the names of their rows.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../dist/base/stats.js'
 import { note } from '../../dist/base/tool.js'
 import { usageOf } from '../../dist/idle/usage.js'
 
@@ -8,40 +7,9 @@ import { usageOf } from '../../dist/idle/usage.js'
 const LAST_WAIT_MS = 12_000
 const CHANGE_EVERY_MS = 5_000
 
-const calls = (name, rate) => (fleet, seconds) => fleet.all('call', name, rate / fleet.processes, seconds)
-
-export const LOADS = {
-  idle: (_, seconds) => sleep(1_000 * seconds),
-  renewals: calls('renewals', 300),
-  puts: calls('puts', 200),
-  gets: calls('gets', 500),
-  async 'fan-out'(fleet, seconds) {
-    for (let i = 0; i < 3 * seconds; i++) await Promise.all([fleet.publisher('publish'), sleep(1_000 / 3)])
-  },
-}
-
-/** The systems take turns, so that a change in the host's speed affects them alike. Returns the runs of each. */
-export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
-  const results = started.map(() => Array.from({ length: runs }, () => ({})))
-  for (const name of loads) {
-    note(`measuring: ${name}`)
-    await Promise.all(started.map(({ system, fleet }) => LOADS[name](fleet, system.isCompiled ? 1 : warmUp)))
-    for (let run = 0; run < runs; run++) {
-      for (const [i, { system, fleet }] of started.entries()) {
-        const stats = results[i][run]
-        await fleet.all('takeLatencies')
-        stats[`${name}, % of a core`] = await cpuPercent(system, () => LOADS[name](fleet, seconds))
-        if (name !== 'idle') stats[`${name}, median ms`] = median(await fleet.all('takeLatencies'))
-        if (name === loads.at(-1)) stats['memory, MiB'] = usageOf(system.pids()).pssMiB
-      }
-    }
-  }
-  return results
-}
-
 export async function measureRestarts(system, fleet, { clients, warmUp, seconds, pause }) {
-  await LOADS.idle(fleet, warmUp)
-  const percent = await cpuPercent(system, () => LOADS.idle(fleet, seconds))
+  await sleep(1_000 * warmUp)
+  const percent = await cpuPercent(system, () => sleep(1_000 * seconds))
   const { pssMiB } = usageOf(system.pids())
   note(`${clients} clients take ${percent.toFixed(1)} % of a core and ${pssMiB.toFixed(0)} MiB`)
   const faultsEnded = new AbortController()

@@ -29,7 +29,6 @@ async function etcd(tls) {
   }
   return {
     access: { addresses: cluster.addresses, tls },
-    isCompiled: true,
     pids: cluster.pids,
     epochs,
     restart,

@@ -13,6 +13,9 @@ const HELP = `Compares Coppice with Redis (appendonly, appendfsync always) and e
 there alone and, as three-redis, with two replicas: then each pipeline of its client ends with WAIT 2, so that a put is answered once both have
 received it. Each run is one client process on one system; systems take turns.
 
+bare is the limit of Coppice's design in Node: three processes that write each batch durably and keep the values in a hash table. They have no
+checksums, sessions, history, order of keys or recovery.
+
 redis-server and etcd are looked for on the PATH; what is not there is left out. They come with
   apt-get install redis-server etcd-server
 or, without being root,
@@ -20,7 +23,7 @@ or, without being root,
 
 Usage: npm run bench -- peers [options]
 
-  --systems LIST   of coppice, redis, three-redis, etcd (default: all)
+  --systems LIST   of coppice, redis, three-redis, etcd, bare (default: all)
   --mix LIST       workloads (default: put,mixed50,get95)
   --callers LIST   calls in flight, up to 4096 (default: 64,256)
   --replicas LIST  of Coppice, one cluster each (default: 1,3)
@@ -35,6 +38,7 @@ Usage: npm run bench -- peers [options]
 Examples:
   npm run bench -- peers
   npm run bench -- peers --systems coppice,redis --mix put --callers 256 --seconds 5
+  npm run bench -- peers --systems coppice,bare --replicas 3 --mix put --callers 256
   npm run bench -- peers --systems coppice,redis,three-redis --callers 64,256,4096
   npm run bench -- peers --systems coppice,redis,three-redis --value 1024,4096,16384 --keys 20000
   npm run bench -- peers --systems coppice,three-redis --replicas 3 --keys 10000000   # 20 GiB of memory
@@ -58,7 +62,7 @@ await runTool(async (atEnd) => {
   const replicas = numbersOf('replicas', given.replicas)
   const options = roundsOf(given)
   const dir = tempDir(atEnd, given.dir === '' ? undefined : given.dir)
-  if (systems.some((system) => system !== 'coppice')) installClients()
+  if (systems.some((system) => system !== 'coppice' && system !== 'bare')) installClients()
   note('starting …')
   const sides = await startSystems(atEnd, dir, systems, replicas)
   // One server may appear with several client settings.

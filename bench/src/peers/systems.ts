@@ -7,10 +7,11 @@ import { findProgram } from '../base/server-process.js'
 import type { Side } from '../base/side.js'
 import { note } from '../base/tool.js'
 import type { AtEnd } from '../base/tool.js'
+import { bareSide } from './bare.js'
 import { etcdSide } from './etcd.js'
 import { startRedis, startThreeRedis } from './redis.js'
 
-export const SYSTEMS = ['coppice', 'redis', 'three-redis', 'etcd'] as const
+export const SYSTEMS = ['coppice', 'redis', 'three-redis', 'etcd', 'bare'] as const
 export type System = (typeof SYSTEMS)[number]
 
 const REDIS = { program: 'redis-server', inDebian: 'redis-server', inConda: 'redis-server' }
@@ -43,6 +44,7 @@ export async function startSystems(
   if (three !== undefined) sides.push(await startThreeRedis(atEnd, three, place('three-redis')))
   const etcd = systems.includes('etcd') ? programOf('etcd') : undefined
   if (etcd !== undefined) sides.push(await etcdSide(atEnd, place('etcd')))
+  if (systems.includes('bare')) sides.push(await bareSide(atEnd, place('bare')))
   return sides
 }
 
