@@ -100,7 +100,7 @@ export async function startEtcd(members = 1, options = {}) {
  */
 export async function startCoppiceServers() {
   // `coppice dev` and `coppice run` give their servers this setting.
-  process.env.GLIBC_TUNABLES ??= 'glibc.malloc.hugetlb=1'
+  process.env.GLIBC_TUNABLES ??= 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1'
   const cluster = await Cluster.start({ replicas: 3 })
   return {
     addresses: cluster.replicas.map(({ address }) => address),

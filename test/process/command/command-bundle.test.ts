@@ -17,7 +17,7 @@ test('a code cache that a server saves at its exit is accepted at the next start
   const save = `
     const script = new vm.Script('1 + 1')
     process.once('exit', () => fs.writeSync(1, script.createCachedData().toString('hex')))
-    import('${tuning}').then((gc) => (gc.tuneCollector(), gc.keepYoungGenerationSmall()))`
+    import('${tuning}').then((gc) => gc.tuneCollector())`
   const { out: cache } = await runNode(['-e', save])
   const load = `new vm.Script('1 + 1', { cachedData: Buffer.from('${cache}', 'hex') }).cachedDataRejected`
   expect(await runNode(['-p', load])).toMatchObject({ out: 'false\n' })

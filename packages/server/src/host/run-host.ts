@@ -1,7 +1,7 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
-import { keepYoungGenerationSmall, queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
+import { queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { Ending } from '../process/ending.js'
@@ -39,7 +39,6 @@ export async function runHost(dataDir: string, machine: Machine, options: RunOpt
   }
   await refuseFenced()
   tuneCollector()
-  keepYoungGenerationSmall()
   const servers = new MachineServers({ ...options.servers, dataDir: resolve(dataDir) }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
   const reconciler = new HostReconciler(dataDir, machine, servers, admin)

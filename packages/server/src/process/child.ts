@@ -44,10 +44,10 @@ const FAILURE = /^(error: |[A-Z]\w*Error\b)/
 /** Lines that are not a failure message: log lines, usage hints, stack frames and Node's version line. */
 const BESIDE = /^([{(]|\s+at |Node\.js v|$)/
 /**
- * Enables huge pages in glibc's allocator, which allocates the memory of the state. With huge pages, a lookup among a
- * million keys takes a fifth less time. Systems without glibc ignore this setting.
+ * Settings of glibc's allocator, which other systems ignore. With huge pages, a lookup among a million keys takes a fifth
+ * less time. With an arena for each thread, every thread of V8's compiler would keep the most memory that it ever used.
  */
-const LARGE_PAGES = 'glibc.malloc.hugetlb=1'
+const MALLOC_SETTINGS = 'glibc.malloc.hugetlb=1:glibc.malloc.arena_max=1'
 
 export class Child {
   readonly id: string
@@ -75,7 +75,7 @@ export class Child {
       const child = spawn(process.execPath, [commandFile, ...args], {
         detached: true,
         stdio: ['ignore', log, log, 'ipc'],
-        env: { GLIBC_TUNABLES: LARGE_PAGES, ...process.env, [FROM_DEV]: supervisor.by },
+        env: { GLIBC_TUNABLES: MALLOC_SETTINGS, ...process.env, [FROM_DEV]: supervisor.by },
       })
       if (logFile !== undefined) closeSync(log)
       this.#process = child
