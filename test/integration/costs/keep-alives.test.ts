@@ -34,21 +34,21 @@ async function renew({ leases = 300, streams = 300, ttlMs = 10_000, periodMs = 3
   return { batches: new Set(times.map(([, to]) => to)).size, waitMs: Math.max(...times.map(([from, to]) => to - from)) }
 }
 
-test('the keep-alives of many streams take about ten batches a second', async () => {
+test('the keep-alives of many streams take about four batches a second', async () => {
   const { batches, waitMs } = await renew({})
-  expect(batches).toBeLessThanOrEqual(36)
-  expect(waitMs).toBeLessThanOrEqual(100)
+  expect(batches).toBeLessThanOrEqual(15)
+  expect(waitMs).toBeLessThanOrEqual(250)
 })
 
-test('a keep-alive of a short lease waits for at most 1 % of its TTL', async () => {
+test('a keep-alive of a short lease waits for less than 3 % of its TTL', async () => {
   const { batches, waitMs } = await renew({ ttlMs: 2_000, periodMs: 600 })
-  expect(batches).toBeLessThan(50)
-  expect(waitMs).toBeLessThanOrEqual(20)
+  expect(batches).toBeLessThan(20)
+  expect(waitMs).toBeLessThanOrEqual(50)
 })
 
 test.each([
   ['its lease is about to expire', { ttlMs: 3_400 }],
-  ['keep-alives are rare', { leases: 30, streams: 30 }],
+  ['keep-alives are rare', { leases: 12, streams: 12 }],
   ['its caller renews one lease after another', { leases: 600, streams: 1, periodMs: 1_200 }],
 ])('a keep-alive does not wait if %s', async (_, load) => {
   expect((await renew(load)).waitMs).toBe(0)

@@ -7,6 +7,12 @@ import type { Call } from '../services/method.js'
 import type { Store } from './store.js'
 
 /**
+ * Each gateway makes its own batches, so they are longer than the primary's batches of native renewals. Three gateways then
+ * cause 12 log records a second. With three keep-alives per TTL, one waits for less than 3 % of the TTL.
+ */
+const INTERVAL_MS = 250
+const PERIOD_PART = 1 / 12
+/**
  * The first keep-alive of a stream may wait this long for a batch that has begun. Otherwise each client of a fleet that
  * reconnects would end a batch.
  */
@@ -24,7 +30,7 @@ interface Renewal {
 }
 
 export class KeepAlives {
-  readonly #batch = new RenewalBatch<{ readonly renewer: Renewer<bigint>; readonly resume: () => void }>()
+  readonly #batch = new RenewalBatch<{ readonly renewer: Renewer<bigint>; readonly resume: () => void }>(INTERVAL_MS)
   /** The renewer of the stream that has last ended on each connection. */
   readonly #ended = new WeakMap<object, Renewer<bigint>>()
   #timer: Timer | undefined
@@ -48,7 +54,7 @@ export class KeepAlives {
       const batch = this.#batch
       const before = batch.dueAt
       const joins = renewer.releasedAt === -Infinity && before !== Infinity
-      batch.add({ renewer, resume }, joins ? FIRST_WAIT_MS : renewer.slackMs(id, now), now)
+      batch.add({ renewer, resume }, joins ? FIRST_WAIT_MS : renewer.slackMs(id, now, PERIOD_PART), now)
       if (batch.dueAt <= now) return this.flush()
       if (batch.dueAt === before) return
       clearTimeout(this.#timer)

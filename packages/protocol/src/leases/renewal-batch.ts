@@ -38,14 +38,14 @@ export class Renewer<Key> {
     if (renewed.size < MAX_REMEMBERED) renewed.set(key, { at, ttlMs })
   }
 
-  /** How long a renewal of `key` that arrives now may wait. */
-  slackMs(key: Key, now: Millis): Millis {
+  /** How long a renewal of `key` that arrives now may wait, which is at most `periodPart` of its period. */
+  slackMs(key: Key, now: Millis, periodPart = PERIOD_PART): Millis {
     const last = this.#renewed.get(key)
     if (last === undefined) return 0
     const periodMs = now - last.at
     // A caller that awaits each renewal before it sends the next is never idle, and must not be slowed down.
     const idleMs = now - (this.releasedAt ?? -Infinity)
-    return Math.min(idleMs, PERIOD_PART * Math.min(periodMs, last.ttlMs - periodMs))
+    return Math.min(idleMs, periodPart * Math.min(periodMs, last.ttlMs - periodMs))
   }
 }
 
@@ -55,11 +55,16 @@ export class RenewalBatch<Item extends { readonly renewer: Pick<Renewer<unknown>
   dueAt: Millis = Infinity
   #items: Item[] = []
   #takenAt: Millis = -Infinity
+  readonly #intervalMs: Millis
+
+  constructor(intervalMs = INTERVAL_MS) {
+    this.#intervalMs = intervalMs
+  }
 
   add(item: Item, slackMs: Millis, now: Millis): void {
     item.renewer.releasedAt = undefined
     const isFull = this.#items.push(item) >= MAX_RENEWALS
-    const dueAt = Math.min(this.dueAt, this.#takenAt + INTERVAL_MS, now + slackMs)
+    const dueAt = Math.min(this.dueAt, this.#takenAt + this.#intervalMs, now + slackMs)
     this.dueAt = isFull || dueAt - now < MIN_WAIT_MS ? now : dueAt
   }
 
