@@ -45,6 +45,13 @@ test.each([
   )
 })
 
+test('a few writes a second leave the config servers at their idle pace', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'lightly-loaded-cluster-shares-one-heartbeat')!,
+    1,
+  )
+})
+
 test('on full disks, writes are refused, deletes succeed, and the group recovers', async () => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === 'disks-of-all-run-full')!,

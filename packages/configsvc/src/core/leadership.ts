@@ -145,7 +145,7 @@ export class Leadership {
     return Math.min(Math.max(roundAt, this.#host.now), steppingDownAt, this.#alarm.wakeAt(this.#host.now))
   }
 
-  /** Whether all groups are quiescent and nothing is being changed. */
+  /** Whether all groups are quiescent or lightly loaded, and nothing is being changed. */
   get idle(): boolean {
     return this.#pace.isIdle(this.#host.now) && this.#proposing.size === 0 && !this.#changes.busy
   }

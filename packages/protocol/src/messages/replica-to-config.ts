@@ -124,8 +124,8 @@ export const reportSchema = z.strictObject({
   /** The first group of this process is quiescent: the replica asks for no lease and reports less often. Since protocol 8. */
   idle: z.literal(true).optional(),
   /**
-   * The version of an idle replica's configuration. If that version is current, the leader may answer with its next
-   * heartbeat instead of at once. Since protocol 9.
+   * The version of an idle or lightly loaded replica's configuration. If it is current, the leader may answer with its
+   * next heartbeat instead of at once. Since protocol 9.
    */
   knownVersion: index.optional(),
   /** The size of the history that the replica still has to copy or verify, in bytes. Since protocol 10. */

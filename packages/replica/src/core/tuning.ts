@@ -287,6 +287,8 @@ export const REPORTS = {
    */
   slowestFactor: 4,
   slowestRestingFactor: 16,
+  /** A member that has measured a longer delay reports at the usual interval, which leaves more of T_fail for a stall. */
+  maxLightDelayMs: 100,
   /** The interval between two reports is renewMs, plus or minus this fraction of it. */
   jitter: 0.2,
   /** The minimum interval between two reports. */

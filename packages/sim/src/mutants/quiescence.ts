@@ -69,6 +69,27 @@ export const QUIESCENCE_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'a light load keeps the config leader busy',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: `${LIVENESS}/idle-pace.js`, find: ' || message.knownVersion !== undefined', replace: '' }],
+    scenario: 'lightly-loaded-cluster-shares-one-heartbeat',
+    seeds: 1,
+  },
+  {
+    name: 'steady writes count as a light load',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: REPORT, find: ' || this.#timing.isSteady', replace: '' }],
+    scenario: 'lightly-loaded-cluster-shares-one-heartbeat',
+    seeds: 1,
+  },
+  {
+    name: 'a member reports rarely after a stall',
+    rule: 'PROTOCOL 2',
+    edits: [{ file: 'replica/dist/core/parts/health/light-load.js', find: ' || isDelayed', replace: '' }],
+    scenario: 'lightly-loaded-cluster-shares-one-heartbeat',
+    seeds: 1,
+  },
+  {
     name: 'a heartbeat hides a new configuration',
     rule: 'PROTOCOL 2',
     edits: [{ file: `${GROUP}/controller.js`, find: '!== chosen.version ||', replace: '=== undefined ||' }],

@@ -7,6 +7,7 @@ import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import { toggleAffinity } from './mutant-paxos.js'
 import type { Scenario } from './scenarios.js'
+import { repeat, SteadyWriter, steady, untilDone } from './slow-kit.js'
 
 /**
  * The most messages that a quiescent cluster may send in two seconds. For comparison, a cluster that renews its leases
@@ -104,6 +105,55 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
       check(await s.until(() => s.running(2), failMs + 200), 'I10', () => 'an idle backup is not removed in time')
     },
     { idles: true, healMs: 25_000 },
+  ),
+  // A few writes a second cost the config servers no more than an idle cluster does. Reads, steady writes and a stall
+  // each bring back the frequent reports, and a silent member is removed in time.
+  untilDone(
+    'lightly-loaded-cluster-shares-one-heartbeat',
+    async (s) => {
+      const { failMs, renewMs } = s.c.plan.params
+      const backup = s.members[1]!
+      const expectReports = async (pace: 'rare' | 'frequent', when: string): Promise<void> => {
+        let [reports, rounds] = [0, 0]
+        const stop = s.onMessage((from, _to, { kind }) => {
+          if (kind === 'report' && from === backup.id) reports++
+          if (kind === 'confirm') rounds += 1 / 2
+        })
+        await s.sleep(2_000)
+        stop()
+        const isRight = pace === 'rare' ? Math.max(reports, rounds) <= 7 : reports >= 2_000 / renewMs - 2
+        check(isRight, 'I10', () => `${when}, there were ${reports} reports and ${rounds} confirm rounds in 2 s`)
+      }
+      steady(s)
+      // The simulated replicas quiesce very soon, which requests for the configuration prevent.
+      const links = s.members.map(({ address }) => s.c.newClient(`poller-${address}`).dial(address))
+      const { group } = s.c.oracle.registers.newest!
+      const stopPolling = repeat(s, 30, () =>
+        links.forEach((link) => link.send({ kind: 'getConfig', requestId: 0, group })),
+      )
+      const writer = new SteadyWriter(s, 300)
+      await s.sleep(5_000)
+      await expectReports('rare', 'with three writes a second')
+      await s.reader(backup).read('k', 100)
+      await expectReports('frequent', 'after a read')
+      await s.sleep(2_000)
+      backup.pause(400, false)
+      await s.sleep(600)
+      await expectReports('frequent', 'after a stall')
+      await s.sleep(12_000)
+      await expectReports('rare', 'long after a stall')
+      check(s.c.oracle.registers.epoch === 1, 'I10', () => 'a lightly loaded member was taken for dead')
+      const from = s.c.kernel.now
+      s.cut(s.members[2]!.id, s.c.names)
+      await s.sleep(2 * failMs)
+      writer.checkLongest(from, failMs + 200)
+      await new SteadyWriter(s, 10).checkHealthy()
+      await s.sleep(12_000)
+      await expectReports('frequent', 'during steady writes')
+      stopPolling()
+      for (const link of links) link.close()
+    },
+    { idles: true },
   ),
   // A heartbeat carries no news, so it must not take the place of an answer that has some.
   scripted(

@@ -1,6 +1,6 @@
-// The heartbeat of an idle cluster (PROTOCOL 2, P5). While every replica that reports to the config leader is quiescent,
-// the leader slows its confirm rounds, and answers the replicas' reports only at those rounds. Each replica replies with
-// its next report, so one timer wakes the whole cluster.
+// The heartbeat of an idle cluster (PROTOCOL 2, P5). While every replica that reports to the config leader is quiescent
+// or lightly loaded, the leader slows its confirm rounds, and answers the replicas' reports only at those rounds. Each
+// replica replies with its next report, so one timer wakes the whole cluster.
 import { IDLE_REPORTS_PER_FAIL_MS } from '@coppice/protocol'
 import type { ElectionParams, GroupName, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import type { Outbox } from '../outbox.js'
@@ -24,7 +24,7 @@ export class IdlePace {
   }
 
   onMessage(now: Millis, message: ReplicaToConfig): void {
-    if (message.kind === 'report' && message.idle === true) this.#idleAt = now
+    if (message.kind === 'report' && (message.idle === true || message.knownVersion !== undefined)) this.#idleAt = now
     else if (message.kind !== 'report' || message.rests !== true) this.#busyAt = now
   }
 

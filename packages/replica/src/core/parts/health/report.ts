@@ -8,6 +8,7 @@ import { type Lease } from '../lease.js'
 import type { Replication } from '../writes/replication.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
+import { LightLoad } from './light-load.js'
 import type { Timing } from './timing.js'
 import type { WritesByZone } from '../writes/writes-by-zone.js'
 import { REPORTS } from '../../tuning.js'
@@ -26,6 +27,7 @@ export class Reporter implements Task {
   readonly #replication: Replication
   readonly #writes: WritesByZone
   readonly #timing: Timing
+  readonly #load: LightLoad
   #leader: NodeId | '' = ''
   #unanswered = 0
   #at: Millis
@@ -41,6 +43,7 @@ export class Reporter implements Task {
   constructor(s: Needs, lease: Lease, replication: Replication, writes: WritesByZone, timing: Timing) {
     this.#timing = timing
     this.#s = s
+    this.#load = new LightLoad(s)
     this.#writes = writes
     this.#lease = lease
     this.#replication = replication
@@ -55,10 +58,11 @@ export class Reporter implements Task {
   get wakeAt(): Millis {
     const s = this.#s
     // A new primary reports immediately, because the config leader measures how long writes were unavailable. So does a
-    // member that needs a lease again.
+    // member that needs a lease again, or whose light load ends with its epoch.
     const isUrgent =
       (s.role.leading && this.#reportedLeading !== s.role.meta.epoch) ||
-      (this.#wentWithoutLease && this.#lease.isNeeded)
+      (this.#wentWithoutLease && this.#lease.isNeeded) ||
+      this.#load.isInterrupted
     return Math.min(this.#at, this.#timing.reportAt, isUrgent ? s.step.now : Infinity)
   }
 
@@ -112,7 +116,7 @@ export class Reporter implements Task {
    * the longest usual interval so that the next heartbeat comes first.
    */
   onHeartbeat(from: NodeId): void {
-    if (from !== this.#leader || !this.#s.activity.quiescent) return
+    if (from !== this.#leader || !this.#reportsRarely) return
     this.#unanswered = 0
     this.soon()
     // The leader is not late with its answer to this report before the fallback is due.
@@ -140,9 +144,8 @@ export class Reporter implements Task {
     // Send the next report soon in two cases:
     // - The sender is not the leader, so the report must go to the leader instead. The short delay avoids flooding two
     // servers that name each other as the leader.
-    // - The replica is quiescent, so its next regular report would reach the new leader too late.
-    if (m.leader !== from || this.#s.activity.quiescent)
-      this.#at = Math.min(this.#at, this.#sentAt + REPORTS.hintPauseMs)
+    // - The replica reports rarely, so its next regular report would reach the new leader too late.
+    if (m.leader !== from || this.#reportsRarely) this.#at = Math.min(this.#at, this.#sentAt + REPORTS.hintPauseMs)
   }
 
   /**
@@ -163,15 +166,18 @@ export class Reporter implements Task {
     this.#at = Math.min(this.#at, this.#sentAt + this.#intervalMs * (1 + REPORTS.jitter))
   }
 
-  /**
-   * The report interval. A quiescent replica renews no lease, and reports only as often as necessary to avoid being
-   * considered dead.
-   */
+  /** Whether the replica renews no lease, and reports only as often as necessary to avoid being considered dead. */
+  get #reportsRarely(): boolean {
+    return this.#s.activity.quiescent || this.#load.isLight
+  }
+
   get #intervalMs(): Millis {
-    const { quiescent, resting } = this.#s.activity
+    const { resting } = this.#s.activity
     const { params } = this.#s.role
     if (this.#shortLease !== undefined) return this.#shortLease.renewMs
-    return quiescent && !resting ? Math.max(params.renewMs, params.failMs / IDLE_REPORTS_PER_FAIL_MS) : params.renewMs
+    return this.#reportsRarely && !resting
+      ? Math.max(params.renewMs, params.failMs / IDLE_REPORTS_PER_FAIL_MS)
+      : params.renewMs
   }
 
   get #slowness(): number {
@@ -223,9 +229,10 @@ export class Reporter implements Task {
     const { diskMs } = this.#timing
     const trouble = this.#trouble()
     const writes = this.#writes.due()
+    this.#load.onReport(this.#lease.isNeeded || this.#timing.isSteady || trouble !== undefined, timing)
     const isIdle = s.activity.quiescent && !s.activity.resting
     // A heartbeat neither names the leader nor ends a shortage of space, so these need a full answer.
-    const needsAnswer = !isIdle || this.#leader === '' || s.space.ofGroup !== undefined
+    const needsAnswer = asks || !(isIdle || this.#load.isLight) || this.#leader === '' || s.space.ofGroup !== undefined
     const knownVersion = needsAnswer ? undefined : s.role.configuration?.version
     return {
       kind: 'report',
