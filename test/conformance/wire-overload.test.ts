@@ -1,11 +1,13 @@
 // A server's connections under bursts: input takes turns, large messages share a budget, and TLS handshakes are few.
 import { encodeMessage, Fragmenter, MAX_OPERATION_BYTES, Writer, type Message } from '@coppice/protocol'
-import { nodeText, Routes, secureDial, wsDialer, type Dial } from '@coppice/runtime'
+import { Credentials, nodeText, Routes, secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
+import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import { afterEach, expect, test } from 'vitest'
 import { until } from '../kit/index.mjs'
-import { TestCa } from './tls-kit.js'
+import { newDataDir, TestCa } from './tls-kit.js'
 import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
 
 afterEach(stopAllWires)
@@ -148,6 +150,24 @@ test('later clients of a process resume the TLS session, but only if they trust 
   const stranger = await TestCa.create('stranger')
   await expect(linkTo(proxy.address, secureDial({ ca: [stranger.fingerprint] }))).rejects.toThrow('not trusted here')
   proxy.close()
+})
+
+test('a TLS session resumes at a restarted server, but not at another one or after a change of its CAs', async () => {
+  const ca = await TestCa.create()
+  const issued = await ca.issue('one/replica/a')
+  const visit = async (files: typeof issued, session?: Buffer) => {
+    const transport = secureTransport(await Credentials.write(newDataDir(), { ...files, authMode: 'closed' }))
+    const [host, port] = (await startReplicaWire('a', { transport })).address.split(':')
+    const socket = connectTls({ host, port: Number(port), session, ca: ca.pem, checkServerIdentity: () => undefined })
+    const [ticket] = await once(socket.resume(), session === undefined ? 'session' : 'secureConnect')
+    const isResumed = socket.isSessionReused()
+    socket.destroy()
+    return { ticket: ticket as Buffer, isResumed }
+  }
+  const { ticket } = await visit(issued)
+  const rotated = { ...issued, roots: issued.roots + (await TestCa.create('next')).pem }
+  const visits = [issued, rotated, await ca.issue('one/replica/b')].map((files) => visit(files, ticket))
+  expect((await Promise.all(visits)).map(({ isResumed }) => isResumed)).toEqual([true, false, false])
 })
 
 test('a process makes few handshakes with one server at a time, and none for links that it has closed', async () => {

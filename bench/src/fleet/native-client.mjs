@@ -14,7 +14,7 @@ export async function nativeClient({ url, token }, { key, ttlSeconds, prefix, on
   void follow()
   return {
     // A session renews itself. The same operation is sent here, so that the benchmark sets the rate.
-    renew: () => db.clerk.submit(encodeKeepAlive([session.id]), { renewal: true }),
+    renew: () => db.clerk.submit(encodeKeepAlive([session.id]), { renewal: true, periodic: true }),
     put: (name, value) => db.kv.put(name, value),
     get: (name) => db.kv.get(name),
     count: (start) => db.kv.count({ prefix: start }),

@@ -5,9 +5,10 @@ import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
 const CLIENTS = 60
 
 /** Starts clerks that only renew a lease, and lets them become quiet. */
-async function startFleet(ttlMs = 10_000) {
+async function startFleet(ttlMs = 10_000, version?: number) {
   const cluster = new FakeCluster()
   const { time, network } = cluster
+  network.version = version ?? network.version
   const failures: unknown[] = []
   const clerks = Array.from({ length: CLIENTS }, (_, i) => {
     const clerk = cluster.newClerk()
@@ -27,29 +28,92 @@ async function startFleet(ttlMs = 10_000) {
     await time.run(300)
     cluster.elect(['r2', 'r3'])
   }
-  return { cluster, time, network, clerks, failures, failOver }
+  const linksTo = (id: string) => [...network.links].filter(({ address }) => address === `${id}:1`)
+  return { linksTo, cluster, time, network, clerks, failures, failOver }
 }
 
-test('a failover costs a quiet client about one question, and seldom a connection', async () => {
-  const { cluster, time, network, failures, failOver } = await startFleet()
-  await failOver()
-  await time.run(10_000)
-  expect(failures).toEqual([])
-  expect(cluster.receivedOf('getConfig').length).toBeLessThan(1.3 * CLIENTS)
-  expect(network.dials.length).toBeLessThan(0.2 * CLIENTS)
+test('quiet clients hold one connection each, and spread over the members', async () => {
+  const { network, linksTo } = await startFleet()
+  expect(network.links.size).toBe(CLIENTS)
+  for (const id of ['r1', 'r2', 'r3']) expect(linksTo(id).length).toBeGreaterThan(CLIENTS / 6)
 })
 
-test('quiet clients spread their connections to a member that has returned', async () => {
-  const { cluster, time, network, failOver } = await startFleet()
+test('only the clients of a failed member dial, and none dials it when it returns', async () => {
+  const { cluster, time, network, failures, failOver, linksTo } = await startFleet()
+  const displaced = linksTo('r1').length
   await failOver()
-  await time.run(5_000)
-  network.dials.length = 0
+  await time.run(10_000)
   cluster.startReplica('r1')
   cluster.elect(['r2', 'r3', 'r1'])
+  await time.run(30_000)
+  expect(failures).toEqual([])
+  expect(cluster.receivedOf('getConfig')).toEqual([])
+  expect(network.dials).toHaveLength(displaced)
+})
+
+test('a quiet client moves to the member that its home names, after the delay that it was given', async () => {
+  const cluster = new FakeCluster()
+  const { time, network } = cluster
+  cluster.newClerk()
   await time.run(5_000)
-  expect(network.dials.length).toBeLessThan(CLIENTS / 3)
+  network.dials.length = 0
+  for (const link of network.links) {
+    link.reply({ kind: 'attached', delayMs: 700 })
+    link.reply({ kind: 'moveTo', member: 'r4' })
+  }
+  await time.run(600)
+  expect(network.dials).toEqual([])
+  await time.run(200)
+  expect(network.dials).toEqual(['r4:1'])
+})
+
+test.each([4_500, 10_000])('leases of %i ms survive when two of three members are unreachable', async (ttlMs) => {
+  const { time, network, failures } = await startFleet(ttlMs)
+  network.silent.add('r2:1').add('r3:1')
+  await time.run(3 * ttlMs)
+  expect(failures).toEqual([])
+})
+
+test('occasional reads need no further connection, and occasional writes share one to the primary', async () => {
+  const { time, network, clerks, linksTo } = await startFleet()
+  const atBackups = CLIENTS - linksTo('r1').length
+  for (const call of ['read', 'submit'] as const) {
+    for (let i = 0; i < 20; i++) {
+      await time.until(Promise.all(clerks.map((clerk) => clerk[call](bytesOf('a')))), 50)
+      await time.run(5_000)
+    }
+    expect(network.dials).toEqual(Array(call === 'read' ? 0 : atBackups).fill('r1:1'))
+  }
+  await time.run(25_000)
+  expect(network.links.size).toBe(CLIENTS)
+})
+
+test('a busy client connects to all members, and to one when it is quiet again', async () => {
+  const { time, network, clerks } = await startFleet()
+  for (let i = 0; i < 20; i++) await time.until(clerks[0]!.submit(bytesOf('a')), 50)
+  expect(network.links.size).toBe(CLIENTS + 2)
+  await time.run(5_000)
+  expect(network.links.size).toBe(CLIENTS)
+})
+
+test('the write of a quiet client finds the successor of a frozen primary within a tick', async () => {
+  const { cluster, time, network, clerks } = await startFleet()
+  network.silent.add('r1:1')
+  const replies = Promise.all(clerks.map((clerk) => clerk.submit(bytesOf('a'))))
+  await time.run(500)
+  cluster.elect(['r2', 'r3'])
+  expect(await time.until(replies, 140)).toHaveLength(CLIENTS)
+})
+
+test('with servers that do not forward, a quiet client stays connected to the primary too', async () => {
+  const { time, network, failures, failOver, linksTo } = await startFleet(10_000, 10)
+  await time.run(60_000)
+  expect(network.dials).toEqual([])
+  await failOver()
   await time.run(20_000)
-  expect(network.dials).toEqual(Array(CLIENTS).fill('r1:1'))
+  expect(failures).toEqual([])
+  expect(linksTo('r2')).toHaveLength(CLIENTS)
+  expect(network.links.size).toBeLessThan(2 * CLIENTS)
 })
 
 test.each([1_500, 10_000])('a lease of %i ms survives a new primary to which no client is connected', async (ttlMs) => {
@@ -99,7 +163,7 @@ test('a client stops asking for the configuration when its watch has moved to an
   expect(requests).toBe(2)
   cluster.received.length = 0
   await cluster.time.run(10_000)
-  expect(cluster.received).toEqual([])
+  expect(cluster.received.map(({ message }) => message.kind)).toEqual(['attach'])
 })
 
 test('a client seldom polls and does not dial again while its own process has not begun to connect', async () => {

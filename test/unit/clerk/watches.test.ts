@@ -276,7 +276,7 @@ describe('ends', () => {
 test('an idle watch sends nothing and has no timer', async () => {
   const { cluster, clerk, w } = await watched()
   await w.deliver(5)
-  await cluster.time.run(2_000)
+  await cluster.time.run(5_000)
   const { length } = cluster.received
   expect(cluster.time.pending).toBe(0)
   await cluster.time.run(60_000)

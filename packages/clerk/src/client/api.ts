@@ -314,6 +314,11 @@ export interface ClerkPorts {
    */
   readonly onlyAt?: string | undefined
   /**
+   * Called when the group has continued without one of its members.
+   * @internal
+   */
+  readonly onMemberLost?: (() => void) | undefined
+  /**
    * Called with true when the clerk is created and with false when it is closed. The I/O layer keeps the process alive
    * between these two calls.
    */

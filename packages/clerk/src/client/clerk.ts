@@ -99,7 +99,7 @@ export class Clerk implements ClerkLike {
     this.#hold = ports.hold
     this.#calls = new OpenCalls({ clock, timeoutMs, schedule, giveUp })
     this.#outcomes = new RequestOutcomes(this.#calls)
-    this.#pace = new Pace(clock, random)
+    this.#pace = new Pace(clock)
     this.#routing = new Routing(
       {
         clock,
@@ -109,6 +109,9 @@ export class Clerk implements ClerkLike {
         replicaDialer: ports.replicaDialer,
         servers: ports.servers,
         onlyAt: ports.onlyAt,
+        onMemberLost: ports.onMemberLost,
+        isIdle: () => this.#isIdle,
+        watchedAt: () => this.#watches.servedBy,
         group,
         awaitGroup: options.awaitGroup ?? true,
         zone,
@@ -142,6 +145,7 @@ export class Clerk implements ClerkLike {
     this.direct = new DirectPath({ sessions: this.#writes, reads: this.#reads, begin })
     this.#readiness = new Readiness(calls)
     routing.start()
+    this.#maybeTick()
     this.#hold?.(true)
   }
 
@@ -217,7 +221,6 @@ export class Clerk implements ClerkLike {
 
   time(options?: CallOptions): Promise<TimeRange> {
     const { promise, call } = newCall<TimeRange>(this.#times, EMPTY_BYTES)
-    this.#routing.needPrimary()
     if (this.#begin(call, options)) this.#times.submit(call)
     return promise
   }
@@ -225,7 +228,7 @@ export class Clerk implements ClerkLike {
   watch(filter: WatchFilter, handler: WatchHandler): WatchHandle {
     if (this.#closed) throw refusedCall('CLOSED', 'the clerk is closed')
     const handle = this.#watches.open(filter, handler)
-    this.#becomeActive()
+    this.#onCall(false)
     this.#maybeTick()
     return handle
   }
@@ -284,7 +287,7 @@ export class Clerk implements ClerkLike {
     if (refusal === undefined) {
       this.#calls.begin(call, timeoutMs, signal)
       if (isPeriodic && timeoutMs >= MIN_QUIET_TIMEOUT_MS) this.#pace.onRenewal(timeoutMs)
-      else if (!this.#pace.isActive) this.#becomeActive()
+      else this.#onCall(call.owner instanceof Session || call.owner === this.#times)
       if (this.#cancelTick === undefined) this.#maybeTick()
       return true
     }
@@ -293,9 +296,9 @@ export class Clerk implements ClerkLike {
     return false
   }
 
-  #becomeActive(): void {
-    const wasQuiet = this.#pace.quietMs > 0
-    this.#pace.isActive = true
+  #onCall(needsPrimary: boolean): void {
+    const wasQuiet = this.#pace.onCall()
+    this.#routing.links.onCall(needsPrimary)
     if (!wasQuiet) return
     this.#routing.hurry()
     this.#cancelTick?.()
@@ -381,6 +384,9 @@ export class Clerk implements ClerkLike {
         return this.#times.onAnswer(message)
       case 'denied':
         return this.#times.onDenied(message.requestId, message.message)
+      case 'attached':
+      case 'moveTo':
+        return this.#routing.links.onMessage(member, message)
       case 'announced':
         return this.#routing.onAnnounced(message.members)
       default:
@@ -412,16 +418,17 @@ export class Clerk implements ClerkLike {
   readonly #flush = (): void => {
     this.#scheduled = false
     if (this.#closed) return
-    if (!this.#pace.isActive && this.#calls.size > 0) this.#routing.onRenewalWaiting()
-    for (const session of this.#sessions) {
-      if (!session.idle) this.#routing.needPrimary()
-      session.flush()
-    }
+    if (this.#routing.links.isNarrow && this.#calls.size > 0) this.#routing.members.hurry()
+    for (const session of this.#sessions) session.flush()
     this.#reads.flush()
     this.#times.flush()
     this.#watches.flush()
     if (!this.#watches.idle) this.#maybeTick()
     this.#calls.endTurn()
+  }
+
+  get #isIdle(): boolean {
+    return this.#calls.size === 0 && this.#watches.idle && this.#sessions.every((session) => session.idle)
   }
 
   // The tick timer runs only while a call, a request or the start of a watch is pending.
@@ -431,10 +438,10 @@ export class Clerk implements ClerkLike {
     const dueAt = this.clock.now() + waitMs
     this.#cancelTick = this.clock.after(waitMs, () => {
       this.#cancelTick = undefined
-      const idle = this.#calls.size === 0 && this.#watches.idle && this.#sessions.every((session) => session.idle)
-      if (idle) return this.#routing.onIdle()
+      if (this.#isIdle) return this.#routing.onIdle()
       const now = this.clock.now()
       this.#routing.members.tick(now, Math.max(0, Math.floor(now - dueAt)))
+      this.#routing.links.tick(waitMs, this.#silenceMs)
       this.#routing.tick(now, this.#silenceMs)
       for (const session of this.#sessions) session.tick(now)
       this.#reads.tick(now)

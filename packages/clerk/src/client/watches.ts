@@ -123,6 +123,11 @@ export class Watches {
     return this.#byId.size
   }
 
+  /** The member that serves the oldest watch. */
+  get servedBy(): NodeId | undefined {
+    return this.#byId.values().next().value?.member?.id
+  }
+
   open(filter: WatchFilter, handler: WatchHandler): WatchHandle {
     const { topic } = filter
     if (topic.length > MAX_TOPIC_BYTES)
@@ -191,7 +196,6 @@ export class Watches {
   /** Moves watches away from replicas that do not reply. Called a few times per silenceMs unless `idle`. */
   tick(now: Millis): void {
     if (this.#held.size > 0 || this.#waiting.size > 0) this.#ports.schedule()
-    if (this.#waiting.size > 0) this.#ports.routing.members.hurryAll()
     for (const watch of this.#asked) {
       const waitMs = backoffMs(Math.min(watch.silences, MAX_SILENCE_DOUBLINGS), this.#ports.silenceMs)
       if (now - Math.max(watch.askedAt, watch.member?.arrivingAt ?? -Infinity) < waitMs + this.#ports.pace.graceMs)
@@ -203,7 +207,7 @@ export class Watches {
       this.#wait(watch)
       if (member === undefined || this.#avoided.has(member.id)) continue
       this.#avoided.add(member.id, this.#ports.silenceMs)
-      this.#ports.routing.onSilent(member, false)
+      this.#ports.routing.onWatchLost(member)
     }
   }
 
@@ -230,9 +234,10 @@ export class Watches {
     const { reason, floor } = message
     if (reason === 'denied') return this.#end(watch, refusedCall('UNAUTHORIZED', DENIED))
     if (reason === 'unsupported') return this.#end(watch, unknownView())
+    // Another member may have the changes, or room for the watch.
+    if (reason !== 'moved') this.#ports.routing.links.widen()
     if (reason === 'compacted') {
-      const { clock, routing, pace, silenceMs } = this.#ports
-      routing.members.hurryAll()
+      const { clock, pace, silenceMs } = this.#ports
       watch.gap ??= { floors: new Map(), until: clock.now() + silenceMs + pace.graceMs }
       watch.gap.floors.set(member.id, floor)
       return this.#wait(watch)
@@ -241,9 +246,9 @@ export class Watches {
       return this.#end(watch, refusedCall('OVERLOADED', 'every replica has reached its limit of watches'))
     this.#avoided.add(member.id, AVOID_BASE_MS + this.#ports.pace.pollMs)
     this.#choice.leave(member.id)
-    // The replica may have left the group, so look for a newer configuration.
-    if (reason === 'moved') this.#ports.routing.onSilent(member, false)
     this.#wait(watch)
+    // The replica may have left the group, so look for a newer configuration.
+    if (reason === 'moved') this.#ports.routing.onWatchLost(member)
   }
 
   /** Called when links have changed. Watches on a closed link resume elsewhere. */

@@ -73,6 +73,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       servers: dial?.servers,
       // A gateway has a clerk for each token, and there may be thousands.
       onlyAt: options.token ? dial?.servers?.localReplica?.(group) : undefined,
+      onMemberLost: choice.onServerLost,
       hold: newHold(),
     },
   )

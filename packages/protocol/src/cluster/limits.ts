@@ -34,6 +34,8 @@ export const PROGRESS_MS = 100
 export const BACKFILL_PROTOCOL = 10
 /** @internal The first wire version in which an idle link between a client and a server is pinged only rarely. */
 export const QUIET_LINKS_PROTOCOL = 10
+/** @internal The first wire version in which a member forwards renewals and tells its clients of new epochs. */
+export const FORWARDING_PROTOCOL = 11
 /** @internal The first wire version whose clients understand the reply to a put on a mergeable key. */
 export const MERGES_PROTOCOL = 5
 

@@ -36,6 +36,7 @@ import {
   encodeCommit,
   encodePing,
 } from './replication.js'
+import { decodeForward, decodeForwardedReply, encodeEnvelope } from './forwarding.js'
 import { decodeLogChunk, decodeSnapshotChunk, encodeLogChunk, encodeSnapshotChunk } from './transfers.js'
 import {
   decodeChanges,
@@ -59,6 +60,8 @@ import {
   KIND_COMMIT_AT,
   KIND_CONTROL,
   KIND_CREDIT,
+  KIND_FORWARD,
+  KIND_FORWARDED_REPLY,
   KIND_LOG_CHUNK,
   KIND_ORDERED_REQUESTS,
   KIND_PING,
@@ -173,6 +176,9 @@ export function encodeMessage(message: Message, text: TextPort): Uint8Array {
     case 'ping':
     case 'pong':
       return encodePing(message)
+    case 'forward':
+    case 'forwardedReply':
+      return encodeEnvelope(message, encodeMessage(message.message, text), text)
     case 'logChunk':
       return encodeLogChunk(message)
     case 'snapshotChunk':
@@ -249,6 +255,10 @@ function decodeReplicaReplica(kind: number, r: Reader, text: TextPort): Message 
       return decodePing(r)
     case KIND_PONG:
       return decodePong(r)
+    case KIND_FORWARD:
+      return decodeForward(r, text, decodeClientReplica)
+    case KIND_FORWARDED_REPLY:
+      return decodeForwardedReply(r, text, decodeClientReplica)
     case KIND_LOG_CHUNK:
       return decodeLogChunk(r)
     case KIND_SNAPSHOT_CHUNK:

@@ -28,6 +28,9 @@ export const KIND_PING = 35
 export const KIND_PONG = 36
 /** A commit message that also carries the log's time and a lower bound of true time. */
 export const KIND_COMMIT_AT = 37
+/** A clerk's message to the primary through another member, and the reply. Since protocol 11. */
+export const KIND_FORWARD = 38
+export const KIND_FORWARDED_REPLY = 39
 export const KIND_LOG_CHUNK = 48
 export const KIND_SNAPSHOT_CHUNK = 49
 /** A snapshot chunk that also carries the group's state machine version. Since protocol 4. */

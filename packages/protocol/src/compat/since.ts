@@ -149,6 +149,12 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older follower keeps its usual election timeout.
     confirm: without('overloaded'),
     answer: without('forkedAt', 'configuration.absent'),
+    // An older member forwards nothing, so a quiet clerk also connects to the primary, and asks for new epochs.
+    attach: unknown,
+    attached: unknown,
+    moveTo: unknown,
+    forward: unknown,
+    forwardedReply: unknown,
     // An older learner truncates its log one epoch at a time.
     fetchRefused: without('lineage'),
     // An older config server learns the new address of another only from that server or from a leader.

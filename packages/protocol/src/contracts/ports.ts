@@ -99,7 +99,8 @@ export interface ClientLink<Out, In> {
    * `refusal` is the code of that rejection.
    */
   onClose: ((reason: string, refusal?: string) => void) | undefined
-  close(): void
+  /** `isSurplus`: the client closes the link because it needs fewer, and not because the server has failed or left. */
+  close(isSurplus?: boolean): void
 }
 /** @internal Makes links to servers. */
 export interface Dialer<Out, In> {

@@ -292,5 +292,21 @@ export interface PongMessage {
   readonly round: number
   readonly ok: boolean
 }
+/** @internal Member → primary (K3): a message of a clerk that is connected to the member. Since protocol 11. */
+export interface ForwardMessage {
+  readonly kind: 'forward'
+  /** The member's id for the clerk's connection. */
+  readonly client: number
+  /** The hash of the caller's token, or null if the caller needs none. */
+  readonly hash: string | null
+  readonly message: RequestsMessage | RegisterMessage | SkipMessage
+}
+/** @internal Primary → member: the answer to a forwarded message. Since protocol 11. */
+export interface ForwardedReplyMessage {
+  readonly kind: 'forwardedReply'
+  readonly client: number
+  readonly message: RepliesMessage | RegisteredMessage | RefusedMessage
+}
 /** @internal A data-plane message between the primary and a backup (PROTOCOL 4, 5). */
-export type ReplicaToReplicaData = AppendMessage | AppendAckMessage | CommitMessage | PingMessage | PongMessage
+export type ReplicaToReplicaData =
+  AppendMessage | AppendAckMessage | CommitMessage | PingMessage | PongMessage | ForwardMessage | ForwardedReplyMessage

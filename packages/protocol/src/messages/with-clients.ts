@@ -190,12 +190,15 @@ export const configToClientSchema = z.discriminatedUnion('kind', [
 export type ConfigToClient = z.infer<typeof configToClientSchema>
 /** The client's zone. Sent when the connection opens and whenever an epoch starts. There is no reply. */
 const clientZone = z.strictObject({ kind: z.literal('zone'), zone: z.string().min(1).max(MAX_ZONE_CHARS) })
+/** K2: the receiver is now the home of a clerk that knows `epoch`. Since protocol 11. */
+const attach = z.strictObject({ kind: z.literal('attach'), epoch: index })
 /** @internal */
 export const clientToReplicaControlSchema = z.discriminatedUnion('kind', [
   statusRequest,
   hashRequest,
   getConfig,
   clientZone,
+  attach,
   timeRequest,
   tokensRequest,
 ])
@@ -206,12 +209,18 @@ export type ClientToReplicaControl = z.infer<typeof clientToReplicaControlSchema
  * links are open when the epoch begins.
  */
 const announced = z.strictObject({ kind: z.literal('announced'), epoch: index, members: z.array(serverSchema) })
+/** How long the clerk waits before it dials another member, if it loses this one. The default is 0. Since protocol 11. */
+const attached = z.strictObject({ kind: z.literal('attached'), delayMs: index })
+/** The sender can no longer be the clerk's home, and names the next one. Since protocol 11. */
+const moveTo = z.strictObject({ kind: z.literal('moveTo'), member: nobodyOrNode })
 /** @internal */
 export const replicaToClientControlSchema = z.discriminatedUnion('kind', [
   statusAnswer,
   hashAnswer,
   config,
   announced,
+  attached,
+  moveTo,
   timeAnswer,
   tokensAnswer,
   denied,

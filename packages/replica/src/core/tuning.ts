@@ -315,6 +315,22 @@ export const SEARCHES = {
   max: 256,
 } as const
 
+/** Clerks that are connected to one member only (PROTOCOL 6, rules K2 and K3). */
+export const QUIET_CLERKS = {
+  /** A new epoch is sent to this many clerks at a time, because a message to thousands would stall the member. */
+  informedAtOnce: 32,
+  informEveryMs: 500,
+  /** The clerks of a lost member dial the others at this interval, which is about the cost of a connection. */
+  moveEveryMs: 2,
+  maxMoveDelayMs: 5_000,
+  /** For this long after it has joined, a member is taken to have fewer clients than the others. */
+  newMemberMs: 600_000,
+  /** The primary can answer a forwarded message for at least this long. */
+  rememberedMs: 30_000,
+  /** A larger reply is not that of a renewal, and must not delay replication. Its clerk turns to the primary. */
+  maxReplyBytes: 4_096,
+} as const
+
 /** Copying the log or a snapshot (PROTOCOL 5). */
 export const TRANSFER = {
   /** An unanswered request is repeated after this time, which exceeds a round trip between continents. */

@@ -20,9 +20,8 @@ const TIMING = {
   firstSurveyMs: 10_000,
 }
 const MAX_SURVEY_MS = 3_600_000
-/** K2: the intervals of a quiet client start from this multiple of the time for which it has been quiet, up to a limit. */
-const QUIET_FACTOR = 4
-const MAX_FIRST_SURVEY_MS = 120_000
+/** K2: the intervals of a quiet client start from this value instead. */
+const QUIET_FIRST_SURVEY_MS = 120_000
 
 /** @internal A link that has reached a server. */
 export interface ChosenLink {
@@ -80,7 +79,13 @@ export class ClusterChoice {
   /** `isFailure`: the end of the link suggests that a server has failed. */
   remove(link: ChosenLink, isFailure: boolean): void {
     if (!this.#links.delete(link)) return
-    if (isFailure && this.#surveys !== 0) this.#onFailure()
+    if (isFailure) this.onServerLost()
+    else this.#stopIfUnused()
+  }
+
+  /** Called when a server has failed or left, whether or not the client was connected to it. */
+  readonly onServerLost = (): void => {
+    if (this.#surveys !== 0) this.#onFailure()
     this.#stopIfUnused()
   }
 
@@ -143,7 +148,7 @@ export class ClusterChoice {
       this.#schedule()
       void this.#survey()
     }
-    const firstMs = Math.max(this.#timing.firstSurveyMs, Math.min(QUIET_FACTOR * this.quietMs(), MAX_FIRST_SURVEY_MS))
+    const firstMs = this.quietMs() > 0 ? QUIET_FIRST_SURVEY_MS : this.#timing.firstSurveyMs
     this.#timer = setTimeout(run, backoffMs(surveys, firstMs, MAX_SURVEY_MS, Math.random)).unref()
   }
 

@@ -134,8 +134,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
         this.#held = link
         if (choice === undefined) return open(link, route)
         const chosen: ChosenLink = { open: () => open(link, route), refuse: (refusal) => refuse(link, refusal) }
-        // A client closes its link to a replica when the group has continued without that replica.
-        this.#leaveChoice = (isLost) => choice.remove(chosen, isLost || way.target.role === 'replica')
+        this.#leaveChoice = (isLost) => choice.remove(chosen, isLost)
         choice.add(chosen)
       },
       onMessage: (_, message) => this.onMessage?.(message as In),
@@ -182,10 +181,11 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
   }
 
   /** Closes the link. The owner receives no more events from it. */
-  close(): void {
+  close(isSurplus = false): void {
     this.onMessage = undefined
     this.onClose = undefined
-    this.#leaveChoice?.(false)
+    // A client also closes its link to a replica when the group has continued without that replica.
+    this.#leaveChoice?.(!isSurplus && this.#way.target.role === 'replica')
     this.#race.cancel()
     ;(this.#link ?? this.#held)?.close('closed by this client')
   }

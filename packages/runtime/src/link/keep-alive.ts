@@ -1,5 +1,5 @@
 // Decides when one end of a link sends a ping, and when it gives the other end up. Servers ping each other every second.
-// A client has a link to each of several servers, and a fleet has thousands of clients, so their links are quiet: a
+// A fleet has thousands of clients, so their links are quiet: a
 // server is heard more often only by a client that watches there or has just sent something.
 
 /** An end that must be heard promptly pings after PING_MS without a sent frame. */

@@ -27,7 +27,8 @@ import type { InboundRole, ServerRole, Visit, WireHandlers, WireMessages } from 
 /** The timeout in ms for a single request that arrives without a client link, such as over HTTP. */
 const VISIT_MS = 5_000
 
-const REFUSALS: ReadonlySet<Message['kind']> = new Set(['denied', 'refused', 'watchEnd'])
+/** The messages that a client may get without a valid token. */
+const UNAUTHENTICATED: ReadonlySet<Message['kind']> = new Set(['denied', 'refused', 'watchEnd', 'attached', 'moveTo'])
 
 export class ServerClients<R extends ServerRole> {
   readonly #handlers: WireHandlers<R>
@@ -144,9 +145,9 @@ export class ServerClients<R extends ServerRole> {
     for (const link of this.#links.values()) if (link.owesAnswer) link.sendProgress()
   }
 
-  /** Any reply other than a refusal shows that the client's token is valid. */
+  /** Admits a client once a reply shows that its token is valid. */
   #onAnswer(connection: ConnectionId, { kind }: WireMessages[R]['answer']): void {
-    if (this.#unverified.size === 0 || REFUSALS.has(kind) || !this.#unverified.delete(connection)) return
+    if (this.#unverified.size === 0 || UNAUTHENTICATED.has(kind) || !this.#unverified.delete(connection)) return
     this.#admit(connection)
   }
 

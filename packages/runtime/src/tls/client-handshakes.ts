@@ -1,6 +1,6 @@
 // The TLS versions and ciphers that clients may use, and the reasons for which their handshakes fail. Servers always
 // dial each other with TLS 1.3.
-import { constants } from 'node:crypto'
+import { constants, createHash, hkdfSync } from 'node:crypto'
 import type { SecureContextOptions, X509Certificate } from '../process/node-types.js'
 import { trustAnchors } from './pem.js'
 
@@ -14,16 +14,32 @@ const WITH_TLS_1_2: SecureContextOptions = {
   secureOptions: constants.SSL_OP_NO_RENEGOTIATION,
 }
 
+const TICKET_KEY_BYTES = 48
+
 export function acceptingOptions(
   own: SecureContextOptions,
   minVersion: TlsVersion,
   userCas: readonly X509Certificate[],
 ): SecureContextOptions {
-  const options = minVersion === '1.2' ? { ...own, ...WITH_TLS_1_2 } : own
+  const options = minVersion === '1.2' ? { ...own, ...WITH_TLS_1_2 } : { ...own, ...lastingTickets(own) }
   if (userCas.length === 0) return options
   // A resumed session lacks the intermediate certificates, which are needed to tell users from servers.
   const secureOptions = (options.secureOptions ?? 0) | constants.SSL_OP_NO_TICKET
   return { ...options, secureOptions, ca: [own.ca ?? [], trustAnchors(userCas)].flat() }
+}
+
+/**
+ * Derives the keys of session tickets, so that clients can resume their sessions after a restart. A ticket is valid only
+ * at this server, and only until its key, its certificate or a trusted CA changes. TLS 1.2 keeps Node's random keys,
+ * because its tickets contain the secret of the recorded traffic.
+ */
+function lastingTickets({ key, cert, ca }: SecureContextOptions): SecureContextOptions {
+  const salt = createHash('sha256')
+    .update(JSON.stringify([cert, ca]))
+    .digest()
+  const ticketKeys = Buffer.from(hkdfSync('sha256', key as string, salt, 'coppice session tickets', TICKET_KEY_BYTES))
+  // Node's default context depends on the command line.
+  return { ticketKeys, sessionIdContext: 'coppice' }
 }
 
 /** The offset of the session ID's length in the record of a ClientHello. The cipher suites follow that ID. */

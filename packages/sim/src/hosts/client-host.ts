@@ -137,6 +137,11 @@ export class ClientHost implements LinkClient {
     this.alive = false
   }
 
+  /** Every link that this client has dialled. */
+  get links(): readonly Link[] {
+    return [...this.#links]
+  }
+
   resetLinksTo(serverId: string): void {
     for (const link of this.#links) if (link.serverId === serverId) link.break('reset')
   }

@@ -302,6 +302,9 @@ export abstract class Host implements LinkServer {
     if (this.around.trace.enabled) this.around.trace.line(this.around.kernel.now, this.name, `** ${text}`)
   }
 
+  /** The message that the current step handles, if any. */
+  protected received: Message | undefined
+
   /** One step of the core and all its effects. */
   protected input(input: object): void {
     if (this.core === undefined || !this.alive) return
@@ -310,7 +313,8 @@ export abstract class Host implements LinkServer {
       this.#reportedDoubt = this.clock.doubtMs
       this.reportHealth(0)
     }
-    this.cpu.work(this.around.kernel.now, (input as { message?: Message }).message)
+    this.received = (input as { message?: Message }).message
+    this.cpu.work(this.around.kernel.now, this.received)
     this.guarded(() => this.#step(input))
     if (this.alive) this.#afterStep()
   }

@@ -337,8 +337,11 @@ export class ReplicaHost extends Host {
   protected override sending(to: NodeId, message: Message): void {
     if (message.kind === 'report') this.#waits.onEffect(this.clock.now(), { kind: 'send', to, message })
     this.#oracle.sentByReplica(this, to, message)
+    if (message.kind === 'forwardedReply') this.#oracle.replied(this, message.message)
   }
   protected override replying(message: Message): void {
+    // A forwarded reply was checked against the log of the primary that sent it.
+    if (this.received?.kind === 'forwardedReply' && this.received.message === message) return
     this.#oracle.replied(this, message)
   }
   protected override observed(): void {

@@ -58,6 +58,9 @@ function copyData(message: Message): Message | undefined {
     case 'register':
     case 'registered':
       return { ...message, nonce: message.nonce.slice() }
+    case 'forward':
+    case 'forwardedReply':
+      return { ...message, message: copyData(message.message) ?? message.message } as Message
     case 'append':
       return { ...message, record: message.record.slice() }
     case 'logChunk':

@@ -7,6 +7,7 @@ import type { Mutant } from './mutant.js'
 import { ORDER_MUTANTS } from './order.js'
 import { OVERLOAD_MUTANTS } from './overload.js'
 import { PAUSE_MUTANTS } from './pauses.js'
+import { QUIET_MUTANTS } from './quiet.js'
 import { PAXOS_MUTANTS } from './paxos.js'
 import { PAST_MUTANTS } from './past.js'
 import { COUNT_MUTANTS } from './counts.js'
@@ -55,6 +56,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLICE_MUTANTS,
   ...SLOW_HOST_MUTANTS,
   ...OVERLOAD_MUTANTS,
+  ...QUIET_MUTANTS,
   ...VERSION_MUTANTS,
   ...TOKEN_MUTANTS,
   ...RESTART_MUTANTS,

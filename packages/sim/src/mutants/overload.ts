@@ -44,16 +44,6 @@ export const OVERLOAD_MUTANTS: readonly MutantDefinition[] = [
     ),
     rule: 'K1',
   },
-  {
-    ...mutant(
-      'quiet clerk never hurries',
-      'quiet-clients-survive-failures',
-      'clerk/dist/client/routing/pace.js',
-      ' && this.#polls < PATIENT_POLLS',
-      '',
-    ),
-    rule: 'K2',
-  },
   mutant('clerk sheds a burst', BURST, SHEDDER, 'const begins = ', 'const begins = queued > 0 || '),
   mutant('clerk sheds no load', TEN_TIMES, SHEDDER, 'const begins = ', 'const begins = false && '),
   mutant(

@@ -107,22 +107,6 @@ export const OVERLOAD_SCENARIOS: readonly Scenario[] = [
     for (const session of sessions) checkStillHeld({ session })
     await Promise.all(sessions.map((session) => session.close()))
   }),
-  // K2: quiet clients keep their sessions when the primary dies, and when they only lose their links to it.
-  untilDone('quiet-clients-survive-failures', async (s) => {
-    const { clients } = new Load(s, 8)
-    const sessions = []
-    for (const { clerk } of clients) {
-      sessions.push(await new Db(clerk, { text: s.c.text }).session({ ttl: 6_000 }))
-      await s.sleep(250)
-    }
-    await s.sleep(10_000)
-    for (const { host } of clients) host.resetLinksTo(s.c.primary!.id)
-    await s.sleep(6_000)
-    s.crash(s.c.primary!)
-    await s.sleep(6_000)
-    for (const session of sessions) checkStillHeld({ session })
-    await Promise.all(sessions.map((session) => session.close()))
-  }),
   // The burst is three seconds of work. All of it succeeds, and meanwhile another client gets its share.
   untilDone('burst-of-expensive-writes', async (s) => {
     const writer = new SteadyWriter(s, 100)

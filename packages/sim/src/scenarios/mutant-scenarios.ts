@@ -24,6 +24,7 @@ import { TIME_SCENARIOS } from './mutant-times.js'
 import { MERGE_SCENARIOS } from './mutant-merges.js'
 import { ORDER_SCENARIOS } from './mutant-order.js'
 import { OVERLOAD_SCENARIOS } from './mutant-overload.js'
+import { QUIET_SCENARIOS } from './mutant-quiet.js'
 import { PAXOS_SCENARIOS } from './mutant-paxos.js'
 import { ETCD_SCENARIOS } from './mutant-etcd.js'
 import { JOURNAL_SCENARIOS } from './mutant-journal.js'
@@ -66,6 +67,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...SLOW_HOST_SCENARIOS,
   ...PAUSE_SCENARIOS,
   ...OVERLOAD_SCENARIOS,
+  ...QUIET_SCENARIOS,
   ...VERSION_SCENARIOS,
   ...TOKEN_SCENARIOS,
   ...RESTART_SCENARIOS,

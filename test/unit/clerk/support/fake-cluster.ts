@@ -1,6 +1,6 @@
 // Config servers and replicas for a clerk under test: consensus is a shared committed log,
 // everything a clerk can see is real.
-import { CoppiceError, DEFAULT_PARAMS, readU32, writeU32 } from '@coppice/protocol'
+import { CoppiceError, DEFAULT_PARAMS, FORWARDING_PROTOCOL, readU32, writeU32 } from '@coppice/protocol'
 import type {
   ClientToConfig,
   ClientToReplica,
@@ -39,6 +39,8 @@ export class FakeCluster {
   /** Why an operation may not enter the log. */
   problemOf: (op: string) => RefusalReason | undefined = () => undefined
   primaryModel = new Model()
+  /** The links whose clerks have no other. Their renewals, which begin with `r`, reach the primary. */
+  readonly #attached = new Set<FakeLink>()
   #held: { link: FakeLink; answer: Answer }[] = []
 
   constructor(seed = 1) {
@@ -123,6 +125,11 @@ export class FakeCluster {
     this.primaryModel = Model.replay(this.committed)
     const { version, epoch } = this.configuration
     this.configuration = { ...this.configuration, version: version + 1, epoch: epoch + 1, members }
+    for (const link of this.#attached) this.#inform(link)
+  }
+
+  #inform(link: FakeLink): void {
+    link.reply({ kind: 'config', requestId: 0, leader: '', configuration: this.configuration })
   }
 
   commitAll(): void {
@@ -145,6 +152,10 @@ export class FakeCluster {
       else if (!this.stuck) this.#read(link, message)
       return
     }
+    if (message.kind === 'attach' && link.version >= FORWARDING_PROTOCOL) {
+      this.#attached.add(link)
+      if (message.epoch < epoch) this.#inform(link)
+    }
     if (message.kind === 'getConfig') {
       const { requestId } = message
       return link.reply({ kind: 'config', requestId, leader: '', configuration: this.configuration })
@@ -156,7 +167,11 @@ export class FakeCluster {
     const clerkId = message.kind === 'register' ? 0 : message.clerkId
     const first = message.kind === 'requests' ? message.firstRequestId : message.kind === 'skip' ? message.from : 0
     const count = message.kind === 'requests' ? message.count : message.kind === 'skip' ? message.to - first + 1 : 1
-    const refuse = id === this.primary ? reason : 'moved'
+    const mayForward =
+      message.kind !== 'requests' || textOf(message.ops.buffer.subarray(message.ops.start).slice(0, 5)).endsWith('r')
+    const isForwarded = mayForward && this.#attached.has(link)
+    if (isForwarded && !this.network.servers.has(`${this.primary}:1`)) return
+    const refuse = id === this.primary || isForwarded ? reason : 'moved'
     if (refuse !== undefined) {
       const refused = model.refusal(message.kind, clerkId, first, count, refuse, epoch).message
       if (refused.kind !== 'refused') return

@@ -152,6 +152,11 @@ export class ConfigurationFinder {
 
   close(): void {
     this.#closed = true
+    this.disconnect()
+  }
+
+  /** Stops polling and closes all links, until the next `need`. */
+  disconnect(): void {
     this.enough()
     for (const server of this.#servers) dropLink(server)
   }

@@ -1,5 +1,4 @@
-// The clerk's connections to the members of the configuration. A connection is opened before it is needed,
-// so that no time is spent on connecting during a failover.
+// The clerk's connections to the members that routing.ts has chosen. A lost connection is dialled again with backoff.
 import { backoffMs } from '@coppice/protocol'
 import type {
   ClientLink,
@@ -11,7 +10,6 @@ import type {
   Random,
   ReplicaToClient,
 } from '@coppice/protocol'
-import type { Pace } from './pace.js'
 
 const REDIAL_BASE_MS = 50
 const REDIAL_MAX_MS = 1_000
@@ -43,14 +41,11 @@ export interface Member {
   /** Whether the last attempt to connect failed, and no link has opened since. */
   dialFailed: boolean
   cancelRedial: (() => void) | undefined
-  /** The earliest time for the next attempt to connect, if a quiet clerk has put that off. */
-  deferredFrom: Millis | undefined
 }
 
 export interface MembersPorts {
   readonly clock: Clock
   readonly random: Random
-  readonly pace: Pace
   readonly dialer: Dialer<ClientToReplica, ReplicaToClient>
   readonly onOpen: (member: Member) => void
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
@@ -75,13 +70,13 @@ export class Members {
     return this.#byId.values()
   }
 
-  /** Keeps links to exactly these servers. */
-  follow(wanted: readonly { readonly id: NodeId; readonly address: string }[]): void {
+  /** Keeps links to exactly these servers. New ones are dialled after `delayMs`. */
+  follow(wanted: readonly { readonly id: NodeId; readonly address: string }[], delayMs = 0): void {
     const addressById = new Map(wanted.map((s) => [s.id, s.address]))
     for (const member of [...this.#byId.values()]) {
       if (addressById.get(member.id) === member.address) continue
       this.#byId.delete(member.id)
-      this.#drop(member)
+      this.#drop(member, true)
       this.#ports.onClose(member, undefined)
     }
     for (const [id, address] of addressById) {
@@ -98,20 +93,16 @@ export class Members {
         description: 'not connected yet',
         dialFailed: false,
         cancelRedial: undefined,
-        deferredFrom: undefined,
       }
       this.#byId.set(id, member)
-      this.#dialAfter(member, 0)
+      this.#dialAfter(member, delayMs)
     }
   }
 
-  /** Stops putting off the connection to a member, because something needs it. */
-  hurry(member: Member): void {
-    if (member.deferredFrom !== undefined) this.#dialAfter(member, member.deferredFrom - this.#ports.clock.now(), 0)
-  }
-
-  hurryAll(): void {
-    for (const member of this.#byId.values()) this.hurry(member)
+  /** Ends the delay that `follow` was given. */
+  hurry(): void {
+    for (const member of this.#byId.values())
+      if (member.link === undefined && member.failures === 0) this.#dialAfter(member, 0)
   }
 
   /** Detects the links on which a large message is under way. Called a few times per silenceMs, `lateMs` late. */
@@ -133,8 +124,8 @@ export class Members {
     member.dialFailed = !member.link.open
     this.#drop(member)
     member.description = why
-    this.#ports.onClose(member, undefined)
     this.#redialLater(member)
+    this.#ports.onClose(member, undefined)
   }
 
   /** Whether the last attempt to connect has failed for every member. */
@@ -187,22 +178,21 @@ export class Members {
     this.#dialAfter(member, backoffMs(member.failures++, REDIAL_BASE_MS, REDIAL_MAX_MS, this.#ports.random))
   }
 
-  #dialAfter(member: Member, waitMs: Millis, deferMs = this.#ports.pace.drawDelayMs()): void {
+  #dialAfter(member: Member, waitMs: Millis): void {
     const { clock } = this.#ports
     member.cancelRedial?.()
-    member.deferredFrom = deferMs > 0 ? clock.now() + waitMs : undefined
-    if (waitMs + deferMs <= 0) return this.#dial(member)
-    member.cancelRedial = clock.after(waitMs + deferMs, () => {
-      member.cancelRedial = member.deferredFrom = undefined
+    if (waitMs <= 0) return this.#dial(member)
+    member.cancelRedial = clock.after(waitMs, () => {
+      member.cancelRedial = undefined
       if (this.#byId.get(member.id) === member && member.link === undefined) this.#dial(member)
     })
   }
 
-  #drop(member: Member): void {
+  #drop(member: Member, isSurplus = false): void {
     member.cancelRedial?.()
     member.cancelRedial = undefined
     const { link } = member
     member.link = undefined
-    link?.close()
+    link?.close(isSurplus)
   }
 }

@@ -27,6 +27,11 @@ export class ReplicaChoice {
   // replica in the clerk's zone becomes available.
   replica(): Member | undefined {
     const { routing, zone } = this.#ports
+    const home = routing.members.get(routing.links.home.id)
+    if (home !== undefined) {
+      this.#preferred = home.id
+      return home.link?.open === true && !this.#avoided.has(home.id) ? home : undefined
+    }
     let candidates: Member[] = []
     for (const id of routing.configuration?.members ?? []) {
       const member = routing.members.get(id)

@@ -1,6 +1,6 @@
 // Routes requests to the member that the clerk believes to be the primary, and decides when to query the config service
 // again. A wrong guess is harmless, because other members reject the request and the group deduplicates retries.
-import { backoffMs } from '@coppice/protocol'
+import { backoffMs, FORWARDING_PROTOCOL } from '@coppice/protocol'
 import type {
   Clock,
   ClientToConfig,
@@ -21,6 +21,7 @@ import type {
 } from '@coppice/protocol'
 import { refusedCall } from '../calls/failures.js'
 import { ConfigurationFinder } from './configuration.js'
+import { LinkPolicy } from './link-policy.js'
 import { type Member, Members } from './members.js'
 import type { Pace } from './pace.js'
 import { codeOfRefusal } from './refusal.js'
@@ -62,6 +63,11 @@ export interface RoutingPorts {
   /** Set for a clerk inside a server. */
   readonly servers?: ServerList | undefined
   readonly onlyAt?: string | undefined
+  readonly onMemberLost?: (() => void) | undefined
+  /** Whether no call, request or watch waits for a server. */
+  readonly isIdle: () => boolean
+  /** The member that serves the watches, if there are any. */
+  readonly watchedAt: () => NodeId | undefined
   readonly group: GroupName
   /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
@@ -79,6 +85,7 @@ export interface RoutingPorts {
 
 export class Routing {
   readonly members: Members
+  readonly links: LinkPolicy
   readonly #ports: RoutingPorts
   readonly #finder: ConfigurationFinder
   /**
@@ -100,27 +107,35 @@ export class Routing {
   /** The time of the next question while the connection to the primary is queued. */
   #askAt: Millis | undefined = undefined
   #refusals = 0
-  /** While this is set, the clerk is connected only to the member at this address. */
-  #onlyAt: string | undefined
+  #memberIds: readonly NodeId[] = []
   #newestEpoch: Epoch = 0
   #adoptedEpoch: Epoch = 0
   #refusedBy: ErrorCode | undefined = undefined
 
   constructor(ports: RoutingPorts, addresses: readonly string[]) {
     this.#ports = ports
-    this.#onlyAt = ports.onlyAt
     const { clock, random, pace, group } = ports
     this.members = new Members({
       clock,
       random,
-      pace,
       dialer: ports.replicaDialer,
       onOpen: (member) => this.#onOpen(member),
       onMessage: (member, message) => {
-        if ((message.kind === 'refused' || message.kind === 'watchEnd') && message.reason !== 'denied') this.#widen()
+        if (message.kind === 'refused' && message.of === 'reads' && message.reason !== 'denied') this.links.widen()
         ports.onMessage(member, message)
       },
       onClose: (member, refusal) => this.#onClose(member, refusal),
+    })
+    this.links = new LinkPolicy({
+      ...ports,
+      members: this.members,
+      isServer: ports.servers?.localReplica?.(group) !== undefined,
+      configuration: () => this.configuration,
+      onChange: (delayMs) => {
+        if (this.links.isNarrow) this.#finder.disconnect()
+        this.#follow(delayMs)
+        ports.onChange()
+      },
     })
     this.#finder = new ConfigurationFinder(
       {
@@ -148,7 +163,6 @@ export class Routing {
 
   /** Handles a replica's reply to `askMembers`. */
   onConfiguration(configuration: Configuration | null): void {
-    this.#ports.pace.onAnswer()
     if (configuration !== null) this.#finder.offer(configuration)
   }
 
@@ -161,37 +175,27 @@ export class Routing {
   primary(): Member | undefined {
     if (this.#blockedUntil > 0) return undefined
     const member = this.members.get(this.#primaryId())
-    return member?.link?.open === true ? member : undefined
+    return member?.link?.open === true ? member : this.links.forwarder
   }
 
   /** Like `primary`, for a call that only the primary can serve. */
   needPrimary(): Member | undefined {
-    if (this.#onlyAt !== undefined && this.members.get(this.#primaryId()) === undefined) this.#widen()
+    this.links.needPrimary()
     return this.primary()
   }
 
   /** Called when the clerk waits for nothing. No reply will then end a search that a slow or leaving member has caused. */
   onIdle(): void {
     this.#ports.pace.onIdle()
+    this.links.onIdle()
     if (this.#newestEpoch <= this.#adoptedEpoch && this.primary() !== undefined) this.#finder.enough()
   }
 
   /** Called when a quiet clerk's application makes a call. Does everything that was put off. */
   hurry(): void {
-    this.members.hurryAll()
     this.#finder.hurry()
-    if (this.primary() === undefined && this.#onlyAt === undefined) this.#finder.need()
-  }
-
-  /**
-   * Called while a quiet clerk has a renewal to send. A primary whose link has failed has probably been replaced, so it
-   * is dialled again only if the members name no other.
-   */
-  onRenewalWaiting(): void {
-    const member = this.members.get(this.#primaryId())
-    if (member === undefined || member.link !== undefined) return
-    if (member.id !== this.#lostPrimary) this.members.hurry(member)
-    else this.askMembers()
+    this.#unblock()
+    if (this.#newestEpoch > this.#adoptedEpoch || (!this.links.isNarrow && this.primary() === undefined)) this.#search()
   }
 
   /** The zone of a server of the configuration, if it has one. */
@@ -206,17 +210,18 @@ export class Routing {
 
   /** Called when a member has replied. If it is the primary, ends the backoff and the search for a configuration. */
   onProgress(member: Member): void {
+    this.links.onProgress()
     if (this.#refusals > 0 && this.isPrimary(member)) {
       this.#refusals = 0
       this.#unblock()
     }
     if (this.#newestEpoch > this.#adoptedEpoch || !this.isPrimary(member)) return
     this.#finder.enough()
-    this.#ports.pace.onFound()
   }
 
   /** Called when a replica has answered reads and no write is pending, so no newer configuration is needed. */
   onReadProgress(epoch: Epoch): void {
+    this.links.onProgress()
     const known = this.configuration?.epoch ?? 0
     if (epoch >= known && this.#newestEpoch <= known && this.primary() !== undefined) this.#finder.enough()
   }
@@ -225,7 +230,8 @@ export class Routing {
   onEpoch(epoch: Epoch): void {
     if (epoch <= this.#adoptedEpoch) return
     this.#newestEpoch = Math.max(this.#newestEpoch, epoch)
-    this.#search()
+    // The home sends the configuration when it has time.
+    if (this.#ports.pace.isActive || (this.links.forwarder?.link?.version ?? 0) < FORWARDING_PROTOCOL) this.#search()
   }
 
   /**
@@ -233,6 +239,8 @@ export class Routing {
    * server that `member` believes to be the primary.
    */
   onNotPrimary(member: Member, primary: NodeId | ''): void {
+    if (this.links.forwarder !== undefined) return this.#onRenewalRefused(member, primary)
+    if (this.isPrimary(member)) this.links.widen()
     // After one rejection, the other requests in flight to that member are rejected too. Handle only the first
     // rejection.
     if (!this.isPrimary(member) || this.#blockedUntil > 0) return
@@ -250,6 +258,21 @@ export class Routing {
     this.#ports.onChange()
   }
 
+  /** A home that names the known primary cannot forward to it. Any other refusal ends with the change of epochs. */
+  #onRenewalRefused(member: Member, primary: NodeId | ''): void {
+    if (primary === this.#primaryId() && primary !== member.id) return this.links.needPrimary(Infinity)
+    if (primary !== '' && this.#newestEpoch > this.#adoptedEpoch) this.askMembers()
+    this.#block(Math.max(this.#ports.pace.pollMs, MOVED_MAX_MS / 2))
+  }
+
+  /** Called when `member` has ended a watch or has not answered it. */
+  onWatchLost(member: Member): void {
+    const { links } = this
+    if (!links.isNarrow || this.#ports.pace.isActive) this.onSilent(member, false)
+    // While the epoch changes, a new home refuses watches just as any other member would.
+    else if (links.home.isSettled) links.move()
+  }
+
   /** Called when the primary announces the members of an epoch that is being prepared. */
   onAnnounced(servers: readonly ServerEntry[]): void {
     const { clock, random } = this.#ports
@@ -260,6 +283,7 @@ export class Routing {
 
   /** Called when replies from `member` are overdue. If `severe`, its link is also restarted. */
   onSilent(member: Member, severe: boolean): void {
+    if (this.#ports.pace.isActive) this.links.widen()
     this.#missPrimary(member)
     if (severe) this.members.restart(member, 'connected, but not responding')
   }
@@ -269,17 +293,15 @@ export class Routing {
    * few times per silenceMs while calls wait.
    */
   tick(now: Millis, silenceMs: number): void {
-    this.#ports.pace.onTick()
     if (now >= (this.#hint?.until ?? Infinity)) {
       // Requests that wait for the hinted member must now go to the configuration's primary.
       this.#hint = undefined
       this.#ports.onChange()
     }
-    if (this.primary() !== undefined || this.#blockedUntil > 0 || this.#onlyAt !== undefined) return
+    if (this.primary() !== undefined || this.#blockedUntil > 0) return
     const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
     if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#awaitQueued(now, silenceMs)
     this.#missPrimary()
-    if (!this.#reliesOnMembers) this.members.hurryAll()
     for (const member of this.members.all()) {
       const hangs = member.link?.open === false && now - member.lastContactAt > DIAL_SILENCES * silenceMs
       if (hangs) this.members.restart(member, 'no answer to the connection attempt')
@@ -305,7 +327,7 @@ export class Routing {
   }
 
   close(): void {
-    this.#onlyAt = undefined
+    this.links.close()
     this.#cancelBlock?.()
     this.#cancelDial?.()
     this.#finder.close()
@@ -321,8 +343,7 @@ export class Routing {
   // Called when the primary is unreachable. Queries the config service and also the other members. The members are
   // contacted because an idle group does not notice the loss of its primary until another member receives a message.
   #missPrimary(silent?: Member): void {
-    this.#widen()
-    if (this.#reliesOnMembers) return this.askMembers(silent)
+    if (this.links.isNarrow) return this.askMembers(silent)
     this.#finder.need()
     this.askMembers()
   }
@@ -337,35 +358,23 @@ export class Routing {
     this.#askAt ??= nextAt
     if (now < this.#askAt && this.#primaryId() !== this.#lostPrimary) return
     this.#askAt = nextAt
-    this.askMembers(undefined, false)
+    this.askMembers()
   }
 
   /** Looks for a newer configuration. */
   #search(): void {
-    this.#widen()
-    if (this.#reliesOnMembers) this.askMembers()
+    if (this.links.isNarrow) this.askMembers()
     else this.#finder.need()
-  }
-
-  /** K2: a quiet clerk first asks the members to which it is connected, which takes no new connection. */
-  get #reliesOnMembers(): boolean {
-    return this.#ports.pace.isPatient && [...this.members.all()].some(({ link }) => link?.open === true)
   }
 
   /**
    * Asks the members other than `except` for the configuration. They know at once if a frozen primary was replaced, and
-   * they know the new config servers if all that the clerk knows have been replaced. A quiet clerk asks only one.
+   * they know the new config servers if all that the clerk knows have been replaced.
    */
-  askMembers(except?: Member, isCounted = true): void {
-    const { random, pace, group } = this.#ports
-    let asked = [...this.members.all()].filter((member) => member.link?.open === true && member.id !== except?.id)
-    if (pace.quietMs > 0) {
-      if (!pace.takePoll(isCounted)) return
-      // A primary that has left the group knows no later configuration.
-      if (asked.length > 1) asked = asked.filter(({ id }) => id !== this.configuration?.members[0])
-      asked = asked.splice(Math.floor(random() * asked.length), 1)
-    }
-    for (const { link } of asked) link!.send({ kind: 'getConfig', requestId: 0, group })
+  askMembers(except?: Member): void {
+    const { group } = this.#ports
+    for (const { id, link } of this.members.all())
+      if (link?.open === true && id !== except?.id) link.send({ kind: 'getConfig', requestId: 0, group })
   }
 
   #primaryId(): NodeId | '' {
@@ -380,22 +389,18 @@ export class Routing {
     if (this.members.get(id) === undefined) this.#follow()
   }
 
-  /** Connects to all members, because the one at `onlyAt` is not enough. */
-  #widen(): void {
-    if (this.#onlyAt === undefined) return
-    this.#onlyAt = undefined
-    this.#follow()
-  }
-
-  #follow(): void {
+  #follow(delayMs = 0): void {
     const { configuration } = this
     if (configuration === undefined) return
     const ids = new Set(configuration.members)
     if (this.#hint !== undefined) ids.add(this.#hint.id)
     for (const { id } of this.#announcedNow) ids.add(id)
-    const only = this.#known.filter((s) => s.address === this.#onlyAt && configuration.members.includes(s.id))
-    if (only.length === 0) this.#onlyAt = undefined
-    this.members.follow(only.length > 0 ? only : this.#known.filter((s) => ids.has(s.id)))
+    const wanted = this.links.select(ids, this.#primaryId())
+    this.members.follow(
+      this.#known.filter((s) => wanted.has(s.id)),
+      delayMs,
+    )
+    this.links.attach()
   }
 
   get #announcedNow(): readonly ServerEntry[] {
@@ -411,8 +416,9 @@ export class Routing {
 
   #onConfiguration(configuration: Configuration): void {
     const begun = configuration.epoch > this.#adoptedEpoch
-    // A call may be waiting for the primary, which the new epoch may have moved.
-    if (this.#adoptedEpoch > 0) this.#onlyAt = undefined
+    const before = this.#memberIds
+    this.#memberIds = configuration.members
+    if (before.some((id) => !configuration.members.includes(id))) this.#ports.onMemberLost?.()
     this.#adoptedEpoch = configuration.epoch
     if (begun) {
       // The primary of a new epoch overrides all earlier hints, announcements and rejections.
@@ -420,11 +426,11 @@ export class Routing {
       this.#announced = undefined
       this.#lostPrimary = ''
       this.#askAt = undefined
-      this.#ports.pace.onFound()
       this.#refusals = 0
       this.#unblock()
     }
     this.#newestEpoch = Math.max(this.#newestEpoch, configuration.epoch)
+    this.links.onConfiguration(configuration, before)
     this.#follow()
     if (begun) for (const member of this.members.all()) this.#sendZone(member)
     // Keep searching for a newer configuration in two cases. In the first, the epoch is unchanged (the update was only
@@ -444,6 +450,7 @@ export class Routing {
 
   #onOpen(member: Member): void {
     this.#refusedBy = undefined
+    this.links.attach()
     if (this.isPrimary(member)) this.#askAt = undefined
     this.#sendZone(member)
     if (this.isPrimary(member) && this.#newestEpoch <= (this.configuration?.epoch ?? 0)) this.#finder.enough()
@@ -451,11 +458,12 @@ export class Routing {
   }
 
   #onClose(member: Member, refusal: string | undefined): void {
-    this.#ports.pace.onAnswer()
-    this.#widen()
     this.#refusedBy = codeOfRefusal(refusal) ?? this.#refusedBy
+    const wasNarrow = this.links.isNarrow
+    if (this.members.get(member.id) === member) this.links.onLost(member)
+    if (this.links.isNarrow) return this.#ports.onChange()
     if (this.isPrimary(member)) this.#lostPrimary = member.id
-    if (this.isPrimary(member) && (member.dialFailed || this.#ports.pace.quietMs === 0)) this.#search()
+    if (this.isPrimary(member) || wasNarrow) this.#search()
     this.#maybeShutOut()
     this.#ports.onChange()
   }

@@ -18,6 +18,9 @@ import { JournalUpkeep } from './history/upkeep.js'
 import { Lease } from './lease.js'
 import { OpenRecord } from '../storage/log/open-record.js'
 import { Quiescence } from './quiescence.js'
+import { AttachedClerks } from './quiet-clerks/attached.js'
+import { Forwarder } from './quiet-clerks/forwarder.js'
+import { RemoteClerks } from './quiet-clerks/remote.js'
 import { Reads } from './reads/reads.js'
 import { Reporter } from './health/report.js'
 import type { Services } from '../services/services.js'
@@ -71,9 +74,17 @@ export function createParts(s: Services) {
   const blocks = new BlockFetcher(s)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
+  const tokenRevalidator = new TokenRevalidator(s, reads, watches)
+  const leaving = new Leaving(s, reporter)
+  const attached = new AttachedClerks(s, questions, leaving)
+  const forwarder = new Forwarder(s, attached)
   // The hooks of the parts are called in this order.
   const parts = {
-    renewals: new SharedRenewals(s, proposer, (connection, message) => inbox.onWrite(connection, message)),
+    renewals: new SharedRenewals(
+      s,
+      () => proposer.mayPropose,
+      (connection, message) => inbox.onWrite(connection, message),
+    ),
     drain,
     pending,
     ping: reads.ping,
@@ -81,8 +92,13 @@ export function createParts(s: Services) {
     reporter,
     tokens: new TokenRequests(s, proposer, versionSwitch, questions),
     questions,
-    tokenRevalidator: new TokenRevalidator(s, reads, watches),
-    leaving: new Leaving(s, reporter),
+    tokenRevalidator,
+    leaving,
+    // A clerk is told where to go before its watches end.
+    attached,
+    forwarder,
+    forwardedRenewals: forwarder.renewals,
+    remoteClerks: new RemoteClerks(s, inbox, tokenRevalidator),
     watches,
     otherMembers: questions.members,
     replication,

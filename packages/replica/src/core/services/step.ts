@@ -2,11 +2,14 @@
 import type { ConnectionId, EventName, FromReplicaServer, Millis, NodeId, ReplicaToClient } from '@coppice/protocol'
 import type { EpochState } from './epoch-state.js'
 import type { ReplicaEffect } from '../io.js'
+import { QUIET_CLERKS } from '../tuning.js'
 
 export class Step {
   /** The time at which the step began. Only `begin` changes it. */
   now: Millis
   readonly effects: ReplicaEffect[] = []
+  /** K3: the connections that lead through another member. Their ids are negative. */
+  readonly remoteClerks = new Map<ConnectionId, { readonly member: NodeId; readonly client: number }>()
   readonly #role: Pick<EpochState, 'meta'>
 
   constructor(role: Pick<EpochState, 'meta'>, now: Millis) {
@@ -25,7 +28,16 @@ export class Step {
   }
 
   reply(connection: ConnectionId, message: ReplicaToClient): void {
-    this.effects.push({ kind: 'reply', connection, message })
+    if (connection < 0) this.#replyThroughMember(connection, message)
+    else this.effects.push({ kind: 'reply', connection, message })
+  }
+
+  #replyThroughMember(connection: ConnectionId, message: ReplicaToClient): void {
+    const remote = this.remoteClerks.get(connection)
+    if (remote === undefined) return
+    if (message.kind === 'replies' && message.replies.end - message.replies.start > QUIET_CLERKS.maxReplyBytes) return
+    if (message.kind === 'replies' || message.kind === 'registered' || message.kind === 'refused')
+      this.send(remote.member, { kind: 'forwardedReply', client: remote.client, message })
   }
 
   event(name: EventName, fields: Readonly<Record<string, unknown>>): void {

@@ -22,7 +22,7 @@ type Needs = Pick<
 
 export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId, m: ClientToReplica): void {
   parts.upkeep.onContact(connection)
-  if (parts.renewals.take(connection, m)) return
+  if (parts.forwarder.take(connection, m) || parts.renewals.take(connection, m)) return
   switch (m.kind) {
     case 'requests':
     case 'register':
@@ -36,6 +36,8 @@ export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId
       return parts.watches.onUnwatch(connection, m)
     case 'credit':
       return parts.watches.onCredit(connection, m)
+    case 'attach':
+      return parts.attached.onAttach(connection, m.epoch)
     case 'zone':
       return parts.writes.onZone(connection, m.zone)
     case 'tokens':

@@ -15,11 +15,17 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
   if (s.role.reloading || ('group' in m && m.group !== s.role.meta.group)) return
   switch (m.kind) {
     case 'append':
+      parts.forwarder.onPrimary(from)
       return parts.backup.onAppend(from, m)
     case 'appendAck':
       return parts.replication.onAck(from, m)
     case 'commit':
+      parts.forwarder.onPrimary(from)
       return parts.backup.onCommit(from, m)
+    case 'forward':
+      return parts.remoteClerks.onForward(from, m)
+    case 'forwardedReply':
+      return parts.forwarder.onReply(m)
     case 'ping':
       return parts.ping.onPing(from, m)
     case 'pong':

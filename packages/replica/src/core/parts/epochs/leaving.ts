@@ -22,6 +22,11 @@ export class Leaving implements Task {
     return this.#s.role.leaving && !this.#ended
   }
 
+  /** Whether the process is about to exit. */
+  get hasLeft(): boolean {
+    return this.#ended
+  }
+
   begin(): void {
     const s = this.#s
     if (s.role.leaving) return

@@ -5,7 +5,6 @@ import { ownOps, readU32, RenewalBatch, Renewer } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, Millis, RequestsMessage } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import type { Proposer } from './proposer.js'
 import { UPKEEP } from '../../tuning.js'
 
 type Needs = Pick<Services, 'bytes' | 'rules' | 'scheduler' | 'step'>
@@ -19,14 +18,15 @@ interface Waiting {
 
 export class SharedRenewals implements Task {
   readonly #s: Needs
-  readonly #proposer: Pick<Proposer, 'mayPropose'>
+  /** Whether this replica can propose or forward what waits here. */
+  readonly #canDeliver: () => boolean
   readonly #deliver: Deliver
   readonly #batch = new RenewalBatch<Waiting>()
   readonly #renewers = new Map<ConnectionId, Renewer<number>>()
 
-  constructor(s: Needs, proposer: Pick<Proposer, 'mayPropose'>, deliver: Deliver) {
+  constructor(s: Needs, canDeliver: () => boolean, deliver: Deliver) {
     this.#s = s
-    this.#proposer = proposer
+    this.#canDeliver = canDeliver
     this.#deliver = deliver
   }
 
@@ -57,7 +57,7 @@ export class SharedRenewals implements Task {
 
   /** The clients of a former primary must be redirected at once. */
   settle(): void {
-    if (!this.#proposer.mayPropose) this.#release()
+    if (!this.#canDeliver()) this.#release()
   }
 
   clientGone(connection: ConnectionId): void {

@@ -1,0 +1,102 @@
+// The clerks whose only connection leads to this member (PROTOCOL 6, rule K2). The member tells them of new epochs, and
+// names another member when it can no longer serve them.
+import type { Configuration, ConnectionId, Epoch, Millis, NodeId } from '@coppice/protocol'
+import type { Task } from '../../services/scheduler.js'
+import type { Services } from '../../services/services.js'
+import { QUIET_CLERKS } from '../../tuning.js'
+import type { Questions } from '../access/questions.js'
+import type { Leaving } from '../epochs/leaving.js'
+
+type Needs = Pick<Services, 'options' | 'role' | 'scheduler' | 'step'>
+
+export class AttachedClerks implements Task {
+  readonly #s: Needs
+  readonly #questions: Questions
+  readonly #leaving: Leaving
+  readonly #all = new Set<ConnectionId>()
+  /** The clerks that do not know the newest epoch. */
+  readonly #uninformed = new Set<ConnectionId>()
+  #informAt: Millis = -Infinity
+  /** The first configuration of the newest epoch that this part has seen. */
+  #seen: Configuration | undefined
+  /** The members that have joined in that epoch, and so have few clients. */
+  #joined: readonly NodeId[] = []
+  #seenAt: Millis = -Infinity
+
+  constructor(s: Needs, questions: Questions, leaving: Leaving) {
+    this.#s = s
+    this.#questions = questions
+    this.#leaving = leaving
+  }
+
+  has(connection: ConnectionId): boolean {
+    return this.#all.has(connection)
+  }
+
+  onAttach(connection: ConnectionId, epoch: Epoch): void {
+    const { role, scheduler, step } = this.#s
+    if (this.#all.size === 0) this.#seen = role.configuration
+    const delayMs = (this.#all.size * QUIET_CLERKS.moveEveryMs) % QUIET_CLERKS.maxMoveDelayMs
+    if (delayMs > 0) step.reply(connection, { kind: 'attached', delayMs })
+    this.#all.add(connection)
+    if (epoch < (role.configuration?.epoch ?? 0)) this.#uninformed.add(connection)
+    scheduler.activate(this)
+  }
+
+  /** Sends the configuration now, if the clerk does not have it. */
+  inform(connection: ConnectionId): void {
+    if (!this.#uninformed.delete(connection)) return
+    const configuration = this.#s.role.configuration!
+    this.#questions.notify(connection, { kind: 'config', requestId: 0, leader: '', configuration })
+  }
+
+  clientGone(connection: ConnectionId): void {
+    this.#all.delete(connection)
+    this.#uninformed.delete(connection)
+  }
+
+  get isActive(): boolean {
+    return this.#all.size > 0
+  }
+
+  get wakeAt(): Millis {
+    return this.#uninformed.size > 0 ? Math.max(this.#informAt, this.#s.step.now) : Infinity
+  }
+
+  tick(): void {
+    const { now } = this.#s.step
+    if (now < this.wakeAt) return
+    this.#informAt = now + QUIET_CLERKS.informEveryMs
+    let left = QUIET_CLERKS.informedAtOnce
+    for (const connection of this.#uninformed) {
+      if (left-- === 0) return
+      this.inform(connection)
+    }
+  }
+
+  settle(): void {
+    const { options, role, step } = this.#s
+    const { configuration } = role
+    if (configuration === undefined) return
+    if (role.reloading || this.#leaving.hasLeft || !configuration.members.includes(options.id))
+      return this.#sendAway(configuration)
+    if (configuration.epoch === this.#seen?.epoch) return
+    this.#joined = configuration.members.filter((id) => this.#seen?.members.includes(id) === false)
+    this.#seen = configuration
+    this.#seenAt = step.now
+    for (const connection of this.#all) this.#uninformed.add(connection)
+  }
+
+  /** In a rolling restart, the member that has just returned takes the clients of the next one, so they move only once. */
+  #sendAway({ members }: Configuration): void {
+    const { options, step } = this.#s
+    const others = members.filter((id) => id !== options.id)
+    const isRecent = step.now - this.#seenAt < QUIET_CLERKS.newMemberMs
+    const joined = others.filter((id) => isRecent && this.#joined.includes(id))
+    const targets = joined.length > 0 ? joined : others
+    for (const [i, connection] of [...this.#all].entries())
+      step.reply(connection, { kind: 'moveTo', member: targets[i % targets.length] ?? '' })
+    this.#all.clear()
+    this.#uninformed.clear()
+  }
+}

@@ -1,0 +1,29 @@
+// Mutants of the rules for clients with one connection (PROTOCOL 6, rules K2 and K3).
+import type { MutantDefinition } from './mutant.js'
+
+const POLICY = 'clerk/dist/client/routing/link-policy.js'
+const FORWARDER = 'replica/dist/core/parts/quiet-clerks/forwarder.js'
+
+export const QUIET_MUTANTS: readonly MutantDefinition[] = [
+  {
+    name: 'quiet clerk stays at a home that is cut off',
+    rule: 'K2',
+    edits: [{ file: POLICY, find: 'this.#waitedMs += tickMs;', replace: '' }],
+    scenario: 'home-is-cut-off',
+    seeds: 2,
+  },
+  {
+    name: 'quiet clerk leaves a frozen home too late',
+    rule: 'K2',
+    edits: [{ file: POLICY, find: 'this.#waitedMs += tickMs;', replace: 'this.#waitedMs += tickMs / 3;' }],
+    scenario: 'home-freezes',
+    seeds: 2,
+  },
+  {
+    name: 'member forwards no renewals',
+    rule: 'K3',
+    edits: [{ file: FORWARDER, find: 'this.#older.has(id)', replace: 'true' }],
+    scenario: 'quiet-clients-survive-failures',
+    seeds: 1,
+  },
+]

@@ -1,0 +1,98 @@
+// What a member does for the clerks that have no other connection (PROTOCOL 6, rules K2 and K3).
+import { decodeMessage, encodeMessage, NEWEST_PROTOCOL, type ReplicaToReplica } from '@coppice/protocol'
+import { nodeText } from '@coppice/runtime'
+import { expect, test } from 'vitest'
+import { encodeKeepAlive, encodeOpenSession } from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { packed } from './harness/clerk.js'
+import { change } from './harness/setup.js'
+import { StoreClient } from './harness/store-client.js'
+import { operator, program } from './harness/token-user.js'
+
+function start() {
+  const { setup: s } = new StoreClient()
+  const admin = operator(s)
+  const attach = (token: string) => {
+    admin.create(token)
+    const user = program(s, token)
+    user.ask('b', { kind: 'attach', epoch: 1 }, 50)
+    return user
+  }
+  const app = attach('app')
+  const clerkId = app.register('b')
+  const request = (id: number, operation = encodeKeepAlive([1])) =>
+    ({
+      kind: 'requests',
+      clerkId,
+      firstRequestId: id,
+      firstIncomplete: id,
+      count: 1,
+      ops: packed([operation]),
+    }) as const
+  const lastSent = (kind: string) => s.c.sent.findLast(({ message }) => message.kind === kind)!.message
+  const deliver = (id: string, to: string, message: unknown, version = NEWEST_PROTOCOL) => {
+    const storeId = `store-${id}`
+    s.c.input(to, { kind: 'message', from: { id, storeId, version }, message: message as ReplicaToReplica })
+  }
+  return { s, admin, attach, app, request, lastSent, deliver }
+}
+
+test('a renewal that is forwarded and then sent to the primary runs once', () => {
+  const { app, request } = start()
+  const reply = app.ask('b', request(1))
+  expect(reply).toMatchObject({ kind: 'replies', count: 1 })
+  expect(app.ask('a', request(1))).toMatchObject({ minIndex: (reply as { minIndex: number }).minIndex })
+})
+
+test('other writes, and the renewals of a client that has not attached, are redirected', () => {
+  const { app, request } = start()
+  const moved = { reason: 'moved', primary: 'a' }
+  expect(app.ask('b', request(1, encodeOpenSession(9_000, Uint8Array.of(1))))).toMatchObject(moved)
+  expect(app.ask('c', request(1))).toMatchObject(moved)
+})
+
+test('a forwarded renewal cannot use the session of another token', () => {
+  const { app, attach, request } = start()
+  app.ask('b', request(1))
+  expect(attach('other').ask('b', request(1))).toMatchObject({ reason: 'sessionExpired' })
+})
+
+test('the primary denies a renewal that was forwarded before its token was revoked', () => {
+  const { s, admin, app, request, lastSent, deliver } = start()
+  app.ask('b', request(1))
+  admin.revoke('app')
+  deliver('b', 'a', { ...lastSent('forward'), message: request(2) })
+  s.c.run(100)
+  expect(app.received.at(-1)!.message).toMatchObject({ reason: 'denied', message: 'token app was revoked' })
+})
+
+test('a member redirects renewals to a primary of an older release', () => {
+  const { s, app, request, lastSent, deliver } = start()
+  deliver('a', 'b', lastSent('commit'), 10)
+  s.c.input('b', { kind: 'client', connection: app.connection, version: NEWEST_PROTOCOL, message: request(1) })
+  s.c.run(50)
+  expect(app.received.at(-1)!.message).toMatchObject({ reason: 'moved', primary: 'a' })
+})
+
+test('a member tells of new epochs, and names the member that has just joined when it is removed', () => {
+  const { s, app } = start()
+  for (const members of [
+    ['a', 'b'],
+    ['a', 'b', 'c'],
+    ['a', 'c'],
+  ]) {
+    change(s, members)
+    s.c.run(1_000)
+    const expected = members.includes('b') ? { configuration: { members } } : { kind: 'moveTo', member: 'c' }
+    expect(app.received.at(-1)!.message).toMatchObject(expected)
+  }
+})
+
+test.each([null, '', 'abc'])('the token hash %j survives the encoding of a forwarded message', (hash) => {
+  const sent = {
+    kind: 'forward',
+    client: 2 ** 52,
+    hash,
+    message: { kind: 'register', nonce: new Uint8Array(16) },
+  } as const
+  expect(decodeMessage(encodeMessage(sent, nodeText), 'replica-replica', nodeText)).toEqual(sent)
+})
