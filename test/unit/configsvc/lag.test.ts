@@ -50,6 +50,7 @@ test.each<[string, Replica[], string]>([
   ['two of five lag together', [{}, {}, {}, slow, slow], 'r4 link, r5 link'],
   ['a slow majority does not lag', [{}, {}, slow, slow, slow], ''],
   ['neither of two members is blamed for the link between them', [{}, slow], ''],
+  ['one of two members is blamed for its own disk', [{}, { ...slow, diskMs: 190 }], 'r2 disk'],
   ['a standby is judged like a backup', [{}, {}, { ...slow, isStandby: true }], 'r3 link'],
   ['a slow disk is named', [{}, {}, { ...slow, diskMs: 190 }], 'r3 disk'],
   ['stalls are named', [{}, {}, { ...slow, stallMs: 190, diskMs: 190 }], 'r3 cpu'],

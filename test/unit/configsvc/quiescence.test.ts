@@ -2,6 +2,8 @@
 import { storeIdWithin } from '@coppice/protocol'
 import { describe, expect, it, vi } from 'vitest'
 import { GroupController } from '../../../packages/configsvc/src/core/group/controller.js'
+import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
+import { MAX_REST_MS } from '../../../packages/configsvc/src/core/tuning.js'
 import { Network } from './network.js'
 
 const OTHERS = ['x1', 'x2', 'x3']
@@ -39,6 +41,17 @@ describe('a quiescent group', () => {
     looked.mockRestore()
     expect(groups.size).toBe(1)
     expect(other(net).epoch).toBe(1)
+  })
+
+  it('the expiry of the reports of a quiescent group is no stall of the leader', () => {
+    const net = withOther()
+    quiesce(net, OTHERS)
+    net.runFor(MAX_REST_MS - 5_000)
+    const paused = vi.spyOn(OwnHealth.prototype, 'onPause')
+    net.runFor(5_000)
+    const longestMs = Math.max(...paused.mock.calls.map(([, ms]) => ms))
+    paused.mockRestore()
+    expect(longestMs).toBeCloseTo(0)
   })
 
   it('another member leads when the process of a quiescent primary dies', () => {

@@ -104,3 +104,18 @@ test('a group that is removed while it has a standby leaves no timer behind', ()
   slow.compare()
   expect(slow.wakeAt).toBe(Infinity)
 })
+
+test('a dead member that cannot be replaced is not reported as slow', () => {
+  const net = new Network({ configs: 1, replicas: 3, params: { minReplicas: 3 } })
+  net.untilActive(IDS)
+  const roundTrips = [
+    { id: 'r2', ms: 1 },
+    { id: 'r3', ms: 3_000 },
+  ]
+  const commits = { count: 100, worstMs: 3_000 }
+  net.crash('r3')
+  net.replicas.get('r1')!.timing = { lateMs: 1, meanLateMs: 0, writeMs: 1, commits, roundTrips }
+  net.runFor(5_000)
+  const { down, slow } = net.leader!.core!.stats.liveness!.groups['main']!
+  expect({ down, slow }).toEqual({ down: ['r3'], slow: undefined })
+})

@@ -554,6 +554,26 @@ describe('epochs', () => {
     expect(hashes(s, ['a', 'b', 'd']).size).toBe(1)
   })
 
+  it.each([
+    [10, 1],
+    [11, 0],
+  ])('under a config leader of protocol %i, a standby sends %i probes of its own', (version, count) => {
+    const s = startCluster({ ids: ['a', 'b', 'c'], members: ['a', 'b'] })
+    s.c.speaks.set('c1', version)
+    s.config.send('c', {
+      kind: 'learn',
+      group: 'main',
+      attempt: 'x',
+      epoch: 1,
+      source: s.config.entry('a'),
+      standby: true,
+    })
+    s.c.run(50)
+    expect(s.c.sent.filter(({ to, message }) => to === 'c' && 'isEcho' in message && message.isEcho)).toHaveLength(
+      count,
+    )
+  })
+
   it('ENTER transfers nothing to a learner that has caught up', () => {
     const s = startCluster({ ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'], snapshotEveryBytes: 500 })
     for (let i = 0; i < 60; i++) addAll(s, [i % 7])

@@ -134,8 +134,9 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     }
     const left = this.#leaving.settle(now, this.#leadership, this.#writes.busy, this.#options.election.heartbeatMs)
     if (left !== undefined) this.#out.left(left)
-    const electionAt = this.#recall.isPending ? this.#recall.wakeAt : Math.max(now, this.#election.wakeAt)
-    this.wakeAt = Math.min(electionAt, this.#leadership?.wakeAt ?? Infinity, this.#questions.wakeAt)
+    const electionAt = this.#recall.isPending ? this.#recall.wakeAt : this.#election.wakeAt
+    // A time in the past would look like a stall in the next step.
+    this.wakeAt = Math.max(now, Math.min(electionAt, this.#leadership?.wakeAt ?? Infinity, this.#questions.wakeAt))
     return this.#out.effects
   }
 

@@ -182,6 +182,35 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     await writer.checkRecovers(50_000)
     writer.checkEpochs(id)
   }),
+  // The writes fill the link of any primary, and all disks are equally slow. One handover shows that no member is at fault.
+  ...[1, 100].map((slowness) =>
+    untilDone(`all-members-have-thin-links${slowness > 1 ? '-and-slow-disks' : ''}`, async (s) => {
+      const writer = new SteadyWriter(s, 400, 10_000)
+      for (const { id, disk } of s.members) {
+        s.c.network.bytesPerMsByHost.set(id, 40)
+        disk.slowness = slowness
+      }
+      await s.sleep(45_000)
+      writer.checkEpochs()
+    }),
+  ),
+  ...['seal', 'enter'].map((kind) =>
+    untilDone(
+      `all-servers-pause-during-${kind}`,
+      async (s) => {
+        steady(s)
+        const { epoch } = s.c.oracle.registers
+        const dead = s.members[2]!
+        const pauseAll = (): void => s.c.hosts.forEach((host) => host === dead || host.pause(2_200, false))
+        let sent = 0
+        s.onMessage((_from, _to, m) => void (m.kind === kind && ++sent === 1 && s.c.kernel.after(0, pauseAll)))
+        dead.crash()
+        await s.sleep(5_000)
+        check(s.c.oracle.registers.epoch === epoch + 1, 'I18', () => 'the failover did not survive the pause')
+      },
+      { wanted: 5 },
+    ),
+  ),
   // A slow member is out while the others compact their logs. When one of them dies, it must step in at once.
   untilDone(
     'member-dies-while-another-is-on-probation',

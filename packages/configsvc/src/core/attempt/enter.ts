@@ -73,7 +73,7 @@ export function* enter(
         if (!entered(t) && env.detector.waitsForMachine(id) && env.now < excusedUntil)
           t.progressAt = t.answeredAt = Math.max(t.answeredAt, env.detector.silentSince(id))
         t.progressAt = Math.max(t.progressAt, env.detector.progressAt(id))
-        return [id, problem(env.now, t, patience, Math.min(stretch, MAX_ENTER_STRETCH) * env.detector.timeoutOf(id))]
+        return [id, problem(env, t, patience, Math.min(stretch, MAX_ENTER_STRETCH) * env.detector.timeoutOf(id))]
       })
       .filter((p): p is [NodeId, string] => p[1] !== undefined)
   let interrupted: string | undefined
@@ -127,7 +127,7 @@ function later(message: EnterMessage, ms: Millis): EnterMessage {
 }
 
 /** The reason to stop waiting for a target, if any. */
-function problem(now: number, t: Target, patience: Patience, failMs: Millis): string | undefined {
+function problem({ detector }: AttemptEnv, t: Target, patience: Patience, failMs: Millis): string | undefined {
   const { reply } = t
   if (reply?.ok === true) return undefined
   if (reply !== undefined && !reply.busy) return `refused to enter the new epoch: ${reply.reason}`
@@ -137,9 +137,9 @@ function problem(now: number, t: Target, patience: Patience, failMs: Millis): st
   const silence = patience === 'brief' ? failMs / 2 : patience === 'normal' ? 2 * failMs : 5 * failMs
   // A target that has received a whole state is silent while it loads that state.
   const loadingMs = reply?.how === 'full' && patience !== 'brief' ? reply.bytes / LOADED_BYTES_PER_MS : 0
-  if (now - t.answeredAt >= silence + loadingMs) return 'did not answer the request to enter the new epoch'
+  if (detector.waitedMs(t.answeredAt) >= silence + loadingMs) return 'did not answer the request to enter the new epoch'
   // Writes are paused during this wait. A target of an earlier release reports progress only after a whole log record,
   // so the timeout must be long enough to transfer the largest record.
   const stuck = patience === 'long' ? INSTALL_TIMEOUT_MS : failMs + LARGEST_RECORD_MS
-  return now - t.progressAt >= stuck ? 'makes no progress installing the state' : undefined
+  return detector.waitedMs(t.progressAt) >= stuck ? 'makes no progress installing the state' : undefined
 }

@@ -59,8 +59,8 @@ export function* seal(
   const replies = new Map<NodeId, TimedReply>()
   const overAt = begun + prev.params.sealWaitMs
   const timeoutMs = Math.max(...next.map((id) => env.detector.timeoutOf(id)))
-  const nextOverAt = begun + timeoutMs
-  const giveUpAt = begun + 2 * timeoutMs
+  const nextOverAt = (): number => begun + timeoutMs + env.detector.judge.health.pausedSince(begun)
+  const giveUpAt = (): number => nextOverAt() + timeoutMs
   let overtakenBy: string | undefined
   yield* repeatUntil(env, {
     everyMs: REPEAT_MS,
@@ -78,12 +78,12 @@ export function* seal(
       replies.set(from, { answer: message, at: env.now })
     },
     finished: () => {
-      if (overtakenBy !== undefined || env.now >= giveUpAt) return true
+      if (overtakenBy !== undefined || env.now >= giveUpAt()) return true
       // PROTOCOL 2.3: the leader waits up to sealWaitMs for every member that is not known to be dead. The leader waits
       // longer for members of the next epoch. Without their answers, it might start the new epoch from a shorter log,
       // and they would have to truncate their logs and rebuild their state.
       const waited = prev.members.every((id) => {
-        const untilAt = next.includes(id) ? nextOverAt : overAt
+        const untilAt = next.includes(id) ? nextOverAt() : overAt
         return answers.get(id)?.ok === true || env.detector.silent(env.now, id) || env.now >= untilAt
       })
       // One restarted member cannot determine the log's time (vouched-time.ts), and others may have just returned too.
@@ -93,7 +93,7 @@ export function* seal(
         prev.members.some((id) => next.includes(id) && !answers.has(id))
       return waited && ranked(env, prev, answers).length > 0 && !awaitsTime
     },
-    wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt ? nextOverAt : giveUpAt),
+    wakeAt: () => (env.now < overAt ? overAt : env.now < nextOverAt() ? nextOverAt() : giveUpAt()),
   })
   // An attempt with a higher epoch number has already sealed a member, so this attempt cannot succeed.
   if (overtakenBy !== undefined) return abandoned(`${overtakenBy} is already sealed for a later epoch`)

@@ -4,7 +4,7 @@ import { MAX_PROBED, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { entryOf } from '../attempt/attempt.js'
 import type { Detector } from '../liveness/detector.js'
-import { answerMs, describeLag, hostOf, lags } from '../liveness/lag.js'
+import { answerMs, describeLag, fillsLink, lags } from '../liveness/lag.js'
 import type { Outbox } from '../outbox.js'
 import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.js'
 import { Probation, type Offence } from './probation.js'
@@ -63,11 +63,15 @@ export class SlowServers {
     const { now, chosen } = detector.judge
     const before = this.#used
     this.#used = new Map()
-    if (this.saturated !== undefined && this.saturated !== chosen.members[0]) this.#handedOverAt = now
+    if (this.saturated !== undefined && this.saturated !== chosen.members[0]) {
+      this.#handedOverAt = now
+      // The load has spent this budget, and has moved on with the role.
+      before.delete(this.saturated)
+    }
     this.saturated = undefined
     return chosen.members.flatMap((id) => {
-      const { ms, load } = hostOf(detector, id)
-      const isSaturated = load.includes('link') && ms < timeoutsOf(chosen).slowMs
+      if (!detector.alive(now, id)) return []
+      const isSaturated = fillsLink(detector, id)
       const budgetMs = LAG_BUDGET_MS[isSaturated ? 'saturated' : this.isFelt ? 'usual' : 'idle']
       const part = Math.min(now - this.#comparedAt, chosen.params.failMs / 2) / budgetMs
       const used = (before.get(id) ?? 0) + (lags(detector, id) ? part : -part)

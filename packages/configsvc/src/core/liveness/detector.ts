@@ -80,6 +80,11 @@ export class Detector implements Evidence {
     return timeoutOf(this, id)
   }
 
+  /** S1: the time that has passed since `since`, without the leader's own pauses. */
+  waitedMs(since: Millis): Millis {
+    return this.judge.now - since - this.judge.health.pausedSince(since)
+  }
+
   onMachineWaits(now: Millis, id: NodeId, ms: Millis): void {
     const k = this.#known(id)
     k.blockedAt = now
@@ -274,7 +279,7 @@ export class Detector implements Evidence {
     const k = this.#knownById.get(id)
     if (k === undefined) return false
     const since = Math.min(k.behindSince ?? Infinity, k.shrunkSince ?? Infinity)
-    return k.lostData || (since !== Infinity && now - since >= this.timeoutOf(id))
+    return k.lostData || (since <= now && this.waitedMs(since) >= this.timeoutOf(id))
   }
 
   /**

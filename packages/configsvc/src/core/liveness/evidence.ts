@@ -16,7 +16,6 @@ export interface Evidence {
   readonly failMs: Millis
   report(id: NodeId, withinMs?: Millis): Report | undefined
   freshReport(now: Millis, id: NodeId): Report | undefined
-  hasContact(id: NodeId): boolean
   silentSince(id: NodeId): Millis
   processHeardAt(id: NodeId): Millis
   goneAt(id: NodeId): Millis

@@ -27,14 +27,19 @@ export function lags(e: Source, id: NodeId, measure: Measure = 'ms'): boolean {
   return ms >= Math.max(ALLOWANCE_FACTOR * expectedMs, LAG_FACTOR * quorumMs(e, id))
 }
 
+/** S7: whether the replica's own traffic fills its link, while its host is about as fast as the quorum. */
+export function fillsLink(e: Source, id: NodeId): boolean {
+  const { ms, load } = hostOf(e, id)
+  return load.includes('link') && ms < Math.max(timeoutsOf(e.judge.chosen).slowMs, quorumMs(e, id) * LAG_FACTOR)
+}
+
 /** How long a write waits for the replica, or would if it were a member. */
 export function delayOf(e: Source, id: NodeId, measure: Measure = 'ms'): Millis {
   return Math.max(hostOf(e, id).ms, answerMs(e, id, measure) ?? 0)
 }
 
 /** How long the primary waits for the replica. The primary's own delay is part of every such wait, even the shortest. */
-export function answerMs(e: Source, id: NodeId, measure: Measure = 'ms'): Millis | undefined {
-  const { members } = e.judge.chosen
+export function answerMs(e: Source, id: NodeId, measure: Measure = 'ms', members = e.judge.chosen.members) {
   return shortestWait(e, members.slice(0, 1), id === members[0] ? members.slice(1) : [id], measure)
 }
 
@@ -74,7 +79,7 @@ function quorumMs(e: Source, id: NodeId): Millis {
   const delays = others.map((other) => {
     const { ms, isKnown } = hostOf(e, other)
     // A slow primary delays all its waits, so the backups measure each other.
-    const waitMs = id === members[0] ? shortestWait(e, others, [other], 'highMs') : answerMs(e, other, 'highMs')
+    const waitMs = id === members[0] ? shortestWait(e, others, [other], 'highMs') : answerMs(e, other, 'highMs', others)
     return Math.max(ms, waitMs ?? (isOwnFault && isKnown ? 0 : Infinity))
   })
   return delays.sort((a, b) => a - b)[Math.min(minReplicas(e.judge.chosen), others.length) - 1] ?? Infinity

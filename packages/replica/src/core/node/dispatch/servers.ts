@@ -1,5 +1,5 @@
 // Dispatches the messages of other replicas and of config servers to the responsible parts.
-import { VERSIONS_PROTOCOL } from '@coppice/protocol'
+import { PROGRESS_PROTOCOL, VERSIONS_PROTOCOL } from '@coppice/protocol'
 import type { ConfigToReplica, Configuration, Sender, ToReplicaServer } from '@coppice/protocol'
 import { BLOCK_SNAPSHOT_ID } from '../../parts/history/block-fetcher.js'
 import { onFetchBlock } from '../../parts/history/block-source.js'
@@ -100,6 +100,8 @@ function onConfigMessage(s: Needs, parts: Parts, from: Sender, m: ConfigToReplic
       parts.sealing.onSeal(from.id, m)
       return parts.install.overtaken()
     case 'learn':
+      // A config leader of 0.5.0 judges a standby by the standby's own round trips.
+      if (m.standby === true && from.version <= PROGRESS_PROTOCOL) sendProbes(s, [m.source.id])
       return parts.learning.onLearn(from.id, m)
     case 'enter':
       parts.learning.stop()

@@ -11,7 +11,6 @@ import { refusalOfRestored } from '../../storage/restored.js'
 import { segmentStart } from '../../storage/log/plan-delta.js'
 import type { Membership } from './membership.js'
 import type { Services } from '../../services/services.js'
-import { sendProbes } from '../health/timing.js'
 
 type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'step'>
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>
@@ -195,8 +194,7 @@ export class Learning {
   }
 
   #answer(to: NodeId, m: LearnMessage, state: LearnReply['state'], reason: string): void {
-    // A config leader of 0.5.0 judges a standby by the standby's own round trips.
-    if (this.#isStandby) return sendProbes(this.#s, [m.source.id])
+    if (this.#isStandby) return
     const { group } = this.#s.role.meta
     const { attempt } = m
     const running = this.#running ? this.#fetch.bytes : 0
