@@ -170,6 +170,24 @@ test('a TLS session resumes at a restarted server, but not at another one or aft
   expect((await Promise.all(visits)).map(({ isResumed }) => isResumed)).toEqual([true, false, false])
 })
 
+test('a resumed TLS session does not outlast the certificate of its client', async () => {
+  const ca = await TestCa.create()
+  const { address } = await startReplicaWire('a', { transport: secureTransport(await ca.credentials('one/replica/a')) })
+  const [host, port] = address.split(':')
+  const toMs = Date.now() + 3_000
+  const { key, chain: cert } = await ca.issue('one/replica/b', { toMs })
+  const options = { host, port: Number(port), key, cert, ca: ca.pem, checkServerIdentity: () => undefined }
+  const first = connectTls(options)
+  const [session] = await once(first.resume(), 'session')
+  first.destroy()
+  await until('the expiry of the certificate', () => Date.now() > toMs)
+  const second = connectTls({ ...options, session })
+  second.write(`GET / HTTP/1.1\r\nHost: ${address}\r\nConnection: close\r\n\r\n`)
+  await once(second, 'secureConnect')
+  expect(second.isSessionReused()).toBe(true)
+  expect((await second.toArray()).join('')).toMatch(/the certificate of b .* expired on /)
+})
+
 test('a process makes few handshakes with one server at a time, and none for links that it has closed', async () => {
   const sockets: Socket[] = []
   const silent = createServer((socket) => sockets.push(socket.on('error', () => undefined)))

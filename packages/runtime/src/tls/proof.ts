@@ -1,6 +1,7 @@
 // A proof is the verified identity of the other end of a socket. A TLS socket without a certificate has a proof without
 // a name; a plain socket has no proof.
 import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
+import { wallMs } from '../time/timers.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
 import { fingerprintOf } from './pem.js'
 import { commonNameOf, issuerOf, type TrustedCas } from './user-cas.js'
@@ -52,7 +53,9 @@ export function prove(socket: TLSSocket, who: string, cluster?: string): string 
   const name = nameIn(leaf)
   const titled = name === undefined ? who : `${name.id} (${who})`
   const code = String(socket.authorizationError)
-  if (code === 'CERT_HAS_EXPIRED') return `the certificate of ${titled} expired on ${leaf.validTo}`
+  // A resumed session keeps the verdict of its first handshake, and each resumption yields a new ticket.
+  if (code === 'CERT_HAS_EXPIRED' || (socket.isSessionReused() && wallMs() > Date.parse(leaf.validTo)))
+    return `the certificate of ${titled} expired on ${leaf.validTo}`
   if (code === 'CERT_NOT_YET_VALID')
     return `the certificate of ${titled} is not valid before ${leaf.validFrom}; check the clocks of both hosts`
   if (!socket.authorized) {
