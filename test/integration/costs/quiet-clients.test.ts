@@ -57,6 +57,7 @@ test('a quiet client moves to the member that its home names, after the delay th
   cluster.newClerk()
   await time.run(5_000)
   network.dials.length = 0
+  cluster.configuration = { ...cluster.configuration, version: 2, epoch: 2, members: ['r4'] }
   for (const link of network.links) {
     link.reply({ kind: 'attached', delayMs: 700 })
     link.reply({ kind: 'moveTo', member: 'r4' })
@@ -65,6 +66,19 @@ test('a quiet client moves to the member that its home names, after the delay th
   expect(network.dials).toEqual([])
   await time.run(200)
   expect(network.dials).toEqual(['r4:1'])
+})
+
+test('an idle client finds the group after all its members were replaced by servers that it does not know', async () => {
+  const cluster = new FakeCluster()
+  const { time, network, configuration } = cluster
+  cluster.newClerk()
+  await time.run(5_000)
+  cluster.startReplica('r5')
+  const servers = [...configuration.servers, { id: 'r5', storeId: 's-r5', address: 'r5:1' }]
+  cluster.configuration = { ...configuration, version: 2, epoch: 2, members: ['r5'], servers }
+  for (const link of network.links) link.reply({ kind: 'moveTo', member: 'r5' })
+  await time.run(10_000)
+  expect([...network.links].map(({ address }) => address)).toEqual(['r5:1'])
 })
 
 test.each([4_500, 10_000])('leases of %i ms survive when two of three members are unreachable', async (ttlMs) => {

@@ -153,6 +153,7 @@ export class FakeCluster {
       return
     }
     if (message.kind === 'attach' && link.version >= FORWARDING_PROTOCOL) {
+      if (!this.configuration.members.includes(id)) return link.reply({ kind: 'moveTo', member: this.primary })
       this.#attached.add(link)
       if (message.epoch < epoch) this.#inform(link)
     }

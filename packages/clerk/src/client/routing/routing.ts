@@ -123,6 +123,8 @@ export class Routing {
       onMessage: (member, message) => {
         if (message.kind === 'refused' && message.of === 'reads' && message.reason !== 'denied') this.links.widen()
         ports.onMessage(member, message)
+        // All known members may have been replaced, and an idle clerk has no other reason to ask.
+        if (message.kind === 'moveTo' && !this.links.isNarrow) this.askMembers()
       },
       onClose: (member, refusal) => this.#onClose(member, refusal),
     })
