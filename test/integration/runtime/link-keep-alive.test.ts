@@ -86,7 +86,7 @@ test('a request without a reply keeps the link open, whenever it is sent', () =>
   }
 })
 
-test('a server with hundreds of watchers pings each every 5 s, and is given up after 15 s', () => {
+test('a server with hundreds of watchers pings each every 10 s, and is given up after 15 s', () => {
   const links = Array.from({ length: 300 }, () => connect())
   for (const { client, run } of links) {
     client.link.send(WATCH)
@@ -96,7 +96,7 @@ test('a server with hundreds of watchers pings each every 5 s, and is given up a
   run(2)
   server.sent = 0
   expect(run(100)).toEqual([true, true])
-  expect(server.sent).toBe(20)
+  expect(server.sent).toBe(10)
   expect(run(10, 'cut')).toEqual([true, true])
   expect(run(6, 'cut')).toEqual([false, true])
   waiter.run(10)

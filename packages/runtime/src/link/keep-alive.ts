@@ -1,6 +1,6 @@
 // Decides when one end of a link sends a ping, and when it gives the other end up. Servers ping each other every second.
-// A fleet has thousands of clients, so their links are quiet: a
-// server is heard more often only by a client that watches there or has just sent something.
+// A fleet has thousands of clients, so their links are quiet: a server is heard more often only by a client that
+// watches there or has just sent something.
 
 /** An end that must be heard promptly pings after PING_MS without a sent frame. */
 const PING_MS = 1_000
@@ -100,7 +100,10 @@ export class KeepAlive {
 
   get isPingDue(): boolean {
     if (this.end === 'server' && this.#isUrgent && this.watchPingMs > PING_MS) return true
-    return this.#unusedMs >= this.#intervalOf(this.end) || (this.end === 'server' && this.#owedMs >= PING_MS)
+    const intervalMs = this.#intervalOf(this.end)
+    // The longest timeout of a watcher leaves room for the interval of a quiet link.
+    const dueMs = intervalMs === MAX_WATCH_PING_MS ? QUIET_PING_MS : intervalMs
+    return this.#unusedMs >= dueMs || (this.end === 'server' && this.#owedMs >= PING_MS)
   }
 
   #onAnswered(): void {
