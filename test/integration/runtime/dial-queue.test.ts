@@ -21,11 +21,11 @@ test('a process begins eight connections in a turn, in order, and none that was 
 })
 
 test.each([
-  [500, 100],
-  [60_000, 128],
+  [150, 100],
+  [60_000, 1_024],
 ])('after a turn of %i ms, a process begins %i connections', async (turnMs, count) => {
   let begun = 0
-  const cancels = Array.from({ length: 1_000 }, () => queueDial(() => begun++))
+  const cancels = Array.from({ length: 2_000 }, () => queueDial(() => begun++))
   clock.ms += turnMs
   await nextTurn()
   for (const cancel of cancels) cancel()

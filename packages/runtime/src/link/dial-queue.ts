@@ -6,7 +6,7 @@ import { monotonicMs, setImmediate } from '../timers.js'
  * A turn begins one connection for each `everyMs` of the previous turn, within these bounds. A failover makes the turns
  * long, and with a fixed number, clients would wait for their new primary until their leases had expired.
  */
-const DIALS_PER_TURN = { least: 8, most: 128, everyMs: 5 }
+const DIALS_PER_TURN = { least: 8, most: 1_024, everyMs: 1.5 }
 
 const waiting = new Set<() => void>()
 let begun = 0
