@@ -198,8 +198,8 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S3',
     'member-pauses-on-a-restless-machine',
     `${CORE}/liveness/timeouts.js`,
-    'e.judge.health.isPrompt(e.judge.now)',
-    'true',
+    'ownMs, ',
+    '',
   ),
   mutant(
     'a slow member stays unless there is a spare',
@@ -214,8 +214,8 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S3',
     'members-freeze-one-after-another',
     `${CORE}/liveness/timeouts.js`,
-    'jitterMs <= PROMPT_MS',
-    'report.timing.lateMs <= PROMPT_MS',
+    '.jitterMs',
+    '.lateMs',
   ),
   mutant(
     'a slow primary measures its own quorum',

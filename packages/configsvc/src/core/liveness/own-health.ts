@@ -1,6 +1,6 @@
 // A config server's view of its own stalls (PROTOCOL 2.8). They prolong its timeouts (S1), and a leader that keeps
 // stalling while the replicas are prompt hands over (S6).
-import { CURRENT_MS, OVERLOAD_STALL_MS, Stalls } from '@coppice/protocol'
+import { OVERLOAD_STALL_MS, Stalls } from '@coppice/protocol'
 import type { Millis } from '@coppice/protocol'
 import { HANDOVER_PAUSE_MS, MAX_PAUSES, MAX_TIMEOUT_FACTOR, PROMPT_MS, WRITE_WEIGHT } from '../tuning.js'
 
@@ -34,10 +34,6 @@ export class OwnHealth {
   /** S1: how long this server waits for other config servers from `since` on. */
   timeoutMs(baseMs: Millis, since: Millis, isOverload: boolean): Millis {
     return Math.min(MAX_TIMEOUT_FACTOR * baseMs, isOverload ? Infinity : baseMs + this.pausedSince(since))
-  }
-
-  isPrompt(now: Millis): boolean {
-    return this.stalls.recent.over(now, CURRENT_MS).max <= PROMPT_MS
   }
 
   shouldHandOver(now: Millis): boolean {

@@ -1,8 +1,8 @@
 // How long a server may be silent (PROTOCOL 2.8, S1 and S3). These functions are pure.
-import { RECENT_MS, timeoutsOf } from '@coppice/protocol'
+import { CURRENT_MS, RECENT_MS, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, Report } from '@coppice/protocol'
 import { completed } from '../compat/timing.js'
-import { MARGIN, PROMPT_MS } from '../tuning.js'
+import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.js'
 import type { Evidence } from './evidence.js'
 
 /** The time at which `id` will count as dead unless it sends a message. */
@@ -32,13 +32,15 @@ function frozenAt(e: Evidence, id: NodeId): Millis {
   if (witnesses.length === 0 || witnesses.some((w) => w?.timing?.overdue !== id || w.epoch !== epoch)) return Infinity
   const suspect = reportOf(id)
   // Without a third server, the group could not go on anyway.
-  if (suspect === undefined || servers.filter((server) => reportOf(server.id)).length < 3) return Infinity
-  if (!e.judge.health.isPrompt(e.judge.now) || ![suspect, ...witnesses].every(isPrompt)) return Infinity
-  const { load, lateMs } = completed(suspect.timing!)
-  // A busy process repeats its longest pauses, such as those of the garbage collector.
-  if (load.includes('cpu') && lateMs > PROMPT_MS) return Infinity
+  if (suspect?.timing === undefined || servers.filter((server) => reportOf(server.id)).length < 3) return Infinity
+  const { load, lateMs } = completed(suspect.timing)
   // The commit of a snapshot stalls a disk without warning.
   const ms = timeoutsOf(e.judge.chosen).minFailMs * (isPrimary || load.includes('disk') ? MARGIN : 1)
+  const jitters = [suspect, ...witnesses].map((report) => completed(report!.timing!).jitterMs)
+  const ownMs = e.judge.health.stalls.recent.over(e.judge.now, CURRENT_MS).max
+  // A busy process repeats its longest pauses, such as those of the garbage collector.
+  const stallMs = Math.max(ownMs, ...jitters, load.includes('cpu') ? lateMs : 0)
+  if (ALLOWANCE_FACTOR * stallMs > ms || timeoutOf(e, id) > e.failMs) return Infinity
   // An earlier verdict on a member that holds a lease would gain nothing, because the lease must expire first (L4).
   const leaseMs = suspect.nonce === '' ? 0 : (suspect.leaseMs ?? params.leaseMs)
   // A process that still reports for another group is not frozen.
