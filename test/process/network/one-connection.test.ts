@@ -28,7 +28,7 @@ test('quiet clients hold one connection each, and only those of a stopped member
     }),
   )
   await expect.poll(() => peers().length, { timeout: 15_000 }).toBe(CLIENTS)
-  const replicas: { id: string; address: string }[] = dev.clusterJson.replicas
+  const replicas: { id: string; address: string; pid: number }[] = dev.clusterJson.replicas
   expect(replicas.map(({ address }) => address)).toEqual(expect.arrayContaining(peers()))
   expect(new Set(peers()).size).toBeGreaterThan(1)
 
