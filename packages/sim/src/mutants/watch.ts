@@ -145,6 +145,12 @@ export const WATCH_MUTANTS: readonly MutantDefinition[] = [
         find: '#endAll() {',
         replace: '#endAll() { return;',
       },
+      // A quiet clerk would also leave because its home sends it away (K2).
+      {
+        file: 'replica/dist/core/parts/quiet-clerks/attached.js',
+        find: 'onAttach(connection, epoch) {',
+        replace: 'onAttach(connection, epoch) { return;',
+      },
     ],
     scenario: 'members-are-replaced-under-watchers',
     seeds: 2,
