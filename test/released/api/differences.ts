@@ -95,4 +95,15 @@ export const INTERNAL: readonly Difference[] = [
     error: '+   "vkv/9",',
     reason: 'The test lists every data format of the store, and a later release adds formats to that list.',
   })),
+  ...[
+    { release: '0.4.0', titles: ['idle_watch_sendsNothingAndHasNoTimer'], line: 266 },
+    { release: '0.5.0', titles: ['an idle watch sends nothing and has no timer'], line: 281 },
+  ].map((test) => ({
+    ...test,
+    file: 'clerk/watches.test.ts',
+    error: 'expected 1 to be +0',
+    reason:
+      "The test counts a clerk's timers two seconds after its last call. One timer is then still due, which closes " +
+      'all connections but one. The current test shows that none remains afterwards.',
+  })),
 ]
