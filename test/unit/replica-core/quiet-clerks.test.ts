@@ -1,4 +1,4 @@
-// What a member does for the clerks that have no other connection (PROTOCOL 6, rules K2 and K3).
+// A member serves the clerks that have no other connection (PROTOCOL 6, rules K2 and K3).
 import { decodeMessage, encodeMessage, NEWEST_PROTOCOL, type ReplicaToReplica } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { expect, test } from 'vitest'

@@ -255,7 +255,7 @@ export class Leadership {
     return true
   }
 
-  /** Called when a replica's process appears to be dead. */
+  /** Called when a server's process appears to be dead. */
   onServerGone(server: ServerStore): void {
     this.#alarm.touchAll()
     for (const c of this.#controllerByGroup.values()) c.onServerGone(server)

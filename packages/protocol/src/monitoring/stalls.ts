@@ -4,7 +4,7 @@ import { CURRENT_MS, Recent, TYPICAL_MS } from './recent.js'
 
 /** @internal Two stalls of this many ms within CURRENT_MS make a server overloaded for TYPICAL_MS. */
 export const OVERLOAD_STALL_MS = 80
-/** @internal So does one durable write of this many ms, because other servers may share the disk. */
+/** @internal One durable write of this many ms makes a server overloaded, because others may share its disk. */
 export const OVERLOAD_WRITE_MS = 320
 
 /** @internal */

@@ -66,7 +66,7 @@ type Role =
   | { readonly kind: 'leader'; readonly ballot: Ballot }
 
 export class Election {
-  /** What the leader has said of itself in its last heartbeat. */
+  /** Whether the leader reported an overload in its last heartbeat. */
   isLeaderOverloaded = false
   #role: Role = { kind: 'follower' }
   /** The time at which this server becomes a candidate, unless a leader's message arrives first. */
