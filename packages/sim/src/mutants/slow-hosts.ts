@@ -198,7 +198,7 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S3',
     'member-pauses-on-a-restless-machine',
     `${CORE}/liveness/timeouts.js`,
-    'ownMs, ',
+    'ALLOWANCE_FACTOR * ownMs > ms || ',
     '',
   ),
   mutant(
