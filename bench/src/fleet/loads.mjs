@@ -8,6 +8,8 @@ import { segmentsBySocket } from './sockets.mjs'
 const COLD_SECONDS = 60
 /** A load runs this long before each measurement, so that leases and heartbeats have adapted to it. */
 const LEAD_IN_SECONDS = 1
+/** An idle client is pinged at this interval, so a shorter measurement would count all of the pings or none. */
+const IDLE_SECONDS = 10
 const CALLS_PER_SECOND = { renewals: 300, puts: 200, gets: 500 }
 const CHANGES_PER_SECOND = 3
 
@@ -25,7 +27,7 @@ export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
     for (let run = 0; run < runs; run++) {
       for (const [i, each] of started.entries()) {
         await runLoads(each.fleet, [name], LEAD_IN_SECONDS)
-        Object.assign(results[i][run], await measure(each, name, [name], seconds))
+        Object.assign(results[i][run], await measure(each, name, [name], name === 'idle' ? IDLE_SECONDS : seconds))
       }
     }
   }
