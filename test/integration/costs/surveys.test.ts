@@ -13,15 +13,15 @@ afterEach(() => void vi.useRealTimers())
 const newLink = () => ({ open: () => undefined, refuse: () => undefined })
 
 test.each([
-  ['an active', 0, 5_000],
-  ['a quiet', 3_600_000, 60_000],
-])('%s client looks for a successor after a failure, at doubling intervals', async (_, quietMs, earliestMs) => {
+  ['an active', false, 5_000],
+  ['a quiet', true, 60_000],
+])('%s client looks for a successor after a failure, at doubling intervals', async (_, isQuiet, earliestMs) => {
   vi.useFakeTimers()
   const dial = vi.fn(() => {
     throw new Error('unreachable')
   })
   const choice = new ClusterChoice(['c1', 'c2'], dial)
-  choice.quietMs = () => quietMs
+  choice.isQuiet = () => isQuiet
   const lost = newLink()
   for (const link of [newLink(), lost]) choice.add(link)
   choice.remove(lost, true)

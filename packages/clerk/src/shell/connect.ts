@@ -77,7 +77,7 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       hold: newHold(),
     },
   )
-  choice.quietMs = () => clerk.quietMs
+  choice.isQuiet = () => clerk.quietMs > 0
   return clerk
 }
 

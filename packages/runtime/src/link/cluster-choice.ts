@@ -35,8 +35,8 @@ export interface ChosenLink {
 export class ClusterChoice {
   /** The chosen cluster, or '' until it is known. It never changes afterwards, because sessions belong to one cluster. */
   id: ClusterId = ''
-  /** Returns for how long the client has only renewed and watched. */
-  quietMs = (): number => 0
+  /** Returns whether the client only renews and watches. */
+  isQuiet = (): boolean => false
   readonly #seeds: readonly string[]
   readonly #dial: Dial
   readonly #routes: Routes | undefined
@@ -148,7 +148,7 @@ export class ClusterChoice {
       this.#schedule()
       void this.#survey()
     }
-    const firstMs = this.quietMs() > 0 ? QUIET_FIRST_SURVEY_MS : this.#timing.firstSurveyMs
+    const firstMs = this.isQuiet() ? QUIET_FIRST_SURVEY_MS : this.#timing.firstSurveyMs
     this.#timer = setTimeout(run, backoffMs(surveys, firstMs, MAX_SURVEY_MS, Math.random)).unref()
   }
 

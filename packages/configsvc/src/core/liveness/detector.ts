@@ -7,19 +7,19 @@ import { FailTimeout } from './fail-timeout.js'
 import { Processes, type Voucher } from './processes.js'
 import { deadlineOf, timeoutOf } from './timeouts.js'
 
-interface Known {
-  firstReportAt: Millis
-  lastContactAt: Millis
+class Known {
+  firstReportAt: Millis = Infinity
+  lastContactAt: Millis = -Infinity
   /**
    * The time at which the server's port refused a connection, or undefined if that has not happened since its last
    * message.
    */
   goneAt: Millis | undefined
   report: Report | undefined
-  reportedAt: Millis
+  reportedAt: Millis = -Infinity
   /** The last times at which another replica saw a transfer with the server progress, and its core waited for user code. */
-  progressAt: Millis
-  blockedAt: Millis
+  progressAt: Millis = -Infinity
+  blockedAt: Millis = -Infinity
   blockedMs?: Recent
   /**
    * The time since which this quiescent server has had to prove its own liveness, because another member became active.
@@ -28,12 +28,12 @@ interface Known {
    */
   doubtedAt: Millis | undefined
   /** The time at which the server was last probed. */
-  askedAt: Millis
+  askedAt: Millis = -Infinity
   /**
    * True if the server's answer to SEAL showed that it has lost entries that were reported as durable or committed in
    * this epoch.
    */
-  lostData: boolean
+  lostData = false
   /** The time since which the server has continuously reported an epoch below the chosen one, or undefined. */
   behindSince: Millis | undefined
   /**
@@ -42,8 +42,8 @@ interface Known {
    */
   shrunkSince: Millis | undefined
   /** The highest durable index that the server has reported, and the epoch in which it did so. */
-  durableEpoch: Epoch
-  durableIndex: Index
+  durableEpoch: Epoch = -1
+  durableIndex: Index = 0
 }
 
 export class Detector implements Evidence {
@@ -339,25 +339,7 @@ export class Detector implements Evidence {
 
   #known(id: NodeId): Known {
     let k = this.#knownById.get(id)
-    if (k === undefined) {
-      k = {
-        firstReportAt: Infinity,
-        lastContactAt: -Infinity,
-        goneAt: undefined,
-        report: undefined,
-        reportedAt: -Infinity,
-        progressAt: -Infinity,
-        blockedAt: -Infinity,
-        doubtedAt: undefined,
-        askedAt: -Infinity,
-        lostData: false,
-        behindSince: undefined,
-        shrunkSince: undefined,
-        durableEpoch: -1,
-        durableIndex: 0,
-      }
-      this.#knownById.set(id, k)
-    }
+    if (k === undefined) this.#knownById.set(id, (k = new Known()))
     return k
   }
 }
