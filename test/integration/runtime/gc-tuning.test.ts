@@ -1,13 +1,19 @@
 // How far a server lets its heap grow, with real collections and a clock that the test controls.
 import { once } from 'node:events'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runInNewContext } from 'node:vm'
 import { Worker } from 'node:worker_threads'
 import { expect, test, vi } from 'vitest'
 import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
 
-const state = vi.hoisted(() => ({ now: 0, flags: [] as string[] }))
-vi.mock('../../../packages/runtime/src/time/timers.js', () => ({ monotonicMs: () => state.now }))
+const state = vi.hoisted(() => ({ now: 0, clockReads: 0, flags: [] as string[] }))
+vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
+  monotonicMs: () => {
+    state.clockReads++
+    return state.now
+  },
+}))
 vi.mock('node:v8', async (original) => {
   const v8 = await original<{ setFlagsFromString(flag: string): void }>()
   v8.setFlagsFromString('--expose-gc')
@@ -17,24 +23,39 @@ vi.mock('node:v8', async (original) => {
 const SMALL = ['--heap-growing-percent=50', '--semi-space-growth-factor=1']
 const LARGE = ['--heap-growing-percent=300', '--semi-space-growth-factor=2']
 
-/** Runs a full collection after each interval, and returns the flags that the last one has set. */
+/** Runs a full collection after each interval, and returns the flags that apply afterwards. */
 async function collectAfter(...intervalsMs: number[]): Promise<string[]> {
   for (const ms of intervalsMs) {
     state.now += ms
-    state.flags = []
+    state.clockReads = 0
     runInNewContext('gc()')
-    while (state.flags.length === 0) await nextTurn()
+    while (state.clockReads === 0) await nextTurn()
   }
   return state.flags.slice(-2)
 }
 
-test('the heap stays small unless full collections are frequent or a worker thread has started', async () => {
+/** Accepts connections at this interval, and returns the flags that apply afterwards. */
+async function accept(count: number, intervalMs: number): Promise<string[]> {
+  const server = createServer((socket) => socket.end()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  for (let i = 0; i < count; i++) {
+    state.now += intervalMs
+    await once(connect((server.address() as AddressInfo).port, '127.0.0.1').resume(), 'close')
+  }
+  await once(server.close(), 'close')
+  return state.flags.slice(-2)
+}
+
+test('the heap stays small unless full collections or new connections are frequent, or a worker thread has started', async () => {
   tuneCollector()
   expect(state.flags).toEqual(SMALL)
   expect(await collectAfter(10_000, 10_000, 10_000, 10_000)).toEqual(SMALL)
   expect(await collectAfter(1_000, 1_000, 1_000)).toEqual(LARGE)
   expect(await collectAfter(30_000)).toEqual(LARGE)
   expect(await collectAfter(40_000)).toEqual(SMALL)
+  expect(await accept(500, 1_000)).toEqual(SMALL)
+  expect(await accept(500, 1)).toEqual(LARGE)
+  expect(await collectAfter(70_000)).toEqual(SMALL)
   await once(new Worker('', { eval: true }), 'exit')
   expect(state.flags.slice(-2)).toEqual(LARGE)
 })

@@ -1,5 +1,7 @@
 // Sizes the heap of a server. A quiet server keeps it small. Under heavy load that would mean several full collections a
 // second, because V8 counts the short-lived byte arrays of every frame as heap growth, so the heap may then grow further.
+// It may also grow while a fleet connects, because nearly all new objects then survive.
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
 import { monotonicMs } from '../time/timers.js'
 
@@ -13,20 +15,26 @@ interface Growth {
 const QUIET: Growth = { oldPercent: 50, youngFactor: 1 }
 const BUSY: Growth = { oldPercent: 300, youngFactor: 2 }
 const V8_DEFAULT: Growth = { oldPercent: 0, youngFactor: 2 }
-/** A process is busy for BUSY_FOR_MS after it has had this many full collections within FREQUENT_MS. */
-const FREQUENT_COLLECTIONS = 4
+/** A process is busy for BUSY_FOR_MS after it has had this many full collections or new connections within FREQUENT_MS. */
+const FREQUENT = { collections: 4, connections: 500 }
 const FREQUENT_MS = 5_000
 const BUSY_FOR_MS = 60_000
+/** Node publishes each accepted connection on this channel. */
+const ACCEPTED = 'net.server.socket'
 
-/** Chooses the growth from the times of the full collections. */
+/** Sets the growth from the times of the last events of each kind. */
 class GrowthPolicy {
-  #times: number[] = []
+  readonly #times = { collections: [] as number[], connections: [] as number[] }
   #busyUntil = -Infinity
+  #growth = QUIET
 
-  afterCollection(now: number): Growth {
-    this.#times = [...this.#times.filter((at) => now - at < FREQUENT_MS), now]
-    if (this.#times.length >= FREQUENT_COLLECTIONS) this.#busyUntil = now + BUSY_FOR_MS
-    return now < this.#busyUntil ? BUSY : QUIET
+  record(kind: keyof typeof FREQUENT): void {
+    const now = monotonicMs()
+    const times = this.#times[kind]
+    if (times.push(now) >= FREQUENT[kind] && now - times.shift()! < FREQUENT_MS) this.#busyUntil = now + BUSY_FOR_MS
+    const growth = now < this.#busyUntil ? BUSY : QUIET
+    if (growth !== this.#growth) setGrowth(growth)
+    this.#growth = growth
   }
 }
 
@@ -38,14 +46,17 @@ export function tuneCollector(): void {
   const policy = new GrowthPolicy()
   // Only a full collection finalizes an object. An observer of `gc` events would also run after each minor one.
   const collections = new FinalizationRegistry<undefined>(() => {
-    setGrowth(policy.afterCollection(monotonicMs()))
+    policy.record('collections')
     collections.register({}, undefined, policy)
   })
   collections.register({}, undefined, policy)
+  const onConnection = (): void => policy.record('connections')
+  subscribe(ACCEPTED, onConnection)
   setGrowth(QUIET)
   // The flags also apply to the heaps of worker threads, whose collections this thread does not see.
   process.once('worker', () => {
     collections.unregister(policy)
+    unsubscribe(ACCEPTED, onConnection)
     setGrowth(BUSY)
   })
   // The command saves its code cache at exit, and V8 rejects a cache that was saved under other flags than a start has.
