@@ -54,6 +54,7 @@ test.each<[string, Replica[], string]>([
   ['a standby is judged like a backup', [{}, {}, { ...slow, isStandby: true }], 'r3 link'],
   ['a slow disk is named', [{}, {}, { ...slow, diskMs: 190 }], 'r3 disk'],
   ['stalls are named', [{}, {}, { ...slow, stallMs: 190, diskMs: 190 }], 'r3 cpu'],
+  ['stalls that all share are not named', [{ stallMs: 40 }, { stallMs: 40 }, { ...slow, stallMs: 45 }], 'r3 link'],
   ['a slow disk lags without writes', [{}, idle, { ...idle, diskMs: 90 }], 'r3 disk'],
   ['stalls that all share cancel out', [{ stallMs: 80 }, { stallMs: 80 }, { ...slow, stallMs: 90 }], ''],
   ['a primary with a slow disk lags', [{ diskMs: 90 }, {}, {}], 'r1 disk'],

@@ -486,7 +486,7 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S5',
     'member-is-sick-only-while-it-is-a-member',
     `${CORE}/group/probation.js`,
-    'isRelapse ? before.times + 1 : 1',
+    'before.times + 1',
     '1',
   ),
   mutant(

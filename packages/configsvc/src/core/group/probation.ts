@@ -22,10 +22,11 @@ export class Probation {
   readonly #termById = new Map<NodeId, Term>()
 
   add(now: Millis, id: NodeId, offence: Offence): void {
+    const [before, cleanMs] = [this.#termById.get(id), now - this.until(id)]
+    const wasJustSlow = before?.offence === 'slow' && cleanMs >= 0 && cleanMs < MARGIN * PROBATION.longestMs
+    if (wasJustSlow && offence !== 'stuck') offence = 'slow'
     const { firstMs, longestMs } = offence === 'slow' ? SLOW_PROBATION : PROBATION
-    const before = this.#termById.get(id)
-    const isRelapse = before !== undefined && now - before.until < MARGIN * longestMs
-    const times = isRelapse ? before.times + 1 : 1
+    const times = before !== undefined && cleanMs < MARGIN * longestMs ? before.times + 1 : 1
     const forMs = backoffMs(times - 1, firstMs, longestMs)
     const until = offence === 'failed' ? now + forMs : Infinity
     this.#termById.set(id, { offence, since: now, times, forMs, until, keptPaceSince: Infinity })
@@ -39,9 +40,8 @@ export class Probation {
   /** The time until which the place of a watched server is kept, because it has far less to copy than a spare. */
   placeKeptUntil(id: NodeId): Millis {
     const term = this.#termById.get(id)
-    return term?.offence === 'silent' && term.times === 1 && term.until === Infinity
-      ? term.since + CURRENT_MS
-      : -Infinity
+    const isKept = term?.offence === 'silent' && term.times === 1 && term.until === Infinity
+    return isKept ? term.since + CURRENT_MS : -Infinity
   }
 
   /** The servers that have yet to show that they keep pace. */

@@ -66,7 +66,7 @@ export function describeLag(e: Source, id: NodeId): SlowServer {
   // A process that stalls also sees its disk late.
   if (MARGIN * disk >= ms && disk > MARGIN * cpu)
     return { id, cause: 'disk', why: `needs ${Math.round(disk)} ms for a write to its disk, ${rest}` }
-  if (ALLOWANCE_FACTOR * cpu >= ms)
+  if (ALLOWANCE_FACTOR * cpu >= ms && cpu > MARGIN * usualMs)
     return { id, cause: 'cpu', why: `stalls or waits for a processor for up to ${Math.round(cpu)} ms at a time` }
   return { id, cause: 'link', why: `has a slow link, or loses packets: it answers in ${Math.round(ms)} ms, ${rest}` }
 }
