@@ -40,7 +40,7 @@ test.each<[string, Case, number]>([
   ['a stall of the member itself prolongs the timeout', { own: { jitterMs: 72 } }, 360],
   ['no stall prolongs the short timeout beyond the usual one', { peers: { jitterMs: 620 } }, 1_000],
   ['an older stall of an idle member changes nothing', { own: { lateMs: 100 } }, 200],
-  ['an older stall of a busy member prolongs the timeout', { own: { lateMs: 100, load: ['cpu'] } }, 500],
+  ['a busy member that has stalled gets the usual timeout', { own: { lateMs: 100, load: ['cpu'] } }, 1_000],
   ['a leader that has stalled once uses the usual timeout', { leaderStallMs: 220 }, 1_000],
   ['an overload of the other replicas allows the longest timeout', { peers: { overloaded: true } }, 4_000],
 ])('%s', (_title, given, expected) => {

@@ -198,7 +198,7 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'S3',
     'member-pauses-on-a-restless-machine',
     `${CORE}/liveness/timeouts.js`,
-    'ALLOWANCE_FACTOR * ownMs > ms || ',
+    'ownMs, ',
     '',
   ),
   mutant(

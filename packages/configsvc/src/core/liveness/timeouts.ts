@@ -37,14 +37,14 @@ function frozenAt(e: Evidence, id: NodeId): Millis {
   // The commit of a snapshot stalls a disk without warning.
   const ms = timeoutsOf(e.judge.chosen).minFailMs * (isPrimary || load.includes('disk') ? MARGIN : 1)
   const ownMs = e.judge.health.stalls.recent.over(e.judge.now, CURRENT_MS).max
-  if (ALLOWANCE_FACTOR * ownMs > ms || timeoutOf(e, id) > e.failMs) return Infinity
-  const jitters = [suspect, ...witnesses].map((report) => completed(report!.timing!).jitterMs)
-  // A busy process repeats its longest pauses, such as those of the garbage collector.
-  const stallMs = Math.max(...jitters, load.includes('cpu') ? lateMs : 0)
+  // A busy process has rare pauses, such as those of the garbage collector, that far exceed its usual ones.
+  const stallMs = Math.max(ownMs, load.includes('cpu') ? lateMs : 0)
+  if (ALLOWANCE_FACTOR * stallMs > ms || timeoutOf(e, id) > e.failMs) return Infinity
+  const jitterMs = Math.max(...[suspect, ...witnesses].map((report) => completed(report!.timing!).jitterMs))
   // An earlier verdict on a member that holds a lease would gain nothing, because the lease must expire first (L4).
   const leaseMs = suspect.nonce === '' ? 0 : (suspect.leaseMs ?? params.leaseMs)
   // A process that still reports for another group is not frozen.
-  return Math.max(e.silentSince(id), e.processHeardAt(id)) + Math.max(ms, ALLOWANCE_FACTOR * stallMs, leaseMs)
+  return Math.max(e.silentSince(id), e.processHeardAt(id)) + Math.max(ms, ALLOWANCE_FACTOR * jitterMs, leaseMs)
 }
 
 /** Whether the report shows a replica that has work to do and does it without delay. */
