@@ -7,9 +7,11 @@ import { GrpcConnection } from './connection.js'
 
 /**
  * A replica that stops sends its clients away in steps, and serves the others meanwhile. If all reconnected at once, their
- * keep-alives would wait for each other's new connections. The steps take two of the three seconds of a drain at most.
+ * keep-alives would wait for each other's new connections. The steps are larger if the time is short.
  */
-const DRAIN_STEPS = { most: 20, everyMs: 100, leastConnections: 50 }
+const DRAIN_STEPS = { everyMs: 100, leastConnections: 50 }
+/** The time after the last step in which the accepted calls are answered, in ms. */
+const LAST_CALLS_MS = 1_000
 /** If a stopping replica has lost most links, it waits this long for the group before it sends all clients away, in ms. */
 const CUT_OFF_PATIENCE_MS = 200
 
@@ -31,11 +33,13 @@ export class GrpcServer {
   }
 
   /** Sends GOAWAY on every connection. Resolves when the accepted calls are answered and all connections have closed. */
-  async drain(): Promise<void> {
+  async drain(requestTime: (ms: number) => number): Promise<void> {
     this.#isStopping = true
     const left = [...this.#connections]
-    const perStep = Math.max(DRAIN_STEPS.leastConnections, Math.ceil(left.length / DRAIN_STEPS.most))
-    for (let dueAt = monotonicMs(); left.length > 0; dueAt += DRAIN_STEPS.everyMs) {
+    const { everyMs, leastConnections } = DRAIN_STEPS
+    const stepsMs = requestTime(everyMs * Math.ceil(left.length / leastConnections) + LAST_CALLS_MS) - LAST_CALLS_MS
+    const perStep = Math.max(leastConnections, Math.ceil((left.length * everyMs) / stepsMs))
+    for (let dueAt = monotonicMs(); left.length > 0; dueAt += everyMs) {
       if (monotonicMs() < dueAt && (await this.#canServe())) await pause(Math.max(0, dueAt - monotonicMs()))
       for (const connection of left.splice(0, perStep)) if (this.#connections.has(connection)) connection.drain()
     }

@@ -8,14 +8,17 @@ import type { GroupAccess, HostReplicaOptions } from '../options.js'
 import { ClientCertificates } from './client-certificates.js'
 
 const DRAIN_TIMEOUT_MS = 3_000
+/** A drain may be prolonged until this long after the request to stop. A supervisor kills the replica two seconds later. */
+const LATEST_DRAIN_END_MS = 6_000
 
 export class CallersAccess {
   /** The number of open watches of those protocols. */
   watchers = 0
   readonly certificates = new ClientCertificates(monotonicMs)
   metrics = async (): Promise<Metric[]> => []
-  readonly #beforeStop: (() => Promise<void>)[] = []
+  readonly #beforeStop: Parameters<GroupAccess['beforeStop']>[0][] = []
   readonly #atEnd: (() => Promise<void>)[] = []
+  #leftAt: number | undefined
 
   within(
     { id, group, store, transport = wsTransport }: HostReplicaOptions,
@@ -52,10 +55,24 @@ export class CallersAccess {
     }
   }
 
+  /** Called when the replica begins to leave its group, which takes a part of its time to stop. */
+  onLeave(): void {
+    this.#leftAt ??= monotonicMs()
+  }
+
   drain(): Promise<void> {
+    const now = monotonicMs()
+    const longestMs = (this.#leftAt ?? now) + LATEST_DRAIN_END_MS - now
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, DRAIN_TIMEOUT_MS)
-      void Promise.allSettled(this.#beforeStop.map((run) => run())).then(() => {
+      let timeoutMs = DRAIN_TIMEOUT_MS
+      let timer = setTimeout(resolve, timeoutMs)
+      const requestTime = (wantedMs: number): number => {
+        timeoutMs = Math.max(timeoutMs, Math.min(wantedMs, longestMs))
+        clearTimeout(timer)
+        timer = setTimeout(resolve, Math.max(0, now + timeoutMs - monotonicMs()))
+        return timeoutMs
+      }
+      void Promise.allSettled(this.#beforeStop.map((run) => run(requestTime))).then(() => {
         clearTimeout(timer)
         resolve()
       })

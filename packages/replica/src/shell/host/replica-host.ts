@@ -364,6 +364,7 @@ export class ReplicaHost implements LivingServer {
 
   leave(): boolean {
     this.#finalSnapshot.startClock()
+    this.#access.onLeave()
     // While its core is being loaded, the replica has no role that it would need to hand over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
     this.#driver.input({ kind: 'leave' })
