@@ -7,7 +7,7 @@ import { segmentsBySocket } from './sockets.mjs'
 
 const COLD_SECONDS = 60
 /** A load runs this long before each measurement, so that leases and heartbeats have adapted to it. */
-const LEAD_IN_SECONDS = 1
+const LEAD_IN_SECONDS = 3
 /** An idle client is pinged at this interval, so a shorter measurement would count all of the pings or none. */
 const IDLE_SECONDS = 10
 const CALLS_PER_SECOND = { renewals: 300, puts: 200, gets: 500 }
