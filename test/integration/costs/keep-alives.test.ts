@@ -5,6 +5,7 @@ import { EtcdStatus } from '@coppice/vkv/etcd'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
+import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
 import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -103,7 +104,7 @@ test.each([
     leader: { isReachable: async () => state !== 'cut-off' },
   } as never)
   const access = accessTo(server)
-  access.onLeave()
+  const deadline = new FinalSnapshot().startClock()
   await vi.advanceTimersByTimeAsync(leaveMs)
   const began = Date.now()
   const drainedAfterMs: number[] = []
@@ -112,7 +113,10 @@ test.each([
     const drain = () => (drainedAfterMs.push(Date.now() - began), socket.emit('close'))
     server.accept({ socket, start: () => undefined, drain } as never)
   }
-  const [drained] = await Promise.all([access.drain().then(() => drainedAfterMs.length), vi.runAllTimersAsync()])
+  const [drained] = await Promise.all([
+    access.drain(deadline).then(() => drainedAfterMs.length),
+    vi.runAllTimersAsync(),
+  ])
   expect([drained, new Set(drainedAfterMs).size]).toEqual([clients, steps])
   expect([drainedAfterMs[0], drainedAfterMs.at(-1)]).toEqual([0, 100 * (steps - 1)])
 })
@@ -124,8 +128,8 @@ test.each([
   const server = new GrpcServer({ access: { authMode: () => 'open', isCutOff: () => false } } as never)
   for (let i = 0; i < clients; i++)
     server.accept({ socket: new Socket(), start: () => undefined, drain: () => undefined } as never)
-  const [access, began] = [accessTo(server), Date.now()]
-  const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
+  const [access, began, deadline] = [accessTo(server), Date.now(), new FinalSnapshot().startClock()]
+  const [ended] = await Promise.all([access.drain(deadline).then(() => Date.now()), vi.runAllTimersAsync()])
   expect(ended - began).toBe(expectedMs)
 })
 

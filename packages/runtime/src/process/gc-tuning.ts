@@ -1,6 +1,6 @@
 // Sizes the heap of a server. A quiet server keeps it small. Under heavy load that would mean several full collections a
 // second, because V8 counts the short-lived byte arrays of every frame as heap growth, so the heap may then grow further.
-// It may also grow while a fleet connects, because nearly all new objects then survive.
+// The heap may also grow while a fleet connects, because nearly all new objects then survive.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
 import { monotonicMs } from '../time/timers.js'

@@ -8,8 +8,6 @@ import type { GroupAccess, HostReplicaOptions } from '../options.js'
 import { ClientCertificates } from './client-certificates.js'
 
 const DRAIN_TIMEOUT_MS = 3_000
-/** A drain may be prolonged until this long after the request to stop. A supervisor kills the replica two seconds later. */
-const LATEST_DRAIN_END_MS = 6_000
 
 export class CallersAccess {
   /** The number of open watches of those protocols. */
@@ -18,7 +16,6 @@ export class CallersAccess {
   metrics = async (): Promise<Metric[]> => []
   readonly #beforeStop: Parameters<GroupAccess['beforeStop']>[0][] = []
   readonly #atEnd: (() => Promise<void>)[] = []
-  #leftAt: number | undefined
 
   within(
     { id, group, store, transport = wsTransport }: HostReplicaOptions,
@@ -55,19 +52,14 @@ export class CallersAccess {
     }
   }
 
-  /** Called when the replica begins to leave its group, which takes a part of its time to stop. */
-  onLeave(): void {
-    this.#leftAt ??= monotonicMs()
-  }
-
-  drain(): Promise<void> {
+  /** A protocol may prolong the drain until `deadline`. */
+  drain(deadline: number): Promise<void> {
     const now = monotonicMs()
-    const longestMs = (this.#leftAt ?? now) + LATEST_DRAIN_END_MS - now
     return new Promise((resolve) => {
       let timeoutMs = DRAIN_TIMEOUT_MS
       let timer = setTimeout(resolve, timeoutMs)
       const requestTime = (wantedMs: number): number => {
-        timeoutMs = Math.max(timeoutMs, Math.min(wantedMs, longestMs))
+        timeoutMs = Math.max(timeoutMs, Math.min(wantedMs, deadline - now))
         clearTimeout(timer)
         timer = setTimeout(resolve, Math.max(0, now + timeoutMs - monotonicMs()))
         return timeoutMs

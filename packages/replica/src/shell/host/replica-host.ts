@@ -364,7 +364,6 @@ export class ReplicaHost implements LivingServer {
 
   leave(): boolean {
     this.#finalSnapshot.startClock()
-    this.#access.onLeave()
     // While its core is being loaded, the replica has no role that it would need to hand over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
     this.#driver.input({ kind: 'leave' })
@@ -386,7 +385,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([this.takeFinalSnapshot(), this.#access.drain()])
+    await Promise.all([this.takeFinalSnapshot(), this.#access.drain(this.#finalSnapshot.startClock())])
   }
 
   async quieten(): Promise<void> {
