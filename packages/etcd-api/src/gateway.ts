@@ -16,7 +16,7 @@ export interface Servers {
   grpc(connection: Http2Connection): void
   metrics(): Promise<Metric[]>
   /** Turns clients away gracefully. Resolves when the accepted calls have been answered. */
-  drain(requestTime: (ms: number) => number): Promise<void>
+  drain(requestTime?: (ms: number) => number): Promise<void>
 }
 
 export function createServers(access: GroupAccess, readLocal: ReadAs, version: string, countsCalls: boolean): Servers {

@@ -138,3 +138,14 @@ function accessTo(server: GrpcServer): CallersAccess {
   access.within({} as never, {} as never).beforeStop((requestTime) => server.drain(requestTime))
   return access
 }
+
+test('a replica whose host offers no more time sends its clients away within two seconds', async () => {
+  const server = new GrpcServer({ access: { authMode: () => 'open', isCutOff: () => false } } as never)
+  for (let i = 0; i < 2_000; i++) {
+    const socket = new Socket()
+    server.accept({ socket, start: () => undefined, drain: () => socket.emit('close') } as never)
+  }
+  const began = Date.now()
+  await Promise.all([server.drain(), vi.runAllTimersAsync()])
+  expect(Date.now() - began).toBe(1_900)
+})

@@ -10,6 +10,8 @@ import { GrpcConnection } from './connection.js'
  * keep-alives would wait for each other's new connections. The steps are larger if the time is short.
  */
 const DRAIN_STEPS = { everyMs: 100, leastConnections: 50 }
+/** The time that every implementation of `GroupAccess.beforeStop` allows, in ms. */
+const PROMISED_DRAIN_MS = 3_000
 /** The time after the last step in which the accepted calls are answered, in ms. */
 const LAST_CALLS_MS = 1_000
 /** If a stopping replica has lost most links, it waits this long for the group before it sends all clients away, in ms. */
@@ -33,7 +35,7 @@ export class GrpcServer {
   }
 
   /** Sends GOAWAY on every connection. Resolves when the accepted calls are answered and all connections have closed. */
-  async drain(requestTime: (ms: number) => number): Promise<void> {
+  async drain(requestTime: (ms: number) => number = () => PROMISED_DRAIN_MS): Promise<void> {
     this.#isStopping = true
     const left = [...this.#connections]
     const { everyMs, leastConnections } = DRAIN_STEPS

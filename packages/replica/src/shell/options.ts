@@ -136,7 +136,7 @@ export interface GroupAccess {
    * Registers `run` to be called before the replica stops gracefully, while it still serves. The replica waits for `run`
    * for up to three seconds. `requestTime` asks for a longer timeout, and returns the one that applies, in ms.
    */
-  readonly beforeStop: (run: (requestTime: (ms: number) => number) => Promise<void>) => void
+  readonly beforeStop: (run: (requestTime?: (ms: number) => number) => Promise<void>) => void
   /** Registers `run` to be called when the replica stops. The replica waits until `run` has finished. */
   readonly atEnd: (run: () => Promise<void>) => void
 }
