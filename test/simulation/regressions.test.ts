@@ -45,6 +45,13 @@ test.each([
   )
 })
 
+test('slow writes of the past do not delay the election of a config leader', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'config-leader-freezes-long-after-slow-writes')!,
+    1,
+  )
+})
+
 test('a few writes a second leave the config servers at their idle pace', async () => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === 'lightly-loaded-cluster-shares-one-heartbeat')!,

@@ -1,7 +1,15 @@
 // The core of a config server (PROTOCOL 1–3). It contains the Paxos acceptor, the leader election and, while this
 // server is the leader, the leader's state. `step` takes one input and returns effects. Messages that the server sends
 // to itself are handled in the same step.
-import { DEFAULT_GROUP, NEWEST_PROTOCOL, SeededRandom, assert, configurationOf, unreachable } from '@coppice/protocol'
+import {
+  DEFAULT_GROUP,
+  Durations,
+  NEWEST_PROTOCOL,
+  SeededRandom,
+  assert,
+  configurationOf,
+  unreachable,
+} from '@coppice/protocol'
 import type {
   Accepted,
   Ballot,
@@ -28,7 +36,6 @@ import { DurableWrites } from './register/durable-writes.js'
 import { Election } from './register/election.js'
 import { isVoter, newerVoters, latestVotersOf, votersOf } from './register/formation.js'
 import type { Voters } from './register/formation.js'
-import { FsyncMeter } from './register/fsync-meter.js'
 import type { ConfigEffect, ConfigInput, ConfigOptions, RecoveredRegister } from './io.js'
 import { Leadership } from './leadership.js'
 import { Learned } from './register/learned.js'
@@ -64,7 +71,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
   readonly #questions: MemberQuestions
   readonly #access: Access
   readonly #out: Outbox
-  readonly #fsyncs = new FsyncMeter()
+  readonly #fsyncs = new Durations()
   readonly #health = new OwnHealth()
   readonly #writes = new DurableWrites(
     (token, writes) => this.#out.write(token, writes),
@@ -104,7 +111,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
     return {
       isLeader: leadership === undefined ? 0 : 1,
       hasLeader: this.#election.leaderHint(this.#now) === '' ? 0 : 1,
-      fsyncs: this.#fsyncs.durations.counted,
+      fsyncs: this.#fsyncs.counted,
       ...(leadership?.stats ?? { groups: {}, endedGroups: [] }),
     }
   }
@@ -460,7 +467,6 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
         params: this.#options.election,
         random: new SeededRandom(this.#options.seed),
         incarnation: new SeededRandom(~this.#options.seed).next(),
-        fsyncs: this.#fsyncs,
         health: this.#health,
         get promised() {
           return node.#acceptor.promised

@@ -140,8 +140,6 @@ export const UNKNOWN_STORE_LOG_MS = 30_000
  */
 export const AGAIN_AFTER_MS = 50
 export const MAX_RESEND_DELAY_MS = 1_600
-/** The number of durable writes from which a config server estimates its disk's slowest writes. */
-export const FSYNC_WINDOW = 500
 /**
  * With up to this many groups, every heartbeat (confirm round) announces the chosen register versions of all groups.
  */

@@ -82,6 +82,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     'false',
   ),
   mutant(
+    'an election does not wait for slow disks',
+    'P5',
+    'config-leader-freezes-while-the-disks-are-slow',
+    `${CORE}/register/election.js`,
+    'this.#host.health.writes.over(now).max',
+    '0',
+  ),
+  mutant(
+    'an old slow write delays an election',
+    'P5',
+    'config-leader-freezes-long-after-slow-writes',
+    `${CORE}/register/election.js`,
+    'writes.over(now)',
+    'writes.over(now, Infinity)',
+  ),
+  mutant(
     'a timeout is not reconsidered after RESERVE',
     'S2',
     'shared-disk-stands-still',

@@ -46,6 +46,14 @@ async function stallTwice(s: Script, host: Host): Promise<void> {
   }
 }
 
+/** Freezes the config leader. Another config server must lead within `withinMs`. */
+async function checkLeaderIsReplaced(s: Script, withinMs: number): Promise<void> {
+  const { leader } = s
+  leader.pause(withinMs, false)
+  const isReplaced = (): boolean => s.c.configs.some((host) => host !== leader && host.view?.isLeader === true)
+  check(await s.until(isReplaced, withinMs), 'I18', () => `${leader.id} has no successor after ${withinMs} ms`)
+}
+
 /** Freezes member number `place` during steady writes on quiet hosts. No write may wait for longer than `boundMs`. */
 function frozenMember(name: string, place: number, boundMs: number, isRead = false): Scenario {
   const body = async (s: Script): Promise<void> => {
@@ -498,6 +506,22 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     leader.pause(2_000, false)
     await s.sleep(3_000)
     check(s.leader === leader, 'I19', () => `the followers did not wait for ${leader.id}`)
+  }),
+  // An election needs two durable writes in a row, which here take longer than the usual election timeout.
+  untilDone('config-leader-freezes-while-the-disks-are-slow', async (s) => {
+    steady(s)
+    for (const { disk } of s.c.configs) disk.slowness = 2_000
+    await checkLeaderIsReplaced(s, 15_000)
+  }),
+  // A config server writes rarely, so its last few writes may be very old.
+  untilDone('config-leader-freezes-long-after-slow-writes', async (s) => {
+    steady(s)
+    for (const { disk } of s.c.configs) disk.slowness = 500
+    s.members[2]!.crash()
+    await s.until(() => s.running(2))
+    for (const { disk } of s.c.configs) disk.slowness = 1
+    await s.sleep(12_000)
+    await checkLeaderIsReplaced(s, 2_000)
   }),
   // The host of all config servers stops, and the leader is the last to run again.
   scripted('config-servers-pause-together', async (s) => {

@@ -1,11 +1,13 @@
 // A config server's view of its own stalls (PROTOCOL 2.8). They prolong its timeouts (S1), and a leader that keeps
 // stalling while the replicas are prompt hands over (S6).
-import { OVERLOAD_STALL_MS, Stalls } from '@coppice/protocol'
+import { OVERLOAD_STALL_MS, Recent, Stalls } from '@coppice/protocol'
 import type { Millis } from '@coppice/protocol'
 import { HANDOVER_PAUSE_MS, MAX_PAUSES, MAX_TIMEOUT_FACTOR, PROMPT_MS, WRITE_WEIGHT } from '../tuning.js'
 
 export class OwnHealth {
   readonly stalls = new Stalls()
+  /** The durations of the recent durable writes. */
+  readonly writes = new Recent()
   /** The last periods in which the process did not run, newest first. */
   readonly #pauses: { readonly from: Millis; readonly to: Millis }[] = []
   handedOverAt: Millis = -Infinity
@@ -17,6 +19,7 @@ export class OwnHealth {
   }
 
   onWrite(now: Millis, ms: Millis): void {
+    this.writes.add(now, ms)
     this.stalls.onWrite(now, ms)
     this.stalls.recent.add(now, ms * WRITE_WEIGHT)
   }

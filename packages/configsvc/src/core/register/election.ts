@@ -16,7 +16,6 @@ import { MAX_TIMEOUT_FACTOR, SUCCESSION_MS } from '../tuning.js'
 import { roundAbove, sameBallot } from './ballot.js'
 import { isVoter, majorityOf, tally } from './formation.js'
 import type { Promised, Voters, Won } from './formation.js'
-import type { FsyncMeter } from './fsync-meter.js'
 import type { OwnHealth } from '../liveness/own-health.js'
 import type { Outbox } from '../outbox.js'
 
@@ -27,7 +26,6 @@ export interface ElectionHost {
   readonly random: SeededRandom
   /** M5: a number in [0, 1) that this process has drawn at its start. */
   readonly incarnation: number
-  readonly fsyncs: FsyncMeter
   readonly health: OwnHealth
   /** Highest ballot this server's own acceptor promised. */
   readonly promised: Ballot
@@ -153,7 +151,7 @@ export class Election {
   stepDown(now: Millis, soon: boolean): void {
     this.#role = { kind: 'follower' }
     const { heartbeatMs } = this.#host.params
-    this.#deadline = now + (soon ? this.#host.random.between(heartbeatMs / 2, heartbeatMs) : this.#timeout())
+    this.#deadline = now + (soon ? this.#host.random.between(heartbeatMs / 2, heartbeatMs) : this.#timeout(now))
   }
 
   /**
@@ -219,7 +217,7 @@ export class Election {
   #follow(now: Millis): void {
     assert(this.#role.kind !== 'leader', 'a leader steps down before it follows')
     this.#role = { kind: 'follower' }
-    this.#deadline = now + this.#timeout()
+    this.#deadline = now + this.#timeout(now)
   }
 
   /**
@@ -227,7 +225,7 @@ export class Election {
    * cannot depose a working leader.
    */
   #stand(now: Millis): void {
-    this.#deadline = now + this.#timeout()
+    this.#deadline = now + this.#timeout(now)
     if (this.#host.leaving) return
     // This server has no vote: it was removed, has not been added yet, or has a store other than the recorded one. A
     // server that has lost its store never votes again under the same id.
@@ -248,7 +246,7 @@ export class Election {
     const ballot = { round, node: this.#host.self.id }
     const asked = new Set(this.#host.voters.servers.map((s) => s.id))
     this.#role = { kind: 'candidate', ballot, promises: new Map(), asked, repeatAt: Infinity }
-    this.#deadline = now + this.#timeout()
+    this.#deadline = now + this.#timeout(now)
     // The server's own promise is durable before the ballot is sent, so that it cannot reuse the ballot after a
     // restart.
     this.#host.promiseOwn(ballot, (promised) => {
@@ -282,12 +280,12 @@ export class Election {
   }
 
   /**
-   * P5: returns a random election timeout, uniform in [timeoutMs, 2 × timeoutMs). The range is scaled up if the disk is
-   * slow.
+   * P5: returns a random election timeout, uniform in [timeoutMs, 2 × timeoutMs). The range is scaled up while the disk
+   * is slow, because an election needs two durable writes in a row.
    */
-  #timeout(): Millis {
+  #timeout(now: Millis): Millis {
     const base = this.#host.params.timeoutMs
-    const slow = Math.min(10 * this.#host.fsyncs.worstMs, MAX_TIMEOUT_FACTOR * base)
+    const slow = Math.min(10 * this.#host.health.writes.over(now).max, MAX_TIMEOUT_FACTOR * base)
     const least = Math.max(base, slow)
     return this.#host.random.between(least, 2 * least)
   }
