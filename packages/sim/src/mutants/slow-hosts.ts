@@ -506,6 +506,22 @@ export const SLOW_HOST_MUTANTS: readonly MutantDefinition[] = [
     '1',
   ),
   mutant(
+    'a timeout shortens the probation for lag',
+    'S5',
+    'member-times-out-after-a-probation-for-lag',
+    `${CORE}/group/probation.js`,
+    'wasJustSlow &&',
+    'false &&',
+  ),
+  mutant(
+    'old lag prolongs the probation for a timeout',
+    'S5',
+    'member-times-out-after-a-probation-for-lag',
+    `${CORE}/group/probation.js`,
+    'cleanMs < MARGIN * PROBATION.longestMs',
+    'true',
+  ),
+  mutant(
     'a sick leader stays',
     'S6',
     'host-of-the-primary-and-the-leader-stalls',

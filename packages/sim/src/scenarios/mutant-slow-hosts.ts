@@ -2,7 +2,7 @@
 import { check } from '../kernel/violation.js'
 import type { Host } from '../hosts/host.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
-import { checkNoFailover } from '../oracle/progress.js'
+import { checkNoFailover, checkOnlySickRemoved } from '../oracle/progress.js'
 import { scripted, type Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 import { SteadyWriter, repeat, stall, starveAll, steady, untilDone } from './slow-kit.js'
@@ -406,6 +406,33 @@ export const SLOW_HOST_SCENARIOS: readonly Scenario[] = [
     await s.sleep(55_000)
     writer.checkEpochs(sick.id)
   }),
+  // Lost packets cause timeouts as well as lag. A timeout must not let such a member return sooner, unless its lag is long past.
+  untilDone(
+    'member-times-out-after-a-probation-for-lag',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 250)
+      const sick = s.members[1]!
+      const isOut = (): boolean => !s.members.includes(sick)
+      const returnsAfterTimeout = async (withinMs: number): Promise<boolean> => {
+        sick.pause(1_500, false)
+        await s.sleep(1_500)
+        check(isOut(), 'I18', () => `${sick.id} did not time out`)
+        return s.until(() => !isOut(), withinMs)
+      }
+      const cure = slowLink(s, sick)
+      await s.until(isOut)
+      cure()
+      await s.until(() => !isOut())
+      await s.sleep(1_000)
+      check(!(await returnsAfterTimeout(9_000)), 'I16', () => `a timeout shortened the probation of ${sick.id}`)
+      await s.until(() => !isOut())
+      await s.sleep(31_000)
+      check(await returnsAfterTimeout(2_000), 'I18', () => `${sick.id} is kept out for lag that is long past`)
+      checkOnlySickRemoved(writer.history, [sick.id])
+    },
+    { healMs: 90_000 },
+  ),
   // The primary spends most of its time on expensive requests. Its successor would have the same, so it stays until the load ends.
   untilDone('primary-is-overloaded', async (s) => {
     const writer = new SteadyWriter(s, 250)
