@@ -23,7 +23,11 @@ import { RESTART_MUTANTS } from './restarts.js'
 import { RESTORE_MUTANTS } from './restores.js'
 import { QUIESCENCE_MUTANTS } from './quiescence.js'
 import { SLICE_MUTANTS } from './slices.js'
-import { SLOW_HOST_MUTANTS } from './slow-hosts.js'
+import { TIMEOUT_MUTANTS } from './timeouts.js'
+import { LAG_MUTANTS } from './lag.js'
+import { PROBATION_MUTANTS } from './probation.js'
+import { SHORT_LEASE_MUTANTS } from './short-leases.js'
+import { THIN_LINK_MUTANTS } from './thin-links.js'
 import { TIME_MUTANTS } from './times.js'
 import { TOKEN_MUTANTS } from './tokens.js'
 import { TXN_MUTANTS } from './txn.js'
@@ -54,7 +58,11 @@ export const MUTANTS: readonly Mutant[] = [
   ...VERIFY_MUTANTS,
   ...DISK_MUTANTS,
   ...SLICE_MUTANTS,
-  ...SLOW_HOST_MUTANTS,
+  ...TIMEOUT_MUTANTS,
+  ...LAG_MUTANTS,
+  ...PROBATION_MUTANTS,
+  ...SHORT_LEASE_MUTANTS,
+  ...THIN_LINK_MUTANTS,
   ...OVERLOAD_MUTANTS,
   ...QUIET_MUTANTS,
   ...VERSION_MUTANTS,

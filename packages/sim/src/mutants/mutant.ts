@@ -32,3 +32,15 @@ export interface Edit {
 
 /** A mutant as it is written in the source, without the deprecated field `story`. */
 export type MutantDefinition = Omit<Mutant, 'story'>
+
+/** A mutant with one edit, whose scenario runs with two seeds. */
+export function mutant(
+  name: string,
+  rule: string,
+  scenario: string,
+  file: string,
+  find: string,
+  replace: string,
+): MutantDefinition {
+  return { name, rule, edits: [{ file, find, replace }], scenario, seeds: 2 }
+}
