@@ -14,7 +14,7 @@ type Source = Pick<Evidence, 'freshReport' | 'machineMs'> & { judge: Pick<Eviden
 export function lags(e: Source, id: NodeId, measure: Measure = 'ms'): boolean {
   const { servers, members } = e.judge.chosen
   const { slowMs } = timeoutsOf(e.judge.chosen)
-  const { cpu, load } = hostOf(e, id)
+  const { cpu, load, ms: hostMs } = hostOf(e, id)
   // A replacement would inherit the replica's own work and the user code (S7).
   const workMs = Math.max(load.includes('cpu') ? cpu : 0, e.machineMs(id), e.machineMs(members[0]!))
   const ms = delayOf(e, id, measure) - ALLOWANCE_FACTOR * workMs
@@ -22,7 +22,7 @@ export function lags(e: Source, id: NodeId, measure: Measure = 'ms'): boolean {
   const zoneOf = (server: NodeId): string | undefined => servers.find((entry) => entry.id === server)?.zone
   const isFar = zoneOf(id) !== undefined && members.every((other) => other === id || zoneOf(other) !== zoneOf(id))
   // Distance delays even the fastest answers, which lost packets do not.
-  const distanceMs = isFar && hostOf(e, id).ms < slowMs ? delayOf(e, id, 'lowMs') : 0
+  const distanceMs = isFar && hostMs < slowMs ? delayOf(e, id, 'lowMs') : 0
   const expectedMs = load.includes('disk') ? slowMs : Math.min(slowMs, distanceMs)
   return ms >= Math.max(ALLOWANCE_FACTOR * expectedMs, LAG_FACTOR * quorumMs(e, id))
 }
