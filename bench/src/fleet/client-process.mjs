@@ -1,9 +1,10 @@
 // A share of the fleet. Each client has a connection, a lease with one key, and a watch of a common prefix.
-import { setTimeout as sleep } from 'node:timers/promises'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { grpcClient } from './grpc-client.mjs'
 import { nativeClient } from './native-client.mjs'
 
 const CONNECTING_AT_ONCE = 50
+const OVERDUE_CALLS_PER_TURN = 50
 const VALUE = 'v'.repeat(1_000)
 /** This clock is the same in all processes of a host. */
 const now = () => Number(process.hrtime.bigint()) / 1e6
@@ -46,7 +47,10 @@ const COMMANDS = {
   wrongWatches: (changes) => clients.filter(({ last, isWrong }) => isWrong || last !== changes).map(({ id }) => id),
 }
 
-/** Makes calls at a fixed rate, whether or not the earlier ones are answered. The clients take turns. */
+/**
+ * Makes calls at a fixed rate, whether or not the earlier ones are answered. The clients take turns. A process that has
+ * fallen behind makes the overdue calls in batches, so that its clients still get to read and write their connections.
+ */
 async function callAtRate(name, rate, seconds) {
   const start = now()
   const running = []
@@ -55,6 +59,7 @@ async function callAtRate(name, rate, seconds) {
     running.push(CALLS[name](clients[made[name]++ % clients.length]).then(() => latencies.push(now() - at)))
     const leftMs = start + (i * 1_000) / rate - now()
     if (leftMs > 0) await sleep(leftMs)
+    else if (i % OVERDUE_CALLS_PER_TURN === 0) await nextTurn()
   }
   await Promise.all(running)
 }

@@ -38,18 +38,17 @@ export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
   })
 }
 
-/** Runs all loads together. Each system has the host to itself for its first minute, and shares it for the rest. */
+/** Runs all loads together, on one system after another. Two cores cannot carry them on all systems at once. */
 async function warm(started, seconds) {
   const coldSeconds = Math.min(COLD_SECONDS, seconds)
-  const cold = []
-  note(`warming up for ${seconds + (started.length - 1) * coldSeconds} s`)
-  if (coldSeconds > 0)
-    for (const each of started) cold.push(await measure(each, `first ${coldSeconds} s`, LOAD_NAMES, coldSeconds))
-  await Promise.all(started.map(({ fleet }) => runLoads(fleet, LOAD_NAMES, seconds - coldSeconds)))
-  return started.map(({ system }, i) => ({
-    ...cold[i],
-    'memory after the warm-up, MiB': usageOf(system.pids()).pssMiB,
-  }))
+  const results = []
+  note(`warming up for ${started.length * seconds} s`)
+  for (const each of started) {
+    const cold = coldSeconds > 0 ? await measure(each, `first ${coldSeconds} s`, LOAD_NAMES, coldSeconds) : {}
+    await runLoads(each.fleet, LOAD_NAMES, seconds - coldSeconds)
+    results.push({ ...cold, 'memory after the warm-up, MiB': usageOf(each.system.pids()).pssMiB })
+  }
+  return results
 }
 
 async function measure({ system, fleet }, title, loads, seconds) {

@@ -2,7 +2,7 @@
 //
 //   --systems etcd,grpc,native   etcd, and Coppice through each of its APIs
 //   --part loads                 the servers' CPU time, wake-ups and messages in the first minute of five light loads
-//                                together, and under each load after the warm-up. Needs ss. With --runs 3, it takes 11 minutes.
+//                                together, and under each load after the warm-up. Needs ss. With --runs 3, it takes 14 minutes.
 //   --part restarts              leases of 10 s through a rolling restart and a killed primary. Exits with 1 if Coppice
 //                                loses a lease or an event, or begins an epoch that no fault explains.
 //   --pause 5                    the seconds from a member's return to the next fault
