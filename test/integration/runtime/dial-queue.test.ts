@@ -21,13 +21,22 @@ test('a process begins eight connections in a turn, in order, and none that was 
 })
 
 test.each([
-  [150, 100],
-  [60_000, 1_024],
-])('after a turn of %i ms, a process begins %i connections', async (turnMs, count) => {
-  let begun = 0
-  const cancels = Array.from({ length: 2_000 }, () => queueDial(() => begun++))
-  clock.ms += turnMs
-  await nextTurn()
-  for (const cancel of cancels) cancel()
-  expect(begun).toBe(8 + count)
-})
+  [150, 0, 100],
+  [1_500, 0.125, 1_000],
+  [60_000, 0.25, 800],
+  [60_000, 10, 20],
+  [60_000, 1_000, 8],
+])(
+  'after a turn of %i ms, a process that needs %d ms for each begins %i connections',
+  async (turnMs, dialMs, count) => {
+    let begun = 0
+    const dial = () => {
+      if (++begun > 8) clock.ms += dialMs
+    }
+    const cancels = Array.from({ length: 2_000 }, () => queueDial(() => dial()))
+    clock.ms += turnMs
+    await nextTurn()
+    for (const cancel of cancels) cancel()
+    expect(begun).toBe(8 + count)
+  },
+)
