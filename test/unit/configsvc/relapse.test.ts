@@ -6,6 +6,14 @@ test.each<[string, Offence[], number, number[]]>([
   ['repeated timeouts double the short period', ['silent', 'silent'], 1_000, [500, 1_000]],
   ['timeouts soon after lag double the long period', ['slow', 'silent', 'silent'], 1_000, [5_000, 10_000, 20_000]],
   ['a failed join after lag doubles the long period', ['slow', 'failed'], 1_000, [5_000, 10_000]],
+  [
+    'earlier timeouts do not prolong the first period for lag',
+    ['silent', 'silent', 'slow'],
+    1_000,
+    [500, 1_000, 5_000],
+  ],
+  ['a timeout between two periods for lag resets nothing', ['slow', 'silent', 'slow'], 30_000, [5_000, 500, 10_000]],
+  ['each kind of fault doubles its own period', ['stuck', 'slow', 'stuck', 'slow'], 1_000, [500, 5_000, 1_000, 10_000]],
   ['a timeout long after lag is a new fault', ['slow', 'silent'], 30_000, [5_000, 500]],
 ])('%s', (_title, offences, memberForMs, expected) => {
   const probation = new Probation()
@@ -24,5 +32,5 @@ test('a slow standby that fails to join a stopped group must wait, so that anoth
   const probation = new Probation()
   probation.add(0, 'r3', 'slow')
   probation.add(100, 'r3', 'failed')
-  expect(probation.until('r3')).toBe(1_100)
+  expect(probation.until('r3')).toBe(600)
 })

@@ -49,7 +49,7 @@ export const PROBATION_MUTANTS: readonly MutantDefinition[] = [
     'S5',
     'member-is-sick-only-while-it-is-a-member',
     `${CORE}/group/probation.js`,
-    'before.times + 1',
+    'last.times + 1',
     '1',
   ),
   mutant(

@@ -20,16 +20,23 @@ interface Term {
 
 export class Probation {
   readonly #termById = new Map<NodeId, Term>()
+  /** The last term for lag, and the last one for another offence. Each kind counts its own relapses. */
+  readonly #lastByKind = { slow: new Map<NodeId, Term>(), other: new Map<NodeId, Term>() }
 
   add(now: Millis, id: NodeId, offence: Offence): void {
     const [before, cleanMs] = [this.#termById.get(id), now - this.until(id)]
     const wasJustSlow = before?.offence === 'slow' && cleanMs >= 0 && cleanMs < MARGIN * PROBATION.longestMs
     if (wasJustSlow && offence !== 'stuck') offence = 'slow'
     const { firstMs, longestMs } = offence === 'slow' ? SLOW_PROBATION : PROBATION
-    const times = before !== undefined && cleanMs < MARGIN * longestMs ? before.times + 1 : 1
+    if (before !== undefined) before.until = Math.min(before.until, now)
+    const lastById = this.#lastByKind[offence === 'slow' ? 'slow' : 'other']
+    const last = lastById.get(id)
+    const times = last !== undefined && now - last.until < MARGIN * longestMs ? last.times + 1 : 1
     const forMs = backoffMs(times - 1, firstMs, longestMs)
     const until = offence === 'failed' ? now + forMs : Infinity
-    this.#termById.set(id, { offence, since: now, times, forMs, until, keptPaceSince: Infinity })
+    const term = { offence, since: now, times, forMs, until, keptPaceSince: Infinity }
+    this.#termById.set(id, term)
+    lastById.set(id, term)
   }
 
   /** The time from which `id` may be used again. It is Infinity while the server has yet to show that it keeps pace. */
@@ -58,7 +65,7 @@ export class Probation {
 
   /** Forgets the faults of an earlier store with this id. */
   forget(id: NodeId): void {
-    this.#termById.delete(id)
+    for (const byId of [this.#termById, ...Object.values(this.#lastByKind)]) byId.delete(id)
   }
 
   /** Ends the probation of a watched server. */
