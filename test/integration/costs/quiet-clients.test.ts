@@ -247,3 +247,27 @@ test('a stall of its own process does not make a client give up a connection att
   expect(dials()).toBe(2)
   await Promise.all([clerk.close(), call])
 })
+
+test('clients whose calls keep being slow dial each member once, and return to one connection afterwards', async () => {
+  const { time, network, clerks } = await startFleet()
+  const getEveryFiveSeconds = async (rounds: number, waitMs: number) => {
+    for (let i = 0; i < rounds; i++) {
+      network.delays = (_, toServer) => [toServer ? 1 : waitMs]
+      await time.until(Promise.all(clerks.map((clerk) => clerk.read(bytesOf('a')))), 1_000)
+      await time.run(5_000)
+    }
+  }
+  await getEveryFiveSeconds(12, 400)
+  expect(network.dials.filter((address) => address.startsWith('r'))).toHaveLength(2 * CLIENTS)
+  await getEveryFiveSeconds(6, 1)
+  expect(network.links.size).toBe(CLIENTS)
+})
+
+test('a write dials no further server while its connection to the primary is queued in its own process', async () => {
+  const { time, network, clerks, linksTo } = await startFleet()
+  const atBackups = CLIENTS - linksTo('r1').length
+  network.queued.add('r1:1')
+  for (const clerk of clerks) void clerk.submit(bytesOf('a'))
+  await time.run(3_000)
+  expect(network.dials).toEqual(Array(atBackups).fill('r1:1'))
+})

@@ -6,7 +6,10 @@ import { Home, type HomePorts } from './home.js'
 import type { Member, Members } from './members.js'
 import { type Pace, QUIET_AFTER_MS } from './pace.js'
 
-/** The connection to the primary outlasts a write by this long, so that occasional writes share it. */
+/**
+ * A further connection outlasts the call that needed it by this long. Occasional writes then share one, and a fleet whose
+ * calls are slow does not slow itself down further by dialling again for each call.
+ */
 const LINGER_MS = 20_000
 /** The interval at which a clerk with further connections checks whether it still needs them. */
 const REVIEW_MS = QUIET_AFTER_MS + 100
@@ -37,6 +40,8 @@ export class LinkPolicy {
   #needsPrimary = false
   /** Set while a narrow clerk is also connected to the primary. */
   #primaryUntil: Millis | undefined
+  /** The time until which the clerk stays wide. Undefined until a slow or refused call has made it widen. */
+  #wideUntil: Millis | undefined
   /** The wait for a reply, in the nominal time of ticks, so that a stall of this process does not count. */
   #waitedMs: Millis = 0
   #cancelReview: (() => void) | undefined
@@ -77,7 +82,7 @@ export class LinkPolicy {
     const { configuration, pace, zone } = this.#ports
     const { members, servers } = configuration()!
     const near = servers.filter((s) => s.zone === zone && members.includes(s.id))
-    if (pace.isBusy || (near.length > 0 && near.every(({ id }) => id !== this.home.id))) this.widen()
+    if (pace.isBusy || (near.length > 0 && near.every(({ id }) => id !== this.home.id))) this.#leaveHome()
   }
 
   needPrimary(forMs = LINGER_MS): void {
@@ -123,8 +128,7 @@ export class LinkPolicy {
 
   /** Called every `tickMs` while the clerk waits for something. */
   tick(tickMs: Millis, silenceMs: Millis): void {
-    const link = this.#homeMember?.link
-    if (link === undefined || link.isQueued === true || (link.isLocal === true && !this.#needsPrimary)) return
+    if (this.isNarrow && !this.#awaitsServer) return
     const { isActive, renewalMs } = this.#ports.pace
     this.#waitedMs += tickMs
     if (this.#waitedMs >= (isActive ? CALL_PART * silenceMs : WIDEN_PART * renewalMs)) this.widen()
@@ -143,12 +147,11 @@ export class LinkPolicy {
     this.#reviewLater()
   }
 
+  /** Called when the clerk's connections have not served it in time. */
   widen(): void {
-    if (!this.isNarrow) return
-    this.home.choose(this.#ports.configuration()!, [])
-    this.#ports.onChange()
-    this.#ports.members.hurry()
-    this.#reviewLater()
+    const { clock, pace } = this.#ports
+    if (pace.isActive && (this.isNarrow || this.#wideUntil !== undefined)) this.#wideUntil = clock.now() + LINGER_MS
+    if (this.isNarrow) this.#leaveHome()
   }
 
   close(): void {
@@ -159,6 +162,20 @@ export class LinkPolicy {
 
   get #homeMember(): Member | undefined {
     return this.#ports.members.get(this.home.id)
+  }
+
+  /** Whether a narrow clerk's wait is due to a server. If it is due to this process, more connections would prolong it. */
+  get #awaitsServer(): boolean {
+    const link = this.#homeMember?.link
+    if (link === undefined || (link.isLocal === true && !this.#needsPrimary)) return false
+    return [...this.#ports.members.all()].every((member) => member.link?.isQueued !== true)
+  }
+
+  #leaveHome(): void {
+    this.home.choose(this.#ports.configuration()!, [])
+    this.#ports.onChange()
+    this.#ports.members.hurry()
+    this.#reviewLater()
   }
 
   #reviewLater(): void {
@@ -176,7 +193,8 @@ export class LinkPolicy {
     const { clock, members, onChange, pace, watchedAt } = this.#ports
     const configuration = this.#ports.configuration()
     if (configuration === undefined) return
-    if (this.isNarrow ? clock.now() < (this.#primaryUntil ?? Infinity) : pace.quietMs === 0) return
+    const keptUntil = this.isNarrow ? (this.#primaryUntil ?? Infinity) : (this.#wideUntil ?? 0)
+    if (clock.now() < keptUntil || (!this.isNarrow && pace.quietMs === 0)) return
     const open = configuration.members.filter((id) => members.get(id)?.link?.open === true)
     if (!this.isNarrow && !this.#chooseLocal(configuration, open)) this.home.choose(configuration, open, watchedAt())
     this.#primaryUntil = undefined
