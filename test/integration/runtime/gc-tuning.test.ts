@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo } from 'node:net'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runInNewContext } from 'node:vm'
 import { Worker } from 'node:worker_threads'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
 
 const state = vi.hoisted(() => ({ now: 0, clockReads: 0, flags: [] as string[] }))
@@ -13,6 +13,8 @@ vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
     state.clockReads++
     return state.now
   },
+  setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
+  clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
 }))
 vi.mock('node:v8', async (original) => {
   const v8 = await original<{ setFlagsFromString(flag: string): void }>()
@@ -23,10 +25,15 @@ vi.mock('node:v8', async (original) => {
 const SMALL = ['--heap-growing-percent=50', '--semi-space-growth-factor=1']
 const LARGE = ['--heap-growing-percent=300', '--semi-space-growth-factor=2']
 
+function advance(ms: number): void {
+  state.now += ms
+  vi.advanceTimersByTime(ms)
+}
+
 /** Runs a full collection after each interval, and returns the flags that apply afterwards. */
 async function collectAfter(...intervalsMs: number[]): Promise<string[]> {
   for (const ms of intervalsMs) {
-    state.now += ms
+    advance(ms)
     state.clockReads = 0
     runInNewContext('gc()')
     while (state.clockReads === 0) await nextTurn()
@@ -39,7 +46,7 @@ async function accept(count: number, intervalMs: number): Promise<string[]> {
   const server = createServer((socket) => socket.end()).listen(0, '127.0.0.1')
   await once(server, 'listening')
   for (let i = 0; i < count; i++) {
-    state.now += intervalMs
+    advance(intervalMs)
     await once(connect((server.address() as AddressInfo).port, '127.0.0.1').resume(), 'close')
   }
   await once(server.close(), 'close')
@@ -47,6 +54,8 @@ async function accept(count: number, intervalMs: number): Promise<string[]> {
 }
 
 test('the heap stays small unless full collections or new connections are frequent, or a worker thread has started', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
   tuneCollector()
   expect(state.flags).toEqual(SMALL)
   expect(await collectAfter(10_000, 10_000, 10_000, 10_000)).toEqual(SMALL)
@@ -55,7 +64,10 @@ test('the heap stays small unless full collections or new connections are freque
   expect(await collectAfter(40_000)).toEqual(SMALL)
   expect(await accept(500, 1_000)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
-  expect(await collectAfter(70_000)).toEqual(SMALL)
+  advance(70_000)
+  expect(state.flags.slice(-2)).toEqual(SMALL)
+  expect(await accept(500, 1)).toEqual(LARGE)
   await once(new Worker('', { eval: true }), 'exit')
+  advance(70_000)
   expect(state.flags.slice(-2)).toEqual(LARGE)
 })

@@ -3,7 +3,7 @@
 // The heap may also grow while a fleet connects, because nearly all new objects then survive.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
-import { monotonicMs } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
 
 interface Growth {
   /** The growth between two full collections, in percent of the live objects (20–30 MiB in a server). */
@@ -25,16 +25,20 @@ const ACCEPTED = 'net.server.socket'
 /** Sets the growth from the times of the last events of each kind. */
 class GrowthPolicy {
   readonly #times = { collections: [] as number[], connections: [] as number[] }
-  #busyUntil = -Infinity
-  #growth = QUIET
+  /** Set while the process is busy. */
+  timer: Timer | undefined
 
   record(kind: keyof typeof FREQUENT): void {
     const now = monotonicMs()
     const times = this.#times[kind]
-    if (times.push(now) >= FREQUENT[kind] && now - times.shift()! < FREQUENT_MS) this.#busyUntil = now + BUSY_FOR_MS
-    const growth = now < this.#busyUntil ? BUSY : QUIET
-    if (growth !== this.#growth) setGrowth(growth)
-    this.#growth = growth
+    if (times.push(now) < FREQUENT[kind] || now - times.shift()! >= FREQUENT_MS) return
+    if (this.timer === undefined) setGrowth(BUSY)
+    clearTimeout(this.timer)
+    // A collection sets the heap's next limit, so the growth must be small again before the next one.
+    this.timer = setTimeout(() => {
+      this.timer = undefined
+      setGrowth(QUIET)
+    }, BUSY_FOR_MS).unref()
   }
 }
 
@@ -57,6 +61,7 @@ export function tuneCollector(): void {
   process.once('worker', () => {
     collections.unregister(policy)
     unsubscribe(ACCEPTED, onConnection)
+    clearTimeout(policy.timer)
     setGrowth(BUSY)
   })
   // The command saves its code cache at exit, and V8 rejects a cache that was saved under other flags than a start has.
