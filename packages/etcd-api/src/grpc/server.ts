@@ -1,4 +1,5 @@
 // Serves gRPC on the connections that the replica's listener has recognized as HTTP/2.
+import { DRAIN_TIMEOUT_MS } from '@coppice/replica/server'
 import { monotonicMs } from '@coppice/runtime'
 import type { Http2Connection } from '@coppice/runtime/server'
 import type { Gateway } from '../services/method.js'
@@ -10,8 +11,6 @@ import { GrpcConnection } from './connection.js'
  * keep-alives would wait for each other's new connections. The steps are larger if the time is short.
  */
 const DRAIN_STEPS = { everyMs: 100, leastConnections: 50 }
-/** The time that every implementation of `GroupAccess.beforeStop` allows, in ms. */
-const PROMISED_DRAIN_MS = 3_000
 /** The time after the last step in which the accepted calls are answered, in ms. */
 const LAST_CALLS_MS = 1_000
 /** If a stopping replica has lost most links, it waits this long for the group before it sends all clients away, in ms. */
@@ -35,7 +34,7 @@ export class GrpcServer {
   }
 
   /** Sends GOAWAY on every connection. Resolves when the accepted calls are answered and all connections have closed. */
-  async drain(requestTime: (ms: number) => number = () => PROMISED_DRAIN_MS): Promise<void> {
+  async drain(requestTime: (ms: number) => number = () => DRAIN_TIMEOUT_MS): Promise<void> {
     this.#isStopping = true
     const left = [...this.#connections]
     const { everyMs, leastConnections } = DRAIN_STEPS

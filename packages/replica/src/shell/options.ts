@@ -282,3 +282,6 @@ export type Shows = MakeRoutes
 
 /** @deprecated Use `SharedHost`. */
 export type Beside = SharedHost
+
+/** @internal The time that `GroupAccess.beforeStop` allows unless a callback requests more, in ms. */
+export const DRAIN_TIMEOUT_MS = 3_000

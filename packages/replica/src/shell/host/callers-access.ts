@@ -4,10 +4,8 @@ import type { Metric, Rights } from '@coppice/lookout'
 import { clearTimeout, monotonicMs, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { HostedCore } from '../groups/core-thread.js'
-import type { GroupAccess, HostReplicaOptions } from '../options.js'
+import { DRAIN_TIMEOUT_MS, type GroupAccess, type HostReplicaOptions } from '../options.js'
 import { ClientCertificates } from './client-certificates.js'
-
-const DRAIN_TIMEOUT_MS = 3_000
 
 export class CallersAccess {
   /** The number of open watches of those protocols. */
