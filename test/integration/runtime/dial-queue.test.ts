@@ -23,6 +23,7 @@ test('a process begins eight connections in a turn, in order, and none that was 
 test.each([
   [150, 0, 100],
   [1_500, 0.125, 1_000],
+  [60_000, 0, 1_024],
   [60_000, 0.25, 800],
   [60_000, 10, 20],
   [60_000, 1_000, 8],

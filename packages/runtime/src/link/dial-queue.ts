@@ -3,11 +3,12 @@
 import { monotonicMs, setImmediate } from '../timers.js'
 
 /**
- * A turn begins `least` connections, or one for each `everyMs` of the previous turn. A failover makes the turns long, and
- * with a fixed number, clients would wait for their new primary until their leases had expired. Connections make the turns
- * longer too, so a turn stops dialling after `forMs`. On a slow host, turns would otherwise grow until handshakes time out.
+ * A turn begins one connection for each `everyMs` of the previous turn, within these bounds. A failover makes the turns
+ * long, and with a fixed number, clients would wait for their new primary until their leases had expired. Connections
+ * make the turns longer too, so a turn stops dialling after `forMs`. On a slow host, turns would otherwise grow until
+ * handshakes time out.
  */
-const DIALS_PER_TURN = { least: 8, everyMs: 1.5, forMs: 200 }
+const DIALS_PER_TURN = { least: 8, most: 1_024, everyMs: 1.5, forMs: 200 }
 
 const waiting = new Set<() => void>()
 let begun = 0
@@ -29,8 +30,8 @@ function begin(dial: () => void): void {
 }
 
 function onNextTurn(): void {
-  const { least, everyMs, forMs } = DIALS_PER_TURN
-  const limit = (monotonicMs() - turnBeganAt) / everyMs
+  const { least, most, everyMs, forMs } = DIALS_PER_TURN
+  const limit = Math.min((monotonicMs() - turnBeganAt) / everyMs, most)
   begun = 0
   for (const dial of waiting) {
     waiting.delete(dial)
