@@ -271,3 +271,24 @@ test('a write dials no further server while its connection to the primary is que
   await time.run(3_000)
   expect(network.dials).toEqual(Array(atBackups).fill('r1:1'))
 })
+
+test('a client that leaves a stopping home during a call has one connection again when it is quiet', async () => {
+  const { time, network, clerks } = await startFleet()
+  const reads = Promise.all(clerks.map((clerk) => clerk.read(bytesOf('a'))))
+  for (const link of network.links) link.reply({ kind: 'moveTo', member: 'r2' })
+  await time.until(reads, 50)
+  await time.run(5_000)
+  expect(network.links.size).toBe(CLIENTS)
+})
+
+test('a busy client keeps its connections for 20 s after a slow call', async () => {
+  const { time, network, clerks } = await startFleet()
+  for (let i = 0; i < 20; i++) await time.until(clerks[0]!.read(bytesOf('a')), 50)
+  network.delays = (_, toServer) => [toServer ? 1 : 400]
+  await time.until(clerks[0]!.read(bytesOf('a')), 1_000)
+  network.delays = () => [1]
+  await time.run(15_000)
+  expect(network.links.size).toBe(CLIENTS + 2)
+  await time.run(10_000)
+  expect(network.links.size).toBe(CLIENTS)
+})

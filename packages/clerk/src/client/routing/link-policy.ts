@@ -40,7 +40,7 @@ export class LinkPolicy {
   #needsPrimary = false
   /** Set while a narrow clerk is also connected to the primary. */
   #primaryUntil: Millis | undefined
-  /** The time until which the clerk stays wide. Undefined until a slow or refused call has made it widen. */
+  /** The time until which the clerk stays wide. Undefined during its start, so that a new fleet narrows soon. */
   #wideUntil: Millis | undefined
   /** The wait for a reply, in the nominal time of ticks, so that a stall of this process does not count. */
   #waitedMs: Millis = 0
@@ -139,7 +139,7 @@ export class LinkPolicy {
   /** Leaves the home for another member. Widens if the application is waiting, or if all members have been tried. */
   move(named?: NodeId): void {
     const { configuration, onChange, pace } = this.#ports
-    if (pace.isActive || this.#needsPrimary || this.#ports.onlyAt !== undefined) return this.widen()
+    if (pace.isActive || this.#needsPrimary || this.#ports.onlyAt !== undefined) return this.#leaveHome()
     const { delayMs } = this.home
     this.#primaryUntil = undefined
     this.home.replace(configuration()!, named)
@@ -150,8 +150,8 @@ export class LinkPolicy {
   /** Called when the clerk's connections have not served it in time. */
   widen(): void {
     const { clock, pace } = this.#ports
-    if (pace.isActive && (this.isNarrow || this.#wideUntil !== undefined)) this.#wideUntil = clock.now() + LINGER_MS
-    if (this.isNarrow) this.#leaveHome()
+    if (pace.isActive && this.#wideUntil !== undefined) this.#wideUntil = clock.now() + LINGER_MS
+    this.#leaveHome()
   }
 
   close(): void {
@@ -172,6 +172,7 @@ export class LinkPolicy {
   }
 
   #leaveHome(): void {
+    if (!this.isNarrow) return
     this.home.choose(this.#ports.configuration()!, [])
     this.#ports.onChange()
     this.#ports.members.hurry()
@@ -198,13 +199,16 @@ export class LinkPolicy {
     const open = configuration.members.filter((id) => members.get(id)?.link?.open === true)
     if (!this.isNarrow && !this.#chooseLocal(configuration, open)) this.home.choose(configuration, open, watchedAt())
     this.#primaryUntil = undefined
+    this.#wideUntil = 0
     this.onIdle()
     onChange()
   }
 
   #chooseLocal(configuration: Configuration, ids: readonly NodeId[]): boolean {
     const local = configuration.servers.find(({ id, address }) => address === this.#ports.onlyAt && ids.includes(id))
-    if (local !== undefined) this.home.choose(configuration, [local.id], local.id)
-    return local !== undefined
+    if (local === undefined) return false
+    this.home.choose(configuration, [local.id], local.id)
+    this.#wideUntil = 0
+    return true
   }
 }
