@@ -1,10 +1,11 @@
 // When a client tries further routes to a server that does not answer, with a clock that the test controls.
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { RouteRace } from '../../../packages/runtime/src/link/route-race.js'
-import { Routes } from '../../../packages/runtime/src/link/routes.js'
+import { directRoute, keyOfRoute, Routes } from '../../../packages/runtime/src/link/routes.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
   ...(await original<object>()),
+  monotonicMs: () => Date.now(),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
 }))
@@ -32,4 +33,22 @@ test.each([
   routes.lastOpenMs = tookMs
   expect(race(routes)).toEqual([0, waitMs])
   expect(race(routes)).toEqual([0, 300])
+})
+
+test.each([
+  ['is the only one after failing for 1 s', [0, 1_000], 1_000, 0],
+  ['gets an alternative after failing for 3 s', [0, 1_000, 2_000, 3_000], 3_500, 1],
+  ['is the only one if its last failure is old', [0], 10_000, 0],
+  ['gets an alternative if it fails again after an old failure', [0, 10_000], 10_000, 1],
+])('a direct route that used to work %s', (_, failuresAtMs, nowMs, otherRoutes) => {
+  const routes = new Routes({ entries: ['b:1'] })
+  const [target, direct] = [{ address: 'a:1', role: 'replica', id: 'a' } as const, directRoute('a:1')]
+  routes.onOpen(target, direct)
+  const began = Date.now()
+  for (const ms of failuresAtMs) {
+    vi.setSystemTime(began + ms)
+    routes.onUnreachable(target, direct)
+  }
+  vi.setSystemTime(began + nowMs)
+  expect(routes.next(target, new Set([keyOfRoute(direct)]))).toHaveLength(otherRoutes)
 })

@@ -10,7 +10,8 @@ import type { Hello } from './hello.js'
 
 /**
  * If a server that was reached directly stops answering, it is probably restarting. Other routes are therefore tried
- * only after this many ms.
+ * only after this many ms, and only this long after a failure. A quiet client does not dial again to learn of the
+ * server's return, and a fleet that took old failures for current ones would overload the relays when it next moves.
  */
 const DIRECT_GRACE_MS = 3_000
 /** An address from the client's URL that could not be reached is not used for indirect routes for this many ms. */
@@ -66,10 +67,10 @@ export class Routes {
   readonly #entriesOnly: boolean
   readonly #entries = new Map<string, Entry>()
   /**
-   * The addresses that were reached directly at least once. The value is the time at which the direct route began to
-   * fail, or undefined if the route works.
+   * The addresses that were reached directly at least once. The value has the times of the first and the last failure
+   * since then, or is undefined if the route works.
    */
-  readonly #direct = new Map<string, number | undefined>()
+  readonly #direct = new Map<string, { readonly firstAt: number; readonly lastAt: number } | undefined>()
   /** For each address that was last reached indirectly, the route that was used. */
   readonly #detours = new Map<string, Route>()
 
@@ -118,10 +119,11 @@ export class Routes {
 
   /** No server answered on this route. */
   onUnreachable({ address }: Target, route: Route): void {
+    const now = monotonicMs()
     if (route.kind === 'direct' && this.#direct.has(address))
-      this.#direct.set(address, this.#direct.get(address) ?? monotonicMs())
+      this.#direct.set(address, { firstAt: this.#direct.get(address)?.firstAt ?? now, lastAt: now })
     const entry = this.#entries.get(route.address)
-    if (entry !== undefined && route.kind !== 'relay') entry.failedAtMs = monotonicMs()
+    if (entry !== undefined && route.kind !== 'relay') entry.failedAtMs = now
   }
 
   *#batches(target: Target): Generator<readonly Route[]> {
@@ -133,7 +135,9 @@ export class Routes {
     const direct = this.direct(target)
     if (direct !== undefined) yield [direct]
     const now = monotonicMs()
-    if (this.#direct.has(target.address) && now - (this.#direct.get(target.address) ?? now) < DIRECT_GRACE_MS) return
+    const { firstAt = now, lastAt = now } = this.#direct.get(target.address) ?? {}
+    const keepsFailing = now - firstAt >= DIRECT_GRACE_MS && now - lastAt < DIRECT_GRACE_MS
+    if (this.#direct.has(target.address) && !keepsFailing) return
     const own = this.#entries.get(this.#mapped(target.address))
     if (target.id === ANY_SERVER && own?.hello?.role === 'replica')
       yield [{ kind: 'relay', address: direct!.address, path: relayPath(ANY_CONFIG_SERVER) }]
