@@ -30,12 +30,10 @@ export const SOCKET_LIMITS = {
   skipUTF8Validation: true,
 } as const
 
-const HANDSHAKE_MS = 3_000
-
+/** The link limits the time for the handshake. The library's own timeout would count the stalls of this process too. */
 export const CLIENT_OPTIONS: ClientOptions = {
   ...SOCKET_LIMITS,
   ...{ lookup },
-  handshakeTimeout: HANDSHAKE_MS,
   // An all-zero mask lets the library ws skip masking at both ends. This is safe because masks only protect proxies
   // from hostile scripts in browsers, and this code does not run in a browser.
   generateMask: (mask) => void mask.fill(0),
