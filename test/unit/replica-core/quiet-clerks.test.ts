@@ -96,3 +96,28 @@ test.each([null, '', 'abc'])('the token hash %j survives the encoding of a forwa
   } as const
   expect(decodeMessage(encodeMessage(sent, nodeText), 'replica-replica', nodeText)).toEqual(sent)
 })
+
+test.each([
+  ['few clerks leaves at once', 256, 5_000, 0, 0],
+  ['many clerks sends them away in steps until few are left', 500, 5_000, 250, 1_000],
+  ['a fleet keeps time for the handover', 2_000, 5_000, 750, 3_000],
+  ['a fleet and a short time limit keeps time for the handover', 2_000, 500, 75, 300],
+  ['a fleet and no time leaves at once', 2_000, 0, 0, 0],
+])('a stopping member with %s', (_, clerks, withinMs, sentAway, leavesAfterMs) => {
+  const { setup: s } = new StoreClient()
+  const received = Array.from({ length: clerks }, (): { kind: string }[] => [])
+  s.c.onClient = (_server, connection, message) => void received[connection - 10_000]?.push(message)
+  for (const i of received.keys()) s.c.client('b', 10_000 + i, { kind: 'attach', epoch: 1 })
+  s.c.run(50)
+  const isLeaving = () => s.c.events.some(({ name }) => name === 'leaving')
+  s.c.input('b', { kind: 'leave', withinMs })
+  if (leavesAfterMs > 0) {
+    s.c.run(leavesAfterMs - 10)
+    expect(isLeaving()).toBe(false)
+  }
+  s.c.run(20)
+  expect(isLeaving()).toBe(true)
+  const moved = received.filter((messages) => messages.at(-1)?.kind === 'moveTo')
+  expect(moved).toHaveLength(sentAway)
+  for (const messages of moved) expect(messages.at(-2)).toEqual({ kind: 'attached', delayMs: 0 })
+})

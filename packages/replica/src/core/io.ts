@@ -221,8 +221,8 @@ export type ReplicaInput =
    * watchers of committed changes. The driver sends this input when `wantsApply` is true.
    */
   | { readonly kind: 'apply' }
-  /** The process is shutting down. It waits briefly for the effect `left` before it exits. */
-  | { readonly kind: 'leave' }
+  /** The process is shutting down. It waits up to `withinMs` for the effect `left` before it exits. */
+  | { readonly kind: 'leave'; readonly withinMs?: Millis }
   /**
    * The process is about to exit, and waits a limited time for the effect `mayStop`. The host sends this input when
    * `wantsFinalSnapshot` is true.

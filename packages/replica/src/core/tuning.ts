@@ -323,6 +323,11 @@ export const QUIET_CLERKS = {
   /** The clerks of a lost member dial the others at this interval, which is about the cost of a connection. */
   moveEveryMs: 2,
   maxMoveDelayMs: 5_000,
+  /**
+   * A stopping member first sends its clerks away in steps, and serves the others meanwhile. It leaves the group when only
+   * `untilLeft` remain, or after `forPart` of the time that it has to leave.
+   */
+  drain: { clerks: 25, everyMs: 100, untilLeft: 256, forPart: 0.6 },
   /** For this long after it has joined, a member is taken to have fewer clients than the others. */
   newMemberMs: 600_000,
   /** The primary can answer a forwarded message for at least this long. */

@@ -70,7 +70,7 @@ export interface LivingServer {
    * Asks the protocol core to leave the cluster; the core calls `left` when it is done. Returns false if no core is
    * running, in which case no other server depends on this one.
    */
-  leave(): boolean
+  leave(withinMs: number): boolean
   suspend(): void
   resume(): void
   /** Completes the work that precedes a graceful stop, such as accepted requests. It must limit its own duration. */
@@ -190,7 +190,7 @@ export class ServerLife {
         clearTimeout(timer)
         resolve()
       }
-      if (this.ended || !this.#server.leave()) this.#onLeft()
+      if (this.ended || !this.#server.leave(withinMs)) this.#onLeft()
     })
   }
 

@@ -194,7 +194,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return this.#nextSlice()
       case 'leave':
         parts.snapshots.beginFinal()
-        return parts.leaving.begin()
+        return parts.attached.leave(input.withinMs ?? 0)
       case 'stop':
         return parts.snapshots.stop()
       case 'capture':

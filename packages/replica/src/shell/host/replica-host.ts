@@ -362,11 +362,11 @@ export class ReplicaHost implements LivingServer {
     return this.#reached
   }
 
-  leave(): boolean {
+  leave(withinMs: number): boolean {
     this.#finalSnapshot.startClock()
     // While its core is being loaded, the replica has no role that it would need to hand over.
     if (this.#driver === undefined || this.#loading !== undefined) return false
-    this.#driver.input({ kind: 'leave' })
+    this.#driver.input({ kind: 'leave', withinMs })
     return true
   }
 

@@ -22,6 +22,8 @@ export class AttachedClerks implements Task {
   /** The members that have joined in that epoch, and so have few clients. */
   #joined: readonly NodeId[] = []
   #seenAt: Millis = -Infinity
+  /** Set while the member sends clerks away before it leaves the group. */
+  #drain: { nextAt: Millis; readonly until: Millis } | undefined
 
   constructor(s: Needs, questions: Questions, leaving: Leaving) {
     this.#s = s
@@ -43,6 +45,14 @@ export class AttachedClerks implements Task {
     scheduler.activate(this)
   }
 
+  /** Begins to leave the group. A fleet is thinned out first, because the others accept only so many connections a second. */
+  leave(withinMs: Millis): void {
+    const { scheduler, step } = this.#s
+    this.#drain ??= { nextAt: step.now, until: step.now + QUIET_CLERKS.drain.forPart * withinMs }
+    scheduler.activate(this)
+    this.#continueDrain()
+  }
+
   /** Sends the configuration now, if the clerk does not have it. */
   inform(connection: ConnectionId): void {
     if (!this.#uninformed.delete(connection)) return
@@ -56,16 +66,18 @@ export class AttachedClerks implements Task {
   }
 
   get isActive(): boolean {
-    return this.#all.size > 0
+    return this.#all.size > 0 || this.#drain !== undefined
   }
 
   get wakeAt(): Millis {
-    return this.#uninformed.size > 0 ? Math.max(this.#informAt, this.#s.step.now) : Infinity
+    const informAt = this.#uninformed.size > 0 ? Math.max(this.#informAt, this.#s.step.now) : Infinity
+    return Math.min(informAt, this.#drain?.nextAt ?? Infinity)
   }
 
   tick(): void {
     const { now } = this.#s.step
-    if (now < this.wakeAt) return
+    this.#continueDrain()
+    if (this.#uninformed.size === 0 || now < this.#informAt) return
     this.#informAt = now + QUIET_CLERKS.informEveryMs
     let left = QUIET_CLERKS.informedAtOnce
     for (const connection of this.#uninformed) {
@@ -79,7 +91,7 @@ export class AttachedClerks implements Task {
     const { configuration } = role
     if (configuration === undefined) return
     if (role.reloading || this.#leaving.hasLeft || !configuration.members.includes(options.id))
-      return this.#sendAway(configuration)
+      return this.#sendAway(configuration, [...this.#all])
     if (configuration.epoch === this.#seen?.epoch) return
     this.#joined = configuration.members.filter((id) => this.#seen?.members.includes(id) === false)
     this.#seen = configuration
@@ -87,16 +99,33 @@ export class AttachedClerks implements Task {
     for (const connection of this.#all) this.#uninformed.add(connection)
   }
 
+  #continueDrain(): void {
+    const { role, step } = this.#s
+    const drain = this.#drain
+    if (drain === undefined || step.now < drain.nextAt) return
+    const { clerks, everyMs, untilLeft } = QUIET_CLERKS.drain
+    const { configuration } = role
+    if (this.#all.size <= untilLeft || step.now >= drain.until || (configuration?.members.length ?? 0) < 2) {
+      this.#drain = undefined
+      return this.#leaving.begin()
+    }
+    drain.nextAt = Math.min(step.now + everyMs, drain.until)
+    // The clerks that attached last have the longest delays, which the steps replace.
+    const connections = [...this.#all].slice(-clerks)
+    for (const connection of connections) step.reply(connection, { kind: 'attached', delayMs: 0 })
+    this.#sendAway(configuration!, connections)
+  }
+
   /** In a rolling restart, the member that has just returned takes the clients of the next one, so they move only once. */
-  #sendAway({ members }: Configuration): void {
+  #sendAway({ members }: Configuration, connections: readonly ConnectionId[]): void {
     const { options, step } = this.#s
     const others = members.filter((id) => id !== options.id)
     const isRecent = step.now - this.#seenAt < QUIET_CLERKS.newMemberMs
     const joined = others.filter((id) => isRecent && this.#joined.includes(id))
     const targets = joined.length > 0 ? joined : others
-    for (const [i, connection] of [...this.#all].entries())
+    for (const [i, connection] of connections.entries()) {
       step.reply(connection, { kind: 'moveTo', member: targets[i % targets.length] ?? '' })
-    this.#all.clear()
-    this.#uninformed.clear()
+      this.clientGone(connection)
+    }
   }
 }
