@@ -292,3 +292,13 @@ test('a busy client keeps its connections for 20 s after a slow call', async () 
   await time.run(10_000)
   expect(network.links.size).toBe(CLIENTS)
 })
+
+test('a quiet client keeps its place in the queue of a slow new home until its renewal is at risk', async () => {
+  const { time, network, linksTo } = await startFleet(30_000)
+  const moved = linksTo('r3').length
+  network.silent.add('r4:1')
+  for (const link of linksTo('r3')) link.reply({ kind: 'moveTo', member: 'r4' })
+  await time.run(6_000)
+  expect(network.dials).toEqual(Array(moved).fill('r4:1'))
+  expect(linksTo('r4').filter((link) => link.isPatient?.())).toHaveLength(moved)
+})

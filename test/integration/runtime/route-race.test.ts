@@ -1,17 +1,24 @@
 // When a client tries further routes to a server that does not answer, with a clock that the test controls.
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { RouteRace } from '../../../packages/runtime/src/link/route-race.js'
 import { directRoute, keyOfRoute, Routes } from '../../../packages/runtime/src/link/routes.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
   ...(await original<object>()),
+  setInterval: (run: () => void, ms: number) => setInterval(run, ms),
+  clearInterval: (timer: NodeJS.Timeout) => clearInterval(timer),
   monotonicMs: () => Date.now(),
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
 }))
 
 beforeEach(() => void vi.useFakeTimers())
-afterEach(() => void vi.useRealTimers())
+afterEach(async () => {
+  vi.useRealTimers()
+  // The dial queue counts the connections of each turn.
+  await nextTurn()
+})
 
 /** Returns the times at which the routes were tried. */
 function race(routes: Routes): number[] {
@@ -51,4 +58,23 @@ test.each([
   }
   vi.setSystemTime(began + nowMs)
   expect(routes.next(target, new Set([keyOfRoute(direct)]))).toHaveLength(otherRoutes)
+})
+
+test.each([
+  [0, 3_000],
+  [Infinity, 10_000],
+  [5_000, 5_000],
+])('a client that is patient for %d ms gives up a handshake after %i ms', (patientForMs, expectedMs) => {
+  const began = Date.now()
+  const failedAfterMs: number[] = []
+  const owner = {
+    isPatient: () => Date.now() - began < patientForMs,
+    onFailed: () => failedAfterMs.push(Date.now() - began),
+  }
+  const dial = () => ({ close: vi.fn(), cut: vi.fn(), uncork: vi.fn() })
+  const routes = new Routes({ entries: [] })
+  const attempt = new RouteRace({ target: { address: 'a:1', role: 'replica', id: 'a' }, routes, dial, owner } as never)
+  vi.advanceTimersByTime(20_000)
+  attempt.cancel()
+  expect(failedAfterMs).toEqual([expectedMs])
 })

@@ -92,6 +92,8 @@ export interface ClientLink<Out, In> {
    * since.ts) are not sent on the link.
    */
   readonly version: number
+  /** While this returns true, the handshake may take longer than usual, because the caller watches the time itself. */
+  isPatient?: (() => boolean) | undefined
   onOpen: (() => void) | undefined
   onMessage: ((message: In) => void) | undefined
   /**

@@ -83,6 +83,7 @@ export function wsDialer<Out extends Message, In extends Message>(options: WsDia
 }
 
 class DialedLink<Out extends Message, In extends Message> implements ClientLink<Out, In> {
+  isPatient: (() => boolean) | undefined
   onOpen: (() => void) | undefined
   onMessage: ((message: In) => void) | undefined
   onClose: ((reason: string, refusal?: string) => void) | undefined
@@ -130,6 +131,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
     const { choice } = options
     const owner: RaceOptions['owner'] = {
       ...this.#greeting,
+      isPatient: () => this.isPatient?.() === true,
       onOpen: (link, route) => {
         this.#held = link
         if (choice === undefined) return open(link, route)

@@ -20,6 +20,8 @@ export class KeepAlive {
   end: 'client' | 'server' | undefined
   /** The server's interval on a link with a watch. The server announces each change. */
   watchPingMs = PING_MS
+  /** Set while a handshake may take as long as the interval of a quiet link. */
+  isPatient = false
   #isWatched = false
   /** A watch of locks or cache leases keeps the shortest interval, because its client must react within seconds. */
   #isUrgent = false
@@ -84,6 +86,7 @@ export class KeepAlive {
   }
 
   get timeoutMs(): number {
+    if (this.isPatient) return QUIET_PING_MS
     const promptMs = INTERVALS_TO_TIMEOUT * PING_MS
     if (this.end === 'client' && this.#owedMs > promptMs) return promptMs
     return INTERVALS_TO_TIMEOUT * this.#intervalOf(this.end === 'client' ? 'server' : 'client')

@@ -72,6 +72,8 @@ export interface LinkOwner {
   hello(theirs?: Hello): Hello
   /** Lets the owner refuse the other end for reasons beyond those in hello.ts. */
   refuse(theirs: Hello): Refusal | undefined
+  /** K2: whether the handshake may wait in the server's queue of connections for longer than usual. */
+  isPatient?(): boolean
   onOpen(link: Link): void
   /**
    * Called for each received message. `speaker` is the additional group on whose behalf a server sent the message. It
@@ -292,6 +294,7 @@ export class Link {
     const slotProgress = this.#channel.slot?.progress ?? 0
     if (this.#channel.isBehind === true || slotProgress > this.#slotProgress) keepAlive.onReceived(false)
     this.#slotProgress = slotProgress
+    keepAlive.isPatient = this.#state === 'hello' && this.#owner.isPatient?.() === true
     // A handshake gets no more time by trickling in.
     keepAlive.onBeat(elapsedMs, this.#arrivals.onBeat(this.#channel.socketBytes) && this.#state !== 'hello')
     if (keepAlive.isDead) {

@@ -65,7 +65,7 @@ function clientDial(ca: string | readonly string[]): Dial {
     const channel = dialWs(address, path, (_, isWanted) =>
       slot.run(address, async () => {
         if (!isWanted()) throw new Error('the connection was given up before its TLS handshake')
-        return secureSocket(address, belief, true)
+        return secureSocket(address, belief, true, isWanted)
       }),
     )
     return Object.assign(channel, { trusts, slot })
@@ -111,13 +111,18 @@ export const unverifiedConnect: Connect = async (address) => {
 }
 
 /** Opens a connection to a verified server. Rejects with an error that names the problem. */
-async function secureSocket(address: string, belief: () => Belief, resumes = false): Promise<Socket> {
+async function secureSocket(
+  address: string,
+  belief: () => Belief,
+  resumes = false,
+  isWanted?: () => boolean,
+): Promise<Socket> {
   const at = parseHostPort(address)
   if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
     const { context, cluster, alsoPlain, learn } = belief()
     const session = resumes ? sessionFor(context, address) : undefined
-    const socket = await shakeHands(at, context, session?.ticket)
+    const socket = await shakeHands(at, context, session?.ticket, isWanted)
     if (socket === undefined) {
       if (alsoPlain === true) return connectPlain({ ...at, lookup }).on('error', () => undefined)
       throw new NotProved(`${address} does not use TLS: omit the "ca" option, or secure the cluster`)
@@ -150,11 +155,12 @@ function posing(socket: Socket, address: string): string | undefined {
   return name?.role === 'client' ? `${address} has the certificate of client ${name.id}, not of a server` : undefined
 }
 
-/** Resolves to undefined if the other end does not use TLS. */
+/** Resolves to undefined if the other end does not use TLS. A caller with its own timeout passes `isWanted`. */
 function shakeHands(
   { host, port }: HostPort,
   secureContext: SecureContext,
   session?: Buffer,
+  isWanted?: () => boolean,
 ): Promise<TLSSocket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({
@@ -169,7 +175,11 @@ function shakeHands(
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
-    const timer = setTimeout(() => socket.destroy(new Error('the TLS handshake did not finish within 3 s')), TIMEOUT_MS)
+    const onTimeout = (): void => {
+      if (isWanted?.() === true) timer = setTimeout(onTimeout, TIMEOUT_MS)
+      else socket.destroy(new Error('the TLS handshake did not finish within 3 s'))
+    }
+    let timer = setTimeout(onTimeout, TIMEOUT_MS)
     const onError = (error: NodeJS.ErrnoException): void => {
       clearTimeout(timer)
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/.test(error.message))

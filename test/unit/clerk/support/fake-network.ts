@@ -19,6 +19,7 @@ export class FakeLink implements ClientLink<Message, Message> {
   onOpen: (() => void) | undefined
   onMessage: ((message: Message) => void) | undefined
   onClose: ((reason: string, refusal?: string) => void) | undefined
+  isPatient: (() => boolean) | undefined
   open = false
   queuedBytes = 0
   readonly version: number

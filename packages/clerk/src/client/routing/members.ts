@@ -47,6 +47,8 @@ export interface MembersPorts {
   readonly clock: Clock
   readonly random: Random
   readonly dialer: Dialer<ClientToReplica, ReplicaToClient>
+  /** Whether a slow handshake should be awaited rather than repeated. */
+  readonly isPatient: () => boolean
   readonly onOpen: (member: Member) => void
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
   /** Called when the member's link has closed. */
@@ -148,6 +150,7 @@ export class Members {
     member.link = link
     member.receivedBytes = member.progress = 0
     member.lastContactAt = this.#ports.clock.now()
+    link.isPatient = this.#ports.isPatient
     let opened = false
     link.onOpen = () => {
       if (member.link !== link) return
