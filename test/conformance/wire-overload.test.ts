@@ -219,6 +219,21 @@ test('links that wait behind the handshakes of their process neither time out no
   for (const proxy of [slow, other]) proxy.close()
 })
 
+test('a patient link outlasts the usual timeout of a TLS handshake', async () => {
+  const { server, ca } = await secureServer()
+  const slow = await countingProxy(server.address, 3_500)
+  const dial = secureDial({ ca: ca.pem })
+  const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '', dial }).dial(slow.address)
+  link.isPatient = () => true
+  const outcome = await new Promise((resolve) => {
+    link.onOpen = () => resolve('open')
+    link.onClose = resolve
+  })
+  link.close()
+  slow.close()
+  expect(outcome).toBe('open')
+})
+
 test('links that wait behind the handshakes with a silent address fail together', async () => {
   const sockets: Socket[] = []
   const silent = createServer((socket) => sockets.push(socket.on('error', () => undefined)))

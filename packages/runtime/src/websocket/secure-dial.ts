@@ -38,6 +38,8 @@ interface Belief {
 }
 
 const TIMEOUT_MS = 3_000
+/** An overdue handshake ends this soon after its caller has given up, so that the next one gets its slot. */
+const RECHECK_MS = 100
 const MAX_SHARED_DIALS = 64
 
 /** The clients of a process that trust the same CAs share their TLS context, the pinned certificates and sessions. */
@@ -176,7 +178,7 @@ function shakeHands(
       checkServerIdentity: () => undefined,
     })
     const onTimeout = (): void => {
-      if (isWanted?.() === true) timer = setTimeout(onTimeout, TIMEOUT_MS)
+      if (isWanted?.() === true) timer = setTimeout(onTimeout, RECHECK_MS)
       else socket.destroy(new Error('the TLS handshake did not finish within 3 s'))
     }
     let timer = setTimeout(onTimeout, TIMEOUT_MS)
