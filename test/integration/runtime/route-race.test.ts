@@ -78,3 +78,13 @@ test.each([
   attempt.cancel()
   expect(failedAfterMs).toEqual([expectedMs])
 })
+
+test('a patient client no longer counts as queued when the handshakes ahead of it have stood still for 1.5 s', () => {
+  const dial = () => ({ close: vi.fn(), cut: vi.fn(), uncork: vi.fn(), slot: { progress: 0 } })
+  const [routes, owner] = [new Routes({ entries: [] }), { isPatient: () => true }]
+  const attempt = new RouteRace({ target: { address: 'a:1', role: 'replica', id: 'a' }, routes, dial, owner } as never)
+  const isQueuedAfter = (ms: number) => (vi.advanceTimersByTime(ms), attempt.isQueued)
+  const states = [isQueuedAfter(1_000), isQueuedAfter(500)]
+  attempt.cancel()
+  expect(states).toEqual([true, false])
+})

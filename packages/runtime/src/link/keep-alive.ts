@@ -86,7 +86,10 @@ export class KeepAlive {
   }
 
   get timeoutMs(): number {
-    if (this.isPatient) return QUIET_PING_MS
+    return this.isPatient ? QUIET_PING_MS : this.#usualTimeoutMs
+  }
+
+  get #usualTimeoutMs(): number {
     const promptMs = INTERVALS_TO_TIMEOUT * PING_MS
     if (this.end === 'client' && this.#owedMs > promptMs) return promptMs
     return INTERVALS_TO_TIMEOUT * this.#intervalOf(this.end === 'client' ? 'server' : 'client')
@@ -96,9 +99,9 @@ export class KeepAlive {
     return this.#silentMs >= this.timeoutMs
   }
 
-  /** Whether the other end has been silent for half of its timeout. */
+  /** Whether the other end has been silent for half of its usual timeout. */
   get isOverdue(): boolean {
-    return this.#silentMs >= this.timeoutMs / 2
+    return this.#silentMs >= this.#usualTimeoutMs / 2
   }
 
   get isPingDue(): boolean {
