@@ -45,6 +45,7 @@ test.each([
 test.each([
   ['is the only one after failing for 1 s', [0, 1_000], 1_000, 0],
   ['gets an alternative after failing for 3 s', [0, 1_000, 2_000, 3_000], 3_500, 1],
+  ['is the only one when it fails for the first time in a minute', [0, 60_000], 60_000, 0],
   ['is the only one if its last failure is old', [0], 10_000, 0],
   ['gets an alternative if it fails again after an old failure', [0, 10_000], 10_000, 1],
 ])('a direct route that used to work %s', (_, failuresAtMs, nowMs, otherRoutes) => {

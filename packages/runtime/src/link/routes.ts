@@ -14,6 +14,8 @@ import type { Hello } from './hello.js'
  * server's return, and a fleet that took old failures for current ones would overload the relays when it next moves.
  */
 const DIRECT_GRACE_MS = 3_000
+/** Failures that are further apart than this are separate outages. The longest handshake takes 10 s. */
+const SAME_OUTAGE_MS = 15_000
 /** An address from the client's URL that could not be reached is not used for indirect routes for this many ms. */
 const ENTRY_BACKOFF_MS = 1_000
 
@@ -120,8 +122,10 @@ export class Routes {
   /** No server answered on this route. */
   onUnreachable({ address }: Target, route: Route): void {
     const now = monotonicMs()
-    if (route.kind === 'direct' && this.#direct.has(address))
-      this.#direct.set(address, { firstAt: this.#direct.get(address)?.firstAt ?? now, lastAt: now })
+    if (route.kind === 'direct' && this.#direct.has(address)) {
+      const { firstAt = now, lastAt = now } = this.#direct.get(address) ?? {}
+      this.#direct.set(address, { firstAt: now - lastAt > SAME_OUTAGE_MS ? now : firstAt, lastAt: now })
+    }
     const entry = this.#entries.get(route.address)
     if (entry !== undefined && route.kind !== 'relay') entry.failedAtMs = now
   }
