@@ -302,3 +302,12 @@ test('a quiet client keeps its place in the queue of a slow new home until its r
   expect(network.dials).toEqual(Array(moved).fill('r4:1'))
   expect(linksTo('r4').filter((link) => link.isPatient?.())).toHaveLength(moved)
 })
+
+test('a client with a short lease gives its new home only the usual time for the handshake', async () => {
+  const { time, network, linksTo } = await startFleet(6_000)
+  const moved = linksTo('r3').length
+  network.silent.add('r4:1')
+  for (const link of linksTo('r3')) link.reply({ kind: 'moveTo', member: 'r4' })
+  await time.run(2_100)
+  expect(linksTo('r4').map((link) => link.isPatient?.())).toEqual(Array(moved).fill(false))
+})

@@ -16,6 +16,8 @@ const REVIEW_MS = QUIET_AFTER_MS + 100
 /** The parts of a renewal's timeout after which the clerk tries another member, and then all servers. */
 const MOVE_PART = 0.4
 const WIDEN_PART = 0.7
+/** With a shorter timeout, the part after WIDEN_PART is too short to rely on it if a new home does not answer. */
+const MIN_PATIENT_TIMEOUT_MS = 5_500
 /** The part of silenceMs after which an application's call makes the clerk try all servers. */
 const CALL_PART = 1 / 4
 
@@ -54,6 +56,11 @@ export class LinkPolicy {
 
   get isNarrow(): boolean {
     return this.home.id !== ''
+  }
+
+  /** Whether to await a slow handshake. A new attempt would go to the end of the server's queue. */
+  get isPatient(): boolean {
+    return this.isNarrow && this.#ports.pace.renewalMs >= MIN_PATIENT_TIMEOUT_MS
   }
 
   /** The home, if it is connected and only renewals are to be sent. */

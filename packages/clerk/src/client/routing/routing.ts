@@ -119,7 +119,7 @@ export class Routing {
       clock,
       random,
       dialer: ports.replicaDialer,
-      isPatient: () => this.links.isNarrow,
+      isPatient: () => this.links.isPatient,
       onOpen: (member) => this.#onOpen(member),
       onMessage: (member, message) => {
         if (message.kind === 'refused' && message.of === 'reads' && message.reason !== 'denied') this.links.widen()
@@ -305,8 +305,7 @@ export class Routing {
     const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
     if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#awaitQueued(now, silenceMs)
     this.#missPrimary()
-    // K2: a new attempt would go to the end of the server's queue. A narrow clerk widens when it cannot wait any longer.
-    if (this.links.isNarrow) return
+    if (this.links.isPatient) return
     for (const member of this.members.all()) {
       const hangs = member.link?.open === false && now - member.lastContactAt > DIAL_SILENCES * silenceMs
       if (hangs) this.members.restart(member, 'no answer to the connection attempt')
