@@ -52,6 +52,13 @@ test('slow writes of the past do not delay the election of a config leader', asy
   )
 })
 
+test('a saturated primary stays a member although its handover has ended the delays', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'all-members-have-thin-links-and-slow-disks')!,
+    2,
+  )
+})
+
 test('a few writes a second leave the config servers at their idle pace', async () => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === 'lightly-loaded-cluster-shares-one-heartbeat')!,

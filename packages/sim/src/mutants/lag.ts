@@ -89,7 +89,7 @@ export const LAG_MUTANTS: readonly MutantDefinition[] = [
     'S4',
     'primary-alone-has-a-thin-link',
     `${CORE}/group/slow-servers.js`,
-    'this.saturated = id',
+    'this.saturated = this.#handingOver = id',
     '',
   ),
   mutant(
@@ -97,7 +97,7 @@ export const LAG_MUTANTS: readonly MutantDefinition[] = [
     'S7',
     'all-members-have-thin-links',
     `${CORE}/group/slow-servers.js`,
-    'before.delete(this.saturated)',
+    'before.delete(this.#handingOver)',
     '',
   ),
   mutant(

@@ -22,6 +22,8 @@ export class SlowServers {
   readonly #out: Outbox
   /** The fraction of its budget that each member has used. */
   #used = new Map<NodeId, number>()
+  /** The primary that was last `saturated`, until it has handed over. The handover itself may end that condition. */
+  #handingOver: NodeId | undefined
   #handedOverAt: Millis = -Infinity
   #comparedAt: Millis = -Infinity
 
@@ -63,10 +65,11 @@ export class SlowServers {
     const { now, chosen } = detector.judge
     const before = this.#used
     this.#used = new Map()
-    if (this.saturated !== undefined && this.saturated !== chosen.members[0]) {
+    if (this.#handingOver !== undefined && this.#handingOver !== chosen.members[0]) {
       this.#handedOverAt = now
       // The load has spent this budget, and has moved on with the role.
-      before.delete(this.saturated)
+      before.delete(this.#handingOver)
+      this.#handingOver = undefined
     }
     this.saturated = undefined
     return chosen.members.flatMap((id) => {
@@ -79,7 +82,7 @@ export class SlowServers {
       if (used < 1) return []
       if (isSaturated && id === chosen.members[0]) {
         // A handover would only prolong a single large write, during which nothing commits.
-        if (this.isFelt && now - this.#handedOverAt >= SLOW_PROBATION.longestMs) this.saturated = id
+        if (this.isFelt && now - this.#handedOverAt >= SLOW_PROBATION.longestMs) this.saturated = this.#handingOver = id
         return []
       }
       const slow = describeLag(detector, id)
