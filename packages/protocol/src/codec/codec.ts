@@ -1,20 +1,11 @@
-// Encodes and decodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed
-// layouts. Decoded data messages are views of the received bytes.
-import { DecodeError, EMPTY_BYTES, Reader } from '../encoding/bytes.js'
+// Encodes messages. The first byte is the kind. Control messages follow as JSON, data messages in fixed layouts.
 import type { AppendMessage, ChangesMessage } from '../messages/data.js'
 import type { Message } from '../messages/index.js'
 import type { LogChunkMessage, SnapshotChunkMessage } from '../messages/transfer.js'
 import type { TextPort } from '../contracts/ports.js'
-import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
+import { EMPTY_BYTES } from '../encoding/bytes.js'
+import { RUN_REQUESTS } from '../formats/record.js'
 import {
-  decodeReadReplies,
-  decodeReads,
-  decodeRefused,
-  decodeRegister,
-  decodeRegistered,
-  decodeReplies,
-  decodeRequests,
-  decodeSkip,
   encodeReadReplies,
   encodeReads,
   encodeRefused,
@@ -24,60 +15,18 @@ import {
   encodeRequests,
   encodeSkip,
 } from './clerk-calls.js'
-import {
-  decodeAppend,
-  decodeAppendAck,
-  decodeCommit,
-  decodeCommitAt,
-  decodePing,
-  decodePong,
-  encodeAppend,
-  encodeAppendAck,
-  encodeCommit,
-  encodePing,
-} from './replication.js'
-import { decodeForward, decodeForwardedReply, encodeEnvelope } from './forwarding.js'
-import { decodeLogChunk, decodeSnapshotChunk, encodeLogChunk, encodeSnapshotChunk } from './transfers.js'
-import {
-  decodeChanges,
-  decodeCredit,
-  decodeUnwatch,
-  decodeViewWatch,
-  decodeWatch,
-  decodeWatchEnd,
-  encodeChanges,
-  encodeCredit,
-  encodeUnwatch,
-  encodeWatch,
-  encodeWatchEnd,
-} from './watches.js'
-import { decodeControl, encodeControl, type LinkKind } from './control.js'
+import { encodeAppend, encodeAppendAck, encodeCommit, encodePing } from './replication.js'
+import { encodeEnvelope } from './forwarding.js'
+import { encodeLogChunk, encodeSnapshotChunk } from './transfers.js'
+import { encodeChanges, encodeCredit, encodeUnwatch, encodeWatch, encodeWatchEnd } from './watches.js'
+import { encodeControl } from './control.js'
 import {
   KIND_APPEND,
   KIND_APPEND_ACK,
-  KIND_CHANGES,
   KIND_COMMIT,
   KIND_COMMIT_AT,
-  KIND_CONTROL,
-  KIND_CREDIT,
-  KIND_FORWARD,
-  KIND_FORWARDED_REPLY,
-  KIND_LOG_CHUNK,
   KIND_ORDERED_REQUESTS,
-  KIND_PING,
-  KIND_PONG,
   KIND_READS,
-  KIND_READ_REPLIES,
-  KIND_REFUSED,
-  KIND_REGISTERED,
-  KIND_REPLIES,
-  KIND_SNAPSHOT_CHUNK,
-  KIND_TOPIC_WATCH,
-  KIND_UNWATCH,
-  KIND_VERSIONED_SNAPSHOT_CHUNK,
-  KIND_VIEW_WATCH,
-  KIND_WATCH,
-  KIND_WATCH_END,
 } from './kinds.js'
 
 /**
@@ -185,86 +134,5 @@ export function encodeMessage(message: Message, text: TextPort): Uint8Array {
       return encodeSnapshotChunk(message, text)
     default:
       return encodeControl(message, text)
-  }
-}
-
-/**
- * Decodes one message that was received on a link of this kind. Throws a DecodeError that describes the problem if the
- * message is malformed.
- * @internal
- */
-export function decodeMessage(bytes: Uint8Array, link: LinkKind, text: TextPort): Message {
-  const r = new Reader(bytes)
-  const kind = r.u8()
-  if (kind === KIND_CONTROL) return decodeControl(r.rest(), link, text)
-  if (link === 'client-replica') return decodeClientReplica(kind, r, text)
-  if (link === 'replica-replica') return decodeReplicaReplica(kind, r, text)
-  throw new DecodeError(`message kind ${kind} is not known on a ${link} link`)
-}
-
-function decodeClientReplica(kind: number, r: Reader, text: TextPort): Message {
-  switch (kind) {
-    case RUN_REQUESTS:
-      return decodeRequests(r, undefined)
-    case KIND_ORDERED_REQUESTS:
-      return decodeRequests(r, true)
-    case RUN_REGISTER:
-      return decodeRegister(r)
-    case RUN_SKIP:
-      return decodeSkip(r)
-    case KIND_READS:
-      return decodeReads(r)
-    case KIND_REPLIES:
-      return decodeReplies(r)
-    case KIND_REGISTERED:
-      return decodeRegistered(r)
-    case KIND_REFUSED:
-      return decodeRefused(r, text)
-    case KIND_READ_REPLIES:
-      return decodeReadReplies(r)
-    case KIND_WATCH:
-      return decodeWatch(r)
-    case KIND_TOPIC_WATCH:
-      return { ...decodeWatch(r), topicsOnly: true }
-    case KIND_VIEW_WATCH:
-      return decodeViewWatch(r)
-    case KIND_UNWATCH:
-      return decodeUnwatch(r)
-    case KIND_CREDIT:
-      return decodeCredit(r)
-    case KIND_CHANGES:
-      return decodeChanges(r)
-    case KIND_WATCH_END:
-      return decodeWatchEnd(r)
-    default:
-      throw new DecodeError(`message kind ${kind} is not known between client and replica`)
-  }
-}
-
-function decodeReplicaReplica(kind: number, r: Reader, text: TextPort): Message {
-  switch (kind) {
-    case KIND_APPEND:
-      return decodeAppend(r)
-    case KIND_APPEND_ACK:
-      return decodeAppendAck(r)
-    case KIND_COMMIT:
-      return decodeCommit(r)
-    case KIND_COMMIT_AT:
-      return decodeCommitAt(r)
-    case KIND_PING:
-      return decodePing(r)
-    case KIND_PONG:
-      return decodePong(r)
-    case KIND_FORWARD:
-      return decodeForward(r, text, decodeClientReplica)
-    case KIND_FORWARDED_REPLY:
-      return decodeForwardedReply(r, text, decodeClientReplica)
-    case KIND_LOG_CHUNK:
-      return decodeLogChunk(r)
-    case KIND_SNAPSHOT_CHUNK:
-    case KIND_VERSIONED_SNAPSHOT_CHUNK:
-      return decodeSnapshotChunk(r, text, kind)
-    default:
-      throw new DecodeError(`message kind ${kind} is not known between replicas`)
   }
 }

@@ -4,7 +4,7 @@ import {
   asKnownBy,
   commonVersion,
   DecodeError,
-  decodeMessage,
+  decodeClientMessage,
   encodeMessage,
   isFragment,
   MAX_SEND_QUEUE_BYTES,
@@ -65,6 +65,8 @@ export interface LinkOwner {
    * server. The relay has itself verified the target server's certificate.
    */
   readonly isRelayed?: boolean
+  /** A server passes `decodeMessage`. The default leaves the messages between servers out of a client's bundle. */
+  readonly decode?: typeof decodeClientMessage
   /**
    * Returns the hello (the handshake message) that this end would send now. `theirs` is the other end's hello, if that
    * has arrived.
@@ -264,7 +266,7 @@ export class Link {
   #sendAsKnown(bytes: Uint8Array): void {
     const length = headerLength(bytes)
     if (length > 0 && !knowsGroups(this.version)) return
-    const known = asKnownBy(decodeMessage(bytes.subarray(length), this.#kind!, nodeText), this.version)
+    const known = asKnownBy(this.#decodeBody(bytes.subarray(length)), this.version)
     if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), encodeMessage(known, nodeText)))
   }
 
@@ -406,12 +408,16 @@ export class Link {
     // Only servers send group headers. On a client's link, the first byte of such a header is rejected as an unknown
     // message kind.
     const length = this.#acceptsGroups ? headerLength(bytes) : 0
-    const message = decodeMessage(length === 0 ? bytes : bytes.subarray(length), this.#kind!, nodeText)
+    const message = this.#decodeBody(length === 0 ? bytes : bytes.subarray(length))
     const speaker = length === 0 ? undefined : speakerIn(bytes, length)
     if (asKnownBy(message, this.version) === message) return { message, speaker }
     throw new DecodeError(
       `this form of ${message.kind} requires a later protocol version than the negotiated version ${this.version}`,
     )
+  }
+
+  #decodeBody(bytes: Uint8Array): Message {
+    return (this.#owner.decode ?? decodeClientMessage)(bytes, this.#kind!, nodeText)
   }
 
   #onHandshake(kind: number, body: Uint8Array): void {

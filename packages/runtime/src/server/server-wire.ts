@@ -2,6 +2,7 @@
 // received messages to the process. The cores decide what to send. A message that cannot be sent now is dropped, as on
 // a lossy network.
 import {
+  decodeMessage,
   isName,
   NEWEST_PROTOCOL,
   PROTOCOL_VERSION,
@@ -294,6 +295,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   #ownerOfDialed(peer: Peer): LinkOwner {
     let sender: Sender = { id: peer.id, storeId: '', version: PROTOCOL_VERSION }
     return {
+      decode: decodeMessage,
       hello: () => this.#hello(),
       refuse: (theirs) => (theirs.id === peer.id ? this.#refuseServer(theirs, true) : wrongServer(peer.id, theirs)),
       onOpen: (link) => {
@@ -315,6 +317,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
   #onAccepted(channel: Channel, from: string): void {
     let role: InboundRole | undefined
     const link: Link = new Link(channel, false, {
+      decode: decodeMessage,
       hello: (theirs) => {
         const isServer = this.#authMode !== 'closed' || (link.peer?.role ?? 'client') !== 'client'
         return this.#hello(theirs, isServer ? theirs?.inquiry : undefined)

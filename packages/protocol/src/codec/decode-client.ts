@@ -1,0 +1,98 @@
+// Decodes the messages between clients and servers. A client's bundle needs no other decoder, so this module must not
+// import the messages between servers.
+import * as z from 'zod'
+import type { TextPort } from '../contracts/ports.js'
+import type { Message } from '../messages/index.js'
+import {
+  clientToConfigSchema,
+  clientToReplicaControlSchema,
+  configToClientSchema,
+  replicaToClientControlSchema,
+} from '../messages/with-clients.js'
+import { DecodeError, Reader } from '../encoding/bytes.js'
+import { RUN_REGISTER, RUN_REQUESTS, RUN_SKIP } from '../formats/record.js'
+import {
+  decodeReadReplies,
+  decodeReads,
+  decodeRefused,
+  decodeRegister,
+  decodeRegistered,
+  decodeReplies,
+  decodeRequests,
+  decodeSkip,
+} from './clerk-calls.js'
+import { decodeChanges, decodeCredit, decodeUnwatch, decodeViewWatch, decodeWatch, decodeWatchEnd } from './watches.js'
+import { decodeControl, type LinkKind } from './control.js'
+import {
+  KIND_CHANGES,
+  KIND_CONTROL,
+  KIND_CREDIT,
+  KIND_ORDERED_REQUESTS,
+  KIND_READS,
+  KIND_READ_REPLIES,
+  KIND_REFUSED,
+  KIND_REGISTERED,
+  KIND_REPLIES,
+  KIND_TOPIC_WATCH,
+  KIND_UNWATCH,
+  KIND_VIEW_WATCH,
+  KIND_WATCH,
+  KIND_WATCH_END,
+} from './kinds.js'
+
+// Each schema accepts the messages of both directions. The receiver's protocol core rejects a message that was sent in
+// the wrong direction.
+const WITH_CONFIG = z.discriminatedUnion('kind', [clientToConfigSchema, configToClientSchema])
+const WITH_REPLICA = z.discriminatedUnion('kind', [clientToReplicaControlSchema, replicaToClientControlSchema])
+
+/**
+ * Like `decodeMessage`, for the links that have a client at one end.
+ * @internal
+ */
+export function decodeClientMessage(bytes: Uint8Array, link: LinkKind, text: TextPort): Message {
+  const r = new Reader(bytes)
+  const kind = r.u8()
+  if (link === 'client-replica')
+    return kind === KIND_CONTROL ? decodeControl(r.rest(), WITH_REPLICA, text) : decodeClientReplica(kind, r, text)
+  if (link === 'client-config' && kind === KIND_CONTROL) return decodeControl(r.rest(), WITH_CONFIG, text)
+  throw new DecodeError(`message kind ${kind} is not known on a ${link} link`)
+}
+
+export function decodeClientReplica(kind: number, r: Reader, text: TextPort): Message {
+  switch (kind) {
+    case RUN_REQUESTS:
+      return decodeRequests(r, undefined)
+    case KIND_ORDERED_REQUESTS:
+      return decodeRequests(r, true)
+    case RUN_REGISTER:
+      return decodeRegister(r)
+    case RUN_SKIP:
+      return decodeSkip(r)
+    case KIND_READS:
+      return decodeReads(r)
+    case KIND_REPLIES:
+      return decodeReplies(r)
+    case KIND_REGISTERED:
+      return decodeRegistered(r)
+    case KIND_REFUSED:
+      return decodeRefused(r, text)
+    case KIND_READ_REPLIES:
+      return decodeReadReplies(r)
+    case KIND_WATCH:
+      return decodeWatch(r)
+    case KIND_TOPIC_WATCH:
+      return { ...decodeWatch(r), topicsOnly: true }
+    case KIND_VIEW_WATCH:
+      return decodeViewWatch(r)
+    case KIND_UNWATCH:
+      return decodeUnwatch(r)
+    case KIND_CREDIT:
+      return decodeCredit(r)
+    case KIND_CHANGES:
+      return decodeChanges(r)
+    case KIND_WATCH_END:
+      return decodeWatchEnd(r)
+    default:
+      throw new DecodeError(`message kind ${kind} is not known between client and replica`)
+  }
+}
