@@ -1,11 +1,11 @@
 // A server's connections under bursts: input takes turns, large messages share a budget, and TLS handshakes are few.
 import { encodeMessage, Fragmenter, MAX_OPERATION_BYTES, Writer, type Message } from '@coppice/protocol'
-import { Credentials, nodeText, Routes, secureDial, wsDialer, type Dial } from '@coppice/runtime'
+import { Credentials, nodeText, proxyDial, Routes, secureDial, wsDialer, type Dial } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
-import { connect as connectTls } from 'node:tls'
-import { afterEach, expect, test } from 'vitest'
+import { connect as connectTls, createServer as createTlsServer } from 'node:tls'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { until } from '../kit/index.mjs'
 import { newDataDir, TestCa } from './tls-kit.js'
 import { RawClient, startReplicaWire, stopAllWires, type TestServer } from './wire-kit.js'
@@ -219,10 +219,42 @@ test('links that wait behind the handshakes of their process neither time out no
   for (const proxy of [slow, other]) proxy.close()
 })
 
-test('a patient link outlasts the usual timeout of a TLS handshake', async () => {
-  const { server, ca } = await secureServer()
+/** A server without TLS, behind a proxy that terminates TLS. */
+async function serverBehindProxy(): Promise<{ server: { address: string }; dial: Dial }> {
+  const [ca, { address }] = [await TestCa.create(), await startReplicaWire('a')]
+  const { key, chain: cert } = await ca.issue('one/replica/proxy', { ip: '127.0.0.1' })
+  const proxy = createTlsServer({ key, cert }, (client) => {
+    const server = connect(Number(address.split(':')[1]), '127.0.0.1')
+    for (const socket of [client, server]) socket.on('error', () => socket.destroy())
+    client.pipe(server).pipe(client)
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void proxy.close())
+  return { server: { address: `127.0.0.1:${(proxy.address() as AddressInfo).port}` }, dial: proxyDial(ca.pem) }
+}
+
+const TLS_ENDS = { 'a server': secureServer, 'a proxy': serverBehindProxy }
+
+test.each(Object.entries(TLS_ENDS))('a TLS handshake with %s ends when its link is closed', async (_, start) => {
+  const { dial } = await start()
+  const silent = createServer()
+  await once(silent.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void silent.close())
+  const channel = dial(`127.0.0.1:${(silent.address() as AddressInfo).port}`)
+  const errors: string[] = []
+  channel.owner = { onError: (reason: string) => errors.push(reason), onClose: () => undefined } as never
+  const [socket] = await once(silent, 'connection')
+  await once(socket, 'data')
+  // Only a link has a timeout, and this channel has no link.
+  await new Promise((resolve) => setTimeout(resolve, 3_200))
+  expect([socket.destroyed, errors]).toEqual([false, []])
+  channel.cut()
+  await once(socket, 'close')
+})
+
+test.each(Object.entries(TLS_ENDS))('a patient link waits longer for the TLS handshake with %s', async (_, start) => {
+  const { server, dial } = await start()
   const slow = await countingProxy(server.address, 3_500)
-  const dial = secureDial({ ca: ca.pem })
   const link = wsDialer({ linkKind: 'client-replica', clusterId: () => '', dial }).dial(slow.address)
   link.isPatient = () => true
   const outcome = await new Promise((resolve) => {

@@ -9,9 +9,10 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 
 /**
  * Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
+ * If `signal` is given, it limits a TLS handshake in place of the usual timeout.
  * @internal
  */
-export type Connect = (address: string) => Promise<Socket>
+export type Connect = (address: string, signal?: AbortSignal) => Promise<Socket>
 
 /** @internal The body and headers of a request. */
 export interface HttpQuestion {

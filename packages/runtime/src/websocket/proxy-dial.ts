@@ -6,22 +6,19 @@ import { parseHostPort } from '@coppice/protocol'
 import type { Connect } from '../http/client.js'
 import type { Dial } from '../link/channel.js'
 import { lookup } from '../dns/lookup.js'
+import { limitHandshake } from '../tls/handshake-limit.js'
 import { NotProved } from '../tls/proof.js'
 import { dialWs } from './ws-channel.js'
 
-const HANDSHAKE_TIMEOUT_MS = 3_000
-
 /** @internal Makes TLS connections to proxies. `ca`: the PEM of the CAs to trust in place of Node's. */
 export function proxyConnect(ca?: string): Connect {
-  return (address) =>
+  return (address, signal) =>
     new Promise((resolve, reject) => {
       const at = parseHostPort(address)
       if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
       const socket = connect({ ...at, lookup, ca, servername: isIP(at.host) === 0 ? at.host : '' })
-      socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () =>
-        socket.destroy(new Error('the TLS handshake did not finish within 3 s')),
-      )
-      socket.once('secureConnect', () => resolve(socket.setTimeout(0)))
+      limitHandshake(socket, signal)
+      socket.once('secureConnect', () => resolve(socket))
       // After the handshake, the socket's new owner handles its errors.
       socket.on('error', (error) => {
         const isUntrusted = Boolean(socket.authorizationError)

@@ -4,12 +4,12 @@ import { connect as connectTls, createSecureContext } from 'node:tls'
 import { parseFingerprint, parseHostPort, type HostPort } from '@coppice/protocol'
 import type { Dial } from '../link/channel.js'
 import type { SecureContext, Socket, TLSSocket } from '../process/node-types.js'
-import { clearTimeout, setTimeout } from '../time/timers.js'
 import { dialWs } from './ws-channel.js'
 import type { Credentials } from '../tls/credentials.js'
 import { MAX_TRUSTED_CAS } from '../link/hello.js'
 import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
+import { limitHandshake } from '../tls/handshake-limit.js'
 import { HandshakeSlot } from '../tls/handshakes.js'
 import { inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
 import { rememberSession, sessionFor } from '../tls/resumption.js'
@@ -37,9 +37,6 @@ interface Belief {
   learn?(socket: TLSSocket): boolean
 }
 
-const TIMEOUT_MS = 3_000
-/** An overdue handshake ends this soon after its caller has given up, so that the next one gets its slot. */
-const RECHECK_MS = 100
 const MAX_SHARED_DIALS = 64
 
 /** The clients of a process that trust the same CAs share their TLS context, the pinned certificates and sessions. */
@@ -49,7 +46,7 @@ const dialByCa = new Map<string, Dial>()
 export function secureDial(trust: Trust): Dial {
   if ('credentials' in trust) {
     const belief = beliefIn(trust)
-    return (address, path) => dialWs(address, path, (at) => secureSocket(at, belief))
+    return (address, path) => dialWs(address, path, (at, signal) => secureSocket(at, belief, signal))
   }
   const key = JSON.stringify(trust.ca)
   const dial = dialByCa.get(key) ?? clientDial(trust.ca)
@@ -64,10 +61,10 @@ function clientDial(ca: string | readonly string[]): Dial {
   const trusts = fingerprintsOf(ca)
   return (address, path) => {
     const slot = new HandshakeSlot()
-    const channel = dialWs(address, path, (_, isWanted) =>
+    const channel = dialWs(address, path, (_, signal) =>
       slot.run(address, async () => {
-        if (!isWanted()) throw new Error('the connection was given up before its TLS handshake')
-        return secureSocket(address, belief, true, isWanted)
+        signal?.throwIfAborted()
+        return secureSocket(address, belief, signal, true)
       }),
     )
     return Object.assign(channel, { trusts, slot })
@@ -92,7 +89,7 @@ export function secureDialForCallers(credentials: Credentials): Dial {
 /** Opens the same TLS connections as `secureDialForCallers`, but without a WebSocket on top. */
 export function secureConnectForCallers(credentials: Credentials): Connect {
   const belief = (): Belief => ({ ...beliefOf(credentials), context: credentials.callerContext })
-  return (address) => secureSocket(address, belief)
+  return (address, signal) => secureSocket(address, belief, signal)
 }
 
 /**
@@ -116,15 +113,15 @@ export const unverifiedConnect: Connect = async (address) => {
 async function secureSocket(
   address: string,
   belief: () => Belief,
+  signal?: AbortSignal,
   resumes = false,
-  isWanted?: () => boolean,
 ): Promise<Socket> {
   const at = parseHostPort(address)
   if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
     const { context, cluster, alsoPlain, learn } = belief()
     const session = resumes ? sessionFor(context, address) : undefined
-    const socket = await shakeHands(at, context, session?.ticket, isWanted)
+    const socket = await shakeHands(at, context, session?.ticket, signal)
     if (socket === undefined) {
       if (alsoPlain === true) return connectPlain({ ...at, lookup }).on('error', () => undefined)
       throw new NotProved(`${address} does not use TLS: omit the "ca" option, or secure the cluster`)
@@ -157,12 +154,12 @@ function posing(socket: Socket, address: string): string | undefined {
   return name?.role === 'client' ? `${address} has the certificate of client ${name.id}, not of a server` : undefined
 }
 
-/** Resolves to undefined if the other end does not use TLS. A caller with its own timeout passes `isWanted`. */
+/** Resolves to undefined if the other end does not use TLS. */
 function shakeHands(
   { host, port }: HostPort,
   secureContext: SecureContext,
   session?: Buffer,
-  isWanted?: () => boolean,
+  signal?: AbortSignal,
 ): Promise<TLSSocket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({
@@ -177,20 +174,14 @@ function shakeHands(
       rejectUnauthorized: false,
       checkServerIdentity: () => undefined,
     })
-    const onTimeout = (): void => {
-      if (isWanted?.() === true) timer = setTimeout(onTimeout, RECHECK_MS)
-      else socket.destroy(new Error('the TLS handshake did not finish within 3 s'))
-    }
-    let timer = setTimeout(onTimeout, TIMEOUT_MS)
+    limitHandshake(socket, signal)
     const onError = (error: NodeJS.ErrnoException): void => {
-      clearTimeout(timer)
       if (error.code === 'ERR_SSL_WRONG_VERSION_NUMBER' || /wrong version number/.test(error.message))
         resolve(undefined)
       else reject(error)
     }
     socket.once('error', onError)
     socket.once('secureConnect', () => {
-      clearTimeout(timer)
       // Ignore socket errors for now, because the caller adds its own error handler only after this promise has
       // resolved.
       socket.off('error', onError).on('error', () => undefined)

@@ -3,6 +3,7 @@
 import type { createConnection as netConnection, Socket } from 'node:net'
 import { FRAGMENT_BYTES, isFragment, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
 import type { ClientOptions, WebSocket } from './ws.js'
+import type { Connect } from '../http/client.js'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import type { FrameReader } from './frame-reader.js'
 import { writeFrame } from './frame-writer.js'
@@ -132,17 +133,14 @@ export class WsChannel implements Channel {
   }
 }
 
-/** Dials a WebSocket. `connect` replaces the plain TCP connection; `isWanted` tells it whether anybody still waits. */
-export function dialWs(
-  address: string,
-  path = '/',
-  connect?: (address: string, isWanted: () => boolean) => Promise<Socket>,
-): WsChannel {
+/** Dials a WebSocket. `connect` replaces the plain TCP connection, and is cancelled when the channel closes. */
+export function dialWs(address: string, path = '/', connect?: Connect): WsChannel {
   const at = parseHostPort(address)
   const url = `ws://${at === undefined ? address : textOfHostPort(at)}${path}`
-  let isClosed = false
-  const options = connect === undefined ? CLIENT_OPTIONS : by(() => connect(address, () => !isClosed))
-  const ws = new CoppiceSocket(url, options).once('close', () => (isClosed = true))
+  if (connect === undefined) return new WsChannel(new CoppiceSocket(url, CLIENT_OPTIONS), undefined)
+  const closed = new AbortController()
+  const options = by(() => connect(address, closed.signal))
+  const ws = new CoppiceSocket(url, options).once('close', () => closed.abort())
   return new WsChannel(ws, undefined)
 }
 

@@ -1,0 +1,25 @@
+// Ends an outgoing TLS handshake for which nobody waits any longer.
+import type { Socket } from '../process/node-types.js'
+import { clearTimeout, setTimeout } from '../time/timers.js'
+
+const TIMEOUT_MS = 3_000
+
+/**
+ * A link has its own timeout, and passes a `signal` that is aborted when the link ends. Any other handshake gets
+ * TIMEOUT_MS.
+ */
+export function limitHandshake(socket: Socket, signal?: AbortSignal): void {
+  const end = (): void => {
+    const problem = signal === undefined ? `did not finish within ${TIMEOUT_MS / 1_000} s` : 'was cancelled'
+    socket.destroy(new Error(`the TLS handshake ${problem}`))
+  }
+  const timer = signal === undefined ? setTimeout(end, TIMEOUT_MS) : undefined
+  const release = (): void => {
+    clearTimeout(timer)
+    signal?.removeEventListener('abort', end)
+    socket.off('secureConnect', release).off('close', release)
+  }
+  socket.once('secureConnect', release).once('close', release)
+  if (signal?.aborted === true) end()
+  else signal?.addEventListener('abort', end)
+}
