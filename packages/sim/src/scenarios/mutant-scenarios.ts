@@ -19,7 +19,9 @@ import { RESTORE_SCENARIOS } from './mutant-restores.js'
 import { QUIESCENCE_SCENARIOS } from './mutant-quiescence.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
 import { PAUSE_SCENARIOS } from './mutant-pauses.js'
-import { SLOW_HOST_SCENARIOS } from './mutant-slow-hosts.js'
+import { LAG_SCENARIOS } from './mutant-lag.js'
+import { LOAD_SCENARIOS } from './mutant-load.js'
+import { TIMEOUT_SCENARIOS } from './mutant-timeouts.js'
 import { TIME_SCENARIOS } from './mutant-times.js'
 import { MERGE_SCENARIOS } from './mutant-merges.js'
 import { ORDER_SCENARIOS } from './mutant-order.js'
@@ -64,7 +66,9 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...TIME_SCENARIOS,
   ...DISK_SCENARIOS,
   ...SLICE_SCENARIOS,
-  ...SLOW_HOST_SCENARIOS,
+  ...LAG_SCENARIOS,
+  ...LOAD_SCENARIOS,
+  ...TIMEOUT_SCENARIOS,
   ...PAUSE_SCENARIOS,
   ...OVERLOAD_SCENARIOS,
   ...QUIET_SCENARIOS,

@@ -1,6 +1,8 @@
 // The toolkit for scenarios in which hosts are slow rather than dead: a steady writer, and ways to slow a host down.
 import type { EpochSummary, NodeId } from '@coppice/protocol'
 import type { Host } from '../hosts/host.js'
+import type { ReplicaHost } from '../hosts/replica-host.js'
+import { check } from '../kernel/violation.js'
 import { checkEpochRate, checkLatency, checkOnlySickRemoved, type TimedWrite } from '../oracle/progress.js'
 import type { Plan } from '../plan.js'
 import { scripted, type Script } from './mutant-kit.js'
@@ -114,4 +116,36 @@ export function starveAll(s: Script): () => void {
     )
   const ends = s.c.hosts.map(starve)
   return () => ends.forEach((end) => end())
+}
+
+/**
+ * Makes member number `place` sick. Within ten seconds writes must be as fast as ever, although there is no spare. The
+ * server must stay out while it is sick, and return once it is cured.
+ */
+export function sickMember(
+  name: string,
+  place: number,
+  cause: RegExp,
+  sicken: (s: Script, host: ReplicaHost) => () => void,
+): Scenario {
+  const body = async (s: Script): Promise<void> => {
+    const writer = new SteadyWriter(s, 100)
+    const sick = s.members[place]!
+    const cure = sicken(s, sick)
+    await s.sleep(10_000)
+    await writer.checkHealthy()
+    const { detail } = writer.history.at(-1)!
+    check(cause.test(detail), 'I17', () => `the history names the wrong cause: ${detail}`)
+    await s.sleep(3_000)
+    check(writer.history.length === 2, 'I16', () => `${sick.id} was taken back while it was sick`)
+    cure()
+    check(await s.until(() => s.members.includes(sick), 9_000), 'I18', () => `${sick.id} is cured, but stays out`)
+    writer.checkEpochs(sick.id)
+  }
+  return untilDone(name, body)
+}
+
+export function slowLink(s: Script, { id }: ReplicaHost): () => void {
+  s.c.network.delayByHost.set(id, 150)
+  return () => s.c.network.delayByHost.delete(id)
 }
