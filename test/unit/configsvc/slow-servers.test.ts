@@ -1,5 +1,5 @@
 // Whom the config leader blames for slow writes, given the members' measurements (PROTOCOL 2.8).
-import type { Report } from '@coppice/protocol'
+import { NEW_GROUP_PARAMS, type Report } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { ended } from '../../../packages/configsvc/src/core/group/ended.js'
 import { SlowServers } from '../../../packages/configsvc/src/core/group/slow-servers.js'
@@ -60,6 +60,30 @@ test('a backup is not blamed by a primary whose waits for the other backup are o
     { id: 'r3', ms: 200, highMs: 200 },
   ]
   expect(membersAfter(200, (id) => ({ roundTrips: id === 'r1' ? roundTrips : [] }))).toEqual(IDS)
+})
+
+test('a handover that never began does not delay that of a later primary', () => {
+  const chosen = { group: 'main', epoch: 1, members: IDS, wanted: 3, params: NEW_GROUP_PARAMS, servers: [] }
+  const judge = { now: 0, chosen }
+  let isSaturated = true
+  const freshReport = (_now: number, id: string) => {
+    const isFull = isSaturated && id === chosen.members[0]
+    const roundTrips = IDS.filter((other) => other !== id).map((other) => ({ id: other, ms: isFull ? 200 : 1 }))
+    const commits = { count: 100, worstMs: isFull ? 200 : 1 }
+    return { diskMs: 1, timing: { stallMs: 0, syncMs: 1, load: isFull ? ['link'] : [], roundTrips, commits } }
+  }
+  const detector = { judge, freshReport, alive: () => true, machineMs: () => 0 }
+  const slow = new SlowServers(detector as never, { send: () => undefined, event: () => undefined } as never)
+  const saturatedAfter = (ms: number): string | undefined => {
+    for (const end = judge.now + ms; judge.now < end; judge.now += 500) slow.compare()
+    return slow.saturated
+  }
+  expect(saturatedAfter(40_000)).toBe('r1')
+  isSaturated = false
+  expect(saturatedAfter(40_000)).toBeUndefined()
+  chosen.members = ['r2', 'r3', 'r1']
+  isSaturated = true
+  expect(saturatedAfter(40_000)).toBe('r2')
 })
 
 test('a primary is not blamed for waiting for two backups that report stuck disks', () => {

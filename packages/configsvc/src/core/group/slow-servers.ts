@@ -22,7 +22,7 @@ export class SlowServers {
   readonly #out: Outbox
   /** The fraction of its budget that each member has used. */
   #used = new Map<NodeId, number>()
-  /** The primary that was last `saturated`, until it has handed over. The handover itself may end that condition. */
+  /** The primary that was `saturated` when the running attempt began. The handover itself may end that condition. */
   #handingOver: NodeId | undefined
   #handedOverAt: Millis = -Infinity
   #comparedAt: Millis = -Infinity
@@ -44,7 +44,10 @@ export class SlowServers {
     const slowMs = timeoutsOf(chosen).slowMs || Infinity
     const { timing, idle, rests } = detector.freshReport(now, primary) ?? {}
     this.isFelt = (idle ?? rests) !== true && (timing?.commits?.worstMs ?? 0) >= slowMs
-    this.servers = [...this.#overBudget(), ...this.probation.watched.flatMap((each) => this.#observe(each))]
+    this.servers = [
+      ...this.#overBudget(joining.length > 0),
+      ...this.probation.watched.flatMap((each) => this.#observe(each)),
+    ]
     this.#comparedAt = now
     const standbys = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
     const learn = { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, standby: true } as const
@@ -60,7 +63,7 @@ export class SlowServers {
   }
 
   /** Lag uses up a member's budget, and time without lag restores it. */
-  #overBudget(): SlowServer[] {
+  #overBudget(isChanging: boolean): SlowServer[] {
     const detector = this.#detector
     const { now, chosen } = detector.judge
     const before = this.#used
@@ -71,6 +74,7 @@ export class SlowServers {
       before.delete(this.#handingOver)
       this.#handingOver = undefined
     }
+    if (!isChanging) this.#handingOver = undefined
     this.saturated = undefined
     return chosen.members.flatMap((id) => {
       if (!detector.alive(now, id)) return []
