@@ -36,6 +36,7 @@ function lagging(replicas: Replica[], slowMs = 50): string {
 }
 
 const slow = { ms: 200 }
+const far = { ...slow, zone: 'west' }
 const idle = { ms: null }
 const behindPrimary = { ms: 200, probeMs: 1 }
 
@@ -72,7 +73,16 @@ test.each<[string, Replica[], string]>([
   ['a distance explains at most five times the limit', [{}, {}, { ms: 250, zone: 'west' }], 'r3 link'],
   ['a distance does not explain lost packets', [{}, {}, { ...slow, lowMs: 2, zone: 'west' }], 'r3 link'],
   ['a distance does not explain a slow disk', [{}, {}, { ...slow, diskMs: 190, zone: 'west' }], 'r3 disk'],
-  ['a shared zone explains nothing', [{}, { zone: 'west' }, { ...slow, zone: 'west' }], 'r3 link'],
+  ['a prompt member shows that its zone is near', [{}, { zone: 'west' }, far], 'r3 link'],
+  ['two of five members may share a distant zone', [{}, {}, {}, far, far], ''],
+  ['a member stays far away while the other in its zone is not measured', [{}, {}, {}, { ...far, ...idle }, far], ''],
+  ['lost packets are noticed in a shared distant zone', [{}, {}, {}, { ...far, ms: 900 }, far], 'r4 link'],
+  ['the zone of the primary is not distant', [{ zone: 'west' }, {}, far], 'r3 link'],
+  [
+    'a primary is not distant from its own zone',
+    [{ zone: 'west' }, behindPrimary, { ...behindPrimary, zone: 'west' }],
+    'r1 link',
+  ],
 ])('%s', (_title, replicas, expected) => {
   expect(lagging(replicas)).toBe(expected)
 })

@@ -149,6 +149,14 @@ export const LAG_MUTANTS: readonly MutantDefinition[] = [
     '0',
   ),
   mutant(
+    'only a member that is alone in its zone may be far away',
+    'S4',
+    'two-of-five-members-share-a-distant-zone',
+    `${CORE}/liveness/lag.js`,
+    ' && zoneOf(members[0]) === zoneOf(id)',
+    '',
+  ),
+  mutant(
     'a core that waits for user code falls silent',
     'S7',
     'machines-block',

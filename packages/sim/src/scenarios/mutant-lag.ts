@@ -68,6 +68,16 @@ export const LAG_SCENARIOS: readonly Scenario[] = [
     },
     { zoned: true },
   ),
+  untilDone(
+    'two-of-five-members-share-a-distant-zone',
+    async (s) => {
+      const writer = new SteadyWriter(s, 100)
+      for (const id of ['r2', 'r5']) s.c.network.delayByHost.set(id, 40)
+      await s.sleep(12_000)
+      checkNoFailover(writer.history)
+    },
+    { zoned: true, wanted: 5 },
+  ),
   sickMember('busy-backup-has-a-slow-disk', 1, /its disk/, (s, { disk }) => {
     for (const { cpu } of s.members) repeat(s, 10, () => cpu.spend(s.c.kernel.now, 3.5))
     disk.slowness = 200

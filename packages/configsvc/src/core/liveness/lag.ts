@@ -12,17 +12,14 @@ type Measure = 'lowMs' | 'ms' | 'highMs'
 type Source = Pick<Evidence, 'freshReport' | 'machineMs'> & { judge: Pick<Evidence['judge'], 'now' | 'chosen'> }
 
 export function lags(e: Source, id: NodeId, measure: Measure = 'ms'): boolean {
-  const { servers, members } = e.judge.chosen
+  const { members } = e.judge.chosen
   const { slowMs } = timeoutsOf(e.judge.chosen)
   const { cpu, load, ms: hostMs } = hostOf(e, id)
   // A replacement would inherit the replica's own work and the user code (S7).
   const workMs = Math.max(load.includes('cpu') ? cpu : 0, e.machineMs(id), e.machineMs(members[0]!))
   const ms = delayOf(e, id, measure) - ALLOWANCE_FACTOR * workMs
   if (slowMs === 0 || ms < slowMs) return false
-  const zoneOf = (server: NodeId): string | undefined => servers.find((entry) => entry.id === server)?.zone
-  const isFar = zoneOf(id) !== undefined && members.every((other) => other === id || zoneOf(other) !== zoneOf(id))
-  // Distance delays even the fastest answers, which lost packets do not.
-  const distanceMs = isFar && hostMs < slowMs ? delayOf(e, id, 'lowMs') : 0
+  const distanceMs = hostMs < slowMs ? distanceOf(e, id) : 0
   const expectedMs = load.includes('disk') ? slowMs : Math.min(slowMs, distanceMs)
   return ms >= Math.max(ALLOWANCE_FACTOR * expectedMs, LAG_FACTOR * quorumMs(e, id))
 }
@@ -69,6 +66,15 @@ export function describeLag(e: Source, id: NodeId): SlowServer {
   if (ALLOWANCE_FACTOR * cpu >= ms && cpu > MARGIN * usualMs)
     return { id, cause: 'cpu', why: `stalls or waits for a processor for up to ${Math.round(cpu)} ms at a time` }
   return { id, cause: 'link', why: `has a slow link, or loses packets: it answers in ${Math.round(ms)} ms, ${rest}` }
+}
+
+/** The shortest round trip to the replica's zone. Distance delays even the fastest answers, which lost packets do not. */
+function distanceOf(e: Source, id: NodeId): Millis {
+  const { servers, members } = e.judge.chosen
+  const zoneOf = (server: NodeId): string | undefined => servers.find((entry) => entry.id === server)?.zone
+  const neighbors = members.filter((other) => other !== id && zoneOf(other) === zoneOf(id))
+  if (zoneOf(id) === undefined || (neighbors.length > 0 && zoneOf(members[0]!) === zoneOf(id))) return 0
+  return Math.min(delayOf(e, id, 'lowMs'), ...neighbors.map((other) => answerMs(e, other, 'lowMs') ?? Infinity))
 }
 
 /** The time within which `minReplicas` other members reliably answer, or Infinity if too few are measured. */
