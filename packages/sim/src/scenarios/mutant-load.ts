@@ -20,18 +20,22 @@ export const LOAD_SCENARIOS: readonly Scenario[] = [
     },
     { spares: 1 },
   ),
-  // Probes are small, so only the log shows that the standby's link is still thin.
-  untilDone('backup-has-a-thin-link', async (s) => {
-    steady(s)
-    const writer = new SteadyWriter(s, 100, 400)
-    const { id } = s.members[1]!
-    s.c.network.bytesPerMsByHost.set(id, 7)
-    // The regular probes then never happen to queue behind records.
-    s.c.network.delayByHost.set(id, 3)
-    await writer.checkRecovers(10_000)
-    await s.sleep(15_000)
-    check(writer.history.length === 2, 'I16', () => `${id} was taken back while it was sick`)
-  }),
+  // Probes are small, so only the log shows that the standby's link is still thin. A zone would excuse this delay.
+  untilDone(
+    'backup-has-a-thin-link',
+    async (s) => {
+      steady(s)
+      const writer = new SteadyWriter(s, 100, 400)
+      const { id } = s.members[1]!
+      s.c.network.bytesPerMsByHost.set(id, 7)
+      // The regular probes then never happen to queue behind records.
+      s.c.network.delayByHost.set(id, 3)
+      await writer.checkRecovers(10_000)
+      await s.sleep(15_000)
+      check(writer.history.length === 2, 'I16', () => `${id} was taken back while it was sick`)
+    },
+    { zoned: false },
+  ),
   untilDone('primary-alone-has-a-thin-link', async (s) => {
     const writer = new SteadyWriter(s, 400, 10_000)
     const { id } = s.members[0]!
