@@ -7,7 +7,7 @@ import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
 
-const state = vi.hoisted(() => ({ now: 0, clockReads: 0, flags: [] as string[] }))
+const state = vi.hoisted(() => ({ now: 0, clockReads: 0, waitMs: 0, flags: [] as string[] }))
 vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
   monotonicMs: () => {
     state.clockReads++
@@ -15,6 +15,9 @@ vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
   },
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
+}))
+vi.mock('../../../packages/runtime/src/process/cpu-load.js', () => ({
+  cpuLoad: () => ({ usage: 0.05, waitMs: state.waitMs }),
 }))
 vi.mock('node:v8', async (original) => {
   const v8 = await original<{ setFlagsFromString(flag: string): void }>()
@@ -53,7 +56,7 @@ async function accept(count: number, intervalMs: number): Promise<string[]> {
   return state.flags.slice(-2)
 }
 
-test('the heap stays small unless full collections or new connections are frequent, or a worker thread has started', async () => {
+test('the heap stays small unless collections or connections are frequent, the CPU is scarce, or a worker has started', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
   tuneCollector()
@@ -62,6 +65,12 @@ test('the heap stays small unless full collections or new connections are freque
   expect(await collectAfter(1_000, 1_000, 1_000)).toEqual(LARGE)
   expect(await collectAfter(30_000)).toEqual(LARGE)
   expect(await collectAfter(40_000)).toEqual(SMALL)
+  state.waitMs = 40
+  expect(await collectAfter(10_000)).toEqual(SMALL)
+  state.waitMs = 200
+  expect(await collectAfter(10_000)).toEqual(LARGE)
+  state.waitMs = 0
+  expect(await collectAfter(70_000)).toEqual(SMALL)
   expect(await accept(500, 1_000)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
   advance(70_000)

@@ -1,9 +1,12 @@
 // Sizes the heap of a server. A quiet server keeps it small. Under heavy load that would mean several full collections a
 // second, because V8 counts the short-lived byte arrays of every frame as heap growth, so the heap may then grow further.
-// The heap may also grow while a fleet connects, because nearly all new objects then survive.
+// The heap may also grow while a fleet connects, because nearly all new objects then survive, and while the process
+// is starved of CPU time. Its collections are then rare by the clock, although they halve its throughput.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
+import { OVERLOAD_STALL_MS } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
+import { cpuLoad } from './cpu-load.js'
 
 interface Growth {
   /** The growth between two full collections, in percent of the live objects (20–30 MiB in a server). */
@@ -31,7 +34,10 @@ class GrowthPolicy {
   record(kind: keyof typeof FREQUENT): void {
     const now = monotonicMs()
     const times = this.#times[kind]
-    if (times.push(now) < FREQUENT[kind] || now - times.shift()! >= FREQUENT_MS) return
+    if (times.push(now) >= FREQUENT[kind] && now - times.shift()! < FREQUENT_MS) this.markBusy()
+  }
+
+  markBusy(): void {
     if (this.timer === undefined) setGrowth(BUSY)
     clearTimeout(this.timer)
     // A collection sets the heap's next limit, so the growth must be small again before the next one.
@@ -51,6 +57,7 @@ export function tuneCollector(): void {
   // Only a full collection finalizes an object. An observer of `gc` events would also run after each minor one.
   const collections = new FinalizationRegistry<undefined>(() => {
     policy.record('collections')
+    if (cpuLoad().waitMs >= OVERLOAD_STALL_MS) policy.markBusy()
     collections.register({}, undefined, policy)
   })
   collections.register({}, undefined, policy)
