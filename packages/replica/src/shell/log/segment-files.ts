@@ -9,6 +9,7 @@ import { makeDirectory, randomSeed } from '@coppice/runtime'
 import { noSpaceCodeOf, retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { noteRefusal } from '../monitor/space-refusals.js'
 import { damaged } from '../store/store-metadata.js'
+import { fillWithZeros } from './fill-with-zeros.js'
 import { decodeHeader, encodeHeader, FRAME_BYTES, frameHeadAt, HEADER_BYTES } from './segment-format.js'
 import { Segment } from './segment.js'
 
@@ -21,11 +22,6 @@ const FIRST_SEGMENT_BYTES = MiB
  * Any further obsolete files are deleted.
  */
 const MAX_IDLE_FILES = 8
-/**
- * Linux may cache a file in units as large as the write that filled them, and visits a whole unit for each durable write
- * to it.
- */
-const ZEROS = new Uint8Array(128 * 1024)
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
@@ -183,9 +179,7 @@ export class SegmentFiles {
     try {
       // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
       // because the old records carry a different tag and are ignored.
-      for (let at = (await file.stat()).size; at < size;) {
-        at += (await file.write(ZEROS, 0, Math.min(ZEROS.length, size - at), at)).bytesWritten
-      }
+      await fillWithZeros(file, (await file.stat()).size, size)
       await file.write(encodeHeader({ number, tag, store: this.#store }), 0, HEADER_BYTES, 0)
       await file.sync()
     } finally {

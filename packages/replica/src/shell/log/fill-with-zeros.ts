@@ -1,0 +1,28 @@
+// Allocates the disk space of a log segment by writing zeros.
+import type { FileHandle } from 'node:fs/promises'
+
+/**
+ * Linux may cache a file in units as large as the write that filled them, and visits a whole unit for each durable write
+ * to it.
+ */
+const ZEROS = new Uint8Array(128 * 1024)
+/**
+ * Each round of writes waits for a turn of the event loop, which is long in a busy process. With one write in each
+ * round, the log would outgrow its segment seconds before the next one is ready.
+ */
+const WRITES_AT_ONCE = 16
+
+/** Writes zeros from offset `from` up to `to`. */
+export async function fillWithZeros(file: FileHandle, from: number, to: number): Promise<void> {
+  for (let at = from; at < to;) {
+    const writes: Promise<void>[] = []
+    for (; at < to && writes.length < WRITES_AT_ONCE; at += ZEROS.length)
+      writes.push(writePiece(file, at, Math.min(at + ZEROS.length, to)))
+    // After a failure, the caller removes the file, so no write may still be running.
+    for (const result of await Promise.allSettled(writes)) if (result.status === 'rejected') throw result.reason
+  }
+}
+
+async function writePiece(file: FileHandle, from: number, to: number): Promise<void> {
+  for (let at = from; at < to;) at += (await file.write(ZEROS, 0, to - at, at)).bytesWritten
+}
