@@ -5,9 +5,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { runInNewContext } from 'node:vm'
 import { Worker } from 'node:worker_threads'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { cpuLoad } from '../../../packages/runtime/src/process/cpu-load.js'
 import { tuneCollector } from '../../../packages/runtime/src/process/gc-tuning.js'
 
-const state = vi.hoisted(() => ({ now: 0, clockReads: 0, waitMs: 0, flags: [] as string[] }))
+const state = vi.hoisted(() => ({ now: 0, clockReads: 0, waitedNs: 0, flags: [] as string[] }))
 vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
   monotonicMs: () => {
     state.clockReads++
@@ -16,9 +17,7 @@ vi.mock('../../../packages/runtime/src/time/timers.js', () => ({
   setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
   clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
 }))
-vi.mock('../../../packages/runtime/src/process/cpu-load.js', () => ({
-  cpuLoad: () => ({ usage: 0.05, waitMs: state.waitMs }),
-}))
+vi.mock('node:fs', () => ({ readFileSync: () => `0 ${state.waitedNs} 0` }))
 vi.mock('node:v8', async (original) => {
   const v8 = await original<{ setFlagsFromString(flag: string): void }>()
   v8.setFlagsFromString('--expose-gc')
@@ -44,6 +43,15 @@ async function collectAfter(...intervalsMs: number[]): Promise<string[]> {
   return state.flags.slice(-2)
 }
 
+/** Lets 10 ms of work wait this long for a CPU, and returns the flags that apply afterwards. */
+function waitForCpu(ms: number): string[] {
+  cpuLoad()
+  advance(1_000)
+  state.waitedNs += ms * 1e6
+  cpuLoad()
+  return state.flags.slice(-2)
+}
+
 /** Accepts connections at this interval, and returns the flags that apply afterwards. */
 async function accept(count: number, intervalMs: number): Promise<string[]> {
   const server = createServer((socket) => socket.end()).listen(0, '127.0.0.1')
@@ -65,11 +73,8 @@ test('the heap stays small unless collections or connections are frequent, the C
   expect(await collectAfter(1_000, 1_000, 1_000)).toEqual(LARGE)
   expect(await collectAfter(30_000)).toEqual(LARGE)
   expect(await collectAfter(40_000)).toEqual(SMALL)
-  state.waitMs = 40
-  expect(await collectAfter(10_000)).toEqual(SMALL)
-  state.waitMs = 200
-  expect(await collectAfter(10_000)).toEqual(LARGE)
-  state.waitMs = 0
+  expect(waitForCpu(79)).toEqual(SMALL)
+  expect(waitForCpu(80)).toEqual(LARGE)
   expect(await collectAfter(70_000)).toEqual(SMALL)
   expect(await accept(500, 1_000)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
@@ -77,6 +82,7 @@ test('the heap stays small unless collections or connections are frequent, the C
   expect(state.flags.slice(-2)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
   await once(new Worker('', { eval: true }), 'exit')
+  waitForCpu(80)
   advance(70_000)
   expect(state.flags.slice(-2)).toEqual(LARGE)
 })

@@ -26,6 +26,9 @@ export interface CpuCounters {
   readonly waitedMs: number
 }
 
+/** Called with each new measurement. */
+export const cpuLoadListeners = new Set<(load: CpuLoad) => void>()
+
 let counters: CpuCounters | undefined
 let load: CpuLoad = { usage: 0, waitMs: 0 }
 
@@ -38,6 +41,7 @@ export function cpuLoad(): CpuLoad {
   const before = counters
   counters = readCounters()
   if (before !== undefined) load = loadBetween(before, counters)
+  for (const listener of cpuLoadListeners) listener(load)
   return load
 }
 

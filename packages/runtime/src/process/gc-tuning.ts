@@ -6,7 +6,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { setFlagsFromString } from 'node:v8'
 import { OVERLOAD_STALL_MS } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
-import { cpuLoad } from './cpu-load.js'
+import { cpuLoadListeners, type CpuLoad } from './cpu-load.js'
 
 interface Growth {
   /** The growth between two full collections, in percent of the live objects (20–30 MiB in a server). */
@@ -57,17 +57,21 @@ export function tuneCollector(): void {
   // Only a full collection finalizes an object. An observer of `gc` events would also run after each minor one.
   const collections = new FinalizationRegistry<undefined>(() => {
     policy.record('collections')
-    if (cpuLoad().waitMs >= OVERLOAD_STALL_MS) policy.markBusy()
     collections.register({}, undefined, policy)
   })
   collections.register({}, undefined, policy)
   const onConnection = (): void => policy.record('connections')
   subscribe(ACCEPTED, onConnection)
+  const onCpuLoad = ({ waitMs }: CpuLoad): void => {
+    if (waitMs >= OVERLOAD_STALL_MS) policy.markBusy()
+  }
+  cpuLoadListeners.add(onCpuLoad)
   setGrowth(QUIET)
   // The flags also apply to the heaps of worker threads, whose collections this thread does not see.
   process.once('worker', () => {
     collections.unregister(policy)
     unsubscribe(ACCEPTED, onConnection)
+    cpuLoadListeners.delete(onCpuLoad)
     clearTimeout(policy.timer)
     setGrowth(BUSY)
   })
