@@ -43,12 +43,13 @@ async function collectAfter(...intervalsMs: number[]): Promise<string[]> {
   return state.flags.slice(-2)
 }
 
-/** Lets 10 ms of work wait this long for a CPU, and returns the flags that apply afterwards. */
-function waitForCpu(ms: number): string[] {
-  cpuLoad()
-  advance(1_000)
-  state.waitedNs += ms * 1e6
-  cpuLoad()
+/** Lets 10 ms of work wait this long for a CPU in each second, and returns the flags that apply afterwards. */
+function waitForCpu(...waitsMs: number[]): string[] {
+  for (const ms of [0, ...waitsMs]) {
+    advance(1_000)
+    state.waitedNs += ms * 1e6
+    cpuLoad()
+  }
   return state.flags.slice(-2)
 }
 
@@ -73,8 +74,8 @@ test('the heap stays small unless collections or connections are frequent, the C
   expect(await collectAfter(1_000, 1_000, 1_000)).toEqual(LARGE)
   expect(await collectAfter(30_000)).toEqual(LARGE)
   expect(await collectAfter(40_000)).toEqual(SMALL)
-  expect(waitForCpu(79)).toEqual(SMALL)
-  expect(waitForCpu(80)).toEqual(LARGE)
+  expect(waitForCpu(79, 79, 79, 500, 0, 0, 0, 0, 0)).toEqual(SMALL)
+  expect(waitForCpu(80, 80, 80)).toEqual(LARGE)
   expect(await collectAfter(70_000)).toEqual(SMALL)
   expect(await accept(500, 1_000)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
@@ -82,7 +83,7 @@ test('the heap stays small unless collections or connections are frequent, the C
   expect(state.flags.slice(-2)).toEqual(SMALL)
   expect(await accept(500, 1)).toEqual(LARGE)
   await once(new Worker('', { eval: true }), 'exit')
-  waitForCpu(80)
+  waitForCpu(80, 80, 80)
   advance(70_000)
   expect(state.flags.slice(-2)).toEqual(LARGE)
 })

@@ -18,8 +18,11 @@ interface Growth {
 const QUIET: Growth = { oldPercent: 50, youngFactor: 1 }
 const BUSY: Growth = { oldPercent: 300, youngFactor: 2 }
 const V8_DEFAULT: Growth = { oldPercent: 0, youngFactor: 2 }
-/** A process is busy for BUSY_FOR_MS after it has had this many full collections or new connections within FREQUENT_MS. */
-const FREQUENT = { collections: 4, connections: 500 }
+/**
+ * A process is busy for BUSY_FOR_MS after it has had this many full collections, new connections, or seconds with long
+ * waits for a CPU within FREQUENT_MS.
+ */
+const FREQUENT = { collections: 4, connections: 500, waits: 3 }
 const FREQUENT_MS = 5_000
 const BUSY_FOR_MS = 60_000
 /** Node publishes each accepted connection on this channel. */
@@ -27,17 +30,14 @@ const ACCEPTED = 'net.server.socket'
 
 /** Sets the growth from the times of the last events of each kind. */
 class GrowthPolicy {
-  readonly #times = { collections: [] as number[], connections: [] as number[] }
+  readonly #times = { collections: [] as number[], connections: [] as number[], waits: [] as number[] }
   /** Set while the process is busy. */
   timer: Timer | undefined
 
   record(kind: keyof typeof FREQUENT): void {
     const now = monotonicMs()
     const times = this.#times[kind]
-    if (times.push(now) >= FREQUENT[kind] && now - times.shift()! < FREQUENT_MS) this.markBusy()
-  }
-
-  markBusy(): void {
+    if (times.push(now) < FREQUENT[kind] || now - times.shift()! >= FREQUENT_MS) return
     if (this.timer === undefined) setGrowth(BUSY)
     clearTimeout(this.timer)
     // A collection sets the heap's next limit, so the growth must be small again before the next one.
@@ -63,7 +63,7 @@ export function tuneCollector(): void {
   const onConnection = (): void => policy.record('connections')
   subscribe(ACCEPTED, onConnection)
   const onCpuLoad = ({ waitMs }: CpuLoad): void => {
-    if (waitMs >= OVERLOAD_STALL_MS) policy.markBusy()
+    if (waitMs >= OVERLOAD_STALL_MS) policy.record('waits')
   }
   cpuLoadListeners.add(onCpuLoad)
   setGrowth(QUIET)
