@@ -9,7 +9,7 @@ import { clearTimeout, setTimeout } from '../time/timers.js'
 
 /**
  * Opens a socket for something other than Coppice's own protocol, such as HTTP. Rejects with a descriptive error.
- * If `signal` is given, it limits a TLS handshake in place of the usual timeout.
+ * Those that links use let `signal` limit a TLS handshake in place of the usual timeout.
  * @internal
  */
 export type Connect = (address: string, signal?: AbortSignal) => Promise<Socket>

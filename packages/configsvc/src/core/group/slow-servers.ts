@@ -22,7 +22,7 @@ export class SlowServers {
   readonly #out: Outbox
   /** The fraction of its budget that each member has used. */
   #used = new Map<NodeId, number>()
-  /** The primary that was `saturated` when the running attempt began. The handover itself may end that condition. */
+  /** The primary that was `saturated` just before or during the running attempt, which may itself end that condition. */
   #handingOver: NodeId | undefined
   #handedOverAt: Millis = -Infinity
   #comparedAt: Millis = -Infinity

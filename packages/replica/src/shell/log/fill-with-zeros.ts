@@ -18,7 +18,7 @@ export async function fillWithZeros(file: FileHandle, from: number, to: number):
     const writes: Promise<void>[] = []
     for (; at < to && writes.length < WRITES_AT_ONCE; at += ZEROS.length)
       writes.push(writePiece(file, at, Math.min(at + ZEROS.length, to)))
-    // After a failure, the caller removes the file, so no write may still be running.
+    // The caller may remove the file after a failure, so no write must still be running.
     for (const result of await Promise.allSettled(writes)) if (result.status === 'rejected') throw result.reason
   }
 }
