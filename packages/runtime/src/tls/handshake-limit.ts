@@ -1,4 +1,5 @@
 // Ends an outgoing TLS handshake for which nobody waits any longer.
+import { whenAborted } from '@coppice/protocol'
 import type { Socket } from '../process/node-types.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 
@@ -14,12 +15,12 @@ export function limitHandshake(socket: Socket, signal?: AbortSignal): void {
     socket.destroy(new Error(`the TLS handshake ${problem}`))
   }
   const timer = signal === undefined ? setTimeout(end, TIMEOUT_MS) : undefined
+  const unlisten = whenAborted(signal, end)
   const release = (): void => {
     clearTimeout(timer)
-    signal?.removeEventListener('abort', end)
+    unlisten()
     socket.off('secureConnect', release).off('close', release)
   }
   socket.once('secureConnect', release).once('close', release)
   if (signal?.aborted === true) end()
-  else signal?.addEventListener('abort', end)
 }
