@@ -4,10 +4,10 @@ export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export type { KnownClient, KnownClients } from './audit/client-registry.js'
 export type { TokenFingerprints } from './routes/audit.js'
 export { describeEvent, type LoggedEvent, type Happened } from './events/event-messages.js'
-export { availabilityOf, findingsOf, problemsOf } from './findings/index.js'
-export { restartBlockersOf } from './findings/restart-blockers.js'
-export { describeFinding, type Finding } from './findings/finding.js'
-export { minReplicasOf } from './findings/group-health.js'
+export { availabilityOf, findingsOf, problemsOf } from './diagnosis/index.js'
+export { restartBlockersOf } from './diagnosis/restart-blockers.js'
+export { describeFinding, type Finding } from './diagnosis/finding.js'
+export { minReplicasOf } from './diagnosis/view/group-health.js'
 export type {
   Diagnosis,
   InspectedServer,
@@ -16,6 +16,9 @@ export type {
   LookedAt,
   Vitals,
   ReplicaVitals,
-} from './findings/inspection.js'
-export type { ServerSummary, Seen, StartedBy } from './findings/server-summary.js'
-export { historyFindings } from './findings/history.js'
+} from './diagnosis/view/inspection.js'
+export type { ServerSummary, Seen, StartedBy } from './diagnosis/view/server-summary.js'
+export { historyFindings } from './diagnosis/availability/history.js'
+export { authModeFindings, isReachable, openTo } from './diagnosis/security/auth-mode.js'
+export { certificateFindings, type SeenCertificate } from './diagnosis/security/certificates.js'
+export { CLIENT_CERTIFICATE_WARNING, clientCertificateFindings } from './diagnosis/security/client-certificates.js'

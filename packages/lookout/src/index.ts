@@ -31,7 +31,7 @@ export type {
   ServerToLookAt,
 } from './observed-server.js'
 export type { Formats } from './routes/formats.js'
-export type { ReplicaVitals } from './findings/inspection.js'
-export type { StartedBy } from './findings/server-summary.js'
+export type { ReplicaVitals } from './diagnosis/view/inspection.js'
+export type { StartedBy } from './diagnosis/view/server-summary.js'
 export type { KeyAction, KeyAnswers, Rights } from '@coppice/dashboard'
 export { readPageRequest } from './dashboard-api/tables.js'

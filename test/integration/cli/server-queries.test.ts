@@ -1,7 +1,7 @@
 // The time that doctor gives a server for its answers.
 import { expect, test, vi } from 'vitest'
 import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
-import { ServerQueries } from '../../../packages/cli/src/doctor/server-queries.js'
+import { ServerQueries } from '../../../packages/cli/src/inspection/server-queries.js'
 
 vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
 vi.mock('../../../packages/cli/src/base/context.js', () => ({ wayTo: async () => ({}) }))

@@ -4,7 +4,7 @@ import { releasesReading, type Release } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
-import { describeDowngrade, downgradeOf } from '../../../packages/cli/src/doctor/downgrade.js'
+import { describeDowngrade, downgradeOf } from '../../../packages/cli/src/inspection/downgrade.js'
 import { OUTCOMES_LOG_FORMAT, Versions } from '../../../packages/replica/src/core/state/versions.js'
 
 const versionsOf = (hold?: Release) => new Versions(new KvMachine(nodeBytes), undefined, hold)

@@ -9,7 +9,7 @@ import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import { fencedHostIn } from '../doctor/fences.js'
+import { fencedHostIn } from '../inspection/fences.js'
 
 const TIMEOUT_MS = 10_000
 

@@ -2,7 +2,7 @@
 // time order.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { HttpWay } from '../base/ask-http.js'
-import type { KnownServer } from '../health/known-servers.js'
+import type { KnownServer } from '../inspection/known-servers.js'
 import { ServerEvents, type SeenEvent } from './server-events.js'
 
 /**

@@ -2,7 +2,7 @@
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { z } from 'zod'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
-import type { KnownServer } from '../health/known-servers.js'
+import type { KnownServer } from '../inspection/known-servers.js'
 
 const ASK_MS = 2_000
 /** The timeout of a long poll. It exceeds the 30 seconds after which a server ends a poll without events. */

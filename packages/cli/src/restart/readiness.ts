@@ -11,10 +11,10 @@ import type { ConfigState } from '@coppice/protocol'
 import { messageOf } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
 import { KnowsOneGroup } from '../groups/ask-groups.js'
-import { collect, registered } from '../health/collect.js'
-import { startedBy } from '../health/known-servers.js'
-import { askLiveness } from '../health/liveness.js'
-import { askGroupStats, statusProbe, type AskedServer } from '../health/status-probe.js'
+import { collect, registered } from '../inspection/collect.js'
+import { startedBy } from '../inspection/known-servers.js'
+import { askLiveness } from '../inspection/liveness.js'
+import { askGroupStats, statusProbe, type AskedServer } from '../inspection/status-probe.js'
 
 export interface Health {
   readonly state: ConfigState

@@ -4,7 +4,7 @@ import { wallMs } from '@coppice/runtime'
 import { acceptedConnections } from '@coppice/runtime/server'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../http/route.js'
-import type { Vitals } from '../findings/inspection.js'
+import type { Vitals } from '../diagnosis/view/inspection.js'
 
 /**
  * The part of V8's heap limit that only the young generation may use, in bytes. It is subtracted from the reported

@@ -1,7 +1,7 @@
 // The network security of one server: a transport that uses its certificates, their renewal, and changes of the
 // authentication mode at run time.
 import { finished } from 'node:stream/promises'
-import { describeFinding } from '@coppice/lookout/diagnostics'
+import { describeFinding, isReachable, openTo } from '@coppice/lookout/diagnostics'
 import type { KeptCertificates } from '@coppice/authority'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort } from '@coppice/protocol'
@@ -22,7 +22,6 @@ import type { z } from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
 import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
-import { isReachable, openTo } from './auth-mode-findings.js'
 import { checkClientCa, checkServerIsNoUser } from './client-ca.js'
 import { PendingRequest } from './pending-request.js'
 import { recordExternalCertificates } from './external-certificates.js'

@@ -6,11 +6,11 @@ import type { Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
 import { onOneLine, paint, print, printJson } from '../../base/output.js'
-import { admission } from '../../doctor/admission.js'
-import { fenceFindings } from '../../doctor/fences.js'
-import { serversHere } from '../../doctor/local-servers.js'
-import { startedBy } from '../../health/known-servers.js'
-import { inspectCluster, type View } from '../../doctor/inspect-cluster.js'
+import { admission } from '../../inspection/security.js'
+import { fenceFindings } from '../../inspection/fences.js'
+import { serversHere } from '../../inspection/local-servers.js'
+import { startedBy } from '../../inspection/known-servers.js'
+import { inspectCluster, type View } from '../../inspection/inspect-cluster.js'
 
 export function addDoctor(program: Command): void {
   program

@@ -6,7 +6,7 @@ import { settingsFor, withAdmin } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, jsonText, note, onOneLine, paint, print } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { UNKNOWN, knownServers, type KnownServer } from '../../health/known-servers.js'
+import { UNKNOWN, knownServers, type KnownServer } from '../../inspection/known-servers.js'
 import { Follower } from '../../events/follow.js'
 import type { SeenEvent } from '../../events/server-events.js'
 

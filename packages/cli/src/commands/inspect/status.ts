@@ -1,5 +1,12 @@
 // coppice status: prints the status that each server of the cluster reports.
-import { availabilityOf, problemsOf, describeFinding, type InspectedCluster } from '@coppice/lookout/diagnostics'
+import {
+  authModeFindings,
+  availabilityOf,
+  certificateFindings,
+  problemsOf,
+  describeFinding,
+  type InspectedCluster,
+} from '@coppice/lookout/diagnostics'
 import {
   conditionsOf,
   type Affinity,
@@ -11,22 +18,17 @@ import {
 } from '@coppice/protocol'
 import type { Trust } from '@coppice/runtime'
 import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
-import {
-  authModeFindings,
-  authModeNameOf,
-  type AuthModeName,
-  type SecurityAnswer,
-} from '@coppice/server/internal/security'
+import { authModeNameOf, type AuthModeName, type SecurityAnswer } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'
-import { askDowngrade, describeDowngrade, type Downgrade } from '../../doctor/downgrade.js'
-import { collect, type Probe } from '../../health/collect.js'
-import { askGroupStats, statusProbe, type AskedServer } from '../../health/status-probe.js'
+import { askDowngrade, describeDowngrade, type Downgrade } from '../../inspection/downgrade.js'
+import { collect, type Probe } from '../../inspection/collect.js'
+import { askGroupStats, statusProbe, type AskedServer } from '../../inspection/status-probe.js'
 import { settingsFor, wayTo, withAdmin } from '../../base/context.js'
 import { endWithReader, note, paint, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
-import { startedBy, UNKNOWN, type KnownServer } from '../../health/known-servers.js'
-import { certificateFindings } from '../../security/certificate-problems.js'
+import { startedBy, UNKNOWN, type KnownServer } from '../../inspection/known-servers.js'
+import { shownCertificates } from '../../inspection/security.js'
 import { authModeAt } from '../../security/ask-security.js'
 import { trustOf } from '../../security/trust.js'
 import { groupsTable } from '../../groups/groups-table.js'
@@ -160,7 +162,8 @@ async function statusOf(
     const groups = await askGroupStats(settings, collected).catch(() => NO_GROUPS)
     const lines = servers.map((each) => lineOf(each, settings.group, own))
     const trust = trustOf(settings)
-    const certificates = trust === undefined ? [] : await certificateFindings(lines, trust)
+    const certificates =
+      trust === undefined ? [] : certificateFindings(await shownCertificates(lines, trust), Date.now())
     const replicas = lines.filter(({ kind, role }) => kind === 'replica' && role !== 'unreachable')
     const downgrade = await askDowngrade(
       replicas,

@@ -1,0 +1,191 @@
+// Finds failed config servers, and describes what the cluster can still do without them.
+import { findCondition, type ConfigState } from '@coppice/protocol'
+import { listOf, type Finding } from '../finding.js'
+import { acceptsWrites, type GroupHealth } from '../view/group-health.js'
+import {
+  bringBack,
+  byRemedy,
+  commandOf,
+  isStillThere,
+  manually,
+  removeHosts,
+  run,
+  together,
+  type Context,
+  type Remedy,
+} from '../remedies.js'
+import {
+  describeCount,
+  describeMissing,
+  reasonsOf,
+  describeSilence,
+  type Count,
+  type ServerSummary,
+} from '../view/server-summary.js'
+
+const NAME = 'config-servers'
+const WITHOUT_CONFIG_SERVICE =
+  'Without the config service, a group serves its connected clients only while all of its members are up, and no failed member is replaced'
+const MAY_BE_ALIVE =
+  'That is only the view from this host: servers that do not answer here may be running, and may be serving other clients'
+const ELECTION: Finding = {
+  name: NAME,
+  cause: 'the config service has no leader: an election is in progress',
+  effect: '',
+  next: 'Check again in a few seconds',
+}
+
+export function quorumOf({ ids }: Count): number {
+  return Math.floor(ids.length / 2) + 1
+}
+
+/**
+ * Reports failed config servers. `hasLeader` is true if some config server is known to be the leader, even if the
+ * inspecting client cannot reach that server.
+ */
+export function configServerFindings(
+  count: Count,
+  hasLeader: boolean,
+  groups: readonly GroupHealth[],
+  seen: readonly ServerSummary[],
+  context: Context,
+): Finding[] {
+  const { up, gone } = count
+  const needed = quorumOf(count)
+  if (!context.hasQuorum) {
+    const serving = groups.filter(acceptsWrites).map(({ group }) => group)
+    const still =
+      serving.length === 0
+        ? ''
+        : `. ${serving.length === 1 ? 'Group' : 'Groups'} ${listOf(serving)} can serve only as long as no member fails`
+    return [
+      {
+        name: NAME,
+        cause: `the config service is stopped: ${describeCount(count, 'config server')}, and a quorum is ${needed}. ${describeMissing(count, seen)}`,
+        effect: `No failed member is replaced, no membership change is possible, and no lease is renewed${still}${gone.length === 0 || context.by === 'dev' ? '' : `. ${MAY_BE_ALIVE}`}`,
+        ...together(
+          bringBack(gone, needed - up.length, 'configsvc', context, seen),
+          recovery(gone, seen, context, groups),
+        ),
+      },
+    ]
+  }
+  if (gone.length === 0) return hasLeader ? [] : [ELECTION]
+  const margin = up.length - needed
+  const left = margin === 0 ? 'one more failure stops the config service' : `${margin} more may fail`
+  return byRemedy(gone, seen).map((some) => ({
+    name: NAME,
+    cause: describeSilence(some, seen),
+    effect: `${describeCount(count, 'config server')}, which is a quorum, but ${left}`,
+    ...together(bringBack(some, some.length, 'configsvc', context, seen), removeHosts(some, context, seen)),
+  }))
+}
+
+/** The remedy when a quorum of the config servers will never return. */
+function recovery(
+  gone: readonly string[],
+  seen: readonly ServerSummary[],
+  { by, options }: Context,
+  groups: readonly GroupHealth[],
+): Remedy | undefined {
+  if (by === 'dev' || (gone.length > 0 && gone.every((id) => isStillThere(id, seen)))) return undefined
+  const survivors = groups[0]?.members.up ?? []
+  const host = survivors.length === 0 ? 'one surviving host' : `the host of ${survivors[0]}`
+  const command =
+    by === 'run'
+      ? `coppice recover ${options.startsWith('--data ') ? options : '--data DIR'}`
+      : 'coppice recover CONFIG_DIR REPLICA_DIR'
+  return manually(
+    'Silence does not show that a host is down, so check the missing hosts themselves, and switch them off if they cannot be repaired. ' +
+      `If they are lost for good, and not merely cut off from here, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
+      'If no host survives, start a new cluster from a backup file: coppice init --listen HOST --restore FILE',
+  )
+}
+
+/** A config service that is configured with too few servers to survive a failure. */
+export function configRedundancyFindings({ ids, up }: Count, replicasUp: number, context: Context): Finding[] {
+  if (ids.length > 2 || up.length < ids.length || context.by === 'dev') return []
+  const remedy =
+    context.by !== 'run'
+      ? manually(
+          'Start another config server with "coppice server configsvc --join", and add it: coppice configsvc add ID=HOST:PORT',
+        )
+      : replicasUp >= 3
+        ? manually('Wait: the hosts that have joined add their config servers automatically')
+        : run('Bring the cluster to three hosts with "coppice join", using the line from', commandOf(context, 'invite'))
+  return [
+    {
+      name: 'redundancy',
+      cause: `the cluster has only ${ids.length === 1 ? 'one config server' : 'two config servers'} (${ids.join(', ')})`,
+      effect: 'A single failure stops the config service, and with it all failovers',
+      ...remedy,
+      isAdvice: true,
+    },
+  ]
+}
+
+/** Config servers that were removed and are still running. */
+export function removedConfigServers({ formerConfigServers }: ConfigState, seen: readonly ServerSummary[]): Finding[] {
+  return seen
+    .filter(({ id, kind, role }) => kind === 'config' && role !== 'unreachable' && formerConfigServers.includes(id))
+    .map(({ id }) => ({
+      name: 'removed',
+      cause: `${id} was removed from the config servers and is still running`,
+      effect: 'It has no vote and is not needed',
+      next: `Stop ${id} permanently, and remove its address from --config, COPPICE_URL and coppice.json`,
+      isAdvice: true,
+    }))
+}
+
+/** Explains why no config server returned the state of the requested group. */
+export function unknownGroup(all: readonly ServerSummary[], context: Context, isConfirmed: boolean): Finding[] {
+  const seen = all.filter(({ kind }) => kind === 'config')
+  const silent = seen
+    .filter(({ role }) => role === 'unreachable')
+    .map(({ id }) => id)
+    .sort()
+  const restart = bringBack(silent, silent.length, 'configsvc', context, seen)
+  const missing = `Missing: ${silent.join(', ')}${reasonsOf(silent, seen)}`
+  const found = (cause: string, effect: string, remedy: Remedy): Finding[] => [{ name: NAME, cause, effect, ...remedy }]
+  if (!isConfirmed && seen.some(({ role }) => role === 'leader'))
+    return found(
+      'no config server returned the state of this group in time',
+      'The group may be healthy. The config service is slow, or has only just elected its leader',
+      manually('Run this command again, with a longer --timeout'),
+    )
+  if (isConfirmed)
+    return found(
+      'the config servers do not know this group',
+      'A group is formed when as many replicas have registered as it should have members',
+      manually('Start the replicas, or correct the name in --group'),
+    )
+  if (seen.some(({ isWithheld }) => isWithheld === true))
+    return found(
+      'the token cannot be verified, because no member of the group is serving',
+      'The group accepts no requests, and its servers reveal nothing more to this client',
+      manually('Run this on a host of the cluster, where no token is needed: coppice doctor --data DIR'),
+    )
+  if (silent.length === 0) return [ELECTION]
+  if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
+    const moved = manually(
+      'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"',
+    )
+    const remedy = together(restart, moved, recovery(silent, seen, context, []))
+    return found(
+      `the config service has no leader, because it lacks a quorum. ${missing}`,
+      WITHOUT_CONFIG_SERVICE,
+      remedy,
+    )
+  }
+  if (silent.length < seen.length)
+    return found(
+      `the config service has no leader, because forming a new cluster needs all config servers. ${missing}`,
+      'No group exists until then',
+      restart,
+    )
+  return found(
+    `no config server answers, so the state of the cluster is unknown${reasonsOf(silent, seen)}`,
+    `Either this host is cut off from them, or they are down. ${WITHOUT_CONFIG_SERVICE}`,
+    together(restart, context.by === 'run' ? recovery(silent, seen, context, []) : undefined),
+  )
+}

@@ -1,0 +1,28 @@
+// Finds replicas that do not host an additional group, and therefore cannot replace its members.
+import { listOf, type Finding } from '../finding.js'
+import type { InspectedCluster } from '../view/inspection.js'
+import { commandOf, manually, run, type Context } from '../remedies.js'
+
+export function hostedGroupFindings({ servers }: InspectedCluster, context: Context): Finding[] {
+  const replicas = servers.flatMap(({ id, groups }) => (groups === undefined ? [] : [{ id, groups }]))
+  const additional = new Map(replicas.flatMap(({ groups }) => groups.slice(1)).map((each) => [each.group, each]))
+  return [...additional.values()].flatMap(({ group, machine }) => {
+    const lacking = replicas.filter(({ groups }) => groups.every((each) => each.group !== group)).map(({ id }) => id)
+    if (lacking.length === 0 || !context.hasQuorum) return []
+    const command = commandOf(context, `group extend ${group}`)
+    return [
+      {
+        name: 'groups',
+        cause: `${listOf(lacking)} ${lacking.length === 1 ? 'does' : 'do'} not host group ${group}`,
+        effect: `${lacking.length === 1 ? 'It' : 'They'} cannot replace a member of that group`,
+        groups: [group],
+        isAdvice: true,
+        ...(machine === undefined
+          ? run('Extend the group', command)
+          : manually(
+              `Put ${machine} into the --machines directory there, or restart with --machines DIR if it has none. Then run: ${command}`,
+            )),
+      },
+    ]
+  })
+}

@@ -1,0 +1,81 @@
+// Turns the notes in the servers' status into findings. A replica's note is used only for a poisoned log entry, a
+// diverged state or a failed upgrade. Its other notes merely describe the progress of a membership change.
+import { findCondition, type ConditionCode, type StatusCondition } from '@coppice/protocol'
+import type { Finding } from '../finding.js'
+import type { InspectedCluster } from '../view/inspection.js'
+import { commandOf, type Context } from '../remedies.js'
+import type { ServerSummary } from '../view/server-summary.js'
+
+/** Reports the failures of a group's state machine. `eligible` lists the spares that could become members. */
+export function stateMachineFindings(
+  group: string | undefined,
+  seen: readonly ServerSummary[],
+  eligible: readonly string[],
+  context: Context,
+): Finding[] {
+  const command = (args: string): string => commandOf(context, args, group)
+  const groups = group === undefined ? {} : { groups: [group] }
+  const inGroup = group === undefined ? '' : ` in group ${group}`
+  return seen.flatMap((server) => {
+    const poisoned = findCondition(server, 'poisoned-entry')
+    if (poisoned !== undefined) return [{ ...poisonedEntry(poisoned, command), ...groups }]
+    const differs = findCondition(server, 'state-differs')
+    if (differs !== undefined)
+      return [{ ...statesDiffer(`${server.id}${inGroup}`, differs, eligible[0] ?? 'SPARE', command), ...groups }]
+    const upgrade = findCondition(server, 'upgrade-failed')
+    return upgrade === undefined ? [] : [{ ...notUpgraded(upgrade, command), ...groups }]
+  })
+}
+
+/**
+ * Turns the config servers' notes into findings. `isCovered` is true if other findings already report the problem in
+ * the config leader's note.
+ */
+export function noteFindings({ state, servers }: InspectedCluster, isCovered: boolean): Finding[] {
+  return servers.flatMap(({ id, kind, status }) => {
+    const { note = '', role } = status ?? {}
+    const has = (code: ConditionCode): boolean => findCondition(status, code) !== undefined
+    if (kind !== 'config' || note === '' || status?.version === '') return []
+    // Skip these conditions, because other findings report them.
+    if (has('no-leader') || has('not-formed') || (state !== undefined && has('unknown-store'))) return []
+    if ((role === 'leader' && isCovered) || state?.formerConfigServers.includes(id) === true) return []
+    return [{ name: 'note', cause: `${id} reports: ${note}`, effect: '', next: '' }]
+  })
+}
+
+type Command = (args: string) => string
+
+const statesDiffer = (
+  who: string,
+  { message, server = 'ID' }: StatusCondition,
+  spare: string,
+  command: Command,
+): Finding => ({
+  name: 'states-differ',
+  cause: `${who} reports: ${message}`,
+  effect:
+    'The command is not deterministic, so the replicas have different states. A backup that differs no longer answers queries',
+  next:
+    'Run the command under "coppice dev --machine" or in a test with startEmbedded, where the error names the place. When the corrected ' +
+    `state machine is deployed, replace each replica that differs: ${command(`replica replace ${server} ${spare}`)}`,
+})
+
+const poisonedEntry = ({ message, index }: StatusCondition, command: Command): Finding => ({
+  name: 'poisoned-entry',
+  cause: message,
+  effect: 'The group rejects all commands and queries',
+  next:
+    `Skip the entry on all members: ${command(`skip ${index}`)}. If the command is merely slow, restart the replicas ` +
+    'with a higher COPPICE_REPLAY_TIME_LIMIT instead',
+  commands: [command(`skip ${index}`)],
+})
+
+const notUpgraded = ({ message }: StatusCondition, command: Command): Finding => ({
+  name: 'upgrade',
+  cause: message,
+  effect: 'The group keeps the commands and the state of the previous version',
+  next:
+    `"${command('events')}" shows the error. Correct the failed step in the "upgrade" of the state machine, ` +
+    'install that or the previous version, and restart the servers with coppice restart',
+  commands: [command('events')],
+})

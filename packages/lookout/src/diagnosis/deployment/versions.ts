@@ -1,0 +1,25 @@
+// Finds servers that were missed in an upgrade.
+import { listOf, type Finding } from '../finding.js'
+import type { InspectedCluster } from '../view/inspection.js'
+
+export function versionFindings({ servers }: InspectedCluster): Finding[] {
+  const known = servers.flatMap(({ id, status }) => (status === undefined ? [] : [{ id, status }]))
+  // Releases before protocol version 4 did not report their version.
+  const speaks = ({ status }: (typeof known)[number]): number => status.protocol ?? 3
+  const newest = Math.max(...known.map(speaks))
+  const old = known.filter((server) => speaks(server) < newest)
+  if (old.length === 0) return []
+  const versions = listOf([...new Set(old.map(({ status }) => status.version))])
+  const ofOthers = known.find((server) => speaks(server) === newest)!.status.version
+  // Omit the older servers' version number if it equals that of the newer servers. The numbers can be equal because a
+  // development build already has the number of the next release.
+  const which = versions === ofOthers ? '' : ` (${versions})`
+  return [
+    {
+      name: 'version',
+      cause: `${listOf(old.map(({ id }) => id))} ${old.length === 1 ? 'runs' : 'run'} an older version${which} than the others (${ofOthers})`,
+      effect: 'New features stay disabled until all servers are upgraded',
+      next: `Install the new version there, and restart the servers one at a time with coppice restart`,
+    },
+  ]
+}

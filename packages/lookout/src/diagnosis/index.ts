@@ -1,0 +1,94 @@
+// Derives all findings from what was observed of a cluster. Pure.
+import type { ConfigState } from '@coppice/protocol'
+import { assess, assessInspected, healthFindings } from './view/assessment.js'
+import { backupFindings } from './recovery/backups.js'
+import { clockFindings } from './resources/clocks.js'
+import { configRedundancyFindings } from './availability/config-servers.js'
+import { mergedAcrossGroups, describeFinding, type Finding } from './finding.js'
+import { acceptsWrites } from './view/group-health.js'
+import { hostedGroupFindings } from './deployment/hosted-groups.js'
+import { linkFindings } from './network/links.js'
+import { loadFindings } from './resources/load.js'
+import type { InspectedCluster } from './view/inspection.js'
+import { forgottenCluster } from './availability/lost-data.js'
+import { singleCopyFindings } from './availability/members.js'
+import { nameFindings } from './network/names.js'
+import { noteFindings } from './deployment/notes.js'
+import { refusedClientFindings } from './security/refused-clients.js'
+import type { ServerSummary, StartedBy } from './view/server-summary.js'
+import { strandedFindings, unfencedFindings } from './recovery/stranded.js'
+import { notAdmitted } from './security/token.js'
+import { versionFindings } from './deployment/versions.js'
+import { writerFindings } from './network/writers.js'
+import { copyFindings, moveFindings } from './recovery/copies.js'
+
+/**
+ * The names of findings that report the same problems as the config leader's status note. If one of these findings is
+ * present, the note is not shown as well.
+ */
+const COVER_LEADER_NOTE = new Set(['members', 'disk', 'slow-disk', 'slow-cpu', 'slow-link', 'lost-data'])
+
+/**
+ * Returns the problems that the servers' status reveals, one line each; the list is empty when the cluster is healthy.
+ * `state` is undefined if no config server returned the group's state. If `more.liveness` (the config leader's view) is
+ * given, the result covers all groups. Different code is listed during a deployment too, because it shows the progress.
+ */
+export function problemsOf(
+  state: ConfigState | undefined,
+  seen: readonly ServerSummary[],
+  by: StartedBy,
+  more: Pick<InspectedCluster, 'liveness' | 'options' | 'isGroupUnknown'> = {},
+): string[] {
+  return healthFindings(assess(state, seen, [], by, more))
+    .filter(({ name, isAdvice }) => isAdvice !== true || name === 'code')
+    .map(describeFinding)
+}
+
+/** All findings of a full inspection. Problems that stop the cluster come first. */
+export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
+  if (looked.refusal !== undefined) return [notAdmitted(looked.refusal)]
+  const assessment = assessInspected(looked, by)
+  const { groups, configServers, context } = assessment
+  const perGroup = [looked, ...(looked.otherGroups ?? [])]
+  const replicasUp = looked.servers.filter(({ kind, status }) => kind === 'replica' && status !== undefined).length
+  const found = [
+    ...healthFindings(assessment),
+    ...unfencedFindings(looked),
+    ...strandedFindings(looked, context),
+    ...copyFindings(looked, context),
+    ...moveFindings(looked),
+    ...nameFindings(looked),
+    ...forgottenCluster(looked),
+    ...linkFindings(looked),
+    ...hostedGroupFindings(looked, context),
+    ...backupFindings(looked),
+    ...loadFindings(looked),
+    ...clockFindings(looked),
+    ...refusedClientFindings(looked),
+    ...versionFindings(looked),
+    ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
+    ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, replicasUp, context)),
+  ]
+  const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
+  return [...found, ...noteFindings(looked, isCovered), ...perGroup.flatMap((each) => writerFindings(each, context))]
+}
+
+/**
+ * Reports whether the cluster can serve the inspecting client. `hasQuorum` is whether the config service has a quorum.
+ * `stopped` lists the groups that have a failed member, or whose primary the client cannot reach.
+ * @internal
+ */
+export function availabilityOf(looked: InspectedCluster): {
+  readonly hasQuorum: boolean
+  readonly stopped: readonly string[]
+} {
+  const { groups, seen, context } = assessInspected(looked, 'server')
+  const isReachable = (id: string | undefined): boolean =>
+    !seen.some((each) => each.id === id && each.role === 'unreachable')
+  const stopped = groups.filter((health) => !acceptsWrites(health) || !isReachable(health.members.ids[0]))
+  // A config leader before 0.3.0 reports the other groups only in its stats.
+  const others = [...(looked.groupStats ?? [])].flatMap(([name, { epoch, silent }]) =>
+    groups.every(({ group }) => group !== name) && (epoch === 0 || silent > 0) ? [name] : [],
+  )
+  return { hasQuorum: context.hasQuorum, stopped: [...stopped.map(({ group }) => group), ...others] }
+}

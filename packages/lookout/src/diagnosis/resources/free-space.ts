@@ -1,0 +1,52 @@
+// Finds servers that are out of disk space or memory, or will be within a few days.
+import { findCondition, shortageOf } from '@coppice/protocol'
+import type { Finding } from '../finding.js'
+import type { ServerSummary } from '../view/server-summary.js'
+
+const HOUR_MS = 3_600_000
+const SOON_MS = 7 * 24 * HOUR_MS
+const SHORT =
+  'A server that is low on space cannot become the primary or a member. When too few members have space, the group accepts only reads and deletes'
+const AS_NOW = 'This estimate assumes the growth rate of the last hours'
+
+export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
+  return seen.flatMap(({ id, freeDiskBytes, memory, fullIn, conditions }) => [
+    ...(refusingDisk(conditions) ??
+      freeSpaceIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs)),
+    ...freeSpaceIn(
+      'memory',
+      id,
+      shortageOf({ freeDiskBytes: Infinity, memory: memory ?? undefined }),
+      fullIn?.memoryMs,
+    ),
+  ])
+}
+
+function refusingDisk(conditions: ServerSummary['conditions']): Finding[] | undefined {
+  const refusal = findCondition({ conditions }, 'disk-refuses')
+  const next = 'Check the inodes (df -i, du -x --inodes) and the quota there. Remove files, or raise the limit'
+  return refusal && [{ name: 'disk', cause: refusal.message, effect: SHORT, next }]
+}
+
+const NEXT = {
+  disk: (id: string) => `Free some space there (df -h, du -xh), or give ${id} a larger disk`,
+  memory: (id: string) => `Delete unused keys, stop other programs on that host, or give ${id} more memory`,
+}
+
+function freeSpaceIn(
+  name: 'disk' | 'memory',
+  id: string,
+  shortage: string | undefined,
+  fullInMs: number | undefined,
+): Finding[] {
+  const next = NEXT[name](id)
+  if (shortage !== undefined) return [{ name, cause: `${id} ${shortage}`, effect: SHORT, next }]
+  if (fullInMs === undefined || fullInMs >= SOON_MS) return []
+  return [{ name, cause: `the ${name} of ${id} will be full ${about(fullInMs)}`, effect: AS_NOW, next }]
+}
+
+function about(ms: number): string {
+  const hours = Math.round(ms / HOUR_MS)
+  if (hours < 1) return 'within the hour'
+  return hours < 48 ? `in about ${hours} ${hours === 1 ? 'hour' : 'hours'}` : `in about ${Math.round(hours / 24)} days`
+}

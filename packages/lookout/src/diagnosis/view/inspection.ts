@@ -1,0 +1,120 @@
+// The result of inspecting a cluster. Anything unknown is left out and produces no finding.
+import type {
+  ConfigState,
+  GroupStats,
+  GroupHere,
+  GroupName,
+  Liveness,
+  NodeId,
+  ProcessStatus,
+  Release,
+  StrandedReport,
+  CopiedStore,
+} from '@coppice/protocol'
+import type { PeerLink } from '@coppice/runtime/server'
+import type { LoggedEvent } from '../../events/event-messages.js'
+import type { BackupStatus } from '../../metrics/stats.js'
+
+/** A problem that occurred within the last LATELY_MS milliseconds is assumed to persist. */
+export const LATELY_MS = 60_000
+
+/** The response of `/process`. */
+export interface Vitals {
+  /** '' until the server knows its cluster. */
+  readonly clusterId: string
+  /** The JavaScript heap, which has a limit of its own. */
+  readonly heap: { readonly usedBytes: number; readonly limitBytes: number }
+  /**
+   * The number of open connections (`count`), the limit on connections (`most`), and the open-file limit from which
+   * `most` is derived (`files`).
+   */
+  readonly connections: { readonly count: number; readonly most: number; readonly files: number }
+  readonly links: readonly PeerLink[]
+  /** The fenced replicas of a replaced cluster that hold writes which this cluster lacks; absent if there are none. */
+  readonly stranded?: readonly StrandedReport[]
+  /** The addresses at which a replaced cluster keeps running; absent if there are none. */
+  readonly unfenced?: readonly string[]
+  /** The copies of data directories that were refused recently. */
+  readonly copies?: readonly CopiedStore[]
+  /** The server's former address, until it is admitted at its new one. */
+  readonly movingFrom?: string
+  /** The measurements that only replicas report. Absent on config servers. */
+  readonly replica?: ReplicaVitals
+  /**
+   * The state of scheduled backups; absent if none are scheduled. `nowMs` is the current time by the server's clock,
+   * for comparison with the other times in this object.
+   */
+  readonly backups?: BackupStatus & { readonly nowMs: number }
+}
+
+/** @internal The part of `/process` that only replicas report. */
+export interface ReplicaVitals {
+  /** The latency of a small durable write in ms; absent until it has been measured. */
+  readonly diskMs?: number
+  /** The group's data format, such as "vkv/6 log/4"; absent while the replica loads its state. */
+  readonly format?: string | undefined
+  /** The release at which the replica holds the data formats, if any. */
+  readonly holdVersion?: Release | undefined
+  /** The number of watches, and the largest number on a single connection. */
+  readonly watches: { readonly count: number; readonly mostOfOne: number }
+  /** Writes by the zone of their client, since this replica became the primary. */
+  readonly writes: readonly { readonly zone: string; readonly operations: number }[]
+}
+
+/** The reason why a server does not respond, and the remedy. */
+export interface Diagnosis {
+  readonly name: string
+  readonly words: string
+  /** The remedy; undefined when the server only needs to be started again. */
+  readonly next?: string
+  /** The command in `next`, if it can be run as printed. */
+  readonly command?: string
+  /** The command that starts the server, if it is known. */
+  readonly startWith?: string
+}
+
+/** The result of inspecting one server. */
+export interface InspectedServer {
+  readonly id: NodeId
+  readonly kind: 'config' | 'replica'
+  readonly address: string
+  readonly zone: string | null
+  /** Undefined when the server does not respond. */
+  readonly status?: ProcessStatus | undefined
+  /** The response time of the status request. */
+  readonly tookMs?: number | undefined
+  readonly diagnosis?: Diagnosis | undefined
+  readonly vitals?: Vitals | undefined
+  /** The groups that a replica hosts. The first is the group for which the replica was started. */
+  readonly groups?: readonly GroupHere[] | undefined
+  /** How far the server's clock is ahead of the inspecting host's clock, in ms. */
+  readonly clockAheadMs?: number | undefined
+  /** The server's recent events. */
+  readonly events?: readonly (LoggedEvent & { readonly agoMs: number })[] | undefined
+}
+
+/** The result of inspecting a cluster. */
+export interface InspectedCluster {
+  /** The group's state in the config service; undefined if no config server returned it. */
+  readonly state: ConfigState | undefined
+  /** Whether the config leader has listed its groups, and this one is not among them. */
+  readonly isGroupUnknown?: boolean | undefined
+  /** The reason why the cluster refused the inspecting client, if it did. */
+  readonly refusal?: string | undefined
+  readonly servers: readonly InspectedServer[]
+  /** The other groups that the inspecting client is allowed to see, each with its replicas. */
+  readonly otherGroups?:
+    readonly { readonly state: ConfigState; readonly servers: readonly InspectedServer[] }[] | undefined
+  /** The config leader's view; undefined when there is no leader or it could not be asked. */
+  readonly liveness?: Liveness | undefined
+  /** The config leader's stats of all groups, if they were requested. */
+  readonly groupStats?: ReadonlyMap<GroupName, GroupStats> | undefined
+  /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
+  readonly options?: string | undefined
+}
+
+/** @deprecated Use `InspectedServer`. */
+export type Looked = InspectedServer
+
+/** @deprecated Use `InspectedCluster`. */
+export type LookedAt = InspectedCluster
