@@ -30,6 +30,7 @@ export { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from './core/wi
 export type { AbortHandle, KvPorts } from './client/ports.js'
 export type { Duration } from '@coppice/protocol'
 export type { Codec } from './client/values/codecs.js'
+export type { HoldState, SuspendOptions } from './client/calls/hold.js'
 export type { Options } from './client/calls/budget.js'
 export { InvalidValueError, type InvalidValueOptions, type ValuePath } from './client/values/invalid-value.js'
 export { Kv, textKv } from './client/kv/kv.js'

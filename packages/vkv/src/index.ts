@@ -24,6 +24,7 @@ export {
 export type { ClusterUrl, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
 export type { Audit, CrashPoint, TransferResult } from './client/bank/bank-records.js'
 export type { Bank, BankOptions } from './client/bank/bank.js'
+export type { HoldState, SuspendOptions } from './client/calls/hold.js'
 export type { Options } from './client/calls/budget.js'
 export type { Cache, CacheOptions } from './client/cache/cache.js'
 export type { Codec } from './client/values/codecs.js'
@@ -78,7 +79,7 @@ export type DbOptions = ConnectOptions
 export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
   /**
    * Aborted when the lock is released or lost. If the lock is lost, the signal is aborted before any other client can
-   * hold the lock.
+   * hold the lock. A suspension aborts the signal too, and a resumed lock has a new one.
    */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
@@ -90,7 +91,7 @@ export interface Lock extends Omit<HeldLock, 'signal' | 'kv'> {
 export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
   /**
    * Aborted when the leadership ends or is lost. If the leadership is lost, the signal is aborted before any other
-   * client can become the leader.
+   * client can become the leader. A suspension aborts the signal too, and a resumed leadership has a new one.
    */
   readonly signal: AbortSignal
   /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
@@ -102,7 +103,7 @@ export interface Elected extends Omit<Leadership, 'signal' | 'kv'> {
 export interface Session extends Omit<PortableSession, 'signal'> {
   /**
    * Aborted when the session is closed or lost. If the session is lost, the signal is aborted before any other client
-   * can see that the session's keys are gone.
+   * can see that the session's keys are gone. A suspension aborts the signal too, and a resumed session has a new one.
    */
   readonly signal: AbortSignal
   [Symbol.asyncDispose](): Promise<void>
@@ -159,7 +160,7 @@ export class Db extends PortableDb {
  */
 export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Promise<Db> {
   const clerk: ClosableClerk = await connectClerk(url, options, dial)
-  return Object.assign(new Db(clerk, NODE_PORTS), { reconnect: () => connect(url, options, dial) })
+  return dbOf(clerk, url, options, dial)
 }
 
 /**
@@ -167,9 +168,12 @@ export async function connect(url?: ClusterUrl, options: DbOptions = {}, dial?: 
  * you cannot await, such as in a constructor. It throws INVALID_ARGUMENT synchronously.
  */
 export function open(url?: ClusterUrl, options: DbOptions = {}, dial?: Dial): Db {
-  return Object.assign(new Db(openClerk(url, options, dial), NODE_PORTS), {
-    reconnect: () => connect(url, options, dial),
-  })
+  return dbOf(openClerk(url, options, dial), url, options, dial)
+}
+
+function dbOf(clerk: ClosableClerk, url: ClusterUrl | undefined, options: DbOptions, dial: Dial | undefined): Db {
+  const db = new Db(clerk, { ...NODE_PORTS, suspend: options.suspend })
+  return Object.assign(db, { reconnect: () => connect(url, options, dial) })
 }
 
 /**

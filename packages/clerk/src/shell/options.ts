@@ -25,6 +25,7 @@ const optionsSchema = z.strictObject({
   ordered: z.boolean().optional(),
   maxInFlight: z.number().int().min(1).max(CLERK_WINDOW).optional(),
   maxInFlightBytes: z.number().int().min(1).optional(),
+  suspend: z.boolean().optional(),
   silence: duration.optional(),
   zone: z.string().min(1).max(MAX_ZONE_CHARS).optional(),
   token: z.string().max(255).optional(),
@@ -59,6 +60,11 @@ export interface ConnectOptions {
   readonly maxInFlight?: number | undefined
   /** The maximum total size of the requests in flight, in bytes. Default 16 MiB. */
   readonly maxInFlightBytes?: number | undefined
+  /**
+   * The default of the option `suspend` for the store's locks, permits, sessions, elections and registrations. If true, a
+   * holder that misses its deadline is suspended instead of lost, and resumes if the store still has it. Default false.
+   */
+  readonly suspend?: boolean | undefined
   /** The time to wait for a server's reply before trying other servers. Default '1s'. */
   readonly silence?: Duration | undefined
   /**

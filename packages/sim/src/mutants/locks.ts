@@ -108,9 +108,13 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
       {
         file: 'vkv/dist/client/calls/hold.js',
         find: 'get valid() {',
-        replace: 'get valid() { return !this.#over; }\nget looked() {',
+        replace: 'get valid() { return this.#state.value === "held"; }\nget looked() {',
       },
-      { file: 'vkv/dist/client/calls/hold.js', find: 'if (this.valid)', replace: 'if (this.looked)' },
+      {
+        file: 'vkv/dist/client/calls/hold.js',
+        find: '=> {\n            if (this.valid)',
+        replace: '=> { if (this.looked)',
+      },
       { file: 'vkv/dist/client/calls/hold.js', find: 'void this.valid', replace: 'void this.looked' },
     ],
     scenario: 'holder-computes-for-long',

@@ -18,6 +18,8 @@ export interface KvPorts {
   readonly newAbort?: ((look: () => void) => AbortHandle) | undefined
   /** The default name of this process's sessions. */
   readonly processName?: string | undefined
+  /** The default of the option `suspend`. */
+  readonly suspend?: boolean | undefined
   /**
    * Keeps the process alive while a call waits with no request in flight. Returns a function that lets the process exit
    * again.

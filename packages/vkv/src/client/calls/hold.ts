@@ -1,6 +1,11 @@
-// A hold is a lock or a session that the store keeps for as long as this process renews it. Each read of `aborted` on
-// the hold's signal checks the clock, so an expiry is seen at once. A timer also notifies the signal's listeners of the
-// expiry, even after the host has slept.
+// A hold is a lock or a session that the store keeps for as long as this process renews it (PROTOCOL 9). Each read of
+// `aborted` on the hold's signal checks the clock, so a missed deadline is seen at once. A timer also notifies the
+// signal's listeners, even after the host has slept.
+//
+//   held → ended        released, lost in the store, or past its deadline
+//   held → suspended    past its deadline, with the option `suspend`
+//   suspended → held    a renewal has moved the deadline into the future
+//   suspended → ended   released, or lost in the store
 import {
   latestOf,
   LeaseDeadline,
@@ -9,14 +14,33 @@ import {
   type CoppiceError,
   type Millis,
 } from '@coppice/protocol'
-import type { ClerkLike } from '@coppice/clerk/core'
+import { Observable, type ClerkLike } from '@coppice/clerk/core'
 import type { AbortHandle, KvPorts } from '../ports.js'
+import { checkFunction } from '../values/codecs.js'
 import { plainAbort } from './abort.js'
+
+/**
+ * The state of a lock, a leadership or a session. Only `held` is valid. A `suspended` holder has missed its deadline and
+ * keeps renewing, so it can become `held` again. `ended` is final.
+ */
+export type HoldState = 'held' | 'suspended' | 'ended'
+
+/** The option that lets a holder outlast trouble of the cluster or the network. */
+export interface SuspendOptions {
+  /**
+   * If true, a holder that misses its deadline is suspended instead of lost. Its signal is aborted, but it keeps
+   * renewing until you end it, and resumes with the same keys and fencing token if the store still has it. Default: the
+   * connection's option, or false.
+   */
+  readonly suspend?: boolean | undefined
+}
 
 /** The owner of a hold. */
 export interface HoldOwner {
   /** The hold has expired by the local clock, and the owner must end it. */
   late(): void
+  /** The reason of the signal that a suspension aborts. */
+  suspension(): CoppiceError
   /** The connection has met a permanent error: the owner must end the hold with that error. */
   failed(error: CoppiceError): void
   /** The host's clocks have jumped, so less time can remain than expected. The owner should renew now. */
@@ -27,11 +51,15 @@ export interface HoldOwner {
 export class Hold {
   readonly #clock: Clock
   readonly #owner: HoldOwner
-  readonly #abort: AbortHandle
+  readonly #newAbort: () => AbortHandle
+  /** Invariant: aborted unless the state is `held`. */
+  #abort: AbortHandle
+  readonly #ended = plainAbort(() => void this.state)
   readonly #deadline = new LeaseDeadline()
-  #over = false
+  readonly #state = new Observable<HoldState>('held')
+  #suspends = false
   #cancelTimer: () => void = () => undefined
-  readonly #cancelJumps: () => void
+  readonly #cancelJumps: (() => void) | undefined
   readonly #cancelFailure: (() => void) | undefined
 
   /**
@@ -42,21 +70,42 @@ export class Hold {
     const { clock } = clerk
     this.#clock = clock
     this.#owner = owner
-    this.#abort = (ports.newAbort ?? plainAbort)(() => void this.valid)
+    this.#newAbort = () => (ports.newAbort ?? plainAbort)(() => void this.valid)
+    this.#abort = this.#newAbort()
     this.#deadline.prolong(sentAt, forMs)
-    this.#cancelJumps = clock.onJump?.(() => this.#onJump()) ?? (() => undefined)
+    this.#cancelJumps = clock.onJump?.(() => this.#onJump())
     this.#cancelFailure = clerk.onPermanentError?.((error) => owner.failed(error))
     this.#arm()
+  }
+
+  /** Returns whether the hold may be handed to the application. If not, it has ended, because nobody else would end it. */
+  handOut(suspends: boolean): boolean {
+    const { valid } = this
+    this.#suspends = suspends
+    return valid
   }
 
   get signal(): AbortSignalLike {
     return this.#abort.signal
   }
 
-  /** Whether the resource is certainly held now. If the hold has expired, reading this property also ends the hold. */
+  /** Unlike `signal`, this is not aborted by a suspension. */
+  get ended(): AbortSignalLike {
+    return this.#ended.signal
+  }
+
+  /** If the deadline has passed, reading this property also ends or suspends the hold. */
+  get state(): HoldState {
+    if (this.#state.value === 'held' && !this.#isInTime) {
+      if (this.#suspends) this.#suspend()
+      else this.#owner.late()
+    }
+    return this.#state.value
+  }
+
+  /** Whether the resource is certainly held now. */
   get valid(): boolean {
-    if (!this.#over && !this.#deadline.holds(latestOf(this.#clock))) this.#owner.late()
-    return !this.#over
+    return this.state === 'held'
   }
 
   /** The time for which the resource is certainly held without a renewal, or 0 if it is not held. */
@@ -69,36 +118,58 @@ export class Hold {
     return this.#deadline.until
   }
 
-  /** Records a renewal that was sent at `sentAt`. */
+  onState(listener: (state: HoldState) => void): () => void {
+    checkFunction(listener, 'onState')
+    return this.#state.listen(listener)
+  }
+
+  /** The timeout of a renewal. A short one makes the clerk open more connections (K2), which a suspension is not worth. */
+  renewalTimeoutMs(ttlMs: Millis): Millis {
+    const { leftMs } = this
+    return this.#suspends && leftMs < ttlMs / 2 ? ttlMs : Math.max(1, leftMs)
+  }
+
+  /** Records a successful renewal that was sent at `sentAt`. */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#deadline.prolong(sentAt, forMs)
+    if (this.#state.value !== 'suspended' || !this.#isInTime) return
+    this.#abort = this.#newAbort()
+    this.#state.set('held')
+    this.#arm()
   }
 
   /** Ends the hold and aborts its signal. */
   end(reason: unknown): void {
-    if (this.#over) return
-    this.#over = true
+    if (this.#state.value === 'ended') return
+    if (this.#state.value === 'suspended') this.#abort = this.#newAbort()
+    this.#state.set('ended')
     this.#cancelTimer()
-    this.#cancelJumps()
+    this.#cancelJumps?.()
     this.#cancelFailure?.()
     this.#abort.abort(reason)
+    this.#ended.abort(reason)
   }
 
-  /**
-   * Sets a timer for the time at which the hold expires. If the hold has been renewed when the timer fires, the timer
-   * is set again.
-   */
+  get #isInTime(): boolean {
+    return this.#deadline.holds(latestOf(this.#clock))
+  }
+
+  #suspend(): void {
+    this.#state.set('suspended')
+    this.#abort.abort(this.#owner.suspension())
+  }
+
+  /** Sets a timer for the deadline. If the hold has been renewed when the timer fires, the timer is set again. */
   #arm(): void {
     const leftMs = Math.max(0, this.#deadline.until - latestOf(this.#clock))
+    this.#cancelTimer()
     this.#cancelTimer = this.#clock.after(leftMs, () => {
       if (this.valid) this.#arm()
     })
   }
 
   #onJump(): void {
-    if (!this.valid) return
-    this.#cancelTimer()
-    this.#arm()
+    if (this.valid) this.#arm()
     this.#owner.hurry?.()
   }
 }

@@ -29,15 +29,15 @@ export const KNOWN = {
   merge: new Set([...CALL, ...ONCE]),
   getMergeable: new Set([...READ, 'since', 'whole']),
   watch: new Set([...CALL, 'from', 'exact', 'withoutValues', 'onInvalid']),
-  lock: new Set([...LOCK, 'owner', 'token']),
+  lock: new Set([...LOCK, 'owner', 'token', 'suspend']),
   releaseLock: new Set([...CALL, 'token']),
-  elect: new Set([...LOCK, 'value']),
-  session: new Set([...CALL, 'ttl', 'name']),
+  elect: new Set([...LOCK, 'value', 'suspend']),
+  session: new Set([...CALL, 'ttl', 'name', 'suspend']),
   locks: new Set([...CALL, 'prefix', 'semaphores']),
   mirror: new Set([...CALL, 'onInvalid']),
-  register: new Set([...CALL, 'ttl']),
+  register: new Set([...CALL, 'ttl', 'suspend']),
   semaphore: new Set(['limit']),
-  acquire: new Set([...LOCK, 'owner', 'weight']),
+  acquire: new Set([...LOCK, 'owner', 'weight', 'suspend']),
   typed: new Set(['prefix']),
   bank: new Set(['lockTtl', 'crashPoint']),
   cached: new Set(['lease', 'max', 'of']),
@@ -52,7 +52,10 @@ export function checkOptions(options: object | undefined, known: ReadonlySet<str
     throw invalid(`${what}: options must be an object, not ${kindOf(options)}`)
   for (const name in options) {
     if (!known.has(name)) throw invalid(`${what}: unknown option "${name}"; the options are ${[...known].join(', ')}`)
-    if (name === 'onInvalid' && Reflect.get(options, name) !== undefined)
-      checkFunction(Reflect.get(options, name), name)
+    if (name !== 'onInvalid' && name !== 'suspend') continue
+    const value: unknown = Reflect.get(options, name)
+    if (value === undefined) continue
+    if (name === 'onInvalid') checkFunction(value, name)
+    else if (typeof value !== 'boolean') throw invalid(`${what}: suspend must be true or false, not ${kindOf(value)}`)
   }
 }

@@ -24,7 +24,7 @@ const WAITER_TTL_MS = 10_000
 export async function countPermits(call: PermitCall): Promise<HeldLock | undefined> {
   const { clerk, ports, budget } = call
   const { lock: name, ttlMs } = call.request()
-  const options = { owner: call.options.owner, ttl: Math.min(ttlMs, WAITER_TTL_MS) }
+  const options = { owner: call.options.owner, suspend: call.options.suspend, ttl: Math.min(ttlMs, WAITER_TTL_MS) }
   const queue = call.name + QUEUE_SUFFIX
   let turn: HeldLock | undefined
   let permit: HeldLock | undefined

@@ -13,6 +13,7 @@ import type { ClerkLike, WatchHandle } from '@coppice/clerk/core'
 import { CHANGE_LOCK_HELD, CHANGE_LOCK_LEFT, CHANGE_LOCK_QUEUED, decodeLockChange } from '../../core/wire/changes.js'
 import { STREAM_LOCKS, writeLockTopic } from '../../core/wire/changes.js'
 import { aborted, Budget, pause, type Options } from '../calls/budget.js'
+import type { HoldState } from '../calls/hold.js'
 import { textBytes, nameBytes } from '../values/codecs.js'
 import type { HeldLock } from './held-lock.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
@@ -50,7 +51,7 @@ export class Leadership {
   }
   /**
    * Aborted when the leadership ends or is lost. If the leadership is lost, the signal is aborted before any other
-   * client can become the leader.
+   * client can become the leader. A suspension aborts the signal too, and a resumed leadership has a new one.
    */
   get signal(): AbortSignalLike {
     return this.lock.signal
@@ -58,6 +59,16 @@ export class Leadership {
   /** A view of the store whose writes the server rejects with FENCED once another client is the leader. */
   get kv(): Kv {
     return this.lock.kv
+  }
+
+  /** `held`, `ended`, or with the option `suspend` also `suspended`. Reading it checks the clock. */
+  get state(): HoldState {
+    return this.lock.state
+  }
+
+  /** Calls `listener` with each new state. Returns a function that ends the calls. */
+  onState(listener: (state: HoldState) => void): () => void {
+    return this.lock.onState(listener)
   }
 
   /** Changes what observers read about this leader. */

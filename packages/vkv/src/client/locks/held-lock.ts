@@ -15,7 +15,7 @@ import type { Guard } from '../../core/wire/operation-parts.js'
 import { decodeDone } from '../../core/wire/replies.js'
 import { heldResourcesOf, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
-import { Hold } from '../calls/hold.js'
+import { Hold, type HoldState, type SuspendOptions } from '../calls/hold.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { paramsOf, safeTtlMs } from '../calls/safe-time.js'
 import { textKv, type Kv } from '../kv/kv.js'
@@ -24,6 +24,7 @@ import { KNOWN } from '../calls/known-options.js'
 
 /** The number of renewals per ttl. */
 const RENEWALS = 4
+const LOST = { code: 'LOCK_LOST', outcome: 'unknown' } as const
 
 /**
  * The state in which the lock was found. `expired` means that the former holder did not release it, so its work can be
@@ -32,7 +33,7 @@ const RENEWALS = 4
 export type Taken = 'free' | 'expired' | 'own'
 
 /** Identifies one acquisition of a lock. */
-export interface Holding {
+export interface Holding extends SuspendOptions {
   readonly lock: Uint8Array
   /** The random id of this acquisition. */
   readonly owner: Uint8Array
@@ -85,6 +86,7 @@ export class HeldLock {
     this.taken = taken
     const owner = {
       late: () => this.#lose('it could not be renewed in time'),
+      suspension: () => new CoppiceError(`${holding.what} is suspended: it could not be renewed in time`, LOST),
       failed: (error: CoppiceError) => this.#fail(error),
       hurry: () => this.#renewIn(0),
     }
@@ -98,7 +100,7 @@ export class HeldLock {
   /**
    * Aborted when the lock is released or lost. If the lock is lost, the signal is aborted before any other client can
    * hold the lock. After a permanent error, such as WRONG_CLUSTER, that error is the signal's reason. Reading `aborted`
-   * checks the clock, so an expiry is seen at once.
+   * checks the clock, so an expiry is seen at once. A suspension aborts the signal too, and a resumed lock has a new one.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -107,6 +109,21 @@ export class HeldLock {
   /** Whether the lock is certainly held now, by this process's clock. */
   get valid(): boolean {
     return this.#hold.valid
+  }
+
+  /** `held`, `ended`, or with the option `suspend` also `suspended`. Reading it checks the clock. */
+  get state(): HoldState {
+    return this.#hold.state
+  }
+
+  /** Calls `listener` with each new state. Returns a function that ends the calls. */
+  onState(listener: (state: HoldState) => void): () => void {
+    return this.#hold.onState(listener)
+  }
+
+  /** @internal See `Hold.handOut`. */
+  handOut(suspend: boolean | undefined): boolean {
+    return this.#hold.handOut(suspend ?? this.#ports.suspend ?? false)
   }
 
   /**
@@ -145,7 +162,6 @@ export class HeldLock {
   async extend(ttl?: Duration, options?: Options): Promise<void> {
     warnOfOptions(this.#clerk, options, KNOWN.call, 'extend')
     const ttlMs = ttl === undefined ? this.#ttlMs : lockTtlMs(ttl)
-    const sentAt = latestOf(this.#clerk.clock)
     await observed(
       this.#clerk,
       'extend',
@@ -153,9 +169,8 @@ export class HeldLock {
       () => this.#renewNow(ttlMs, undefined, options),
     )
     this.#ttlMs = ttlMs
-    this.#hold.prolong(sentAt, this.#safe(ttlMs))
     this.#renewIn(ttlMs / RENEWALS)
-    if (this.valid || this.#detached || this.#releasedInTime) return
+    if (this.state !== 'ended' || this.#detached || this.#releasedInTime) return
     // The store has renewed the lock, but this process has meanwhile given the lock up as lost. Abandon the lock, or
     // the store would keep it unused for the whole new ttl. If the abandon request fails, the lock expires with that
     // ttl.
@@ -172,19 +187,26 @@ export class HeldLock {
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
     // Check again, because the lock may have been released since the renewal above.
-    if (!this.#detached && !this.valid) throw lost(this.#holding.what, 'the lock expired before it could be detached')
+    if (!this.#detached && this.state === 'ended')
+      throw lost(this.#holding.what, 'the lock expired before it could be detached')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was detached for another process'))
     return this.token
   }
 
+  /** Renews the lock, and does so again for as long as it stays suspended. */
   async #renewNow(ttlMs: Millis, value: Uint8Array | undefined, options: Options | undefined): Promise<void> {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    if (!this.valid) throw lost(what, 'the lock had already been lost')
+    if (this.state === 'ended') throw lost(what, 'the lock had already been lost')
     try {
       const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
-      if (decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) return
+      for (;;) {
+        const sentAt = latestOf(this.#clerk.clock)
+        if (!decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) break
+        this.#hold.prolong(sentAt, this.#safe(ttlMs))
+        if (this.state !== 'suspended') return
+      }
     } catch (error) {
       if (isPermanent(error)) this.#fail(error)
       throw error
@@ -239,13 +261,13 @@ export class HeldLock {
   }
 
   #renewIn(ms: Millis): void {
-    if (this.#renewing || !this.valid) return
+    if (this.#renewing || this.state === 'ended') return
     this.#cancelRenewal()
     this.#cancelRenewal = this.#clerk.clock.after(ms, () => void this.#renew())
   }
 
   async #renew(): Promise<void> {
-    if (!this.valid) return
+    if (this.state === 'ended') return
     const { lock, owner } = this.#holding
     const ttlMs = this.#ttlMs
     const sentAt = latestOf(this.#clerk.clock)
@@ -253,7 +275,8 @@ export class HeldLock {
     this.#renewing = true
     try {
       // A renewal must not wait for the application's writes.
-      const options = { signal: this.signal, timeoutMs: Math.max(1, this.#hold.leftMs), renewal: true, periodic: true }
+      const timeoutMs = this.#hold.renewalTimeoutMs(ttlMs)
+      const options = { signal: this.#hold.ended, timeoutMs, renewal: true, periodic: true }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
       if (!held) return this.#lose('another client has acquired the lock')
       // Use the ttl that this renewal requested, because `extend` may have changed the lock's ttl while the renewal was
@@ -293,5 +316,5 @@ export class HeldLock {
 }
 
 function lost(what: string, why: string): CoppiceError {
-  return new CoppiceError(`${what} is no longer held: ${why}`, { code: 'LOCK_LOST', outcome: 'unknown' })
+  return new CoppiceError(`${what} is no longer held: ${why}`, LOST)
 }

@@ -8,6 +8,7 @@ import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/op
 import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
+import type { SuspendOptions } from '../calls/hold.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
 import { HeldLock, type Holding, type Taken } from './held-lock.js'
@@ -21,7 +22,7 @@ import { waitingOf, type WaitingSession } from './waiting-session.js'
 export { HeldLock } from './held-lock.js'
 
 /** Options of acquiring a lock. */
-export interface LockOptions extends Options {
+export interface LockOptions extends Options, SuspendOptions {
   /** The lock expires this long after its last renewal. It is renewed every quarter of this time. Default 10 s. */
   readonly ttl?: Duration | undefined
   /** How long to wait for the lock; 0 makes one attempt. Default: until `timeout`. */
@@ -88,7 +89,7 @@ export function lockRequest(
   const owner = new Uint8Array(OWNER_BYTES)
   // A takeover keeps the id of the former holder.
   if (options.token === undefined) for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
-  return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, value }
+  return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, value, suspend: options.suspend }
 }
 
 /** Acquires the lock of a request, within the `wait`, the `timeout` and the `signal` of the options. */
@@ -228,7 +229,7 @@ class Attempt {
     const held = new HeldLock(this.#clerk, this.#ports, this.#holding, fence, taken, sentAt)
     // If the reply took longer than the ttl, the lock can no longer be relied on. Return undefined, so that the caller
     // requests the lock again. The fencing token stays the same unless another client takes the lock meanwhile.
-    return held.valid ? held : undefined
+    return held.handOut(this.#holding.suspend) ? held : undefined
   }
 
   #left(): Millis {
@@ -256,11 +257,17 @@ export async function withLock<T>(
     () => nameText(name, ports.text),
     () => acquireLock(clerk, ports, name, options),
   )
+  const { signal } = lock
+  let wasInterrupted = false
   try {
     return await work(lock)
+  } catch (error) {
+    // The lock may have resumed after a suspension that left the work incomplete.
+    wasInterrupted = signal.aborted && lock.valid
+    throw error
   } finally {
     // Ignore a failed release. The work has already ended, and the only consequence is that other clients wait for the
     // ttl.
-    await lock.release().catch(() => undefined)
+    await (wasInterrupted ? lock.abandon() : lock.release()).catch(() => undefined)
   }
 }

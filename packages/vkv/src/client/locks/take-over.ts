@@ -17,7 +17,7 @@ import { readLock } from './read-lock.js'
 export async function takeOver(
   clerk: ClerkLike,
   ports: KvPorts,
-  { lock, ttlMs, what }: Omit<Holding, 'owner'>,
+  { lock, ttlMs, what, suspend }: Omit<Holding, 'owner'>,
   token: Index,
   options: Options,
   value: Uint8Array | undefined,
@@ -34,7 +34,7 @@ export async function takeOver(
       await held.abandon()
       throw closedError(what)
     }
-    if (held.valid) return held
+    if (held.handOut(suspend)) return held
   }
   const message = `${what} is not held with token ${token} any more`
   throw new CoppiceError(message, { code: 'LOCK_LOST', outcome: 'not-applied', ...budget.tried })

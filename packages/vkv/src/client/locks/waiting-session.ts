@@ -74,7 +74,7 @@ export class WaitingSession {
 
   async #open(): Promise<Session> {
     try {
-      const session = await sessionsOf(this.#clerk, this.#ports).open({ ttl: TTL_MS })
+      const session = await sessionsOf(this.#clerk, this.#ports).open({ ttl: TTL_MS, suspend: false })
       const lapsed = plainAbort(() => void session.signal.aborted)
       whenAborted(session.signal, () => {
         this.#cancelLinger()

@@ -8,6 +8,7 @@ import { encodePut } from '../../core/wire/operations.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { closedError, heldResourcesOf } from '../calls/held-resources.js'
+import type { SuspendOptions } from '../calls/hold.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { submitWrite } from '../kv/submit-write.js'
 import type { TxnPart } from '../kv/txn.js'
@@ -17,7 +18,7 @@ import { sessionsOf } from '../sessions/sessions.js'
 import { backOff, nextChange, warnOfEnd } from './waiting.js'
 
 /** Options of a registration. `timeout` and `signal` apply only to its first write. */
-export interface RegisterOptions extends Options {
+export interface RegisterOptions extends Options, SuspendOptions {
   /** The key is deleted this long after the last sign of life from its process. Default 10 s. */
   readonly ttl?: Duration | undefined
 }
@@ -27,7 +28,7 @@ export class Registration<V, W = never> {
   readonly #ports: KvPorts
   readonly #part: TxnPart<unknown, V>
   readonly #key: Uint8Array
-  readonly #ttl: Duration | undefined
+  readonly #sessionOptions: RegisterOptions
   readonly #closing = plainAbort()
   #value: Uint8Array
   #session: Session | undefined
@@ -36,12 +37,12 @@ export class Registration<V, W = never> {
   #written: { readonly session: Session; readonly version: Index } | undefined
   #error: Error | undefined
 
-  private constructor(ports: KvPorts, part: TxnPart<unknown, V>, key: unknown, value: V, ttl: Duration | undefined) {
+  private constructor(ports: KvPorts, part: TxnPart<unknown, V>, key: unknown, value: V, options: RegisterOptions) {
     this.#ports = ports
     this.#part = part
     this.#key = part.view.key(key)
     this.#value = this.#encode(value)
-    this.#ttl = ttl
+    this.#sessionOptions = { ttl: options.ttl, suspend: options.suspend }
   }
 
   /** @internal */
@@ -53,7 +54,7 @@ export class Registration<V, W = never> {
     options: RegisterOptions,
   ): Promise<Registration<V>> {
     checkOptions(options, KNOWN.register, 'register')
-    const registration = new Registration(ports, part, key, value, options.ttl)
+    const registration = new Registration(ports, part, key, value, options)
     try {
       await registration.#write(options)
     } catch (error) {
@@ -67,7 +68,7 @@ export class Registration<V, W = never> {
     return registration
   }
 
-  /** Whether the key is in the store, as far as this process knows. */
+  /** Whether the key is in the store, as far as this process knows. False during a suspension. */
   get registered(): boolean {
     return this.#written?.session.valid === true
   }
@@ -109,7 +110,7 @@ export class Registration<V, W = never> {
         const { session, version } = this.#written!
         const filter = { stream: STREAM_KEYS, topic: this.#key, exact: true, from: version + 1 }
         // A put is not undone, because two processes with the same key would overwrite each other forever.
-        await nextChange(clerk, filter, [session.signal], ({ kind }) => kind !== CHANGE_PUT)
+        await nextChange(clerk, filter, [session.ended], ({ kind }) => kind !== CHANGE_PUT)
         failures = 0
       } catch (error) {
         if (!(error instanceof CoppiceError) || error.code === 'FENCED' || isPermanent(error)) throw error
@@ -126,7 +127,7 @@ export class Registration<V, W = never> {
     for (;;) {
       if (this.#closing.signal.aborted || heldResourcesOf(clerk).closing) throw this.#error ?? closedError('register')
       const session = this.#session
-      if (session?.valid !== true) {
+      if (session === undefined || session.state === 'ended') {
         this.#opening ??= this.#openSession(budget).finally(() => (this.#opening = undefined))
         await budget.within(this.#opening, 'register')
         continue
@@ -145,7 +146,7 @@ export class Registration<V, W = never> {
 
   async #openSession(budget: Budget): Promise<Session> {
     const { timeout } = budget.rest('register')
-    const session = await sessionsOf(this.#part.clerk, this.#ports).open({ ttl: this.#ttl, timeout }, true)
+    const session = await sessionsOf(this.#part.clerk, this.#ports).open({ ...this.#sessionOptions, timeout }, true)
     this.#session = session
     if (this.#closing.signal.aborted) await session.close()
     return session

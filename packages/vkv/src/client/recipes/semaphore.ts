@@ -16,7 +16,7 @@ export interface SemaphoreOptions {
   readonly limit: number
 }
 
-/** Options of acquiring a permit. `ttl`, `wait` and `owner` are those of a lock. */
+/** Options of acquiring a permit. `ttl`, `wait`, `owner` and `suspend` are those of a lock. */
 export interface PermitOptions extends Omit<LockOptions, 'token'> {
   /** The share of the limit that the permit takes. Default 1. The whole limit excludes all other holders. */
   readonly weight?: number | undefined

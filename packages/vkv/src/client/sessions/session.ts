@@ -8,10 +8,12 @@ import { decodeDone } from '../../core/wire/replies.js'
 import { encodeEndSession } from '../../core/wire/session-operations.js'
 import { heldResourcesOf } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
-import { Hold } from '../calls/hold.js'
+import { Hold, type HoldState } from '../calls/hold.js'
 import { paramsOf, safeSessionMs } from '../calls/safe-time.js'
 import type { KvPorts } from '../ports.js'
 import { KNOWN } from '../calls/known-options.js'
+
+const ENDED = { code: 'SESSION_ENDED', outcome: 'unknown' } as const
 
 /** The interface of the object that keeps all sessions of a connection alive. */
 export interface Keeping {
@@ -39,6 +41,7 @@ export class Session {
     this.ttlMs = ttlMs
     const owner = {
       late: () => this.lose('it could not be kept alive in time'),
+      suspension: () => new CoppiceError(`session ${id} is suspended: it could not be kept alive in time`, ENDED),
       failed: (error: CoppiceError) => this.fail(error),
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safeMs())
@@ -46,7 +49,8 @@ export class Session {
 
   /**
    * Aborted when the session is closed or lost. If the session is lost, the signal is aborted before any other client
-   * can see that the session's keys are gone. Reading `aborted` checks the clock, so an expiry is seen at once.
+   * can see that the session's keys are gone. Reading `aborted` checks the clock, so an expiry is seen at once. A
+   * suspension aborts the signal too, and a resumed session has a new one.
    */
   get signal(): AbortSignalLike {
     return this.#hold.signal
@@ -55,6 +59,31 @@ export class Session {
   /** Whether the session is certainly still valid, by this process's clock. */
   get valid(): boolean {
     return this.#hold.valid
+  }
+
+  /** `held`, `ended`, or with the option `suspend` also `suspended`. Reading it checks the clock. */
+  get state(): HoldState {
+    return this.#hold.state
+  }
+
+  /** Calls `listener` with each new state. Returns a function that ends the calls. */
+  onState(listener: (state: HoldState) => void): () => void {
+    return this.#hold.onState(listener)
+  }
+
+  /** @internal See `Hold.handOut`. */
+  handOut(suspend: boolean | undefined): boolean {
+    return this.#hold.handOut(suspend ?? this.#ports.suspend ?? false)
+  }
+
+  /** @internal See `Hold.ended`. */
+  get ended(): AbortSignalLike {
+    return this.#hold.ended
+  }
+
+  /** @internal */
+  get keepAliveTimeoutMs(): Millis {
+    return this.#hold.renewalTimeoutMs(this.ttlMs)
   }
 
   /** The time until which the session is known to be valid, on this process's clock. */
@@ -110,5 +139,5 @@ export async function endSession(clerk: ClerkLike, id: Index, why: number, budge
 }
 
 function ended(id: Index, why: string): CoppiceError {
-  return new CoppiceError(`session ${id} has ended: ${why}`, { code: 'SESSION_ENDED', outcome: 'unknown' })
+  return new CoppiceError(`session ${id} has ended: ${why}`, ENDED)
 }

@@ -19,6 +19,7 @@ import { encodeKeepAlive, encodeOpenSession } from '../../core/wire/session-oper
 import { decodeSession } from '../../core/store/lifetimes/session-table.js'
 import { heldResourcesOf, closedError, FAREWELL_MS } from '../calls/held-resources.js'
 import { Budget, type Options } from '../calls/budget.js'
+import type { SuspendOptions } from '../calls/hold.js'
 import { invalid, textBytes } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
@@ -28,7 +29,7 @@ import { endSession, Session } from './session.js'
 import { full } from '../kv/write-options.js'
 
 /** Options of opening a session. */
-export interface SessionOptions extends Options {
+export interface SessionOptions extends Options, SuspendOptions {
   /**
    * The session expires this long after its last keep-alive. A keep-alive is sent every third of this time. Default 10
    * s; from 200 ms to 24 h.
@@ -100,7 +101,8 @@ export class Sessions {
       throw invalid(`the name of a session has ${name.length} bytes, above the limit of ${MAX_SESSION_NAME_BYTES}`)
     }
     const budget = new Budget(this.#clerk, this.#ports, options)
-    const open = (asSticky: boolean) => heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, asSticky, budget))
+    const open = (asSticky: boolean) =>
+      heldResourcesOf(this.#clerk).track(this.#open(ttlMs, name, asSticky, options, budget))
     if (!isSticky) return open(false)
     const support = vkv9SupportOf(this.#clerk)
     while (support.isUnknown) {
@@ -110,7 +112,13 @@ export class Sessions {
     return open(support.isPresent)
   }
 
-  async #open(ttlMs: Millis, name: Uint8Array, isSticky: boolean, budget: Budget): Promise<Session> {
+  async #open(
+    ttlMs: Millis,
+    name: Uint8Array,
+    isSticky: boolean,
+    { suspend }: SuspendOptions,
+    budget: Budget,
+  ): Promise<Session> {
     for (;;) {
       const sentAt = latestOf(this.#clerk.clock)
       const openedAt = this.#clerk.clock.now()
@@ -120,7 +128,7 @@ export class Sessions {
       if (id === undefined) throw full(FULL_SESSIONS, 'session', budget.tried)
       const session = new Session(this.#clerk, this.#ports, this, id, ttlMs, sentAt)
       // If the reply took longer than the ttl, the session has already expired locally, so open another.
-      if (!session.valid) continue
+      if (!session.handOut(suspend)) continue
       if (heldResourcesOf(this.#clerk).closing) {
         await session.close()
         throw closedError('session')
@@ -201,8 +209,8 @@ export class Sessions {
     let anyDue = false
     for (const kept of this.#kept.values()) {
       const { session, nextAt, busy } = kept
-      // Reading `valid` ends a session that has expired.
-      if (!session.valid || busy) continue
+      // Reading `state` ends a session that has expired.
+      if (session.state === 'ended' || busy) continue
       anyDue ||= nextAt <= now
       // Also include sessions whose keep-alive is due soon. As a result, sessions with the same ttl share one
       // keep-alive operation from the second round on.
@@ -217,19 +225,15 @@ export class Sessions {
   async #keepAlive(list: readonly Kept[]): Promise<void> {
     const sentAt = latestOf(this.#clerk.clock)
     const nextFrom = this.#clerk.clock.now()
-    let leftMs = Infinity
+    let timeoutMs = Infinity
     for (const kept of list) {
       kept.busy = true
-      leftMs = Math.min(leftMs, kept.session.validUntil - nextFrom)
+      timeoutMs = Math.min(timeoutMs, kept.session.keepAliveTimeoutMs)
     }
     try {
       const ids = list.map(({ session }) => session.id)
       // A keep-alive must not wait for the application's writes.
-      const reply = await this.#clerk.submit(encodeKeepAlive(ids), {
-        timeoutMs: Math.max(1, leftMs),
-        renewal: true,
-        periodic: true,
-      })
+      const reply = await this.#clerk.submit(encodeKeepAlive(ids), { timeoutMs, renewal: true, periodic: true })
       const ended = new Set(decodeKeepAliveReply(reply))
       for (const kept of list) {
         kept.nextAt = nextFrom + kept.session.ttlMs / 3
