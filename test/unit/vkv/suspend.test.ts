@@ -3,6 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import { CoppiceError } from '@coppice/protocol'
 import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
+import { encodeKeepAlive } from '../../../packages/vkv/src/core/wire/session-operations.js'
 import { World } from './memory-clerk.js'
 
 const TTL = { ttl: 2_000 }
@@ -83,6 +84,18 @@ test.each(KINDS)('a %s without the option ends at its deadline, whatever the con
 test.each(KINDS)('a %s rejects a value of suspend that is no boolean', async (_, open) => {
   const { world, db } = start()
   await expect(world.run(open(db, { ...TTL, suspend: 'no' as never }))).rejects.toThrow(/suspend must be true or false/)
+})
+
+test.each([
+  [true, 1],
+  [false, 0],
+])('with suspend: %s, a connection sends %i requests for the version that postpones expiry', async (suspend, count) => {
+  const { world, clerk, db } = start(suspend)
+  let asked = 0
+  clerk.onSubmit = (operation) => void (Buffer.from(operation).equals(encodeKeepAlive([])) && asked++)
+  await world.run(Promise.all([db.lock('l', TTL), db.session(TTL)]))
+  await world.pass(5_000)
+  expect(asked).toBe(count)
 })
 
 test('a holder is suspended before another client gets its lock', async () => {

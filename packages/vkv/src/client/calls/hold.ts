@@ -15,6 +15,7 @@ import {
   type Millis,
 } from '@coppice/protocol'
 import { Observable, type ClerkLike } from '@coppice/clerk/core'
+import { askForGrace } from '../compat/ask-for-grace.js'
 import type { AbortHandle, KvPorts } from '../ports.js'
 import { checkFunction } from '../values/codecs.js'
 import { plainAbort } from './abort.js'
@@ -49,6 +50,7 @@ export interface HoldOwner {
 
 /** A held resource, with a signal that is aborted before another client can acquire it. */
 export class Hold {
+  readonly #clerk: ClerkLike
   readonly #clock: Clock
   readonly #owner: HoldOwner
   readonly #newAbort: () => AbortHandle
@@ -68,6 +70,7 @@ export class Hold {
    */
   constructor(clerk: ClerkLike, ports: KvPorts, owner: HoldOwner, sentAt: Millis, forMs: Millis) {
     const { clock } = clerk
+    this.#clerk = clerk
     this.#clock = clock
     this.#owner = owner
     this.#newAbort = () => (ports.newAbort ?? plainAbort)(() => void this.valid)
@@ -82,6 +85,7 @@ export class Hold {
   handOut(suspends: boolean): boolean {
     const { valid } = this
     this.#suspends = suspends
+    if (suspends) askForGrace(this.#clerk)
     return valid
   }
 
@@ -132,6 +136,7 @@ export class Hold {
   /** Records a successful renewal that was sent at `sentAt`. */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#deadline.prolong(sentAt, forMs)
+    if (this.#suspends) askForGrace(this.#clerk)
     if (this.#state.value !== 'suspended' || !this.#isInTime) return
     this.#abort = this.#newAbort()
     this.#state.set('held')
