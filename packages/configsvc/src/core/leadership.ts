@@ -13,6 +13,7 @@ import type {
   ReplicaToConfig,
   Report,
   Sender,
+  ServerEntry,
   ServerStore,
   StoreId,
 } from '@coppice/protocol'
@@ -180,9 +181,16 @@ export class Leadership {
     )
     return {
       leader: options.id,
-      configServers: { up: up.map(({ id }) => id), down: down.map(({ id }) => id) },
+      configServers: { up: up.map(({ id }) => id), down: down.map(({ id }) => id), count: voters.length },
+      places: Object.fromEntries([...this.#places].map(([id, { address, zone }]) => [id, { address, zone }])),
       groups: Object.fromEntries(groups),
     }
+  }
+
+  /** The voters, and the replicas of all groups. */
+  get #places(): Map<NodeId, Pick<ServerEntry, 'address' | 'zone'>> {
+    const replicas = [...this.#controllerByGroup.keys()].flatMap((group) => this.chosen(group)!.servers)
+    return new Map([...this.#electorate.servers, ...replicas].map((server) => [server.id, server]))
   }
 
   get attempt(): string | undefined {

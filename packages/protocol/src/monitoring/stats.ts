@@ -100,6 +100,10 @@ export interface GroupLiveness extends ServerLiveness {
   readonly members: readonly NodeId[]
   /** The number of members that the group should have. */
   readonly wanted: number
+  /** The fewest members that an automatic change may leave. Since 0.7.0, like the next field. */
+  readonly minReplicas?: number
+  /** The replicas that are up, but nearly out of disk space or memory. */
+  readonly full?: readonly NodeId[]
   /** The spares that could become members now: they are up and have enough disk space and memory. */
   readonly eligible: readonly NodeId[]
   /** True if an operator has set bounds for the timeouts, which releases before 0.4.0 cannot read. */
@@ -138,7 +142,12 @@ export interface SlowServer {
 /** @internal The config leader's view of the whole cluster. */
 export interface Liveness {
   readonly leader: NodeId
-  readonly configServers: ServerLiveness
+  /** `count` is the number of voters. Since 0.7.0, like `places` and `undialable`. */
+  readonly configServers: ServerLiveness & { readonly count?: number }
+  /** The address and the zone of every server in this view. */
+  readonly places?: Readonly<Record<NodeId, { readonly address: string; readonly zone?: string | undefined }>>
+  /** The servers that are up, but that most replicas on other hosts cannot dial. */
+  readonly undialable?: readonly NodeId[]
   readonly groups: Readonly<Record<GroupName, GroupLiveness>>
 }
 

@@ -25,6 +25,16 @@ export function textOfHostPort({ host, port }: HostPort): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** @internal The host of HOST:PORT. An address of a transport without TCP counts as a host of its own. */
+export function hostOfAddress(address: string): string {
+  return parseHostPort(address)?.host.toLowerCase() ?? address
+}
+
+/** @internal Whether `host` is an address or a name that leads only to the machine on which it is used. */
+export function isLoopback(host: string): boolean {
+  return /^((.+\.)?localhost|::1|(::ffff:)?127(\.\d+){1,3})$/i.test(host)
+}
+
 /**
  * Whether `host` is a wildcard address, such as 0.0.0.0. A server that listens on a wildcard address uses all
  * interfaces. A host that connects to a wildcard address reaches only itself.

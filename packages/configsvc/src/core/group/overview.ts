@@ -1,6 +1,7 @@
 // Describes the servers of a group for metrics, the dashboard and `coppice doctor`.
 import type { GroupStats, GroupLiveness, NodeId } from '@coppice/protocol'
-import type { Detector } from '../liveness/detector.js'
+import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
+import { minReplicas } from '../liveness/verdict.js'
 import { missingHistoryOf } from './history-holders.js'
 import type { SlowServers } from './slow-servers.js'
 import { healthyServers } from './triggers.js'
@@ -20,16 +21,21 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
   const { now, chosen } = detector.judge
   const { members, wanted } = chosen
   const ids = chosen.servers.map(({ id }) => id)
-  const isSpare = (id: NodeId): boolean => !members.includes(id) && probation.until(id) !== Infinity
+  const isSpare = (id: NodeId): boolean =>
+    !members.includes(id) && probation.until(id) !== Infinity && machineMismatch(detector, members, id) === undefined
   const missingHistory = missingHistoryOf(detector)
+  const up = ids.filter((id) => detector.alive(now, id))
+  const full = up.filter((id) => spaceShortage(detector, id) !== undefined)
   return {
     members,
     wanted,
-    up: ids.filter((id) => detector.alive(now, id)),
+    minReplicas: minReplicas(chosen),
+    up,
     down: ids.filter((id) => detector.silent(now, id)),
     eligible: healthyServers(chosen, detector, now).filter(isSpare),
     timeoutMs: Math.round(Math.max(chosen.params.failMs, ...members.map((id) => detector.timeoutOf(id)))),
     ...(chosen.timeouts === undefined ? {} : { hasTimeoutBounds: true as const }),
+    ...(full.length === 0 ? {} : { full }),
     ...(slow.length === 0 ? {} : { slow }),
     ...(missingHistory.length === 0 ? {} : { missingHistory }),
   }
