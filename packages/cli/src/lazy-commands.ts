@@ -50,6 +50,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['import', async () => (await import('./commands/kv/import.js')).addImport],
   ['txn', async () => (await import('./commands/kv/txn.js')).addTxn],
   ['verify', async () => (await import('./commands/inspect/verify.js')).addVerify],
+  ['version', async () => (await import('./commands/shell/version.js')).addVersion],
   ['work', async () => (await import('./commands/members/work.js')).addWork],
 ])
 

@@ -44,58 +44,30 @@ import { addTxn } from './commands/kv/txn.js'
 import { addSkip } from './commands/members/skip.js'
 import { addWork } from './commands/members/work.js'
 import { addVerify } from './commands/inspect/verify.js'
+import { addVersion } from './commands/shell/version.js'
+import { applyConvention } from './convention/index.js'
 import { rootCommand } from './root-command.js'
+
+/** The sections of the help, with the everyday tasks first. */
+const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>> = {
+  'Everyday commands:': [addDev, addKv, addLock, addStatus, addDoctor, addBackup],
+  'Transactions, locks and sessions:': [addTxn, addLocks, addUnlock, addElect, addSession],
+  'Set up and run hosts:': [addInit, addInvite, addJoin, addRun, addRestart, addHost, addServer, addImport],
+  'Inspect a cluster:': [addEvents, addEpochs, addVerify, addAlerts],
+  'Restore and recover:': [addRestore, addRecover, addRestored],
+  'Control access:': [addToken, addCerts, addSecure, addAudit],
+  'Change members:': [addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
+  'Groups and custom state machines:': [addGroup, addWork, addSkip],
+  'Test and measure:': [addBench, addChaos, addSim, addCheckHistory],
+  'This program:': [addVersion, addCompletion, addIds],
+}
 
 /** @internal Builds the command with all its subcommands, for example to print its help elsewhere. */
 export function buildProgram(): Command {
   const program = rootCommand()
-  const look = [addStatus, addDoctor, addEvents, addEpochs, addVerify, addAlerts]
-  const save = [addBackup, addRestore, addRecover, addRestored]
-  const members = [
-    addGroup,
-    addReconfigure,
-    addHandover,
-    addAffinity,
-    addTimeouts,
-    addReplica,
-    addConfigsvc,
-    addHost,
-    addRestart,
-    addSkip,
-    addWork,
-  ]
-  const change = [
-    ...members,
-    addSecure,
-    addCerts,
-    addKv,
-    addImport,
-    addTxn,
-    addLock,
-    addLocks,
-    addUnlock,
-    addElect,
-    addSession,
-    addToken,
-    addAudit,
-    addChaos,
-  ]
-  for (const add of [
-    addDev,
-    addInit,
-    addJoin,
-    addRun,
-    addInvite,
-    addServer,
-    ...look,
-    ...save,
-    ...change,
-    addBench,
-    addSim,
-    addCheckHistory,
-    addCompletion,
-    addIds,
-  ])
-    add(program)
-  return program
+  for (const [heading, commands] of Object.entries(SECTIONS)) {
+    program.commandsGroup(heading)
+    for (const add of commands) add(program)
+  }
+  return applyConvention(program)
 }

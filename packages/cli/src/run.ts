@@ -2,25 +2,53 @@
 import { EXIT, exitCodeOf, failureJson, messageOf, sendResult } from '@coppice/server/internal/base'
 import { CommanderError, type Command } from 'commander'
 import { checkArguments, withArgumentsOnOneLine } from './base/arguments.js'
-import { note, paint } from './base/output.js'
+import { isJsonWanted, note, paint } from './base/output.js'
+import { holdWarnings, takeWarnings, warn } from './base/warnings.js'
+import { warnOfDoubts } from './convention/doubts.js'
+import { applyConvention } from './convention/index.js'
+import { readLine } from './convention/line.js'
+import { withPrefixAsOption } from './convention/prefix.js'
 import { COMMAND_LOADERS, commandNameIn } from './lazy-commands.js'
 import { rootCommand } from './root-command.js'
 
 /** Runs the command; resolves with its exit code. */
 export async function run(argv: readonly string[]): Promise<number> {
   const program = await programFor(argv.slice(2))
+  const args = withPrefixAsOption(program, argv.slice(2))
+  program.hook('preAction', (_program, command) => {
+    // With JSON output, stderr of a failed command is one JSON text. Servers and schedules do not end, so they warn now.
+    const isEndless = command.options.some(({ long }) => long === '--log-level') || 'every' in command.opts()
+    if (isJsonWanted(program.opts()) && !isEndless) holdWarnings()
+    warnOfDoubts(readLine(program, args))
+  })
   try {
     checkArguments(argv)
-    await program.parseAsync([...argv])
+    await program.parseAsync([...argv.slice(0, 2), ...args])
+    for (const message of takeWarnings()) warn(message)
     return Number(process.exitCode ?? EXIT.ok)
   } catch (error) {
-    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : EXIT.usage
-    const asJson = (program.opts<{ output?: string }>().output ?? process.env['COPPICE_OUTPUT']?.trim()) === 'json'
+    const warnings = takeWarnings()
+    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : await suggest(argv.slice(2))
     const message = withArgumentsOnOneLine(messageOf(error), argv)
-    note(asJson ? failureJson(error) : `${paint('red', 'error:', process.stderr)} ${message}`)
+    note(
+      isJsonWanted(program.opts())
+        ? failureJson(error, warnings)
+        : `${paint('red', 'error:', process.stderr)} ${message}`,
+    )
     sendResult({ failure: messageOf(error) })
     return exitCodeOf(error)
   }
+}
+
+/** Follows commander's error with the command that the user probably meant. */
+async function suggest(args: readonly string[]): Promise<number> {
+  const [{ suggestionFor }, { buildProgram }] = await Promise.all([
+    import('./convention/suggest.js'),
+    import('./program.js'),
+  ])
+  const suggestion = suggestionFor(buildProgram(), args)
+  if (suggestion !== undefined) note(`try: ${suggestion}`)
+  return EXIT.usage
 }
 
 /**
@@ -33,5 +61,5 @@ async function programFor(args: readonly string[]): Promise<Command> {
   if (load === undefined) return (await import('./program.js')).buildProgram()
   const add = await load()
   add(program)
-  return program
+  return applyConvention(program)
 }

@@ -15,8 +15,11 @@ const OF_OTHER_PROGRAMS =
   /^# bash[^]*|^ *etcd(ctl)? .*|etcd's --\S+| -- .*|--(max-old-space-size|cpu-prof|decrypt|armor|inodes|skip-hash-check|etcd-\w+file)/gm
 /** Any of these may be running when a server speaks, or when a finding tells how to start one. */
 const SERVING = ['server', 'dev', 'init', 'join', 'run']
-/** Code outside the package `cli` that only certain commands reach. */
+/** Code that only certain commands reach, although their modules do not import it. */
 const REACHED_BY: Record<string, string[]> = {
+  'cli/src/convention/doubts.ts': ['locks'],
+  'cli/src/convention/prefix.ts': ['kv', 'locks'],
+  'cli/src/convention/synonyms.ts': ['kv', 'group', 'init', 'recover'],
   'server/src/backup/backup-file.ts': ['backup'],
   'server/src/backup/encryption.ts': ['backup', 'restore', 'init', 'dev'],
   // Only servers that were given --cert report its conflicts.

@@ -1,5 +1,6 @@
 // The command loads only the subcommand that it runs, and that subcommand is the same as in the whole program.
 import { expect, test } from 'vitest'
+import { applyConvention } from '../../../packages/cli/src/convention/index.js'
 import { COMMAND_LOADERS, commandNameIn } from '../../../packages/cli/src/lazy-commands.js'
 import { buildProgram } from '../../../packages/cli/src/program.js'
 import { rootCommand } from '../../../packages/cli/src/root-command.js'
@@ -10,7 +11,7 @@ test('every command has a loader that adds the same command', async () => {
     expect(load, `${command.name()} is missing in lazy-commands.ts`).toBeDefined()
     const program = rootCommand()
     ;(await load!())(program)
-    const alone = program.commands.find((each) => each.name() === command.name())
+    const alone = applyConvention(program).commands.find((each) => each.name() === command.name())
     expect(alone?.helpInformation()).toBe(command.helpInformation())
   }
 })

@@ -1,5 +1,12 @@
 // Parsers of option values. The error for an invalid value names the option.
-import { isName, MAX_ZONE_CHARS, parseHostPort, positiveDuration, textOfHostPort } from '@coppice/protocol'
+import {
+  isName,
+  MAX_ZONE_CHARS,
+  parseDuration,
+  parseHostPort,
+  positiveDuration,
+  textOfHostPort,
+} from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 
 /** Returns a parser of integers that are at least `least`. */
@@ -15,7 +22,13 @@ export function countOption(least: number): (text: string) => number {
 export function durationOption(text: string): number {
   const ms = positiveDuration(text)
   if (ms !== undefined) return ms
-  throw new InvalidArgumentError('The value must be a duration such as 500ms, 10s or 2m.')
+  const problem = parseDuration(text) === 0 ? 'above zero' : 'such as 500ms, 10s or 2m'
+  throw new InvalidArgumentError(`The value must be a duration ${problem}.`)
+}
+
+/** Parses a time to wait, which may be zero, into milliseconds. */
+export function delayOption(text: string): number {
+  return parseDuration(text) ?? durationOption(text)
 }
 
 /** Parses an option that takes a list and may be repeated. */

@@ -7,6 +7,11 @@ import { coloured, forTerminal, jsonText, note, onOneLine } from '@coppice/serve
 
 export type OutputFormat = 'table' | 'json'
 
+/** Whether the flags or the environment ask for JSON. Unlike reading all settings, this cannot fail. */
+export function isJsonWanted(flags: { readonly output?: string }): boolean {
+  return (flags.output ?? process.env['COPPICE_OUTPUT']?.trim()) === 'json'
+}
+
 const CODES = { bold: 1, dim: 2, red: 31, green: 32, yellow: 33, blue: 34, cyan: 36 } as const
 export type Colour = keyof typeof CODES
 

@@ -10,6 +10,7 @@ import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
 import { parseJsonText, readBytes, textOfFile } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
+import { warnIfUnitless } from './warnings.js'
 
 export const SETTINGS_FILE = 'coppice.json'
 export const DEFAULT_DATA_DIR = './coppice-data'
@@ -48,6 +49,7 @@ const settingsSchema = z.strictObject({
   ...serverSettingsSchema.shape,
 })
 const FIELDS = Object.keys(settingsSchema.shape) as (keyof z.infer<typeof settingsSchema>)[]
+const DURATIONS = FIELDS.filter((field) => settingsSchema.shape[field].unwrap() === durationSchema)
 /** Shorter names of flags, for the commands that deal only with backups. */
 const FLAG_ALIASES: Readonly<Record<string, string>> = {
   backupEncryptTo: 'encryptTo',
@@ -104,11 +106,17 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     delete fromEnv['tokenFile']
   }
   const nameInEnv = (field: string): string => (field === 'config' && isOfUrl ? 'COPPICE_URL' : variableOf(field))
+  const fromFile = readFile(`${cwd}/${SETTINGS_FILE}`)
   const sources = [
-    check(readFile(`${cwd}/${SETTINGS_FILE}`), `./${SETTINGS_FILE}`, (field) => field),
+    check(fromFile, `./${SETTINGS_FILE}`, (field) => field),
     check(fromEnv, 'environment', nameInEnv),
     check(named, 'flags', (field) => `--${hyphened(field)}`),
   ]
+  // The convention of the command line warns of flags.
+  for (const field of DURATIONS.filter((each) => named[each] === undefined)) {
+    if (fromEnv[field] !== undefined) warnIfUnitless(variableOf(field), fromEnv[field])
+    else warnIfUnitless(`./${SETTINGS_FILE}: ${field}`, (fromFile as Record<string, unknown>)[field])
+  }
   const merged = Object.assign({}, ...sources) as (typeof sources)[number]
   return {
     ...Object.fromEntries(SERVER_SETTINGS.map(({ name }) => [name, merged[name]])),

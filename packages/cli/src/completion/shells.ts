@@ -21,8 +21,10 @@ export function completionScript(shell: Shell, completions: Completions): string
 
 function bash({ places, valueOptions }: Completions): string {
   const flags = valueOptions.flatMap((option) => option.flags)
-  const steps = places.flatMap(({ path, commands }) =>
-    commands.map(({ word }) => `      '${path} ${word}') verb='${path} ${word}' ;;`),
+  const steps = places.flatMap(({ path, commands, aliases }) =>
+    [...commands.map(({ word }) => ({ word, name: word })), ...aliases].map(
+      ({ word, name }) => `      '${path} ${word}') verb='${path} ${name}' ;;`,
+    ),
   )
   const values = valueOptions.map((option) => `    ${option.flags.join('|')}) ${bashValues(option)}; return ;;`)
   const offers = places.map(({ path, commands, options, files, ids = '' }) => {
@@ -95,6 +97,9 @@ ${bash(completions)}`
 function fish({ places, valueOptions }: Completions): string {
   const flags = valueOptions.flatMap((option) => option.flags)
   const verbs = places.flatMap(({ path, commands }) => commands.map(({ word }) => `'${path} ${word}'`))
+  const renames = places.flatMap(({ path, aliases }) =>
+    aliases.map(({ word, name }) => `        test "$path $word" = '${path} ${word}'; and set word ${name}`),
+  )
   const lines = places.flatMap(({ path, commands, options, files, ids }) => {
     const here = `complete -c coppice -n '__coppice_at "${path}"'`
     return [
@@ -119,6 +124,7 @@ function __coppice_at
             continue
         end
         set before $word
+${renames.join('\n')}
         if contains -- "$path $word" ${verbs.join(' ')}
             set path "$path $word"
         end

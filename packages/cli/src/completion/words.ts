@@ -11,6 +11,8 @@ export interface Place {
   /** The full command, such as `coppice kv get`. */
   readonly path: string
   readonly commands: readonly Word[]
+  /** Other spellings of `commands`, which are understood but not offered. */
+  readonly aliases: readonly { readonly word: string; readonly name: string }[]
   readonly options: readonly Word[]
   /** Whether the command takes file names. */
   readonly files: boolean
@@ -50,11 +52,12 @@ export function completionsOf(program: Command): Completions {
     }
     const files = command.registeredArguments.some((argument) => FILE_NAMES.test(argument.name()))
     const commands = visible.map((each) => ({ word: each.name(), description: each.description() }))
+    const aliases = visible.flatMap((each) => each.aliases().map((word) => ({ word, name: each.name() })))
     for (const argument of command.registeredArguments) {
       for (const word of argument.argChoices ?? []) commands.push({ word, description: argument.description })
     }
     const [ids] = command.registeredArguments.flatMap((argument) => liveIdsOf(path, argument.name()) ?? [])
-    places.push({ path, commands, options, files, ids })
+    places.push({ path, commands, aliases, options, files, ids })
     for (const each of visible) if (each.name() !== 'help') visit(each, `${path} ${each.name()}`)
   }
   visit(program, program.name())

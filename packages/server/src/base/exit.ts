@@ -87,10 +87,11 @@ function describeError(error: unknown): string {
 }
 
 /** The failure as `-o json` prints it, one line on stderr. */
-export function failureJson(error: unknown): string {
+export function failureJson(error: unknown, warnings: readonly string[] = []): string {
+  const others = warnings.length === 0 ? {} : { warnings }
   const message = messageOf(error)
   const exitCode = exitCodeOf(error)
-  if (!(error instanceof CoppiceError)) return jsonText({ error: { message, exitCode } })
+  if (!(error instanceof CoppiceError)) return jsonText({ error: { message, exitCode }, ...others })
   const { code, outcome, retryable, attempts, epoch, requestId } = error
-  return jsonText({ error: { message, exitCode, code, outcome, retryable, attempts, epoch, requestId } })
+  return jsonText({ error: { message, exitCode, code, outcome, retryable, attempts, epoch, requestId }, ...others })
 }

@@ -12,7 +12,7 @@ import { Ending, isRunning } from '@coppice/server/internal/process'
 import type { Command } from 'commander'
 import { shellOption } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
-import { countOption, durationOption, zonesOption } from '../../base/options.js'
+import { countOption, delayOption, zonesOption } from '../../base/options.js'
 import { note, paint, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { HELD_DIR } from '../../dev/breaking.js'
@@ -59,7 +59,7 @@ export function addDev(program: Command): void {
       countOption(0),
     )
     .option('--zones <name,…>', 'zones, assigned to the replicas round-robin', zonesOption)
-    .option('--restart-after <duration>', 'delay before a process that died is restarted', durationOption, 2_000)
+    .option('--restart-after <duration>', 'delay before a process that died is restarted', delayOption, 2_000)
     .option('--demo', 'also run the bank demo')
     .option('--restore <file>', 'start a new cluster from a backup file; - reads stdin')
     .option('--identity <file>', 'the private key of an encrypted backup file')

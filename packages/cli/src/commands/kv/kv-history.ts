@@ -5,7 +5,7 @@ import type { KeyChange } from '@coppice/vkv'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, print, printJson, table } from '../../base/output.js'
-import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { agoText, jsonField, shownName, shownValue } from '../../kv/show.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -50,7 +50,7 @@ export function addDiff(kv: Command): void {
   kv.command('diff')
     .description('list the keys that have changed since an index or a time')
     .argument('[prefix]', 'only keys with this prefix', '')
-    .requiredOption('--from <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
+    .requiredOption('--from <moment>', MOMENT_HELP, momentOption)
     .addHelpText(
       'after',
       `

@@ -5,7 +5,7 @@ import { shellOption } from '../../base/command-line.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
 import { endWithReader, note, print, printJson } from '../../base/output.js'
-import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField, shownName, textOf } from '../../kv/show.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -34,7 +34,7 @@ export function addLs(kv: Command): void {
     )
     .option('-r, --reverse', 'list in descending order')
     .option('-l, --long', 'also show the version and size')
-    .option('--at <moment>', 'read at a past point: an index (a version), or a time ago such as 10m', momentOption)
+    .option('--at <moment>', `read the past: ${MOMENT_HELP}`, momentOption)
     .addHelpText(
       'after',
       `

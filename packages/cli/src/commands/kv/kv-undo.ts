@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
-import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
+import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField, shownName } from '../../kv/show.js'
 import { undo } from '../../kv/undo.js'
 import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
@@ -24,7 +24,7 @@ export function addUndo(kv: Command): void {
   kv.command('undo')
     .description('revert all keys with a prefix to an earlier state')
     .requiredOption('--prefix <text>', 'the prefix of the keys; "" selects every key')
-    .requiredOption('--to <moment>', 'an index (a version), or a time ago such as 10m', momentOption)
+    .requiredOption('--to <moment>', MOMENT_HELP, momentOption)
     .option('--yes', 'do not ask for confirmation')
     .option('--dry-run', 'show the plan, and change nothing')
     .addHelpText(

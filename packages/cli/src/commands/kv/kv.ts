@@ -5,14 +5,13 @@ import { commandLike, shellOption } from '../../base/command-line.js'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption, durationOption } from '../../base/options.js'
-import { note, print, printJson, printValue } from '../../base/output.js'
+import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { readBytes } from '../../base/text-file.js'
 import { exportTree } from '../../kv/export.js'
 import { importTree } from '../../kv/import.js'
-import { mergeableOf, shownView } from '../../kv/merged.js'
-import { indexOf, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField } from '../../kv/show.js'
+import { addGet } from './kv-get.js'
 import { addDiff, addHistory } from './kv-history.js'
 import { addCount, addLs } from './kv-ls.js'
 import { addMerge } from './kv-merge.js'
@@ -25,57 +24,20 @@ const TRANSFER_TIMEOUT_MS = 60_000
 const CONCURRENCY = 64
 
 export function addKv(program: Command): void {
-  const kv = program.command('kv').description('read and write keys')
+  const kv = program.command('kv').description('read and write keys: get, put, del, ls, watch, history and more')
   addGet(kv)
   addPut(kv)
-  addCondPut(kv)
-  addIncr(kv)
-  addMerge(kv)
   addDel(kv)
   addLs(kv)
-  addCount(kv)
   addWatch(kv)
+  addCondPut(kv)
+  addCount(kv)
+  addIncr(kv)
+  addMerge(kv)
   addHistory(kv)
   addDiff(kv)
   addUndo(kv)
   addTransfers(kv)
-}
-
-function addGet(kv: Command): void {
-  kv.command('get')
-    .description('print the value of a key; exit code 3 when it is missing')
-    .argument('<key>')
-    .option('--stale', 'allow a stale read from any replica; the JSON output gives its maximum age')
-    .option('--stored', 'print a mergeable value in its stored form, not as readers see it')
-    .option('--at <moment>', 'read at a past point: an index (a version), or a time ago such as 10m', momentOption)
-    .addHelpText(
-      'after',
-      '\nExamples:\n  coppice kv get logo.png > logo.png\n  coppice kv get greeting --stale -o json\n  coppice kv get greeting --at 10m',
-    )
-    .action(async (key: string, flags: { stale?: boolean; stored?: boolean; at?: Moment }, command: Command) => {
-      const settings = settingsFor(command)
-      const options = flags.stale === true ? { consistency: 'stale' as const } : {}
-      const { entry, merged } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const at = flags.at === undefined ? undefined : await indexOf(db, flags.at)
-        const found = await db.kv.bytes.getEntry(key, { ...options, at })
-        const isAsked = found !== undefined && flags.stored !== true && at === undefined
-        return { entry: found, merged: isAsked ? await mergeableOf(db, key, options) : undefined }
-      })
-      if (entry === undefined) throw new ExitError(EXIT.notFound, `no key ${key}`)
-      if (merged !== undefined) {
-        const { view, text } = shownView(merged)
-        if (settings.output === 'json') printJson({ key, value: view, type: merged.type, version: merged.version })
-        else printValue(text)
-        return
-      }
-      const { value, version, ttlMs, ageMs } = entry
-      if (settings.output === 'json') {
-        // Undefined fields are omitted from the JSON.
-        printJson({ key, ...jsonField('value', value), version, ttlMs, ageMs })
-      } else {
-        printValue(value)
-      }
-    })
 }
 
 function addPut(kv: Command): void {

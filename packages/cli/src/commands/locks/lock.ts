@@ -4,7 +4,7 @@ import type { Db, Lock } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
-import { durationOption } from '../../base/options.js'
+import { delayOption, durationOption } from '../../base/options.js'
 import { runUnder, type Ended } from '../../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -18,7 +18,7 @@ export function graceOption(command: Command): Command {
   return command.option(
     '--grace <duration>',
     'time that the command gets to exit after a termination signal, before it is killed',
-    durationOption,
+    delayOption,
     DEFAULT_GRACE_MS,
   )
 }
@@ -42,7 +42,11 @@ export function addLock(program: Command): void {
     .argument('<name>', 'the name of the lock')
     .argument('<command...>', 'the command to run, after --')
     .option('--ttl <duration>', 'the lock expires this long after its last renewal', durationOption, DEFAULT_TTL_MS)
-    .option('--wait <duration>', 'how long to wait for the lock (default: until it is free)', durationOption)
+    .option(
+      '--wait <duration>',
+      'how long to wait for the lock; 0s tries once (default: until it is free)',
+      delayOption,
+    )
     .addHelpText(
       'after',
       `
@@ -56,7 +60,7 @@ ${UNDER_HELP}
 Examples:
   coppice lock nightly --wait 5s -- ./backup.sh --all
   coppice lock deploy --ttl 30s -- sh -c 'echo "deploying with token $COPPICE_LOCK_TOKEN"; ./deploy'
-  coppice lock once --wait 0s -- ./only-one-of-us.sh || echo 'another runs it'`,
+  coppice lock once --wait 0s -- ./only-one-of-us.sh || [ $? = 4 ]    # for cron: a busy lock is no failure`,
     )
     .action(async (name: string, argv: string[], _flags, command: Command) => {
       const flags = command.opts<LockFlags>()

@@ -1,49 +1,77 @@
-// coppice locks and coppice unlock: list the holders of locks, and release a lock by force.
+// coppice locks and coppice unlock: list the holders of locks and semaphores, and release one by force.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { Db, LockInfo } from '@coppice/vkv'
 import type { Command } from 'commander'
+import { commandLike, shellWord } from '../../base/command-line.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { settingsOf } from '../../base/settings.js'
-import { onOneLine, print, printJson } from '../../base/output.js'
+import { endWithReader, onOneLine, print, printJson } from '../../base/output.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
+/** The maximum number of a semaphore's holders for which an error prints a command. */
+const NAMED_HOLDERS = 10
 
 export function addLocks(program: Command): void {
   program
     .command('locks')
-    .description(
-      'list locks with their holders and waiters; token 0 marks a free lock that has waiters or whose last holder did not release it',
+    .description('list locks and semaphores with their holders and waiters')
+    .argument('[prefix]', 'only names with this prefix', '')
+    .addHelpText(
+      'after',
+      `
+Token 0 marks a free lock that has waiters, or whose last holder did not release it. A semaphore has a line for each
+holder. In JSON, "locks" has all locks, including those of which semaphores consist, and "semaphores" sums those up.
+
+Examples:
+  coppice locks
+  coppice locks orders/ -o json`,
     )
-    .argument('[prefix]', 'only locks with this prefix', '')
-    .addHelpText('after', '\nExamples:\n  coppice locks\n  coppice locks orders/ -o json')
     .action(async (prefix: string, _flags, command: Command) => {
       const settings = settingsFor(command)
-      const locks: object[] = []
-      await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        if (settings.output === 'table') print(`${'token'.padStart(12)} ${'waiters'.padStart(8)} name, owner`)
-        for await (const { name, token, waiters, owner } of db.locks({ prefix })) {
-          if (settings.output === 'json') locks.push({ name, token, waiters, owner })
-          else {
-            const [shown, by] = [name, owner].map((text) => onOneLine(text))
-            print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${shown}${by === '' ? '' : `, ${by}`}`)
-          }
-        }
-      })
-      if (settings.output === 'json') printJson({ locks })
+      endWithReader()
+      await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => (settings.output === 'json' ? asJson : asTable)(db, prefix))
     })
+}
+
+async function asTable(db: Db, prefix: string): Promise<void> {
+  print(`${'token'.padStart(12)} ${'waiters'.padStart(8)} name, owner`)
+  for await (const lock of db.locks({ prefix, semaphores: true })) {
+    const { name, waiters, semaphore } = lock
+    const printHolder = ({ token, owner }: LockInfo, remark = ''): void => {
+      const text = onOneLine(owner === '' ? name : `${name}, ${owner}`)
+      print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${text}${remark}`)
+    }
+    if (semaphore === undefined) printHolder(lock)
+    else
+      for (const holder of semaphore.holders)
+        printHolder(holder, ` (semaphore: weight ${holder.weight}, ${semaphore.weight} of ${semaphore.limit} in use)`)
+  }
+}
+
+async function asJson(db: Db, prefix: string): Promise<void> {
+  const locks: object[] = []
+  const semaphores: object[] = []
+  for await (const { name, token, waiters, owner } of db.locks({ prefix })) locks.push({ name, token, waiters, owner })
+  for await (const { name, waiters, semaphore } of db.locks({ prefix, semaphores: true })) {
+    if (semaphore === undefined) continue
+    const holders = semaphore.holders.map(({ token, owner, weight }) => ({ token, owner, weight }))
+    semaphores.push({ name, limit: semaphore.limit, weight: semaphore.weight, waiters, holders })
+  }
+  printJson(semaphores.length === 0 ? { locks } : { locks, semaphores })
 }
 
 export function addUnlock(program: Command): void {
   program
     .command('unlock')
-    .description('release a lock by force; exit code 3 when it is not held')
-    .argument('<name>', 'the name of the lock')
+    .description("release a lock or a semaphore's permit by force; exit code 3 when it is not held")
+    .argument('<name>', 'the name of the lock or semaphore')
     .option('--token <n>', 'only if it is held with this fencing token, as "coppice locks" shows it')
     .addHelpText(
       'after',
       `
 From then on, the store rejects writes with the former holder's fencing token. That process notices within a quarter of
 the lock's ttl, so its work outside the store may continue for that long. The next holder is notified that the lock was
-not released by its holder.
+not released by its holder. If a semaphore has several holders, --token selects one; without it, the exit code is 4.
 
 Example:
   coppice unlock nightly --token 4711`,
@@ -57,10 +85,30 @@ Example:
         throw new ExitError(EXIT.usage, '--token: must be the number that "coppice locks" shows, or an access token')
       const token = isFencingToken ? Number(flags.token) : undefined
       const settings = settingsOf(isFencingToken ? { ...flags, token: undefined } : flags)
-      const released = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.releaseLock(name, { token }))
+      const released = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        if (await db.releaseLock(name, { token })) return true
+        const permits = (await permitsOf(db, name)).filter((permit) => token === undefined || permit.token === token)
+        if (token === undefined && permits.length > 1) {
+          const lines = permits
+            .slice(0, NAMED_HOLDERS)
+            .map((permit) => commandLike(command, `unlock ${shellWord(name)} --token ${permit.token}`, settings.group))
+          throw new ExitError(
+            EXIT.conditionNotMet,
+            `the semaphore ${name} has ${permits.length} holders, which "coppice locks" lists; release one of them:\n  ${lines.join('\n  ')}`,
+          )
+        }
+        return permits[0] !== undefined && db.releaseLock(permits[0].name, { token: permits[0].token })
+      })
       if (settings.output === 'json') printJson({ name, released })
       if (!released)
         throw new ExitError(EXIT.notFound, `nobody holds ${name}${token === undefined ? '' : ` with token ${token}`}`)
       if (settings.output === 'table') print(`${onOneLine(name)} was released`)
     })
+}
+
+/** The held permits of the semaphore with this name, or none if there is no such semaphore. */
+async function permitsOf(db: Db, name: string): Promise<readonly LockInfo[]> {
+  for await (const lock of db.locks({ prefix: name, semaphores: true }))
+    if (lock.name === name && lock.semaphore !== undefined) return lock.semaphore.holders
+  return []
 }

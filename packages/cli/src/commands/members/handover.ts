@@ -16,7 +16,8 @@ export function addHandover(program: Command): void {
       'after',
       `
 The old primary stops admitting writes, commits those in flight, and redirects clients to the new primary, which holds
-their requests until it takes over. Writes pause for a few milliseconds, and no call fails.
+their requests until it takes over. Writes typically pause for tens of milliseconds, and no call fails.
+"coppice epochs" shows the pause.
 
 Example:
   coppice handover r2`,

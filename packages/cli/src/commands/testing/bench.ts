@@ -4,7 +4,7 @@ import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { InvalidArgumentError } from 'commander'
 import { configAddresses, settingsFor, wayTo } from '../../base/context.js'
-import { countOption, durationOption } from '../../base/options.js'
+import { countOption, delayOption } from '../../base/options.js'
 import { note, print, printJson, Progress } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { localProcesses } from '../../bench/cluster-processes.js'
@@ -70,7 +70,7 @@ function addMix(bench: Command, name: MixName): void {
       50_000,
     )
     .option('--seconds <n>', 'how long to measure', countOption(1), 5)
-    .option('--warmup <duration>', 'time to run before the measurement starts', durationOption, 1_000)
+    .option('--warmup <duration>', 'time to run before the measurement starts', delayOption, 1_000)
     .option('--value <bytes>', 'size of a value', countOption(0), 128)
     .option('--keys <n>', 'the number of distinct keys', countOption(1), 100_000)
     .option(

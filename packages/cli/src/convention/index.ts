@@ -1,0 +1,17 @@
+// The convention of the command line (docs/command.md#conventions). It is applied to the whole tree, so a new command
+// follows it by using the usual names: `ls`, `rm`, `--yes`, and the placeholders `prefix`, `duration`, `file` and `dir`.
+import type { Command } from 'commander'
+import { addPrefixOption } from './prefix.js'
+import { addSynonyms } from './synonyms.js'
+
+/** Completes all subcommands of `parent`. Call it once, after the last one has been added. */
+export function applyConvention(parent: Command): Command {
+  // Commander leaves `help` out if the command also takes an operand, as `backup` does.
+  if (parent.commands.length > 0) parent.helpCommand(true)
+  for (const command of parent.commands) {
+    addSynonyms(command)
+    addPrefixOption(command)
+    applyConvention(command)
+  }
+  return parent
+}

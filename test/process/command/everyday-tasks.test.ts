@@ -1,0 +1,179 @@
+// Everyday tasks, typed as a user of etcdctl or consul would guess them. Each one works, or its error prints a command
+// that does. A task is judged by its effect.
+import { spawn } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Db } from '@coppice/vkv'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { COMMAND, endOf, withoutSettings, type Ran } from '../../kit/command.mjs'
+import { pause, until } from '../../kit/index.mjs'
+
+let cluster: Cluster
+let db: Db
+const cwd = mkdtempSync(join(tmpdir(), 'coppice-everyday-'))
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 3 })
+  db = await cluster.connect()
+  await Promise.all([db.kv.put('app/a', 'one'), db.kv.put('app/b', 'two\nlines'), db.kv.put('other', 'x')])
+})
+afterAll(async () => {
+  await cluster?.stop()
+  rmSync(cwd, { recursive: true, force: true })
+})
+
+function shell(line: string, settings: Record<string, string> = {}): Promise<Ran> {
+  const env = { ...withoutSettings(), NODE: process.execPath, COMMAND, COPPICE_CONFIG: cluster.addresses.join(',') }
+  const script = `coppice() { "$NODE" "$COMMAND" "$@"; }; ${line}`
+  const child = spawn('sh', ['-c', script], { cwd, env: { ...env, NO_COLOR: '1', ...settings } })
+  child.stdin.end()
+  return endOf(child)
+}
+
+/** Types a command, and then the one that its error suggests, if any. Returns the output. */
+async function guess(args: string): Promise<string> {
+  const first = await shell(`coppice ${args}`)
+  const suggested = /^try: (coppice .*)$/m.exec(first.err)?.[1]
+  const { code, out, err } = first.code === 2 && suggested !== undefined ? await shell(suggested) : first
+  expect(code, err).toBe(0)
+  return out
+}
+
+describe('a guess', () => {
+  test.each([
+    ['get app/a', /^one$/],
+    ['get app/ --prefix', /^app\/a\tone\napp\/b\ttwo\\(n|x0a)lines\n$/],
+    ['kv get -recurse app/', /^app\/a\tone\napp\/b\t/],
+    ['get --prefix --keys-only app/', /^app\/a\napp\/b\n$/],
+    ['kv list --prefix app/', /^app\/a\napp\/b\n$/],
+    ['get app/ --prefix --count-only -w json', /^\{"count":2\}\n$/],
+    ['member list', /r\d .*primary/],
+    ['endpoint health', /./],
+    ['version', /^\d+\.\d+\.\d+\n$/],
+  ])('%s prints what was asked for', async (args, output) => {
+    expect(await guess(args)).toMatch(output)
+  })
+
+  test('put writes a key', async () => {
+    await guess(`put greeting "it's me"`)
+    expect(await db.kv.get('greeting')).toBe("it's me")
+  })
+
+  test('kv put -cas writes only over the given version', async () => {
+    const { version } = await db.kv.put('cas', 'old')
+    await guess(`kv put -cas -modify-index=${version} cas new`)
+    expect(await db.kv.get('cas')).toBe('new')
+  })
+
+  test('kv delete deletes a key', async () => {
+    await db.kv.put('doomed', 'x')
+    await guess('kv delete doomed')
+    expect(await db.kv.get('doomed')).toBeUndefined()
+  })
+
+  test('del --prefix deletes only the keys of the prefix', async () => {
+    await Promise.all(['tmp/1', 'tmp/2', 'tmq'].map((key) => db.kv.put(key, 'x')))
+    await guess('del tmp/ --prefix')
+    expect([await db.kv.count({ prefix: 'tmp/' }), await db.kv.get('tmq')]).toEqual([0, 'x'])
+  })
+
+  test('get --rev reads a past version', async () => {
+    const { version } = await db.kv.put('revised', 'old')
+    await db.kv.put('revised', 'new')
+    expect(await guess(`get revised --rev=${version}`)).toBe('old')
+  })
+
+  test('kv get --at reads the value at a timestamp', async () => {
+    await db.kv.put('dated', 'old')
+    // The timestamp lies between the writes, with room for the time that the request takes.
+    await pause(100)
+    const timestamp = new Date().toISOString()
+    await pause(1_500)
+    await db.kv.put('dated', 'new')
+    expect(await guess(`kv get dated --at ${timestamp}`)).toBe('old')
+  })
+
+  test('kv watch --prefix prints the changes of a prefix', async () => {
+    const { version } = await db.kv.put('feed/0', 'first')
+    let out: string | undefined
+    const watching = guess(`kv watch feed/ --prefix --from ${version} | head -n 1`).then((text) => (out = text))
+    // The watch ends at the first change that it cannot print.
+    await until('the end of the watch', async () => (await db.kv.put('feed/1', 'more')) && out !== undefined)
+    expect(await watching).toMatch(/put +feed\/0 first\n$/)
+  })
+
+  test('snapshot save writes a backup, and snapshot status describes it', async () => {
+    await guess('snapshot save monday.db')
+    expect(await guess('snapshot status monday.db -w json')).toContain('"main"')
+  })
+
+  test('backup list lists backups, and writes no file', async () => {
+    const before = readdirSync(cwd)
+    const listed = await shell('coppice backup list', { COPPICE_BACKUP_TO: cwd })
+    expect(listed).toEqual(await shell('coppice backup ls', { COPPICE_BACKUP_TO: cwd }))
+    expect(readdirSync(cwd)).toEqual(before)
+  })
+
+  test('lease list shows a session, and lease revoke deletes its keys', async () => {
+    const session = await db.session({ name: 'worker' })
+    await db.kv.put('bound', 'x', { session })
+    expect(await guess('lease list')).toContain('worker')
+    await guess(`lease revoke ${session.id}`)
+    expect(await db.kv.get('bound')).toBeUndefined()
+  })
+
+  test('lock --wait 0s runs the job if the lock is free, and only then', async () => {
+    const lock = await db.lock('cron')
+    expect((await shell('coppice lock cron --wait 0s -- touch ran')).code).toBe(4)
+    expect(existsSync(join(cwd, 'ran'))).toBe(false)
+    expect(await guess('lock list')).toContain('cron')
+    await lock.release()
+    await guess('lock cron --wait 0s -- touch ran')
+    expect(existsSync(join(cwd, 'ran'))).toBe(true)
+  })
+})
+
+test('locks lists the holders of a semaphore, and unlock releases one at a time', async () => {
+  const pool = db.semaphore('pool', { limit: 3 })
+  await pool.acquire({ owner: 'ada', weight: 2 })
+  const second = await pool.acquire({ owner: 'bob' })
+  expect(await guess('locks po')).toMatch(/ pool, ada \(semaphore: weight 2, 3 of 3 in use\)\n.* pool, bob \(.*\)\n$/)
+  const refused = await shell('coppice unlock pool')
+  expect(refused.code).toBe(4)
+  expect((await shell(/^ +(coppice unlock .*)$/m.exec(refused.err)![1]!)).code).toBe(0)
+  expect(JSON.parse(await guess('locks pool -o json'))).toMatchObject({
+    locks: [{ name: expect.stringContaining('pool/permit/') as string, token: second.token }],
+    semaphores: [{ name: 'pool', limit: 3, weight: 1, holders: [{ owner: 'bob', token: second.token }] }],
+  })
+  await guess('unlock pool')
+  expect(await guess('locks pool -o json')).toBe('{"locks":[]}\n')
+})
+
+test('a duration without a unit keeps its meaning, and gets a warning from any source', async () => {
+  const put = await shell('coppice kv put brief x --ttl 60000', { COPPICE_TIMEOUT: '50000' })
+  expect(put).toMatchObject({ code: 0, out: expect.stringMatching(/^version \d+\n$/) as string })
+  expect(put.err).toMatch(/^warning: --ttl 60000 has no unit.*\nwarning: COPPICE_TIMEOUT 50000 has no unit.*\n$/)
+  expect((await db.kv.getEntry('brief'))?.ttlMs).toBeLessThanOrEqual(60_000)
+  const dir = mkdtempSync(join(cwd, 'settings-'))
+  writeFileSync(join(dir, 'coppice.json'), '{"backupEvery":3600}')
+  writeFileSync(join(dir, 'txn.json'), '{"then":[{"put":"brief","value":"y","ttl":60}]}')
+  const txn = await shell('cd "$DIR" && coppice txn txn.json', { DIR: dir })
+  expect(txn.err).toContain('coppice.json: backupEvery 3600 has no unit')
+  expect(txn.err).toContain('"ttl" 60 has no unit')
+})
+
+test('with JSON output, the error of a command with a warning is still one JSON text', async () => {
+  const { code, err } = await shell('coppice kv get missing --timeout 50000 -o json')
+  expect(code).toBe(3)
+  expect(JSON.parse(err)).toMatchObject({ error: { exitCode: 3 }, warnings: [expect.stringContaining('no unit')] })
+})
+
+test('kv get --prefix gives exact values in JSON, and exits with 3 if there is no key', async () => {
+  expect(JSON.parse(await guess('kv get --prefix app/b -o json'))).toMatchObject({
+    keys: [{ key: 'app/b', value: 'two\nlines' }],
+    more: false,
+  })
+  expect(await shell('coppice kv get --prefix none/')).toMatchObject({ code: 3, out: '' })
+})

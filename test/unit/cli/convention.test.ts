@@ -1,0 +1,209 @@
+// The convention of the command line holds in the whole tree of commands, including those that are added later.
+import type { Command } from 'commander'
+import { describe, expect, test } from 'vitest'
+import { holdWarnings, takeWarnings } from '../../../packages/cli/src/base/warnings.js'
+import { warnOfDoubts } from '../../../packages/cli/src/convention/doubts.js'
+import { FOREIGN_COMMANDS } from '../../../packages/cli/src/convention/foreign.js'
+import { pathOf, readLine } from '../../../packages/cli/src/convention/line.js'
+import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.js'
+import { suggestionFor } from '../../../packages/cli/src/convention/suggest.js'
+import { momentOption } from '../../../packages/cli/src/kv/moment.js'
+import { buildProgram } from '../../../packages/cli/src/program.js'
+
+const program = buildProgram()
+const below = (command: Command): Command[] => command.commands.flatMap((each) => [each, ...below(each)])
+const commands = below(program)
+const lineOf = (command: Command): string => pathOf(command).join(' ')
+
+/** Parses a line with commander, and returns what the action of its command would receive. */
+function parsed(line: string): { path: string; args: unknown[]; flags: Record<string, unknown> } {
+  const own = buildProgram()
+  let result: ReturnType<typeof parsed> | undefined
+  for (const command of below(own)) {
+    command.configureOutput({ writeErr: () => undefined })
+    command.action(() => void (result = { path: lineOf(command), args: command.processedArgs, flags: command.opts() }))
+  }
+  own.parse(withPrefixAsOption(own, line.split(' ')), { from: 'user' })
+  return result!
+}
+
+function warningsOf(line: string): string[] {
+  holdWarnings()
+  warnOfDoubts(readLine(program, line.split(' ')))
+  return takeWarnings()
+}
+
+test.each([[['ls', 'list']], [['rm', 'del', 'delete', 'remove']]])('%j work wherever one of them does', (words) => {
+  const named = commands.filter((command) => words.includes(command.name()))
+  expect(named.length).toBeGreaterThan(4)
+  for (const command of named)
+    for (const word of words)
+      expect(readLine(program, [...pathOf(command.parent!), word]).command, `${lineOf(command)}: ${word}`).toBe(command)
+})
+
+test('-y works wherever --yes does', () => {
+  const options = commands.flatMap((command) => command.options.filter(({ long }) => long === '--yes'))
+  expect(options.map(({ short }) => short)).toEqual(options.map(() => '-y'))
+  expect(parsed('group delete shop -y')).toMatchObject({ path: 'group rm', flags: { yes: true } })
+})
+
+describe('a prefix', () => {
+  const selecting = commands.filter(({ registeredArguments }) => registeredArguments[0]?.name() === 'prefix')
+  const needed = (line: string): string => ({ 'kv diff': ' --from 1', 'kv undo': ' --to 1' })[line] ?? ''
+  const forms = ['--prefix a/', '--prefix=a/', 'a/ --prefix', 'a/ --prefix -o json', '--prefix -o json a/']
+
+  test.each(selecting.map(lineOf))('is an argument or an option of %s', (line) => {
+    for (const form of ['a/', ...forms]) expect(parsed(`${line} ${form}${needed(line)}`).args[0], form).toBe('a/')
+    expect(() => parsed(`${line} a/ --prefix b/${needed(line)}`)).toThrow('either as an argument or with --prefix')
+  })
+
+  test.each(['kv get', 'kv del', 'kv undo'])('is given to %s as to etcdctl', (line) => {
+    for (const form of forms) {
+      const { args, flags } = parsed(`${line} ${form}${needed(line)}`)
+      expect([args[0], flags['prefix']], form).toEqual([undefined, 'a/'])
+    }
+  })
+
+  test('may be the only argument of kv undo', () => {
+    expect(parsed('kv undo a/ --to 1').flags['prefix']).toBe('a/')
+  })
+
+  test('that is missing does not select every key', () => {
+    expect(() => parsed('kv del --prefix')).toThrow('argument missing')
+    expect(parsed('kv del --prefix --yes').flags).toEqual({ prefix: '--yes' })
+  })
+
+  test.each([
+    'kv del -- --prefix',
+    'kv del --prefix -x',
+    'kv put k --prefix',
+    'kv export dir --prefix -x',
+    'token create name --prefix -x --scope read',
+    'lock name -- ls a --prefix',
+  ])('is not invented in %s', (line) => {
+    expect(withPrefixAsOption(program, line.split(' ')).join(' ')).toBe(line)
+  })
+})
+
+describe('a duration', () => {
+  const options = [program, ...commands].flatMap((command) =>
+    command.options.filter(({ required }) => required).map((option) => ({ command, option })),
+  )
+
+  test('without a unit gets a warning in every option', () => {
+    const durations = options.filter(({ option }) => option.flags.endsWith('<duration>'))
+    expect(durations.length).toBeGreaterThan(25)
+    for (const { command, option } of durations) {
+      const line = `${lineOf(command) || 'status'} ${option.long}`
+      expect(warningsOf(`${line} 60`), line).toEqual([expect.stringContaining('means 60 milliseconds; write 60s')])
+      expect(warningsOf(`${line}=60`), line).toHaveLength(1)
+      expect([...warningsOf(`${line} 60ms`), ...warningsOf(`${line} 0`)], line).toEqual([])
+    }
+  })
+
+  test('has its usual placeholder in every option that parses one', () => {
+    const parsesDuration = options.filter(({ option }) => {
+      try {
+        return option.parseArg?.<unknown>('2m', undefined) === 120_000
+      } catch {
+        return false
+      }
+    })
+    expect(parsesDuration.length).toBeGreaterThan(15)
+    expect(parsesDuration.map(({ option }) => option.flags).filter((each) => !each.endsWith('<duration>'))).toEqual([])
+  })
+
+  test('of zero is accepted where it means not to wait', () => {
+    expect(parsed('lock a --wait 0s --grace 0 -- job').flags).toMatchObject({ wait: 0, grace: 0 })
+    expect(() => parsed('lock a --ttl 0s -- job')).toThrow('above zero')
+  })
+
+  test('is not looked for in the arguments of a child command', () => {
+    expect(warningsOf('lock a -- job --ttl 60')).toEqual([])
+  })
+})
+
+test.each([
+  ['backup status', 'write ./status'],
+  ['backup verfy', 'write ./verfy'],
+  ['backup keygen help', 'write ./help'],
+  ['kv export all', 'write ./all'],
+  ['locks ls', 'write --prefix ls'],
+])('%s warns that the word is not a subcommand', (line, advice) => {
+  expect(warningsOf(line)).toEqual([expect.stringContaining(advice)])
+})
+
+test.each(['backup ./status', 'backup monday', 'backup -', 'backup list', 'kv ls status', 'kv get list'])(
+  '%s gets no warning',
+  (line) => expect(warningsOf(line)).toEqual([]),
+)
+
+test('the help has a section for every command, and begins with the everyday ones', () => {
+  const help = program.helpInformation()
+  expect(help).not.toMatch(/^Commands:/m)
+  const names = [...help.slice(help.indexOf('Everyday commands:')).matchAll(/^ {2}([a-z]\S+)/gm)].map((m) => m[1])
+  expect(names.slice(0, 4)).toEqual(['dev', 'kv', 'lock', 'status'])
+})
+
+test.each([
+  ['get a', 'kv get a'],
+  ['--data d put a b', 'kv put a b --data d'],
+  ["put a it's", "kv put a 'it'\\''s'"],
+  ['get a/ --prefix --keys-only', 'kv ls a/ --prefix'],
+  ['get --prefix --keys-only a/', 'kv ls a/ --prefix'],
+  ['get --prefix a/ --count-only -w json', 'kv count --prefix a/ --output json'],
+  ['get a --rev=7 --print-value-only', 'kv get a --at 7'],
+  ['watch a/ --prefix --rev 7', 'kv watch a/ --prefix --from 7'],
+  ['--endpoints=http://a:1,http://b:2 get a', 'kv get a --config a:1,b:2'],
+  ['kv get -recurse', "kv get --prefix ''"],
+  ['kv get -recurse a/', 'kv get a/ --prefix'],
+  ['kv delete -recurse a/', 'kv delete a/ --prefix'],
+  ['kv put -cas -modify-index=7 a b', 'kv put a b --if-version 7'],
+  ['kv set a b -ttl 5s', 'kv put a b --ttl 5s'],
+  ['get a --token cop_secret', 'kv get a'],
+  ['endpoint status --cluster -w table', 'status --output table'],
+  ['status -w json', 'status --output json'],
+  ['member remove r3', 'host remove r3'],
+  ['snapshot save a.db', 'backup a.db'],
+  ['backup create a.db', 'backup a.db'],
+  ['lease grant 60', 'kv put KEY VALUE --ttl DURATION'],
+  ['lock list', 'locks'],
+  ['agent -dev', 'dev'],
+])('the error for "%s" suggests "%s"', (typed, meant) => {
+  expect(suggestionFor(program, typed.split(' '))).toBe(`coppice ${meant}`)
+})
+
+test.each([
+  'frobnicate',
+  'kv get a b',
+  'del a --prev-kv',
+  'kv put a b --ttl soon',
+  'kv',
+  'kv del -recurse',
+  'settle a',
+])('the error for "%s" suggests nothing', (typed) => expect(suggestionFor(program, typed.split(' '))).toBeUndefined())
+
+test('every translation names a command and flags that exist', () => {
+  for (const [, meant] of FOREIGN_COMMANDS) {
+    const { command, unknownOptions } = readLine(program, meant.split(' '))
+    expect([command === program, unknownOptions], meant).toEqual([false, []])
+  }
+})
+
+test.each([
+  ['2024-03-01T14:30:00Z', Date.UTC(2024, 2, 1, 14, 30)],
+  ['2024-03-01 14:30:00,250+01:00', Date.UTC(2024, 2, 1, 13, 30, 0, 250)],
+  ['2024-03-01T14:30-0230', Date.UTC(2024, 2, 1, 17)],
+  ['2024-03-01 14:30', new Date(2024, 2, 1, 14, 30).getTime()],
+  ['2024-03-01', new Date(2024, 2, 1).getTime()],
+  ['@1709303400', Date.UTC(2024, 2, 1, 14, 30)],
+])('the moment %s is a timestamp', (text, unixMs) => {
+  expect(momentOption(text)).toEqual({ unixMs })
+})
+
+test('a moment that is no date, or is in the future, is rejected', () => {
+  for (const text of ['2024-02-30', '2024-13-01', '2024-03-01T25:00Z', 'yesterday', ''])
+    expect(() => momentOption(text), text).toThrow('must be an index')
+  expect(() => momentOption('9999-01-01')).toThrow('in the future')
+  expect(momentOption('1709303400')).toEqual({ index: 1_709_303_400 })
+})
