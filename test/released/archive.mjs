@@ -13,6 +13,7 @@ const COMMITS = {
   '0.3.0': 'd2ad7268',
   '0.4.0': '0864f4b7',
   '0.5.0': 'ef16ba24',
+  '0.6.0': '60e3e6e6',
 }
 
 /** The released versions, oldest first. Each has a directory here. */

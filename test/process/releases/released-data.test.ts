@@ -1,8 +1,18 @@
 // The data that each release since 0.2.0 wrote opens whole (test/released/*/write-data.mjs), and the HTTP routes and
 // metrics of those releases are still served.
 import { once } from 'node:events'
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
-import { request } from 'node:https'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { request, type RequestOptions } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
@@ -17,9 +27,10 @@ import { mayHold, restoreSummaries } from '../../../packages/replica/src/core/jo
 import { verifyChecksum, withChecksum } from '../../../packages/replica/src/shell/store/checksummed-bytes.js'
 import { openReplicaStore } from '../../../packages/replica/src/shell/store/open-store.js'
 import { Placement } from '../../../packages/server/src/start/placement.js'
-import { runCommand } from '../../kit/command.mjs'
+import { COMMAND, runCommand } from '../../kit/command.mjs'
 import { Dev } from '../../kit/dev.mjs'
 import { freeAddress, until } from '../../kit/index.mjs'
+import { ServerProcess } from '../../kit/server-process.mjs'
 import { shop } from '../../released/0.2.0/shop-2.mjs'
 import { shop as thirdShop } from '../../released/0.4.0/shop-3.mjs'
 import { RELEASES, unpackReleased } from '../../released/archive.mjs'
@@ -63,10 +74,14 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
     return clients.at(-1)!
   }
 
-  async function ask(address: string, path: string, body?: object): Promise<{ status: number; body: string }> {
+  async function ask(
+    address: string,
+    path: string,
+    body?: object,
+    caller: RequestOptions = { headers: { authorization: `Bearer ${facts.tokens.main}` } },
+  ): Promise<{ status: number; body: string }> {
     const ca = readFileSync(join(host.dataDir, 'r1/tls/roots.crt'))
-    const headers = { authorization: `Bearer ${facts.tokens.main}` }
-    const asked = request(`https://${address}${path}`, { method: body ? 'POST' : 'GET', ca, headers })
+    const asked = request(`https://${address}${path}`, { method: body ? 'POST' : 'GET', ca, ...caller })
     const [response] = await once(asked.end(JSON.stringify(body)), 'response')
     return { status: response.statusCode, body: await textOf(response) }
   }
@@ -76,6 +91,10 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   beforeAll(async () => {
     cpSync(join(scratch, 'host'), host.dataDir, { recursive: true })
     for (const dir of ['r1', 'r1/groups/orders', 'r1/groups/shop']) shortenOutage(join(host.dataDir, dir))
+    // The archive cannot have the users' CA at the path that the writer stored.
+    const settings = join(host.dataDir, 'settings.json')
+    if (existsSync(settings))
+      writeFileSync(settings, JSON.stringify({ ...readJson(settings), etcdClientCa: join(scratch, 'users-ca.crt') }))
     mkdirSync(machines)
     const sources = inRepository(`test/released/${release}`)
     const versions = readdirSync(sources).filter((name) => name.startsWith('shop-'))
@@ -241,7 +260,7 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   if (release === '0.3.0') return
 
   // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
-  const [vkv, log] = release === '0.4.0' ? [8, 6] : [7, 7]
+  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7] }[release] ?? [9, 8]
 
   test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
     expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
@@ -322,5 +341,50 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
     expect(Object.fromEntries(instances)).toEqual({ 'host-1': { port: 80 }, 'host-2': { port: 8080 } })
     for await (const { id } of db.sessions()) await db.revokeSession(id)
     await expect.poll(() => [...instances]).toEqual([])
+  })
+
+  if (release === '0.5.0') return
+
+  test('users keep their last password, their login, their certificate and the rights of their roles', async () => {
+    const logIn = (password: string) => ask(addresses.replica, '/v3/auth/authenticate', { name: 'ann', password }, {})
+    expect([(await logIn('first password')).status, (await logIn('second password')).status]).toEqual([400, 200])
+    const [cert, key] = ['robot.crt', 'robot.key'].map((name) => readFileSync(join(scratch, name)))
+    for (const caller of [{ headers: { authorization: facts.login } }, { cert, key }]) {
+      const read = async (name: string) =>
+        (await ask(addresses.replica, '/v3/kv/range', { key: base64(name) }, caller)).status
+      expect([await read('/service/config'), await read('plan')]).toEqual([200, 403])
+    }
+  })
+
+  test('a lease that is only in the log keeps its TTL', async () => {
+    expect(await etcd('lease/timetolive', { ID: 43 })).toMatchObject({ grantedTTL: String(20 * 86_400) })
+  })
+
+  test('the stored settings still apply', async () => {
+    expect((await ask(addresses.replica, '/metrics')).body).toContain('etcd_server_has_leader')
+    const put = async (origin: string) => {
+      const caller = { headers: { authorization: facts.tokens.main, origin } }
+      return (await ask(addresses.replica, '/v3/kv/put', { key: base64('origin') }, caller)).status
+    }
+    expect([await put('https://shop.example.com'), await put('https://other.example.com')]).toEqual([200, 403])
+  })
+
+  test('a cluster starts with a write that was set aside, keeps its file and does not apply it', async () => {
+    const dir = join(scratch, 'set-aside')
+    const folder = join(dir, facts.setAsideBy, 'set-aside')
+    const saved = () => readdirSync(folder).map((name) => readFileSync(join(folder, name), 'latin1'))
+    expect(saved()).toEqual([expect.stringContaining('never committed')])
+    const config = await freeAddress()
+    for (const id of ['c1', 'r1', 'r2', 'r3']) {
+      const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', await freeAddress()] as const)
+      const role = id === 'c1' ? ['configsvc', '--peers'] : ['replica', '--config']
+      const flags = [...role, `c1=${config}`, '--id', id, '--listen', address, '--data', join(dir, id)]
+      const server = new ServerProcess({ id, kind, address, dataDir: join(dir, id) }, [COMMAND, 'server', ...flags])
+      onTestFinished(() => server.kill())
+      await server.start()
+    }
+    await using client = await connect([config], { timeout: '60s' })
+    expect(await client.kv.getMany(['before', 'lost', 'after'])).toEqual(['committed', undefined, 'committed'])
+    expect(saved()).toEqual([expect.stringContaining('never committed')])
   })
 })
