@@ -19,7 +19,7 @@ let config: string
 let replica: string
 
 beforeAll(async () => {
-  for (const release of ['0.2.0', '0.3.0', LAST]) {
+  for (const release of ['0.2.0', '0.3.0', '0.5.0', LAST]) {
     mkdirSync(join(dir, release))
     commands[release] = join(unpackPackages(join(dir, release), release), '@coppice/cli/dist/main.js')
   }
@@ -62,7 +62,9 @@ async function withShop(work: (calls: Calls) => Promise<void>): Promise<void> {
 test('after an increment, an etcd read and a write that a hold refuses, 0.2.0 opens the data', async () => {
   await serving('0.2.0', [], async (db) => void (await db.kv.put('first', 'of 0.2.0')))
   await serving('current', ['--hold-version', '0.2.0'], async (db) => {
-    expect(await status()).toContain('downgrade: possible to 0.5.0, 0.4.0, 0.3.0, 0.2.0, 0.1.0; held at 0.2.0 by r1')
+    expect(await status()).toContain(
+      'downgrade: possible to 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0, 0.1.0; held at 0.2.0 by r1',
+    )
     await db.kv.increment('visits')
     const refused = await etcd('put', { key: btoa('etcd'), value: btoa('1') })
     expect(await refused.json()).toMatchObject({ code: 9, message: expect.stringMatching(/vkv\/7.*--hold-version/) })
@@ -70,7 +72,7 @@ test('after an increment, an etcd read and a write that a hold refuses, 0.2.0 op
   await serving('current', [], async (db) => {
     await db.kv.increment('visits')
     expect(await (await etcd('range', { key: btoa('first') })).json()).toMatchObject({ count: '1' })
-    expect(await status()).toContain('downgrade: possible to 0.5.0, 0.4.0, 0.3.0, 0.2.0\n')
+    expect(await status()).toContain('downgrade: possible to 0.6.0, 0.5.0, 0.4.0, 0.3.0, 0.2.0\n')
   })
   await serving('0.2.0', [], async (db) => {
     expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '2', undefined])
@@ -86,7 +88,7 @@ test('after everything that a hold at 0.3.0 admits, 0.3.0 opens the data', async
     await db.kv.increment('visits')
     const bounds = await runCommand(['timeouts', '--max', '20s', '--config', config])
     expect(bounds).toMatchObject({ code: 4, err: expect.stringContaining('--hold-version') })
-    expect(await status()).toContain('downgrade: possible to 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1')
+    expect(await status()).toContain('downgrade: possible to 0.6.0, 0.5.0, 0.4.0, 0.3.0; held at 0.3.0 by r1')
   })
   await serving('0.3.0', [], async (db) => {
     expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '3', '1'])
@@ -109,26 +111,41 @@ test('a hold refuses a call to a state machine that needs log/6, and 0.3.0 opens
       // Without a hold, the effect of this command would switch the group.
       await calls.order({ item: 'tea' })
       expect(await calls.sell()).toBe(2)
-      expect(await status()).toContain('downgrade: possible to 0.5.0, 0.4.0, 0.3.0; held')
+      expect(await status()).toContain('downgrade: possible to 0.6.0, 0.5.0, 0.4.0, 0.3.0; held')
     }),
   )
   await serving('0.3.0', [], () => withShop(async (calls) => expect(await calls.sell()).toBe(3)))
 })
 
-test('a hold at the last release admits log/7 and bounds for the timeouts, and that release opens the data', async () => {
-  cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, LAST, 'shop-2.mjs'))
+test('a hold at 0.5.0 admits log/7 and bounds for the timeouts, and that release opens the data', async () => {
+  cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, '0.5.0/shop-2.mjs'))
   const order = (calls: Calls) => calls.order({ item: 'rice' }, { idempotencyKey: 'second' })
   let ordered: unknown
-  await serving('current', ['--hold-version', LAST], () =>
+  await serving('current', ['--hold-version', '0.5.0'], () =>
     withShop(async (calls) => {
-      await until('log/7', async () => (await status()).includes(`0.5.0; held at ${LAST} by r1`))
+      await until('log/7', async () => (await status()).includes('0.5.0; held at 0.5.0 by r1'))
       ordered = await order(calls)
       expect(await calls.sell()).toBe(4)
       expect(await runCommand(['timeouts', '--max', '20s', '--config', config])).toMatchObject({ code: 0 })
     }),
   )
-  await serving(LAST, [], async (db) => {
+  await serving('0.5.0', [], async (db) => {
     expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '3', '1'])
     await withShop(async (calls) => expect([await order(calls), await calls.sell()]).toEqual([ordered, 5]))
+  })
+})
+
+test('after a hold at the last release, with an etcd lease and a lock, that release opens the data', async () => {
+  cpSync(join(RELEASED, 'shop-2.mjs'), join(dir, LAST, 'shop-2.mjs'))
+  await serving('current', ['--hold-version', LAST], async (db) => {
+    await withShop(async (calls) => expect(await calls.sell()).toBe(6))
+    const lease = await fetch(`http://${replica}/v3/lease/grant`, { method: 'POST', body: '{"TTL":3600}' })
+    expect(lease.status).toBe(200)
+    await (await db.lock('held')).release()
+    expect(await status()).toMatch(new RegExp(`possible to ${LAST}.*; held at ${LAST} by r1`))
+  })
+  await serving(LAST, [], async (db) => {
+    expect(await db.kv.getMany(['first', 'visits', 'etcd'])).toEqual(['of 0.2.0', '3', '1'])
+    await withShop(async (calls) => expect(await calls.sell()).toBe(7))
   })
 })

@@ -2,7 +2,7 @@
 // its field in coppice.json, its Helm value and its line in the manual.
 //
 // To add a setting, add a row, pass its value on in server-options.ts, and run "npm run docs:settings".
-import { EARLIER_RELEASES, MAX_ZONE_CHARS } from '@coppice/protocol'
+import { EARLIER_RELEASES, MAX_ZONE_CHARS, THIS_RELEASE } from '@coppice/protocol'
 import { z } from 'zod'
 import {
   booleanSchema,
@@ -18,6 +18,7 @@ import {
 export const BACKUP_EVERY_MS = 3_600_000
 export const BACKUP_KEEP = 24
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const
+const RELEASES = [...EARLIER_RELEASES, THIS_RELEASE] as const
 
 export type Role = 'config' | 'replica'
 
@@ -80,8 +81,8 @@ const TABLE = {
   },
   holdVersion: {
     value: 'release',
-    schema: z.enum(EARLIER_RELEASES, `must be one of ${EARLIER_RELEASES.join(', ')}`),
-    help: 'refuse operations that would prevent a downgrade to this release, such as 0.5.0',
+    schema: z.enum(RELEASES, `must be one of ${RELEASES.join(', ')}`),
+    help: 'refuse operations that would prevent a downgrade to this release, such as 0.6.0',
     isStored: false,
     page: 'operating/upgrade.md#hold-the-version',
   },

@@ -9,10 +9,14 @@ const RELEASES = [
   { release: '0.3.0', vkv: 7, log: 5 },
   { release: '0.4.0', vkv: 8, log: 6 },
   { release: '0.5.0', vkv: 8, log: 7 },
+  { release: '0.6.0', vkv: 9, log: 8 },
 ] as const
 
-/** The version number of an earlier release of Coppice. */
-export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0'
+/** The version number of this release of Coppice, or of an earlier one. */
+export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0'
+
+/** @internal The version number of this release. */
+export const THIS_RELEASE = '0.7.0' satisfies Release
 
 /**
  * The earlier releases, oldest first.
@@ -35,7 +39,7 @@ export function releasesReading(name: string): Release[] {
  * @internal
  */
 export function readsTimeoutBounds(release: Release): boolean {
-  return EARLIER_RELEASES.indexOf(release) >= EARLIER_RELEASES.indexOf('0.4.0')
+  return release === THIS_RELEASE || EARLIER_RELEASES.indexOf(release) >= EARLIER_RELEASES.indexOf('0.4.0')
 }
 
 /**

@@ -170,6 +170,7 @@ const NEWS: Readonly<Record<number, News>> = {
     versions: without('code'),
     statusAnswer: without('status.code'),
   },
+  12: {},
 }
 
 /**

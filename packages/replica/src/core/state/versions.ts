@@ -7,6 +7,7 @@ import {
   holdRefusal,
   InvariantError,
   releasesReading,
+  THIS_RELEASE,
   UPGRADE_FAILED,
   type Index,
   type Release,
@@ -200,7 +201,7 @@ export class Versions {
 
   /** A group that has already passed the held release may still switch, as long as it loses no further release. */
   #isAllowed(name: string): boolean {
-    if (this.#hold === undefined) return true
+    if (this.#hold === undefined || this.#hold === THIS_RELEASE) return true
     const readers = releasesReading(name)
     return readers.includes(this.#hold) || readers.length >= releasesReading(this.#current.name).length
   }
