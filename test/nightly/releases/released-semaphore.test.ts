@@ -47,11 +47,11 @@ test.each([
     }),
   )
   expect(peak).toBe(LIMIT)
-  // A registration prefers vkv/9 too.
+  // A registration prefers a newer format too.
   await using other = await connect(dev.url, PATIENT)
   await other.kv.register('instance', 'up')
   expect(await old.kv.get('instance')).toBe('up')
-  expect((await dev.succeed('status')).includes('vkv/9')).toBe(switches)
+  expect((await dev.succeed('status')).includes('vkv/10')).toBe(switches)
 })
 
 test('a thousand simultaneous callers get a permit, and /locks lists them as one semaphore', async () => {

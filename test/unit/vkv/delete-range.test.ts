@@ -114,6 +114,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/8 own/1',
     'vkv/9',
     'vkv/9 own/1',
+    'vkv/10',
+    'vkv/10 own/1',
   ])
 })
 

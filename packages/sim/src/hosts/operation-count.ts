@@ -5,7 +5,7 @@ import { readU53, writeU53 } from '@coppice/protocol'
 import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 
 const FIRST = 'vkv/3'
-const COUNTING = 'vkv/9 counting'
+const COUNTING = 'vkv/10 counting'
 /** Digests of the two versions, oldest first. */
 export const TWO_VERSIONS: readonly string[] = [FIRST, COUNTING]
 

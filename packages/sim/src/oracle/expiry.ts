@@ -53,7 +53,7 @@ export class Endings {
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
   readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
-  /** The sessions whose keys stay bound when a write names no session. */
+  /** The sessions whose keys stay bound when a write names no lifetime. */
   readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
@@ -98,8 +98,8 @@ export class Endings {
       const before = this.#keys.get(topic)
       this.#keys.delete(topic)
       const asked = known ? this.#endingOf(topic, b, reply, now, before) : undefined
-      const staysBound = before !== undefined && this.#sticky.has(before.session) && (asked?.session ?? 0) === 0
-      const ending = staysBound ? { expiry: asked?.expiry ?? Infinity, session: before.session } : asked
+      const staysBound = before !== undefined && this.#sticky.has(before.session) && asked === undefined
+      const ending = staysBound ? { expiry: Infinity, session: before.session } : asked
       if (ending === undefined) continue
       const { session } = ending
       check(session === 0 || this.#sessions.has(session), 'endings', () => {

@@ -78,12 +78,14 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
+import { OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
 import {
   SINCE_ETCD,
   SINCE_FIRST,
   SINCE_FORGOTTEN_LOCKS,
   SINCE_LEASE_GRACE,
   SINCE_MERGE_PATCHES,
+  SINCE_OWN_LIFETIMES,
   SINCE_USERS,
 } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
@@ -126,6 +128,8 @@ export class KvMachine implements StateMachine {
   #firstMergeWasLegacy = false
   /** Whether an etcd lease was granted or renewed since the last `takeWantedVersion`. */
   #leaseWasUsed = false
+  /** Whether a sticky session was opened or renewed before vkv/10 since the last `takeWantedVersion`. */
+  #stickyWasUsed = false
 
   /**
    * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
@@ -162,6 +166,7 @@ export class KvMachine implements StateMachine {
   use(version: string, index = this.#lastIndex): void {
     this.#registry.use(version)
     this.#digest = version
+    this.#store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
     if (this.#registry.has(SINCE_LEASE_GRACE)) this.#store.grace.enableAt(index, this.elapsedMs)
   }
 
@@ -228,17 +233,22 @@ export class KvMachine implements StateMachine {
   versionsFor(buffer: Uint8Array, start: number, end: number): readonly string[] {
     this.#op.parse(buffer, start, end)
     const { kind, since } = this.#op
-    return kind === OP_MERGE
-      ? this.#registry.versionsForMerge(this.#op.merge, buffer)
-      : [this.#registry.versionWith(since)]
+    if (kind === OP_MERGE) return this.#registry.versionsForMerge(this.#op.merge, buffer)
+    const wanted = kind === OP_OPEN_STICKY_SESSION ? [since, SINCE_OWN_LIFETIMES] : [since]
+    return wanted.map((each) => this.#registry.versionWith(each))
   }
 
   /**
    * A group that reached vkv/5 or vkv/6 for another operation must not be left with the old merge rules, and only
-   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/9 before an outage begins.
+   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/9 before an outage begins. Under vkv/9, the end of a
+   * sticky session deletes a key that another write has given a TTL.
    * @internal
    */
   takeWantedVersion(): string | undefined {
+    if (this.#stickyWasUsed) {
+      this.#stickyWasUsed = false
+      return this.#registry.versionWith(SINCE_OWN_LIFETIMES)
+    }
     if (this.#store.locks.abandoned.takeOverflow() && !this.#registry.has(SINCE_FORGOTTEN_LOCKS))
       return this.#registry.versionWith(SINCE_FORGOTTEN_LOCKS)
     if (this.#firstMergeWasLegacy) {
@@ -360,6 +370,7 @@ export class KvMachine implements StateMachine {
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
+    if (!store.ttlUnbinds) this.#stickyWasUsed ||= store.sessions.usesSticky(op, buffer)
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
@@ -570,6 +581,7 @@ export class KvMachine implements StateMachine {
     const store = new KeyStore(this.#bytes, this.#store.elapsedMs, this.#historyBytes, this.#journal)
     this.#import = undefined
     this.#store = store
+    store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
     store.grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE)
     this.#merges = new Merges(store, this.#registry, this.#bytes)
     const loaded = (marks: MachineMarks, lastChange: Index): void => {

@@ -45,6 +45,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly tables: readonly Table[]
   /** The log time of the entry being applied. */
   elapsedMs: Millis
+  /** Whether a write with a TTL of its own unbinds a key from a sticky session (vkv/10). */
+  ttlUnbinds = false
   #searches: Searches | undefined
 
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
@@ -87,7 +89,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
 
   /**
    * Writes a key. `handle` is the latest result of `find` for this key. `ttlMs` and `session` (0 for none) replace the
-   * key's previous TTL and session, except that only another session replaces a sticky one.
+   * key's previous TTL and session, except that a write that names neither keeps a sticky session.
    */
   put(
     handle: number,
@@ -101,7 +103,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     session: Index,
     changes: ChangeSink,
   ): void {
-    if (session === 0 && handle !== 0 && this.lifetimes.table.count > 0) {
+    if (session === 0 && handle !== 0 && this.lifetimes.table.count > 0 && !(ttlMs > 0 && this.ttlUnbinds)) {
       const bound = this.lifetimes.sessionOf(b, keyStart, keyEnd)
       if (this.sessions.isSticky(bound)) session = bound
     }

@@ -18,7 +18,7 @@ import { wholeNumber } from './whole-number.js'
 export const OP_OPEN_SESSION = 16
 export const OP_KEEP_ALIVE = 17
 export const OP_END_SESSION = 18
-/** Like OP_OPEN_SESSION. A key stays bound to such a session unless a write binds it to another one. */
+/** Like OP_OPEN_SESSION. A key stays bound to such a session unless a write names another one, or a TTL (vkv/10). */
 export const OP_OPEN_STICKY_SESSION = 19
 
 /** The fields of `ParsedOperation` that `parseSessionOperation` sets. */

@@ -1,0 +1,42 @@
+// Which writes unbind a key from the session of a registration, in each version of the store.
+import { expect, test } from 'vitest'
+import { END_CLOSED } from '../../../packages/vkv/src/core/wire/changes.js'
+import { encodePut } from '../../../packages/vkv/src/core/wire/operations.js'
+import {
+  encodeEndSession,
+  encodeKeepAlive,
+  encodeOpenSession,
+} from '../../../packages/vkv/src/core/wire/session-operations.js'
+import { bytes, DrivenMachine } from './machine-help.js'
+
+const OPEN = encodeOpenSession(10_000, bytes(''), true)
+
+/** The session has the id 1. */
+function registered(version: string): DrivenMachine {
+  const driven = new DrivenMachine()
+  driven.machine.use(version)
+  driven.apply(OPEN)
+  driven.apply(encodePut(bytes('k'), bytes('1'), {}, { session: 1 }))
+  return driven
+}
+
+test.each([
+  ['vkv/9', 0],
+  ['vkv/10', 1],
+])('a write with a ttl outlives the session only from vkv/10 on, also after a snapshot (%s)', (version, keys) => {
+  for (const driven of [registered(version), registered(version).reloaded()]) {
+    driven.apply(encodePut(bytes('k'), bytes('2'), {}, { ttlMs: 60_000 }))
+    driven.apply(encodeEndSession(1, END_CLOSED))
+    expect(driven.machine.counts.keys).toBe(keys)
+    driven.passTo(60_001)
+    expect(driven.machine.counts.keys).toBe(0)
+  }
+})
+
+test('opening or renewing a sticky session asks for vkv/10, and can do with vkv/9', () => {
+  expect(new DrivenMachine().machine.versionsFor(OPEN, 0, OPEN.length)).toEqual(['vkv/9', 'vkv/10'])
+  const driven = registered('vkv/9')
+  expect([driven.machine.takeWantedVersion(), driven.machine.takeWantedVersion()]).toEqual(['vkv/10', undefined])
+  driven.apply(encodeKeepAlive([1]))
+  expect(driven.machine.takeWantedVersion()).toBe('vkv/10')
+})
