@@ -224,7 +224,6 @@ test('a registered key ends with its session after any ordinary write, unlike th
   const writes: Record<string, (key: string) => Promise<unknown>> = {
     update: (key) => db.kv.update(key, () => '2'),
     put: (key) => db.kv.put(key, '2'),
-    ttl: (key) => db.kv.put(key, '2', { ttl: '1h' }),
     condPut: (key) => db.kv.condPut(key, '1', '2'),
     txn: (key) => db.kv.txn().put(key, '2').commit(),
   }
@@ -240,6 +239,28 @@ test('a registered key ends with its session after any ordinary write, unlike th
   }
 })
 
+test('a write that names its own ttl or session outlives the registration of its key', async () => {
+  const session = await db.session({ ttl: '1m' })
+  for (const [kind, lifetime] of Object.entries({ ttl: { ttl: '1h' }, session: { session } } as const)) {
+    const writes: Record<string, (key: string) => Promise<unknown>> = {
+      put: (key) => db.kv.put(key, '2', lifetime),
+      update: (key) => db.kv.update(key, () => '2', lifetime),
+      condPut: (key) => db.kv.condPut(key, '1', '2', lifetime),
+      txn: (key) => db.kv.txn().put(key, '2', lifetime).commit(),
+      putMany: (key) => db.kv.putMany([{ key, value: '2', ...lifetime }]),
+    }
+    for (const [name, write] of Object.entries(writes)) {
+      const key = `outlives/${kind}/${name}`
+      const registration = await db.kv.register(key, '1')
+      await write(key)
+      await registration.close()
+      expect(await db.kv.get(key), key).toBe('2')
+    }
+  }
+  await session.close()
+  expect(await db.kv.count({ prefix: 'outlives/session/' })).toBe(0)
+})
+
 test('a mirror is a ReadonlyMap, and waits for a write inside or outside its prefix', async () => {
   const mirror = await db.kv.prefix('wait/').mirror()
   const map: ReadonlyMap<string, string> = mirror
@@ -252,11 +273,59 @@ test('a mirror is a ReadonlyMap, and waits for a write inside or outside its pre
   expect(visit.mock.calls).toEqual([['1', 'a', mirror]])
   await mirror.waitFor(await db.kv.delete('wait/missing'))
   await mirror.waitFor(await db.kv.put('elsewhere', ''))
-  await expect(mirror.waitFor(undefined as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  for (const wrong of [null, '7', -1, { version: '7' }, Promise.resolve()])
+    await expect(mirror.waitFor(wrong as never)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   await expect(mirror.waitFor(2 ** 50, { timeout: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   const waiting = mirror.waitFor(2 ** 50)
   mirror.close()
   await expect(waiting).rejects.toMatchObject({ code: 'CLOSED' })
+})
+
+test('a mirror waits for the result of every kind of write, also for one without a version', async () => {
+  const kv = db.kv.prefix('results/')
+  await using own = await connect()
+  // The changes reach the mirror only when it has asked twice, so it lags behind every write.
+  const watch = own.clerk.watch.bind(own.clerk)
+  const delayed: (() => void)[] = []
+  let isLoaded = false
+  vi.spyOn(own.clerk, 'watch').mockImplementation((filter, handler) => {
+    const later = (deliver: () => void) => (isLoaded ? void delayed.push(deliver) : deliver())
+    const handle = watch(filter, {
+      ...handler,
+      changes: (batch, next) => {
+        const copies = structuredClone(batch)
+        later(() => handler.changes(copies, next))
+      },
+      synced: (next) => later(() => handler.synced?.(next)),
+    })
+    return {
+      close: () => handle.close(),
+      consumed: (size) => handle.consumed(size),
+      requestProgress: () => {
+        const due = delayed.splice(0)
+        setImmediate(() => due.forEach((deliver) => deliver()))
+        handle.requestProgress?.()
+      },
+    }
+  })
+  using mirror = await own.kv.mirror('results/')
+  isLoaded = true
+  const writes = [
+    () => kv.put('k', '1', { ifAbsent: true }),
+    () => kv.increment('k'),
+    () => kv.condPut('k', '2', '3'),
+    () => kv.update('k', () => '4'),
+    () => kv.update('k', () => undefined),
+    () => kv.putMany([{ key: 'k', value: '5' }]),
+    () => kv.put('k', '6').then(() => kv.put('k', '7', { ifAbsent: true })),
+    () => kv.deleteMany(['k']),
+    () => kv.txn().put('k', '8').commit(),
+    () => kv.deleteRange({ prefix: 'k' }).then(() => kv.delete('k', { ifVersion: 1 })),
+  ]
+  for (const write of writes) {
+    await mirror.waitFor(await write())
+    expect(mirror.get('results/k'), String(write)).toBe(await kv.get('k'))
+  }
 })
 
 test('a mirror leaves out keys that are not UTF-8, which would share one name', async () => {

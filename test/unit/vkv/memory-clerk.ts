@@ -3,10 +3,10 @@
 // while what it has sent may still arrive.
 import { CoppiceError, type Change, type ClerkId, type Clock, type Random } from '@coppice/protocol'
 import type {
-  CallOptions,
   ReadAnswer,
   ReadOptions,
   Resolution,
+  SubmitOptions,
   WatchFilter,
   WatchHandle,
   WatchHandler,
@@ -117,6 +117,8 @@ export class MemoryClerk implements ClosableClerk {
   #crashed = false
   #asleepAt = Infinity
   #sleptMs = 0
+  /** When the latest write that asked to be ordered arrives. */
+  #orderedAt = 0
   readonly #waiting: (() => void)[] = []
   readonly #jumps = new Set<() => void>()
   readonly #world: World
@@ -183,7 +185,7 @@ export class MemoryClerk implements ClosableClerk {
     return this.#world.now
   }
 
-  submit(operation: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+  submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array> {
     this.submitted++
     return this.#call(options, () => {
       this.#world.driven.passTo(this.#world.now)
@@ -263,7 +265,7 @@ export class MemoryClerk implements ClosableClerk {
     return Promise.resolve()
   }
 
-  #call(options: CallOptions | undefined, work: () => Uint8Array): Promise<Uint8Array> {
+  #call(options: SubmitOptions | undefined, work: () => Uint8Array): Promise<Uint8Array> {
     if (this.#crashed) return new Promise(() => undefined)
     const delay = (): number => this.random() * this.delayMs
     return new Promise((resolve, reject) => {
@@ -272,7 +274,10 @@ export class MemoryClerk implements ClosableClerk {
       if (options?.signal?.aborted === true) return fail('ABORTED')
       options?.signal?.addEventListener('abort', () => fail('ABORTED'), { once: true })
       const timeout = this.clock.after(options?.timeoutMs ?? this.timeoutMs, () => fail('TIMEOUT'))
-      this.#world.after(delay(), () => {
+      let arrivesAt = this.#world.now + delay()
+      if (options?.ordered === true)
+        arrivesAt = this.#orderedAt = Math.max(arrivesAt, this.#orderedAt + SHORTEST_TIMER_MS)
+      this.#world.after(arrivesAt - this.#world.now, () => {
         let answer: () => void
         try {
           const reply = work()

@@ -49,6 +49,56 @@ test.each(VERSIONS)('a waiting writer is not overtaken by readers that would fit
   expect(order).toEqual([10, 1, 2, 9, 3])
 })
 
+test.each(VERSIONS)(
+  'the calls of one client are served in their order, also as its first ones (%s)',
+  async (version) => {
+    for (const isTaken of [false, true]) {
+      const { world, join } = setUp(1, version)
+      const held = isTaken ? await world.run(join().acquire()) : undefined
+      const { db } = join()
+      const order: number[] = []
+      const calls = []
+      for (let i = 0; i < 30; i++) {
+        calls.push(db.semaphore('s', { limit: 1 }).withPermit(() => order.push(i)))
+        if (i === 12) void held?.release()
+        if (i >= 10) await world.pass(15)
+      }
+      await world.run(Promise.all(calls))
+      expect(order).toEqual([...calls.keys()])
+    }
+  },
+)
+
+test.each(VERSIONS)(
+  'a light call does not overtake a heavy call that its client has just made (%s)',
+  async (version) => {
+    const { world, join } = setUp(10, version)
+    const { db, acquire } = join()
+    const held = await world.run(acquire())
+    const order: number[] = []
+    const calls = [10, 1].map((weight) =>
+      db.semaphore('s', { limit: 10 }).withPermit(() => order.push(weight), { weight }),
+    )
+    // Before vkv/9, a call that does not wait stays out of the queue, and can pass a request that is in flight.
+    if (version === 'vkv/9') await expect(world.run(acquire({ wait: 0 }))).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+    await world.pass(1_000)
+    await world.run(Promise.all([held.release(), ...calls]))
+    expect(order).toEqual([10, 1])
+  },
+)
+
+test('a burst of calls takes a few round trips, and an aborted call holds up no other', async () => {
+  const { world, join } = setUp(1_000)
+  const { clerk, acquire } = join()
+  const stop = new AbortController()
+  const calls = Array.from({ length: 100 }, (_, i) => acquire(i < 2 ? { signal: stop.signal } : {}))
+  stop.abort()
+  const results = await world.run(Promise.allSettled(calls))
+  expect(results.filter(({ status }) => status === 'fulfilled')).toHaveLength(98)
+  expect(clerk.submitted).toBeLessThanOrEqual(104)
+  expect(world.now).toBeLessThan(10 * clerk.delayMs)
+})
+
 test.each(VERSIONS)('callers that do not wait get exactly the free permits (%s)', async (version) => {
   const { world, join } = setUp(5, version)
   const results = await world.run(Promise.allSettled(Array.from({ length: 8 }, () => join().acquire({ wait: 0 }))))

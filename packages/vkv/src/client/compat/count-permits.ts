@@ -9,7 +9,7 @@ import { PERMIT_ID_CHARS, PERMIT_INFIX, QUEUE_SUFFIX, SWEEPER } from '../../core
 import { plainAbort } from '../calls/abort.js'
 import { aborted } from '../calls/budget.js'
 import { listLocks } from '../locks/list-locks.js'
-import { acquireLock, type HeldLock } from '../locks/lock.js'
+import { acquireLock, lockRequest, requestLock, type HeldLock } from '../locks/lock.js'
 import { semaphoreOf, type LockInfo } from '../locks/lock-info.js'
 import { readLock } from '../locks/read-lock.js'
 import { release, type PermitCall } from '../recipes/permit-call.js'
@@ -26,23 +26,28 @@ export async function countPermits(call: PermitCall): Promise<HeldLock | undefin
   const { lock: name, ttlMs } = call.request()
   const options = { owner: call.options.owner, suspend: call.options.suspend, ttl: Math.min(ttlMs, WAITER_TTL_MS) }
   const queue = call.name + QUEUE_SUFFIX
-  let turn: HeldLock | undefined
+  let head: HeldLock | undefined
   let permit: HeldLock | undefined
   let isAdmitted = false
   try {
     if (call.waitMs === 0) {
       // Callers that do not wait stay out of the queue, where they would make each other fail. They overtake nobody.
+      call.turn.pass()
       const { lock } = await readLock(clerk, ports.text.encode(queue), budget.next('semaphore'))
       if (lock.granted || lock.waiters > 0) return undefined
-    } else turn = await acquireLock(clerk, ports, queue, { ...options, ...call.patience() })
+    } else {
+      const request = { ...lockRequest(clerk, ports, queue, options), turn: call.turn }
+      head = await requestLock(clerk, ports, request, call.patience())
+    }
     permit = await acquireLock(clerk, ports, name, { ...options, ...budget.rest('semaphore'), wait: 0 })
+    call.turn.pass()
     if (!(await awaitRoom(call, permit))) return undefined
     if (ttlMs > options.ttl) await permit.extend(ttlMs, budget.rest('semaphore'))
     isAdmitted = true
     return permit
   } finally {
     if (!isAdmitted) void release(permit)
-    void release(turn)
+    void release(head)
   }
 }
 

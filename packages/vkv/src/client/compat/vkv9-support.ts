@@ -36,10 +36,15 @@ class Vkv9Support {
   }
 
   /** Tries such an operation with `ask`, unless another call is doing so. Returns its result if it has succeeded. */
-  async probe<T>(budget: Budget, what: string, ask: () => Promise<T>): Promise<T | undefined> {
+  async probe<T>(
+    budget: Budget,
+    what: string,
+    ask: () => Promise<T>,
+    deadline = budget.deadline,
+  ): Promise<T | undefined> {
     const now = this.#clock.now()
     // Half of every call's time is left for the protocol of older stores.
-    const limit = (now + budget.deadline) / 2
+    const limit = (now + deadline) / 2
     if (this.#switchBy !== undefined) this.#switchBy = Math.min(this.#switchBy, limit)
     if (this.#probing !== undefined) return void (await budget.within(this.#probing, what))
     const result = this.#ask(budget, what, ask)

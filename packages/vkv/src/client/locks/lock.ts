@@ -17,6 +17,7 @@ import { grantOf, type Grant } from './lock-grant.js'
 import type { KvPorts } from '../ports.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { takeOver } from './take-over.js'
+import type { Turn } from './turns.js'
 import { waitingOf, type WaitingSession } from './waiting-session.js'
 
 export { HeldLock } from './held-lock.js'
@@ -69,6 +70,8 @@ export interface LockRequest extends Holding {
   readonly value: Uint8Array | undefined
   /** Default: an ordinary lock. */
   readonly kind?: typeof OP_ACQUIRE_PERMIT
+  /** Orders the requests of a call for a permit. The caller holds the turn, and passes it when the acquisition ends. */
+  readonly turn?: Turn | undefined
 }
 
 /** Validates the arguments of an acquisition, and draws its owner id. */
@@ -132,8 +135,11 @@ class Attempt {
   async run(): Promise<HeldLock> {
     let entered = false
     try {
-      // The first attempt uses no session, because acquiring a free lock needs none.
-      const first = await this.#try(() => Promise.resolve(0))
+      // The first attempt uses no session, because acquiring a free lock needs none. A call that has a turn holds up
+      // the later calls during such an attempt, so only the first call of a burst makes one.
+      const { turn } = this.#holding
+      const queuesAtOnce = turn !== undefined && this.#waitMs > 0 && (turn.hasWaited || this.#waiting.isOpen)
+      const first = queuesAtOnce ? undefined : await this.#try(() => Promise.resolve(0))
       if (first !== undefined) return first
       if (this.#waitMs === 0) throw this.#busy()
       this.#waiting.enter()
@@ -142,6 +148,7 @@ class Attempt {
         if (this.#held.closing) throw closedError(this.#holding.what)
         const held = await this.#try(() => this.#waiting.id(this.#budget, this.#holding.what))
         if (held !== undefined) return held
+        turn?.hold()
         if (this.#held.closing) continue
         await this.#budget.pause(Math.min(AGAIN_MS, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
@@ -173,7 +180,8 @@ class Attempt {
 
   /** Requests the lock, and joins its queue if there is a session. Returns undefined if the lock was not acquired. */
   async #ask(session: Index): Promise<HeldLock | undefined> {
-    const { lock, owner, ttlMs, what, value, kind } = this.#holding
+    const { lock, owner, ttlMs, what, value, kind, turn } = this.#holding
+    if (turn?.isFirst === false) await turn.wait(what)
     // The session under which this client waits has changed. The client gives up a session before the store ends it, so
     // this attempt may still be queued under the old session. Remove that queue entry first, or the lock would later be
     // granted to a waiter that no longer listens.
@@ -183,7 +191,10 @@ class Attempt {
     const operation = encodeAcquire(lock, owner, ttlMs, session, value, kind)
     this.#unsure = true
     this.#session = session
-    const reply = decodeAcquireReply(await this.#clerk.submit(operation, this.#budget.next(what)))
+    const options = this.#budget.next(what)
+    const answer = this.#clerk.submit(operation, turn === undefined ? options : { ...options, ordered: true })
+    if (session !== 0 || this.#waitMs === 0) turn?.pass()
+    const reply = decodeAcquireReply(await answer)
     switch (reply.kind) {
       case 'acquired':
         return this.#hold(reply.fence, reply.taken, sentAt)

@@ -44,6 +44,11 @@ export class WaitingSession {
     this.#ports = ports
   }
 
+  /** Whether `id` needs no request. */
+  get isOpen(): boolean {
+    return this.#session?.signal.aborted === false
+  }
+
   enter(): void {
     this.#users++
     this.#cancelLinger()

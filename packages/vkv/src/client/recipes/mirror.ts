@@ -11,8 +11,9 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { checkIndex } from '../kv/past.js'
 import { rangeOf } from '../kv/range.js'
 import type { KvPorts } from '../ports.js'
-import { checkFunction, textBytes } from '../values/codecs.js'
+import { checkFunction, invalid, textBytes } from '../values/codecs.js'
 import { InvalidValueError } from '../values/invalid-value.js'
+import { isObject } from '../values/value-paths.js'
 import type { View } from '../values/view.js'
 import { backOff, warnOfEnd } from './waiting.js'
 
@@ -148,19 +149,35 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
 
   /**
    * Resolves when the mirror reflects a write, which is given by its result or its version. The write may be that of any
-   * client and any key of the group. Errors: TIMEOUT, ABORTED, CLOSED, and the error that has stopped the mirror.
+   * client and any key of the group. For a result without a version, such as that of a failed condition or of an update
+   * that deleted its key, this waits for all writes that ended before the call. Errors: TIMEOUT, ABORTED, CLOSED, and
+   * the error that has stopped the mirror.
    */
-  async waitFor(write: Index | { readonly version: Index }, options?: Options): Promise<void> {
+  async waitFor(write: Index | object | void, options?: Options): Promise<void> {
     checkOptions(options, KNOWN.call, 'waitFor')
-    const version = typeof write === 'number' ? write : write?.version
-    checkIndex(version, 'waitFor: the version')
+    const version = versionOf(write)
     const budget = new Budget(this.#clerk, this.#ports, options)
-    while (this.#index <= version) {
-      if (this.#error !== undefined) throw this.#error
-      if (this.#closing.signal.aborted)
-        throw new CoppiceError('the mirror is closed', { code: 'CLOSED', outcome: 'not-applied' })
+    const next = version === undefined ? await this.#storeIndex(budget) : version + 1
+    while (this.#index < next) {
+      this.#checkRunning()
       await budget.within((this.#progress ??= this.#nextProgress()), 'waitFor')
     }
+  }
+
+  /** Returns an index that is above those of all writes that have ended. */
+  async #storeIndex(budget: Budget): Promise<Index> {
+    this.#checkRunning()
+    const options = { prefix: this.#prefix, limit: 1, ...budget.rest('waitFor') }
+    const pages = rangeOf(this.#clerk, this.#ports, this.#view, options, true, (each) => each).pages()
+    let index = 0
+    for await (const page of pages) index = page.index
+    return index
+  }
+
+  #checkRunning(): void {
+    if (this.#error !== undefined) throw this.#error
+    if (this.#closing.signal.aborted)
+      throw new CoppiceError('the mirror is closed', { code: 'CLOSED', outcome: 'not-applied' })
   }
 
   /** Resolves when the index has advanced, or when it is time to ask again. A write outside the prefix sends no change. */
@@ -325,6 +342,15 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#connected = false
     notify(this.#connectionListeners, false)
   }
+}
+
+/** Returns the version of a write's result, if it has one. Throws INVALID_ARGUMENT for what no write returns. */
+function versionOf(write: unknown): Index | undefined {
+  if (isObject(write) && typeof write['then'] === 'function')
+    throw invalid('waitFor: expected the result of a write, not a promise; await the write first')
+  const version = isObject(write) ? write['version'] : write
+  if (version !== undefined) checkIndex(version, 'waitFor: the version')
+  return version as Index | undefined
 }
 
 function listen<L>(listeners: Set<L>, listener: L): () => void {

@@ -6,6 +6,7 @@ import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/permit-names.js'
 import { Budget } from '../calls/budget.js'
 import { durationMs } from '../calls/duration.js'
 import { lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
+import { Turn } from '../locks/turns.js'
 import type { KvPorts } from '../ports.js'
 import { invalid } from '../values/codecs.js'
 
@@ -16,6 +17,7 @@ export class PermitCall {
   readonly name: string
   readonly options: LockOptions
   readonly budget: Budget
+  readonly turn: Turn
   /** Undefined if the call waits until its timeout. */
   readonly waitMs: Millis | undefined
   readonly #limit: number
@@ -37,6 +39,7 @@ export class PermitCall {
     this.options = options
     this.waitMs = wait === undefined || wait === Infinity ? undefined : durationMs(wait, 'wait')
     this.budget = new Budget(clerk, ports, options, this.waitMs)
+    this.turn = new Turn(clerk, name, this.budget)
     this.#limit = limit
     this.#weight = weight
     this.#waitUntil = this.waitMs === undefined ? this.budget.deadline : clerk.clock.now() + this.waitMs

@@ -41,7 +41,10 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
     this.#ports = ports
   }
 
-  /** Waits for a permit; release it when done. Errors: those of acquiring a lock, such as LOCK_BUSY after `wait`. */
+  /**
+   * Waits for a permit; release it when done. The calls of one connection are served in the order in which they were
+   * made. Errors: those of acquiring a lock, such as LOCK_BUSY after `wait`.
+   */
   async acquire(options: PermitOptions = {}): Promise<Permit> {
     checkOptions(options, KNOWN.acquire, 'acquire')
     const call = new PermitCall(this.#clerk, this.#ports, this, options)
@@ -49,7 +52,7 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
       this.#clerk,
       'semaphore',
       () => this.name,
-      () => acquire(call),
+      () => acquire(call).finally(() => call.turn.pass()),
     )) as Permit
   }
 
@@ -79,14 +82,18 @@ async function acquire(call: PermitCall): Promise<HeldLock> {
 }
 
 async function attempt(call: PermitCall): Promise<HeldLock | undefined> {
-  const { clerk, ports, budget } = call
+  const { clerk, ports, budget, turn } = call
+  turn.hold()
+  if (!turn.isFirst) await turn.wait('semaphore')
   const support = vkv9SupportOf(clerk)
   while (support.isUnknown) {
     // Each request is for a new permit, because the cleanup after a failed one may arrive late.
     const request = call.request()
     const ask = () => requestLock(clerk, ports, request, { ...budget.rest('semaphore'), wait: 0 })
-    const permit = await support.probe(budget, 'semaphore', ask)
+    const permit = await support.probe(budget, 'semaphore', ask, turn.deadline)
     if (permit !== undefined) return permit
   }
-  return support.isPresent ? requestLock(clerk, ports, call.request(), call.patience()) : countPermits(call)
+  return support.isPresent
+    ? requestLock(clerk, ports, { ...call.request(), turn }, call.patience())
+    : countPermits(call)
 }

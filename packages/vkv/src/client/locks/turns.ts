@@ -1,0 +1,72 @@
+// Keeps one connection's requests for a semaphore in the order of the calls. The store serves requests in the order in
+// which it has queued them, but a call may need several requests to get there. A call therefore sends nothing until
+// every earlier call has ended, or has sent the request that the store grants or queues.
+import type { Millis } from '@coppice/protocol'
+import type { ClerkLike } from '@coppice/clerk/core'
+import type { Budget } from '../calls/budget.js'
+
+/** The calls that hold up later ones, by semaphore, oldest first. No line is empty. */
+type Lines = Map<string, Turn[]>
+
+const byClerk = new WeakMap<ClerkLike, { readonly lines: Lines; calls: number }>()
+
+/** The place of one call among the calls of its connection for the same name. */
+export class Turn {
+  /** Whether the call has had to wait for an earlier one. */
+  hasWaited = false
+  readonly #lines: Lines
+  readonly #name: string
+  readonly #order: number
+  readonly #budget: Budget
+  #isHolding = false
+  #wake: (() => void) | undefined
+
+  constructor(clerk: ClerkLike, name: string, budget: Budget) {
+    let state = byClerk.get(clerk)
+    if (state === undefined) byClerk.set(clerk, (state = { lines: new Map(), calls: 0 }))
+    this.#lines = state.lines
+    this.#name = name
+    this.#order = state.calls++
+    this.#budget = budget
+  }
+
+  /** Whether a call that holds its turn may send a request. */
+  get isFirst(): boolean {
+    return this.#line[0] === this
+  }
+
+  /** The earliest deadline of this call and those that it holds up. */
+  get deadline(): Millis {
+    return this.#line.reduce((earliest, turn) => Math.min(earliest, turn.#budget.deadline), Infinity)
+  }
+
+  /** Holds up the later calls until `pass`. */
+  hold(): void {
+    if (this.#isHolding) return
+    this.#isHolding = true
+    const line = this.#line
+    line.splice(line.findLastIndex((turn) => turn.#order < this.#order) + 1, 0, this)
+    this.#lines.set(this.#name, line)
+  }
+
+  /** Resolves when no earlier call holds its turn. Errors: TIMEOUT and ABORTED. */
+  async wait(what: string): Promise<void> {
+    while (!this.isFirst) {
+      this.hasWaited = true
+      await this.#budget.within(new Promise<void>((resolve) => (this.#wake = resolve)), what)
+    }
+  }
+
+  pass(): void {
+    if (!this.#isHolding) return
+    this.#isHolding = false
+    const line = this.#line
+    line.splice(line.indexOf(this), 1)
+    if (line.length === 0) this.#lines.delete(this.#name)
+    else line[0]!.#wake?.()
+  }
+
+  get #line(): Turn[] {
+    return this.#lines.get(this.#name) ?? []
+  }
+}
