@@ -9,6 +9,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { nodeProblem } from '../bin/node-version.cjs'
 import { withBuildLock } from './package/build-lock.mjs'
 import { writeForwardingEntries, writeForwardingPackage } from './package/entries.mjs'
+import { isPacking } from './package/packing.mjs'
 
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 /** Files of an npm project. */
@@ -27,7 +28,8 @@ export async function setup() {
     await build(root)
     // Node resolves `coppice` through dist for files of the root package, and through node_modules for all others.
     writeForwardingPackage(root)
-    writeForwardingEntries(join(root, 'dist'))
+    // The entry points that a pack has written work in a clone too.
+    if (!isPacking()) writeForwardingEntries(join(root, 'dist'))
   })
   // That module imports this one.
   const { makeCommand } = await import('./one-package.mjs')
@@ -42,8 +44,17 @@ export async function installTools() {
   await install(root, '--ignore-scripts')
 }
 
+/** Returns the reason why the linter and the test runner cannot use this version of Node, if there is one. */
+export function toolsProblem(version) {
+  const [major, minor] = version.split('.').map(Number)
+  if ((major === 20 && minor >= 19) || (major === 22 && minor >= 12) || major > 22) return undefined
+  return `The linter and the test runner need Node 20.19, 22.12 or 24, or a later release of those; this is Node ${version}.`
+}
+
+/** On a Node that is too old for the tools, npm leaves out their native parts, so a newer Node must install again. */
 function lockHash({ lock }) {
-  return createHash('sha256').update(readFileSync(lock)).digest('hex')
+  const hash = createHash('sha256').update(readFileSync(lock)).digest('hex')
+  return toolsProblem(process.versions.node) === undefined ? hash : `${hash} without tools`
 }
 
 function needsInstall(files) {

@@ -48,3 +48,22 @@ jobs:
         with:
           name: test-times-${{ matrix.shard }}
           path: test-results
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+      - run: npm test
+      - run: npm run demo:bank
+
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: docker build -f deploy/Containerfile -t coppice .
+      - run: docker run --rm coppice --version

@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { nodeProblem } from '../../../bin/node-version.cjs'
+import { toolsProblem } from '../../../scripts/setup.mjs'
 
 const root = new URL('../../../', import.meta.url)
 const isFitNode = (version: string) => nodeProblem(version) === undefined
@@ -26,6 +27,20 @@ test('the command refuses Node 22.7.0 by name', () => {
     stderr: expect.stringMatching(/^Coppice cannot run on Node 22.7.0,[^\n]*\n$/),
   })
   expect(['22.6.0', '22.8.0'].filter(isFitNode)).toHaveLength(2)
+})
+
+test('the test runner names the versions of Node that its tools need', () => {
+  const ran = runWith(
+    `Object.defineProperty(process.versions, 'node', { value: '20.18.3' })`,
+    'test/runner/main.mjs',
+    'quick',
+  )
+  expect(ran).toMatchObject({ status: 1, stderr: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18\.3/) })
+  const { packages } = JSON.parse(readFileSync(new URL('package-lock.json', root), 'utf8'))
+  for (const tool of ['oxlint', 'vite', 'knip'])
+    expect(packages[`node_modules/${tool}`].engines.node).toBe('^20.19.0 || >=22.12.0')
+  const versions = ['20.18.3', '20.19.0', '22.11.0', '22.12.0', '24.0.0']
+  expect(versions.filter((each) => toolsProblem(each) === undefined)).toEqual(['20.19.0', '22.12.0', '24.0.0'])
 })
 
 test('the library refuses a Node whose private Buffer methods fail', () => {

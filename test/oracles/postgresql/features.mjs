@@ -11,7 +11,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, join } from 'node:path'
 import { binOfPostgres, giveTo, ownerOfPostgres } from './owner.mjs'
 
-const STAND_IN = new URL('./etcd.mjs', import.meta.url).pathname
+const STAND_IN = `${import.meta.dirname}/etcd.mjs`
 const [source, ...named] = process.argv.slice(2)
 if (source === undefined) {
   console.error('features: name the directory of Patroni’s source, which has the folder features/')

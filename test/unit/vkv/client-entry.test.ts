@@ -1,7 +1,7 @@
 // What a user of the store loads: neither lmdb nor any server code. Followed through the sources'
 // imports.
 import { existsSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { expect, test } from 'vitest'
 
 const packages = join(import.meta.dirname, '../../../packages')
@@ -41,7 +41,8 @@ test('the client entry imports neither lmdb nor server code', () => {
   const { files, modules } = loaded(join(packages, 'vkv/src/index.ts'))
   expect([...modules]).toContain('#ws')
   for (const name of ['lmdb', 'pino', 'msgpackr', 'commander']) expect([...modules]).not.toContain(name)
-  expect([...files].filter((file) => /server|packages\/(replica|configsvc|sim|cli)\//.test(file))).toEqual([])
+  const paths = [...files].map((file) => relative(packages, file))
+  expect(paths.filter((path) => /server|^(replica|configsvc|sim|cli)\b/.test(path))).toEqual([])
   expect([...files].every((file) => existsSync(file))).toBe(true)
 })
 

@@ -1,0 +1,46 @@
+// `npm test` on a reader's machine: without root, in an unusual clone, and on a Node that is too old for the tools.
+import { spawn } from 'node:child_process'
+import { existsSync, readFileSync, realpathSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { endOf } from '../../kit/command.mjs'
+import { condaPrograms } from '../../kit/conda.mjs'
+import { ForeignProject, REPOSITORY } from '../../process/support/foreign-project.js'
+import { INSTALL_MS, packed, runScript } from '../../process/support/tarball.js'
+
+const NOBODY = 65_534
+const isRoot = process.getuid?.() === 0
+const home = new ForeignProject()
+const clone = join(home.dir, 'my server/coppice')
+
+beforeAll(async () => {
+  // Git for Windows has this setting by default.
+  await runScript(home, `git clone -q --config core.autocrlf=true '${(await packed()).clone}' '${clone}'`)
+}, INSTALL_MS)
+afterAll(() => home.remove(), INSTALL_MS)
+
+test('on Node 20.18, npm test names the versions that it needs before it installs anything', async ({ skip }) => {
+  const bin = await condaPrograms('node', '20.18', ['nodejs'])
+  if (bin === undefined) return skip('needs micromamba')
+  const env = { PATH: `${bin}:${process.env['PATH']}` }
+  const ran = await home.run(['--prefix', clone, 'test'], { command: 'npm', env })
+  expect(ran).toMatchObject({ code: 1, err: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18/) })
+  expect(existsSync(join(clone, 'node_modules'))).toBe(false)
+}, 600_000)
+
+test('npm test passes without root, with core.autocrlf, in a path with a space and "server"', async () => {
+  expect(readFileSync(join(clone, 'README.md'), 'utf8')).not.toContain('\r')
+  // The other user can read neither root's settings of npm nor, often, root's installation of Node.
+  const npm = realpathSync((await home.run(['-c', 'command -v npm'], { command: 'sh' })).out.trim())
+  await runScript(
+    home,
+    `cp -a '${REPOSITORY}/node_modules' '${clone}' && cp -a '${dirname(dirname(npm))}' npm
+    mkdir bin && cp '${process.execPath}' bin/node && ln -s ../npm/bin/npm-cli.js bin/npm
+    ${isRoot ? `chown -R ${NOBODY}:${NOBODY} .` : ''}`,
+  )
+  const user = isRoot ? { uid: NOBODY, gid: NOBODY } : {}
+  const env = { HOME: home.dir, PATH: `${home.dir}/bin:/usr/bin:/bin` }
+  const { code, out, err } = await endOf(spawn('npm', ['test'], { cwd: clone, env, ...user }))
+  expect(code, `${out.slice(-8000)}${err.slice(-4000)}`).toBe(0)
+  expect(out).toMatch(/^\d{4,} passed, 0 failed\n$/m)
+}, 1_800_000)
