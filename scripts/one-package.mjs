@@ -27,6 +27,7 @@ import {
   specifierOf,
   writeIfChanged,
 } from './package/entries.mjs'
+import { beginPack } from './package/packing.mjs'
 import { build, removeRemains } from './prepack.mjs'
 import { installTools, root } from './setup.mjs'
 
@@ -109,11 +110,13 @@ function compileAdapters(entries) {
     const args = [tsc, '-p', join(root, 'adapters', 'tsconfig.unchecked.json'), '--outDir', outDir]
     const { status, stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
     if (status !== 0) throw new Error(`compiling the adapters failed:\n${stdout}${stderr}`)
-    rmSync(join(DIST, 'adapters'), { recursive: true, force: true })
+    const current = new Set()
     for (const file of filesIn(outDir).filter((name) => /\.(js|d\.ts)$/.test(name))) {
       const to = join(DIST, 'adapters', file.replace(/([\\/])src([\\/])/, '$1dist$2'))
       writeIfChanged(to, linked(read(join(outDir, file)), to, byName))
+      current.add(to)
     }
+    removeOthers(join(DIST, 'adapters'), current)
   } finally {
     rmSync(outDir, { recursive: true, force: true })
   }
@@ -139,11 +142,13 @@ async function writeEntry(entry, generics) {
 function removeStaleEntries(entries) {
   const current = new Set(entries.flatMap(entryFiles).map((file) => join(DIST, file)))
   const others = ['packages', 'adapters', 'late-module.cjs']
-  for (const name of readdirSync(DIST).filter((each) => !others.includes(each))) {
-    const path = join(DIST, name)
-    const files = statSync(path).isDirectory() ? filesIn(path).map((file) => join(path, file)) : [path]
-    for (const file of files) if (!current.has(file) && statSync(file).isFile()) rmSync(file)
-  }
+  for (const name of readdirSync(DIST).filter((each) => !others.includes(each))) removeOthers(join(DIST, name), current)
+}
+
+/** Removes the files at or below `path` that are not in `current`. */
+function removeOthers(path, current) {
+  const files = statSync(path).isDirectory() ? filesIn(path).map((file) => join(path, file)) : [path]
+  for (const file of files) if (!current.has(file) && statSync(file).isFile()) rmSync(file)
 }
 
 /** Bundles the command from the packages as they are built, and returns the path of its program. */
@@ -166,6 +171,7 @@ export function makeOnePackage() {
     const generics = genericClasses(join(DIST, 'packages'))
     for (const entry of entries) await writeEntry(entry, generics)
     removeStaleEntries(entries)
+    if (process.env.npm_command === 'pack') beginPack()
   })
 }
 

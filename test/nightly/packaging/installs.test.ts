@@ -125,6 +125,28 @@ describe('in a clone', () => {
     await clone.npm(['pack', '--pack-destination', home.dir], INSTALL_MS)
     expect(modifiedIn(join(clone.dir, 'dist', 'packages'))).toEqual(before)
   })
+
+  /** Packs the clone, and runs `meanwhile` in it between the build and npm's reading of the files. */
+  function packWhile(meanwhile: string) {
+    const manifest = manifestOf(shared.clone)
+    const prepare = `${manifest.scripts.prepare} && ${meanwhile}`
+    clone.write('package.json', JSON.stringify({ ...manifest, scripts: { ...manifest.scripts, prepare } }))
+    return home.run(['pack', clone.dir], { command: 'npm', ms: INSTALL_MS })
+  }
+
+  test('a demo that starts during a pack leaves the entry points of the package alone', SLOW, async () => {
+    expect(await packWhile('node scripts/setup.mjs')).toMatchObject({ code: 0 })
+    const entry = await home.run(['-xzOf', basename(shared.tarball), 'package/dist/entries/embedded.js'], {
+      command: 'tar',
+    })
+    expect(entry.out).toContain("from '../packages/embedded/")
+  })
+
+  test('a pack whose files have changed meanwhile fails, and leaves no tarball', SLOW, async () => {
+    const ran = await packWhile(`echo "export * from '@coppice/embedded'" > dist/entries/embedded.js`)
+    expect(ran).toMatchObject({ code: 1, err: expect.stringContaining('pack again') })
+    expect(existsSync(join(home.dir, basename(shared.tarball)))).toBe(false)
+  })
 })
 
 describe("the adapters' programs", () => {
