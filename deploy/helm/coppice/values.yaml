@@ -4,7 +4,8 @@ replicas: 3
 # The image that deploy/Containerfile builds. No public registry has it, so push it to your own.
 image:
   repository: coppice
-  tag: latest
+  # Empty: the version of the chart.
+  tag: ''
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 

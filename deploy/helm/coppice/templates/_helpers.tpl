@@ -41,7 +41,7 @@ capabilities: { drop: [ALL] }
 
 {{/* The settings that both containers of a pod share. */}}
 {{- define "coppice.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (toString .Values.image.tag) | quote }}
+image: {{ printf "%s:%s" .Values.image.repository (toString (default .Chart.Version .Values.image.tag)) | quote }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: {{ include "coppice.override" (list "coppice.securityContext" .Values.securityContext) }}
 env:
