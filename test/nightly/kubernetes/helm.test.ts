@@ -6,11 +6,13 @@ import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { THIS_RELEASE } from '@coppice/protocol'
 import { afterAll, describe, expect, test } from 'vitest'
 import { endOf, runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { Network } from '../../process/support/network.js'
 import { Pod } from '../../process/support/pods.js'
+import { commandsOf } from '../../process/support/tarball.js'
 import { findTool, TOOLS_PATH } from '../../process/support/tools.js'
 
 const CHART = fileURLToPath(new URL('../../../deploy/helm/coppice', import.meta.url))
@@ -184,6 +186,21 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     expect(spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector).toEqual(
       budget.selector,
     )
+  })
+
+  test("the guide's upgrade moves to the chart's image with a hold, and a rollback undoes both", async () => {
+    const helm = (...args: string[]) => run(['helm', ...args, '--namespace', 'upgraded'])
+    const pods = () => run(['kubectl', 'get', 'statefulset/db-coppice', '--namespace', 'upgraded', '-o', 'json'])
+    await helm('install', 'db', CHART, '--create-namespace', '--set', 'image.tag=former')
+    const [upgrade] = commandsOf('docs/operating/kubernetes.md', 'holdVersion').split('\n')
+    await helm(...upgrade!.replace('deploy/helm/coppice', CHART).split(' ').slice(1))
+    expect(await pods()).toContain(`"coppice:${THIS_RELEASE}"`)
+    expect(await pods()).toContain('COPPICE_HOLD_VERSION')
+    await helm('upgrade', 'db', CHART, '--reset-then-reuse-values', '--set', 'settings.holdVersion=null')
+    expect(await pods()).not.toContain('COPPICE_HOLD_VERSION')
+    await helm('rollback', 'db', '1')
+    expect(await pods()).toContain('"coppice:former"')
+    expect(await pods()).not.toContain('COPPICE_HOLD_VERSION')
   })
 
   test('the values set server settings, labels, a priority class and security contexts', async () => {

@@ -89,6 +89,22 @@ test('the code cites exactly the rules of the protocol', () => {
   expect(code.match(/\b(?:PRODUCT|DECISIONS)\b/g)).toBeNull()
 })
 
+test('the index of the protocol lists the rules of each section', () => {
+  const [index, ...sections] = read('docs/protocol.md').split(/^## (?=\d)/m)
+  const listed = [...index!.matchAll(/^\| \[\d.*?\|(.*?)\|/gm)].map(([, cell]) =>
+    [...cell!.matchAll(/([A-Z])(\d+)(?:–[A-Z](\d+))?/g)].flatMap(([, letter, first, last = first]) =>
+      Array.from({ length: Number(last) - Number(first) + 1 }, (_, i) => `${letter}${Number(first) + i}`),
+    ),
+  )
+  const stated = sections.map((text) => [...text.matchAll(/^(?:- )?\*\*([A-Z]\d+)\*\*/gm)].map(([, rule]) => rule!))
+  expect(listed.map((rules) => rules.sort())).toEqual(stated.map((rules) => rules.sort()))
+})
+
+test('each version in the changelog but the first begins with the steps of an upgrade', () => {
+  const versions = read('CHANGELOG.md').split(/^## /m).slice(1, -1)
+  expect(versions.filter((text) => !/^.*\n\n### Upgrading\n/.test(text)).map((text) => text.split('\n')[0])).toEqual([])
+})
+
 test('the table of settings has every environment variable of Coppice', () => {
   const quoted = sources.flatMap((file) => read(file).match(/(?<=')COPPICE_\w+(?=')/g) ?? [])
   const [schema] = /^const settingsSchema[^]*?^\}/m.exec(read('packages/cli/src/base/settings.ts'))!
