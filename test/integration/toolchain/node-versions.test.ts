@@ -35,7 +35,7 @@ test('the test runner names the versions of Node that its tools need', () => {
     'test/runner/main.mjs',
     'quick',
   )
-  expect(ran).toMatchObject({ status: 1, stderr: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18\.3/) })
+  expect(ran).toMatchObject({ status: 1, stdout: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18\.3/) })
   const { packages } = JSON.parse(readFileSync(new URL('package-lock.json', root), 'utf8'))
   for (const tool of ['oxlint', 'vite', 'knip'])
     expect(packages[`node_modules/${tool}`].engines.node).toBe('^20.19.0 || >=22.12.0')

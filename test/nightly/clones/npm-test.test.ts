@@ -24,7 +24,7 @@ test('on Node 20.18, npm test names the versions that it needs before it install
   if (bin === undefined) return skip('needs micromamba')
   const env = { PATH: `${bin}:${process.env['PATH']}` }
   const ran = await home.run(['--prefix', clone, 'test'], { command: 'npm', env })
-  expect(ran).toMatchObject({ code: 1, err: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18/) })
+  expect(ran).toMatchObject({ code: 1, out: expect.stringMatching(/need Node 20\.19.*this is Node 20\.18/) })
   expect(existsSync(join(clone, 'node_modules'))).toBe(false)
 }, 600_000)
 

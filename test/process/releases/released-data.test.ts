@@ -62,6 +62,9 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-data-'))
   unpackReleased('data', scratch, release)
   const facts = readJson(scratch, 'facts.json')
+  // The archive cannot have the users' CA at the path that the writer stored.
+  for (const file of ['host', 'recovered'].map((dir) => join(scratch, dir, 'settings.json')).filter(existsSync))
+    writeFileSync(file, JSON.stringify({ ...readJson(file), etcdClientCa: join(scratch, 'users-ca.crt') }))
   const machines = join(scratch, 'elsewhere')
   const host = new Host(['env', `COPPICE_MACHINES=${machines}`])
   const clients: Db[] = []
@@ -91,10 +94,6 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   beforeAll(async () => {
     cpSync(join(scratch, 'host'), host.dataDir, { recursive: true })
     for (const dir of ['r1', 'r1/groups/orders', 'r1/groups/shop']) shortenOutage(join(host.dataDir, dir))
-    // The archive cannot have the users' CA at the path that the writer stored.
-    const settings = join(host.dataDir, 'settings.json')
-    if (existsSync(settings))
-      writeFileSync(settings, JSON.stringify({ ...readJson(settings), etcdClientCa: join(scratch, 'users-ca.crt') }))
     mkdirSync(machines)
     const sources = inRepository(`test/released/${release}`)
     const versions = readdirSync(sources).filter((name) => name.startsWith('shop-'))
