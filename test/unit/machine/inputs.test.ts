@@ -1,7 +1,9 @@
 // The inputs that commands get from timers, and from clients with an older version of the machine.
-import { command, defineMachine, query } from '@coppice/machine'
+import { command, defineMachine, query, type InputSchema } from '@coppice/machine'
+import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
+import { requestFor } from '../../../packages/machine/src/client/request.js'
 import { hosted } from './hosted.js'
 
 const shop = (version: number, order: z.ZodType<object, object>) => ({
@@ -83,4 +85,78 @@ test('an entry in log format 6 replays without the defaults of version 1', () =>
   const replica = hosted(defineMachine(shop(1, row)), { logFormat: 6 })
   replica.do('take', { id: 1 })
   expect(replica.state.taken).toEqual([{ id: 1 }])
+})
+
+/** Returns what a command and a query get, if a client with the schema `own` calls a server with the schema `deployed`. */
+function received(own: InputSchema, deployed: InputSchema, input: () => unknown, version = 1): unknown[] {
+  const commands = { echo: command(deployed, (_: object, each) => each) }
+  const queries = { look: query(deployed, (_: object, each) => each) }
+  const replica = hosted(defineMachine({ name: 'echo', version, initial: () => ({}), commands, queries }))
+  const sender = command(own, () => undefined)
+  const replies = [
+    replica.do(...requestFor('echo', sender, input())),
+    replica.ask(...requestFor('look', sender, input())),
+  ]
+  return replies.map((reply) => (reply.kind === 'done' ? reply.value : reply))
+}
+
+const keepDays = z
+  .number()
+  .nullable()
+  .default(30)
+  .transform((days) => days ?? undefined)
+const upload = z.object({ keepDays })
+const pickup = z
+  .object({ pickup: z.boolean().default(false) })
+  .transform((each) => (each.pickup ? {} : { shipping: 5 }))
+class Form {
+  keepDays = null
+  onChange = () => undefined
+}
+
+test.each<[string, InputSchema, () => unknown]>([
+  ['null that becomes a missing field', upload, () => ({ keepDays: null })],
+  ['an omitted field', upload, () => ({})],
+  ['null that becomes a missing input', keepDays, () => null],
+  ['a choice that removes another field', pickup, () => ({ pickup: true })],
+  ['a nested list', z.object({ all: z.array(pickup) }), () => ({ all: [{ pickup: true }, {}] })],
+  ['a Map', z.map(z.string(), upload), () => new Map([['a', { keepDays: null }]])],
+  ['a tuple', z.tuple([cents, keepDays]), () => [2, null]],
+  ['a union', z.union([z.string(), upload.extend({ cents })]), () => ({ keepDays: null, cents: 2 })],
+  ['an instance of a class', upload, () => new Form()],
+  [
+    'a schema of valibot',
+    v.object({
+      a: v.pipe(
+        v.optional(v.nullable(v.number()), 30),
+        v.transform((a) => a ?? undefined),
+      ),
+    }),
+    () => ({ a: null }),
+  ],
+  ['a schema that changes its argument', z.any().transform((all: number[]) => all.reverse()), () => [1, 2]],
+])('with the same module everywhere, %s is parsed once', (_, schema, input) => {
+  const { value } = schema['~standard'].validate(input()) as { value: unknown }
+  for (const version of [1, 2]) expect(received(schema, schema, input, version)).toEqual([value, value])
+})
+
+test('input that is sent unparsed keeps a default that the client has drawn', () => {
+  const schema = upload.extend({ id: z.number().default(() => Math.random()) })
+  const expected = { id: expect.any(Number) }
+  expect(received(schema, schema, () => ({ keepDays: null }))).toEqual([expected, expected])
+})
+
+test('an older module gets the new defaults, but not in place of a value that its caller has given', () => {
+  const older = z.object({
+    keepDays: z
+      .number()
+      .nullish()
+      .transform((days) => days ?? undefined),
+    cents,
+  })
+  const newer = z.object({ keepDays, cents, tip: z.number().default(0) })
+  const got = (own: InputSchema, input: object) => received(own, newer, () => input)[0]
+  expect(got(older, { cents: 2 })).toEqual({ keepDays: 30, cents: 200, tip: 0 })
+  for (const own of [older, upload.extend({ cents })])
+    expect(got(own, { keepDays: null, cents: 2 })).toEqual({ cents: 200, tip: 0 })
 })

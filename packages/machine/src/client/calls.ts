@@ -1,20 +1,12 @@
 // The client side of a machine, typed by its definition. Commands run exactly once, and any replica answers queries.
 import { observed, warnOfOptions, WriteSlot } from '@coppice/clerk/core'
 import { CoppiceError, positiveDuration, problemOfText, type BytesPort } from '@coppice/protocol'
-import { isAtom, isObject, isPlain, putOwn, type Data } from '../core/data/data.js'
-import { copyOf } from '../core/data/copy.js'
-import {
-  parseInput,
-  timeLimitOf,
-  type AnyCommand,
-  type AnyDefinition,
-  type AnyQuery,
-  type Command,
-  type Query,
-} from '../core/definition.js'
+import { putOwn, type Data } from '../core/data/data.js'
+import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../core/definition.js'
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, RAW_INPUT, type Reply } from '../core/wire.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
 import { CALL_OPTIONS, clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
+import { requestFor } from './request.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
 type Args<Input> = undefined extends Input
@@ -95,32 +87,6 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
     define(name, (input, options) => ask(ports, ...requestFor(name, query, input), options, patienceMs))
   return Object.assign(calls, { watch }) as unknown as Calls<C, Q>
 }
-
-/** Validates the input, and returns the name and the value to send. */
-function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): [string, unknown] {
-  const result = parseInput(schema, input)
-  if ('problem' in result)
-    throw new CoppiceError(`${name}: ${result.problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
-  const isUnchanged = isAtom(input) && Object.is(input, result.value)
-  return isUnchanged || canSendParsed(schema, result.value) ? [name, result.value] : [RAW_INPUT + name, input]
-}
-
-/**
- * Whether the schema's output can be sent instead of the original input. The replica validates what it receives again,
- * so the output must be plain data that the schema also accepts as input.
- */
-function canSendParsed(schema: AnyCommand['schema'], parsed: unknown): boolean {
-  try {
-    return 'value' in parseInput(schema, parsed) && (isFlat(parsed) || copyOf(parsed) !== undefined)
-  } catch {
-    // The original input is sent instead, and any error in it is reported then.
-    return false
-  }
-}
-
-/** Whether a value is simple enough to need no validating copy, as most small inputs are. */
-const isFlat = (value: unknown): boolean =>
-  !isObject(value) || value instanceof Uint8Array || (isPlain(value) && Object.values(value).every(isAtom))
 
 /** Wraps a call with the idempotency key of `options`, if there is one. */
 function withKey(

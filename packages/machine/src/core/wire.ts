@@ -12,7 +12,7 @@ const SET_CLOCK = 2
 /**
  * A prefix on the name of a command or query, which means that the input is unparsed and the replica must parse it.
  * Normally the client sends the schema's output and the replica validates it again. The prefix is needed when a schema
- * does not accept its own output.
+ * does not accept its own output, or would add to it.
  */
 export const RAW_INPUT = '$raw:'
 /**

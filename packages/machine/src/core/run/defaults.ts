@@ -2,11 +2,12 @@
 //
 // A client sends input that its own schema has already parsed. Using the result of a second parse would apply the
 // schema's transformations twice. The replica therefore takes from that result only the missing properties, such as the
-// default of a new field.
+// default of a new field. A client whose own schema would add to its result sends the unparsed input instead
+// (client/request.ts).
 import type { LogRules } from '../compat/log-rules.js'
 import { withPlainDefaults } from '../compat/plain-defaults.js'
 import { copyOf } from '../data/copy.js'
-import { isObject, isPlain, putOwn } from '../data/data.js'
+import { isAtom, isObject, isPlain, putOwn } from '../data/data.js'
 import { parseInput, type AnyDefinition, type InputSchema } from '../definition.js'
 
 type Container = Record<string, unknown> | unknown[] | Map<unknown, unknown>
@@ -34,18 +35,48 @@ export function withDefaults(schema: InputSchema | undefined, input: unknown): u
   if (schema === undefined || (input !== undefined && kindOf(input) === undefined)) return input
   const parsed = parseCopy(schema, input)
   if (input === undefined) return parsed
+  fill(defaultsFor(schema, input, parsed))
+  return input
+}
+
+/** What a replica with this schema does with `input`, if a client sends it as its result. Throws unless it is data. */
+export function treatmentOf(schema: InputSchema, input: unknown): 'rejects' | 'completes' | 'keeps' {
+  const result = parseInput(schema, parsable(input))
+  if ('problem' in result) return 'rejects'
+  const isKept =
+    input === undefined ? result.value === undefined : defaultsFor(schema, input, result.value).length === 0
+  return isKept ? 'keeps' : 'completes'
+}
+
+/** Adds to `input`, in place, all entries that only `parsed` has. */
+export function addMissing(input: unknown, parsed: unknown): void {
+  fill(findGaps(input, parsed, []))
+}
+
+/** Whether `parsed` has an undefined entry where `input` has a value. */
+export function hasErased(input: unknown, parsed: unknown): boolean {
+  if (parsed === undefined) return input !== undefined
+  if (kindOf(input) === undefined || kindOf(input) !== kindOf(parsed)) return false
+  for (const key of keysIn(parsed as Container))
+    if (hasErased(entryOf(input as Container, key), entryOf(parsed as Container, key))) return true
+  return false
+}
+
+function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown): Gap[] {
   const gaps = findGaps(input, parsed, [])
-  if (gaps.length === 0) return input
+  if (gaps.length === 0) return gaps
   // A default fills its gap for good. A transformation that appends elements or renames keys opens more in every parse.
   const recurring = findGaps(parsed, parse(schema, parseCopy(schema, input)), [])
   const unstable = new Set(recurring.map(({ container }) => container))
+  return gaps.filter(({ supplier }) => !unstable.has(supplier))
+}
+
+function fill(gaps: readonly Gap[]): void {
   for (const { container, key, supplier } of gaps) {
-    if (unstable.has(supplier)) continue
     const value = entryOf(supplier, key)
     if (container instanceof Map) container.set(key, value)
     else putOwn(container as Record<string, unknown>, String(key), value)
   }
-  return input
 }
 
 function kindOf(value: unknown): 'object' | 'array' | 'map' | undefined {
@@ -59,15 +90,18 @@ function parse(schema: InputSchema, value: unknown): unknown {
   return 'value' in result ? result.value : undefined
 }
 
+const parseCopy = (schema: InputSchema, input: unknown): unknown => parse(schema, parsable(input))
+
 /** Some schemas modify their argument. Most inputs are flat objects, for which a shallow copy is enough. */
-function parseCopy(schema: InputSchema, input: unknown): unknown {
-  return parse(schema, isFlat(input) ? { ...input } : copyOf(input, '', undefined, Infinity))
+function parsable(input: unknown): unknown {
+  if (!isObject(input) || input instanceof Uint8Array) return input
+  return isFlat(input) ? { ...input } : copyOf(input, '', undefined, Infinity)
 }
 
 function isFlat(input: unknown): input is object {
   if (kindOf(input) !== 'object') return false
   const object = input as Record<string, unknown>
-  for (const name in object) if (isObject(object[name])) return false
+  for (const name in object) if (object[name] !== undefined && !isAtom(object[name])) return false
   return true
 }
 
