@@ -135,6 +135,7 @@ export class EffectWorker {
     this.#timeoutMs = timeoutMs
     this.#enforcesTimeout = options.timeout !== undefined
     this.#gate = gate
+    if (gate !== undefined) gate.id ??= 1 + Math.floor(ports.clerk.random() * 2 ** 48)
     this.#ports = ports
     this.#prefix = machine
     this.#handlers = handlers
@@ -246,9 +247,9 @@ export class EffectWorker {
         forMs: LEASE_MS,
         tries: this.#tries,
         takesOver: this.#takesOver,
-        isAlone: gate?.isAlone(this.#poll),
+        ...(gate && { isAlone: gate.isAlone(this.#poll), isIdle: gate.isIdle, process: gate.id }),
       }
-      gate?.begin()
+      gate?.begin('request')
       try {
         const { effects, nextMs, aloneMs } = (await this.#submit(TAKE, request)) as Taken
         this.#takesOver = false
@@ -263,7 +264,7 @@ export class EffectWorker {
         this.#fail(error)
         this.#pollAfter(RETRY_MS)
       } finally {
-        gate?.end()
+        gate?.end('request')
       }
     }
   }
@@ -283,10 +284,10 @@ export class EffectWorker {
   }
 
   #start(id: string, effect: Omit<Taken['effects'][number], 'id'>): void {
-    this.#gate?.begin()
+    this.#gate?.begin('handler')
     const running = this.#handle(id, effect).then(() => {
       this.#running.delete(running)
-      this.#gate?.end()
+      this.#gate?.end('handler')
       this.#poll()
     })
     this.#running.add(running)

@@ -2,10 +2,13 @@
 
 /** Makes a worker look for effects. It also identifies the worker. */
 type Poll = () => void
+type Activity = 'handler' | 'request'
 
 export class WorkerGate {
+  /** Identifies the process to the groups. The first worker draws it. */
+  id: number | undefined
   /** The running handlers, and the requests that may bring more. */
-  #activities = 0
+  readonly #active = { handler: 0, request: 0 }
   /** The worker for which the others take no effects. */
   #owner: Poll | undefined
   #isRunning = false
@@ -20,15 +23,21 @@ export class WorkerGate {
 
   /** Whether an effect that the worker takes now would run alone. */
   isAlone(worker: Poll): boolean {
-    return this.#owner === worker && this.#activities === 0
+    return this.#owner === worker && this.isIdle && this.#active.request === 0
   }
 
-  begin(): void {
-    this.#activities++
+  /** Whether no handler runs. */
+  get isIdle(): boolean {
+    return this.#active.handler === 0
   }
 
-  end(): void {
-    if (--this.#activities === 0) this.#owner?.()
+  begin(activity: Activity): void {
+    this.#active[activity]++
+  }
+
+  end(activity: Activity): void {
+    this.#active[activity]--
+    if (this.isIdle && this.#active.request === 0) this.#owner?.()
   }
 
   /** Pauses the other workers, and polls this one when their handlers have ended. The first to ask wins. */

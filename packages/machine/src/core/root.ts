@@ -79,6 +79,8 @@ export interface Outbox {
   readonly dead: Map<string, Effect>
   /** Absent until this group calls another one. */
   calls?: SentCalls
+  /** The process that runs lost effects alone, or waits to become idle for that (work/leases.ts). */
+  isolation?: { readonly process: number; readonly until: Millis; readonly isRunning: boolean }
 }
 
 /** A call from one group to another. */

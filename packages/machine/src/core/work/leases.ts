@@ -1,12 +1,14 @@
 // Leases effects to workers. An attempt counts from the moment of its lease, so one that ends its worker counts too.
 //
-// A lost worker does not show which of its effects was at fault. They are therefore retried one at a time, and a loss
-// makes an effect dead only if it ran alone. Most losses have other causes, so this holds up other effects only for a
-// limited time, which doubles with each loss. An effect that reports a result gets its lost attempts back.
+// A lost worker does not show which of its effects was at fault, and mostly none was. After its first loss, an effect is
+// therefore retried like any other. After further losses, it runs alone in a process, and a loss makes an effect dead only
+// if it ran alone. One process at a time does this, for a limited time that doubles with each loss, and the others go on
+// with the other effects. An effect that reports a result gets its lost attempts back.
 import { MAX_OPERATION_BYTES, type Millis } from '@coppice/protocol'
 import type { WorkContext } from '../context.js'
 import type { Data } from '../data/data.js'
 import type { Effect, Outbox } from '../root.js'
+import type { Due } from './work-index.js'
 
 export const TAKE = '$take'
 /** The limits of one batch. A larger effect is leased alone. */
@@ -14,11 +16,13 @@ const MAX_BATCH_BYTES = 1024 * 1024
 const MAX_BATCH_EFFECTS = 1_024
 /** A larger payload, which earlier releases accepted, does not fit into a reply. */
 const MAX_DELIVERED_BYTES = MAX_OPERATION_BYTES - 16 * 1024
-/** For how long after its first loss an effect waits to run alone, and for how long it then does. */
+/** For how long after its second loss an effect waits to run alone, and for how long it then does. */
 const FIRST_ALONE_MS = 30_000
 const MAX_ALONE_MS = 24 * 3_600_000
 /** A worker that waits for its process to become idle asks this often whether that is still needed. */
 const RECHECK_MS = 1_000
+/** Another process may isolate the effects if that worker has not asked for this long. */
+const RESERVED_MS = 3 * RECHECK_MS
 
 /** The reply to `$take`. The field names of the built-in commands are part of the wire protocol. */
 export interface Taken {
@@ -46,6 +50,10 @@ export interface Take {
   readonly takesOver?: boolean
   /** Whether no other effect runs in the worker's process. Absent if the worker cannot tell, as before release 0.6.0. */
   readonly isAlone?: boolean
+  /** Identifies the worker's process. Workers before release 0.7.0 do not send it, and count as one process. */
+  readonly process?: number
+  /** Whether no handler runs in the worker's process, although others may start. */
+  readonly isIdle?: boolean
 }
 
 export function withoutLease(leased: Effect): Effect {
@@ -59,23 +67,39 @@ export const afterLease = (effect: Effect): Effect =>
     ? { ...withoutLease(effect), tries: effect.tries + 1, error: 'the worker was lost before it reported a result' }
     : effect
 
-export function takeEffects({ waiting, dead }: Outbox, take: Take, context: WorkContext): Taken {
-  const { names, forMs, tries: maxTries = Infinity, takesOver = false, isAlone } = take
+export function takeEffects(outbox: Outbox, take: Take, context: WorkContext): Taken {
+  const { waiting, dead } = outbox
+  const { names, forMs, tries: maxTries = Infinity, takesOver = false, isAlone, process = 0 } = take
   const { now } = context
   const most = Math.min(take.most, MAX_BATCH_EFFECTS)
   const effects: Taken['effects'][number][] = []
+  const busyUntil = isolatesElsewhereUntil(outbox, take, now)
+  if (busyUntil === undefined && outbox.isolation !== undefined) delete outbox.isolation
   let bytes = 0
-  let hasLost = false
-  for (const [i, { id, at }] of context.nextEffects(names, most + 1).entries()) {
-    if (i >= most || (at > now && !takesOver)) return { effects, nextMs: Math.max(at - now, 0) }
+  let examined = 0
+  let isSingle = false
+  /** When to look again at the effects that are left to the isolating process. */
+  let skippedUntil = Infinity
+  for (const { id, at } of effectsInOrder(context, names, most + 1)) {
+    if (examined >= most || (at > now && !takesOver))
+      return { effects, nextMs: Math.max(Math.min(at, skippedUntil) - now, 0) }
     const stored = waiting.get(id)!
     const isLost = stored.isLeased === true && !takesOver
     const effect = isLost ? afterLease(stored) : withoutLease(stored)
     const { name, payload, tries } = effect
-    const size = context.sizeOf(payload)
     // A living worker renews its lease before half of it is over.
     const isAtFault = isAlone === undefined || at - forMs / 2 <= (stored.aloneUntil ?? -Infinity)
-    if (size > MAX_DELIVERED_BYTES || (isLost && isAtFault && tries >= maxTries)) {
+    const isExhausted = isLost && isAtFault && tries >= maxTries
+    const losses = isLost && isAlone !== undefined ? (stored.losses ?? 0) + 1 : 0
+    const aloneMs = Math.min(FIRST_ALONE_MS * 2 ** (losses - 2), MAX_ALONE_MS)
+    const runsAlone = losses >= 2 && now < at + aloneMs && !isExhausted
+    if (runsAlone && busyUntil !== undefined) {
+      skippedUntil = Math.min(skippedUntil, busyUntil, at + aloneMs)
+      continue
+    }
+    examined++
+    const size = context.sizeOf(payload)
+    if (size > MAX_DELIVERED_BYTES || isExhausted) {
       waiting.delete(id)
       dead.set(
         id,
@@ -85,20 +109,38 @@ export function takeEffects({ waiting, dead }: Outbox, take: Take, context: Work
       )
       continue
     }
-    hasLost ||= isLost
+    // A worker that cannot run an effect alone gets the lost ones singly, which spreads them over the workers.
+    isSingle ||= runsAlone || (isLost && isAlone === undefined)
     bytes += size
-    if (effects.length > 0 && (hasLost || bytes > MAX_BATCH_BYTES)) return { effects, nextMs: 0 }
-    const lease = { ...effect, notBefore: now + forMs, isLeased: true } as const
-    if (isLost && isAlone !== undefined) {
-      const losses = (stored.losses ?? 0) + 1
-      const aloneMs = Math.min(FIRST_ALONE_MS * 2 ** (losses - 1), MAX_ALONE_MS)
-      const runsAlone = now < at + aloneMs
-      if (runsAlone && !isAlone) return { effects, nextMs: RECHECK_MS, aloneMs }
-      waiting.set(id, { ...lease, losses, ...(runsAlone && { aloneUntil: now + aloneMs }) })
-      return { effects: [{ id, name, payload, tries, losses }], nextMs: 0, ...(runsAlone && { aloneMs }) }
+    if (effects.length > 0 && (isSingle || bytes > MAX_BATCH_BYTES)) return { effects, nextMs: 0 }
+    if (runsAlone && !isAlone) {
+      outbox.isolation = { process, until: now + RESERVED_MS, isRunning: false }
+      return { effects, nextMs: RECHECK_MS, aloneMs }
     }
-    waiting.set(id, lease)
-    effects.push({ id, name, payload, tries })
+    const lost = losses === 0 ? {} : { losses }
+    const lease = { ...effect, ...lost, notBefore: now + forMs, isLeased: true } as const
+    waiting.set(id, runsAlone ? { ...lease, aloneUntil: now + aloneMs } : lease)
+    effects.push({ id, name, payload, tries, ...lost })
+    if (runsAlone) {
+      outbox.isolation = { process, until: now + forMs, isRunning: true }
+      return { effects, nextMs: 0, aloneMs }
+    }
   }
-  return { effects, nextMs: undefined }
+  return { effects, nextMs: skippedUntil === Infinity ? undefined : skippedUntil - now }
+}
+
+/** Returns until when another process isolates the effects. An idle process replaces one that still has to become idle. */
+function isolatesElsewhereUntil({ isolation }: Outbox, take: Take, now: Millis): Millis | undefined {
+  if (isolation === undefined || isolation.until <= now || isolation.process === (take.process ?? 0)) return undefined
+  const isIdle = take.isIdle ?? take.isAlone
+  return isIdle === true && !isolation.isRunning ? undefined : isolation.until
+}
+
+/** Yields the effects with these names, those that are due first. Most callers need no more than `count`. */
+function* effectsInOrder(context: WorkContext, names: readonly string[], count: number): Generator<Due> {
+  for (let from = 0, to = count; ; from = to, to *= 2) {
+    const next = context.nextEffects(names, to)
+    yield* next.slice(from)
+    if (next.length < to) return
+  }
 }
