@@ -193,6 +193,37 @@ test.each<[string, AnySchema, unknown, unknown]>([
     { n: 2, seen: new Set([0, 1]), share: Infinity },
     { n: 2, seen: new Set([2]), share: 0.5 },
   ],
+  [
+    'a computed field behind a union',
+    z.union([z.object({ r: z.number() }), order]).transform((each) => ({ ...each, size: 'r' in each ? 1 : 2 })),
+    { r: 2, size: 0 },
+    { r: 2, size: 1 },
+  ],
+  [
+    'a computed field of zod 3',
+    z3.object({ n: z3.number(), discount: z3.number().optional() }).transform(withTotal),
+    { n: 2, total: 5 },
+    { n: 2, total: 10 },
+  ],
+  [
+    'a computed field of valibot',
+    v.pipe(v.object({ n: v.number(), discount: v.optional(v.number()) }), v.transform(withTotal)),
+    { n: 2, total: 5 },
+    { n: 2, total: 10 },
+  ],
+  [
+    'an extra field in a union of zod 3',
+    z3.union([z3.object({ a: z3.number() }), z3.object({ b: z3.number() })]),
+    { b: 1, id: 7 },
+    { b: 1 },
+  ],
+  [
+    'a computed field beside a fallback',
+    order.extend({ on: z.boolean().catch(false) }).transform(withTotal),
+    { n: 2, on: true, total: 5 },
+    { n: 2, on: true, total: 10 },
+  ],
+  ['cents that round to their fallback', z.object({ a: cents.catch(0) }), { a: 0.001 }, { a: 0 }],
   ['unrounded cents', cents, 0.1 + 0.2, 0.3],
   ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
   ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
@@ -228,6 +259,12 @@ test.each<[string, AnySchema, unknown]>([
   ['catch with undefined', z.object({ a: z.number().max(9).optional().catch(undefined) }), 10],
   ['catch beside another default', z.object({ a: z.number().max(9).default(3).catch(1) }), 10],
   ['catch in a record', z.record(z.string(), z.number().max(9).catch(1)), 10],
+  ['catch before a transform', z.object({ a: z.number().max(9).catch(1.5).transform(Math.round).optional() }), 10],
+  ['catch after a coercion', z.object({ a: z.coerce.number().catch(1).nullish() }), 'ten'],
+  ['catch in a lazy schema', z3.lazy(() => z3.object({ a: z3.number().catch(1) })), 'ten'],
+  ['catch in zod/mini', mini.object({ a: mini.catch(mini.number(), 1) }), 'ten'],
+  ['catch on the whole value', z.object({ a: z.number().optional() }).catch({}), 'ten'],
+  ['a preprocessor', z.object({ a: z.preprocess((a) => Number(a) || 1, z.number()) }), 'ten'],
   ['a fallback in a record', v.record(v.string(), v.fallback(v.number(), 1)), 'ten'],
   ['catch in zod 3', z3.object({ a: z3.number().catch(1) }), NaN],
   ['a fallback of valibot', v.object({ a: v.fallback(v.number(), 1) }), 'ten'],
@@ -326,6 +363,133 @@ test.each<[string, Schema<unknown>]>([
   const { world, kv } = setUp()
   await world.run(kv.put('k', '{"list":[{"s":30}]}'))
   await expect(world.run(kv.typed(schema).update('k', (old) => old))).rejects.toMatchObject({ path: ['list', 0, 'ms'] })
+})
+
+interface Person {
+  name: string
+  address?: { city: string } | undefined
+  roles?: string[] | undefined
+}
+const STORED = { name: 'a', address: { city: 'Oslo' }, roles: ['admin'] }
+const person = z.object({
+  name: z.string(),
+  address: z.object({ city: z.string() }).optional(),
+  roles: z.array(z.string()).default([]),
+})
+const person3 = z3.object({
+  name: z3.string(),
+  address: z3.object({ city: z3.string() }).optional(),
+  roles: z3.array(z3.string()).optional(),
+})
+const personV = v.object({
+  name: v.string(),
+  address: v.optional(v.object({ city: v.string() })),
+  roles: v.optional(v.array(v.string()), []),
+})
+const FLATTENINGS: Record<string, (each: Person) => object> = {
+  'an optional field': ({ name, address }) => ({ name, city: address?.city }),
+  'a field with a fallback': ({ name, address }) => ({ name, city: address?.city ?? 'unknown' }),
+  'a field that is left out': ({ name, address }) => ({ name, ...(address && { city: address.city }) }),
+  'a flag': ({ name, roles }) => ({ name, isAdmin: roles?.includes('admin') ?? false }),
+  'a count': ({ roles, ...rest }) => ({ ...rest, count: roles?.length ?? 0 }),
+  'a Set': ({ name, roles }) => ({ name, rights: new Set(roles) }),
+  'a nested field': ({ name, address }) => ({ name, home: { town: address?.city ?? null } }),
+}
+
+test.each(Object.entries(FLATTENINGS))(
+  'no write loses %s that a schema derives from hidden input',
+  async (_, flatten) => {
+    const cases: [AnySchema, unknown][] = [
+      [person.transform(flatten), STORED],
+      [person3.transform(flatten), STORED],
+      [v.pipe(personV, v.transform(flatten)), STORED],
+      [{ parse: (each) => flatten(each as Person) }, STORED],
+      [z.object({ all: z.array(person.transform(flatten).nullable()) }), { all: [null, { name: 'b' }, STORED] }],
+      [z.record(z.string(), z.union([z.string(), person.transform(flatten)])), { one: 'text', two: STORED }],
+      [z.lazy(() => person.transform(flatten)), STORED],
+    ]
+    for (const [i, [schema, stored]] of cases.entries()) {
+      const { world, kv } = setUp()
+      const typed = kv.typed(schema)
+      await world.run(typed.put('k', stored))
+      const { value, version } = (await world.run(typed.getEntry('k')))!
+      const writes = [
+        () => typed.put('k', value),
+        () => typed.put('copy', value),
+        () => typed.put('k', value, { ifVersion: version }),
+        () => typed.putMany([{ key: 'k', value }]),
+        () => typed.condPut('copy', undefined, value),
+        () => typed.update('k', (old) => old),
+        () => typed.update('copy', () => value),
+        () => typed.register('copy', value),
+        async () => typed.txn().check('k', version).put('k', value).commit(),
+      ]
+      for (const write of writes)
+        await expect(world.run<unknown>(write()), `${i}: ${write}`).rejects.toMatchObject({ code: 'INVALID_VALUE' })
+      expect(await world.run(kv.json().getMany(['k', 'copy']))).toEqual([stored, undefined])
+    }
+  },
+)
+
+test.each<[string, AnySchema, object]>([
+  [
+    'removes a field that has a default',
+    z.object({
+      a: z
+        .enum(['open', 'all'])
+        .default('open')
+        .transform((a) => (a === 'all' ? undefined : a)),
+    }),
+    { a: 'all' },
+  ],
+  [
+    'adds a field unless the input forbids it',
+    z.object({ pickup: z.boolean().default(false) }).transform(({ pickup }) => (pickup ? {} : { shipping: 5 })),
+    { pickup: true },
+  ],
+  [
+    'moves a part of a field to another',
+    z.object({ roles: z.array(z.string()) }).transform(({ roles }) => ({
+      roles: roles.filter((role) => role !== 'admin'),
+      isAdmin: roles.includes('admin'),
+    })),
+    { roles: ['admin'] },
+  ],
+])('an update and a put with ifVersion are refused if the schema %s', async (_name, schema, stored) => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(schema)
+  await world.run(kv.json().put('k', stored))
+  const { value, version } = (await world.run(typed.getEntry('k')))!
+  for (const write of [() => typed.update('k', (old) => old), () => typed.put('k', value, { ifVersion: version })])
+    await expect(world.run<unknown>(write())).rejects.toMatchObject({ code: 'INVALID_VALUE', outcome: 'not-applied' })
+  expect(await world.run(kv.json().get('k'))).toEqual(stored)
+})
+
+test('null that a schema reads as undefined does not turn into the default', async () => {
+  const { world, kv } = setUp()
+  const days = z
+    .number()
+    .nullable()
+    .default(30)
+    .transform((each) => each ?? undefined)
+  const typed = kv.typed<unknown>(z.object({ days, tries: z.number().nullable().default(3) }))
+  await world.run(typed.put('k', { days: null, tries: undefined }))
+  await world.run(typed.update('k', (old) => old))
+  await world.run(typed.put('copy', await world.run(typed.get('k'))))
+  await world.run(typed.put('new', {}))
+  expect(await world.run(typed.getMany(['k', 'copy', 'new']))).toEqual([
+    { tries: 3 },
+    { tries: 3 },
+    { days: 30, tries: 3 },
+  ])
+})
+
+test('a schema gets no content that the caller has not written', async () => {
+  const { world, kv } = setUp()
+  const seen = new Set<unknown>()
+  const parse = (all: Fields) => ({ ...all, a: (seen.add(all['a']).add(all['b']), Math.round(all['a']!)) })
+  await world.run(kv.typed({ parse }).put('k', { a: 1.25 }))
+  expect([...seen].filter((each) => each !== undefined).sort()).toEqual([1, 1.25])
 })
 
 test('an invalid string that looks like a date is reported as a string', async () => {

@@ -29,7 +29,7 @@ export async function putOne<K, V>(
 ): Promise<WrittenEntry<K, V> | Conditional<K, V>> {
   const ifVersion = ifVersionOf(options)
   const bytes = view.key(key)
-  const encoded = view.value(bytes, value, 'value')
+  const encoded = view.value(bytes, value, 'value', view.storedAt(bytes, ifVersion))
   const conditions = { ifVersion, guards: writing.guards }
   const operation = underKey(encodePut(bytes, encoded, conditions, lifetimeOf(options)), options, writing.text)
   const reply = await submitWrite(writing, operation, budget, 'put')

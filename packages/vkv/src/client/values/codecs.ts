@@ -10,6 +10,7 @@ import {
   type TextPort,
 } from '@coppice/protocol'
 import { ValueProblem } from './invalid-value.js'
+import type { RecentReads } from './recent-reads.js'
 import { differenceOf } from './same-value.js'
 
 /** Turns values of a user's type into bytes and back. */
@@ -31,6 +32,8 @@ export interface Comparing {
   readonly encodesBytes?: (value: Uint8Array) => boolean
   /** Replaces `encode` for a value that an update has derived from the `stored` bytes. */
   encodeUpdate?(value: unknown, stored: Uint8Array): Uint8Array
+  /** Where a view keeps the entries that it reads, if `encodeUpdate` can learn from them. */
+  recentReads?(): RecentReads | undefined
 }
 
 /** A codec that can also decode a value in place, and encode it as a string. */

@@ -1,88 +1,106 @@
-// Finds a field whose content a write would lose, because JSON cannot hold it or the schema replaces it by a default.
-// Schemas have no common way to describe their fields, so this module parses variations of the stored form and compares
-// the results.
-import { ValueProblem, type ValuePath } from './invalid-value.js'
+// Finds a field whose content a write would lose. A field that reads back differently is either an input of the schema or
+// only part of its output:
+//
+// - An input may be normalized. It is lost if a fallback replaces it, or if JSON cannot hold it.
+// - Any other field may be computed again or not be declared. It is lost if the schema has an input that its output does
+//   not carry, because the field may have been derived from that input.
+//
+// The schema is given only the caller's own content, at most with fields left out.
+import type { ValuePath } from './invalid-value.js'
 import { differenceOf } from './same-value.js'
-import { parseJson, type Parse } from './schema.js'
-import { hasPart, isObject, partAt, patternOf, withPart } from './value-paths.js'
+import { parseData, unlessRejected, type Parse } from './schema.js'
+import { hiddenInputs, inputsOf } from './schema-inputs.js'
+import { outputOf, type Fallback, type SchemaParts } from './schema-parts.js'
+import { hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
 
-/** Each variation parses the whole value, so only this many changed fields and missing fields are examined. */
-const MAX_FIELDS = 32
-const INVALID_CONTENT = { invalid: [] }
+export type Loss =
+  | { readonly cause: 'json' | 'fallback'; readonly path: ValuePath }
+  | { readonly cause: 'derived'; readonly path: ValuePath; readonly input: ValuePath }
 
-interface Loss {
-  readonly path: ValuePath
-  readonly cause: 'json' | 'default'
-}
-
-/**
- * `written` is stored as `json`, which parses as `read` and differs at the paths `changed`. Returns one of them whose
- * content is lost. A field that is normalized, computed from other fields or not declared loses nothing.
- */
+/** `written` is stored as `json`, which parses as `read` and differs at the paths `changed`. */
 export function lostContent(
   parse: Parse<unknown>,
+  parts: SchemaParts,
   written: unknown,
   { json, read, changed }: { readonly json: string; readonly read: unknown; readonly changed: readonly ValuePath[] },
-  canRename: boolean,
 ): Loss | undefined {
   const stored: unknown = JSON.parse(json)
-  const parseWith = (path: ValuePath, part: unknown): Parsed =>
-    unlessRejected(() => ({ value: parseJson(parse, JSON.stringify(withPart(stored, path, part) ?? null)) }))
-  const isSameAt = (path: ValuePath, other: Parsed): boolean =>
-    other !== undefined && differenceOf(partAt(read, path), partAt(other.value, path)) === undefined
+  const suspects = changed.filter((path) => hasContent(partAt(written, path), partAt(read, path)))
+  if (suspects.length === 0) return undefined
+  const inputs = once(() => inputsOf(parse, json))
+  const named = once(() => new Set(inputs().map(patternOf)))
+  const isNamed = (path: ValuePath): boolean => named().has(patternOf(path))
+  const isIgnored = ignoredAmong(suspects, parse, json, read)
 
-  /** The field reads back as if it had not been written. */
-  const isIgnored = (path: ValuePath): boolean => isSameAt(path, parseWith(path, undefined))
-
-  const suspects = changed.filter(
-    (path) => (partAt(written, path) ?? null) !== null && losesContent(partAt(stored, path), partAt(read, path)),
+  const fallsBack = fallbackTest(parts.fallbacks, stored, read)
+  const replaced = suspects.find(
+    (path) =>
+      (fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+      (parts.isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path)),
   )
-  const shown = suspects.filter((path) => hasPart(read, path))
-  // A computed field does not depend on its stored form.
-  const emptied = sampleOf(shown.filter((path) => isEmptiedByJson(partAt(written, path), partAt(stored, path)))).find(
-    (path) => !isIgnored(path) || !isSameAt(path, parseWith(path, INVALID_CONTENT)),
+  if (replaced !== undefined) return { cause: 'fallback', path: replaced }
+
+  const emptied = suspects.find(
+    (path) =>
+      hasPart(read, path) &&
+      isEmptiedByJson(partAt(written, path), partAt(stored, path)) &&
+      (isNamed(path) || !isIgnored(path)),
   )
-  if (emptied !== undefined) return { path: emptied, cause: 'json' }
+  if (emptied !== undefined) return { cause: 'json', path: emptied }
 
-  let observedInputs: ValuePath[] | undefined
-  const inputs = (): ValuePath[] => (observedInputs ??= inputsOf(parse, json))
-
-  /** The schema reads the field, and answers invalid content with this result, as `catch` does. */
-  const isFallback = (path: ValuePath): boolean => {
-    // In a sorted or filtered array, a neighbor can take the place of an invalid element.
-    const compared = typeof path.at(-1) === 'number' ? path.slice(0, -1) : path
-    if (!isSameAt(compared, parseWith(path, INVALID_CONTENT))) return false
-    const omitted = parseWith(path, undefined)
-    if (isSameAt(path, omitted)) return inputs().map(patternOf).includes(patternOf(path))
-    // A coercion to boolean also turns the invalid content into true.
-    return omitted !== undefined && partAt(read, path) !== true
+  const hidden = parts.movesFields ? hiddenInputs(parse, parts.pipes, json, inputs()) : []
+  for (const path of hidden.length === 0 ? [] : suspects) {
+    const isShown = hasPart(read, path)
+    if (!isShown && isNamed(path)) continue
+    const input = hidden.find((each) => isInLine(each, path)) ?? (isShown ? hidden[0] : undefined)
+    if (input !== undefined && isIgnored(path)) return { cause: 'derived', path, input }
   }
+  return undefined
+}
 
-  for (const sample of sampleOf(shown)) {
-    const invalid = parseWith(sample, INVALID_CONTENT)
-    if (invalid === undefined) continue
-    const [pattern, fallback] = [patternOf(sample), partAt(invalid.value, sample)]
-    const path = shown.find(
-      (each) => differenceOf(partAt(read, each), fallback) === undefined && patternOf(each) === pattern,
-    )
-    if (path !== undefined && isFallback(path)) return { path, cause: 'default' }
+/** Null, a blank text, and a text that only spells the value that it reads as, such as '0' for 0, lose nothing. */
+function hasContent(written: unknown, read: unknown): boolean {
+  if (written === undefined || written === null || (read === false && written === 0)) return false
+  if (typeof written !== 'string' || isObject(read)) return true
+  return ![String(read).toLowerCase(), ''].includes(written.trim().toLowerCase())
+}
+
+/** Returns a test for whether a field reads back as if it had not been written. The elements of an array share a parse. */
+function ignoredAmong(paths: readonly ValuePath[], parse: Parse<unknown>, json: string, read: unknown) {
+  const outputs = new Map<string, { readonly value: unknown } | undefined>()
+  return (path: ValuePath): boolean => {
+    const pattern = patternOf(path)
+    if (!outputs.has(pattern)) {
+      const alike = paths.filter((each) => each.length === path.length && patternOf(each) === pattern)
+      const without = withParts(JSON.parse(json), alike, undefined)
+      outputs.set(
+        pattern,
+        unlessRejected(() => ({ value: parseData(parse, without) })),
+      )
+    }
+    const output = outputs.get(pattern)
+    return output !== undefined && differenceOf(partAt(read, path), partAt(output.value, path)) === undefined
   }
+}
 
-  const ignored = canRename ? sampleOf(suspects).filter(isIgnored) : []
-  if (ignored.length === 0) return undefined
-  const missing = sampleOf(inputs().filter((path) => (partAt(stored, path) ?? partAt(read, path)) === undefined))
-
-  /** The schema takes the field from an input of another name, which the stored form lacks. */
-  const isRenamed = (path: ValuePath, input: ValuePath): boolean => {
+/** Returns a test for whether a field, or an object around it, reads back as the answer of a fallback to its content. */
+function fallbackTest(fallbacks: readonly Fallback[], stored: unknown, read: unknown) {
+  const known = new Map<string, boolean>()
+  const isAnswer = (path: ValuePath): boolean => {
     const content = partAt(stored, path)
-    // The type of the input is unknown.
-    return [content, JSON.stringify(content), 1].some((part) => {
-      const other = parseWith(input, part)
-      return other !== undefined && partAt(other.value, input) === undefined && !isSameAt(path, other)
-    })
+    const gives = (output: { readonly value: unknown } | undefined): boolean =>
+      output !== undefined && differenceOf(output.value, partAt(read, path)) === undefined
+    return fallbacks.some(
+      ({ schemas, rejects }) => schemas.some((each) => gives(outputOf(each, content))) && rejects(content),
+    )
   }
-  const renamed = ignored.find((path) => missing.some((input) => isRenamed(path, input)))
-  return renamed && { path: renamed, cause: 'default' }
+  const test = (path: ValuePath): boolean => {
+    if (fallbacks.length === 0) return false
+    const name = JSON.stringify(path)
+    if (!known.has(name)) known.set(name, isAnswer(path) || (path.length > 0 && test(path.slice(0, -1))))
+    return known.get(name)!
+  }
+  return test
 }
 
 /** JSON turns NaN, Infinity and an invalid date into null, and a Map, a Set or an Error into an empty object. */
@@ -92,58 +110,11 @@ function isEmptiedByJson(written: unknown, stored: unknown): boolean {
   return isEmpty && (written as { readonly size?: number }).size !== 0 && differenceOf(written, stored) !== undefined
 }
 
-type Parsed = { readonly value: unknown } | undefined
+/** Whether two fields are in the same object, or the object of one is within the object of the other. */
+const isInLine = (one: ValuePath, other: ValuePath): boolean =>
+  one.slice(0, Math.min(one.length, other.length) - 1).every((step, i) => step === other[i])
 
-/** Returns undefined if the schema rejects the value that `run` gives it. */
-export function unlessRejected<T>(run: () => T): T | undefined {
-  try {
-    return run()
-  } catch (error) {
-    if (error instanceof ValueProblem) return undefined
-    throw error
-  }
-}
-
-/** A text that merely normalizes to the default, such as ' ' to '' or '0' to 0, loses nothing. */
-const losesContent = (stored: unknown, read: unknown): boolean =>
-  typeof stored !== 'string' || isObject(read) || stored.trim().toLowerCase() !== String(read).toLowerCase()
-
-/** The first element of an array stands for the others. */
-function sampleOf(paths: readonly ValuePath[]): ValuePath[] {
-  const sample = new Map<string, ValuePath>()
-  for (const path of paths) {
-    if (sample.size === MAX_FIELDS) break
-    if (!sample.has(patternOf(path))) sample.set(patternOf(path), path)
-  }
-  return [...sample.values()]
-}
-
-/** Returns the paths that the schema asks for by name, whether they exist or not. Copying all fields does not count. */
-function inputsOf(parse: Parse<unknown>, json: string): ValuePath[] {
-  const paths: ValuePath[] = [[]]
-  const observed = (value: unknown, path: ValuePath): unknown => {
-    if (!isObject(value) || value instanceof Date) return value
-    let enumerated = new Set<string>()
-    const pathTo = (name: string): ValuePath => [...path, Array.isArray(value) ? Number(name) : name]
-    const isField = (name: string | symbol): name is string =>
-      typeof name === 'string' && (Array.isArray(value) ? /^\d+$/.test(name) : !(name in Object.prototype))
-    return new Proxy(value, {
-      ownKeys: () => {
-        enumerated = new Set(Object.keys(value))
-        return Reflect.ownKeys(value)
-      },
-      has: (_, name) => {
-        if (isField(name)) paths.push(pathTo(name))
-        return name in value
-      },
-      get: (_, name) => {
-        if (!isField(name)) return Reflect.get(value, name)
-        if (!enumerated.delete(name)) paths.push(pathTo(name))
-        return observed(value[name], pathTo(name))
-      },
-    })
-  }
-  // A schema that cannot read a proxy, as with `structuredClone`, reveals no inputs.
-  unlessRejected(() => parseJson((value) => parse(observed(value, [])), json))
-  return paths
+function once<T>(make: () => T): () => T {
+  let value: T | undefined
+  return () => (value ??= make())
 }

@@ -70,12 +70,22 @@ export function parserOf<T>(schema: Schema<T> | StandardSchema<T>): Parse<T> {
   }
 }
 
+/** Returns undefined if the schema rejects the value that `run` gives it. */
+export function unlessRejected<T>(run: () => T): T | undefined {
+  try {
+    return run()
+  } catch (error) {
+    if (error instanceof ValueProblem) return undefined
+    throw error
+  }
+}
+
 /**
- * Parses and validates a JSON text, and throws a ValueProblem if the schema rejects it. JSON holds a date as an ISO
- * string, so such a string becomes a Date wherever the schema rejects the string.
+ * Validates the data of a JSON text, and throws a ValueProblem if the schema rejects it. JSON holds a date as an ISO
+ * string, so such a string becomes a Date, in place, wherever the schema rejects the string.
  */
-export function parseJson<T>(parse: Parse<T>, json: string): T {
-  const root = { value: JSON.parse(json) as unknown }
+export function parseData<T>(parse: Parse<T>, data: unknown): T {
+  const root = { value: data }
   let problem: ValueProblem | undefined
   let firstError: unknown
   for (;;) {

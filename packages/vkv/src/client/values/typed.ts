@@ -1,20 +1,25 @@
 // JSON values that a schema checks. The application works with the schema's output, and the store holds its input.
-// Every value is decoded again before it is written. The schema may change it, provided that the result survives
-// another round trip unchanged and that no field's content is lost.
+// Every value is decoded again before it is written. The schema may change it, provided that the change would not
+// repeat at the next write and that no field's content is lost.
 import type { TextPort } from '@coppice/protocol'
 import { jsonText, type Codec, type Comparing } from './codecs.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
-import { lostContent, unlessRejected } from './lost-content.js'
+import { lostContent, type Loss } from './lost-content.js'
+import { RecentReads } from './recent-reads.js'
 import { differenceOf, differencesOf } from './same-value.js'
-import { parseJson, parserOf, type Schema, type StandardSchema } from './schema.js'
-import { hasPart, partAt, patternOf, withPart } from './value-paths.js'
+import { parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from './schema.js'
+import { partsOf } from './schema-parts.js'
+import { hasPart, partAt, patternOf, withPart, withParts } from './value-paths.js'
 
 const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
 const NO_ROUND_TRIP = `it would read back as a different value; ${ADVICE}`
-const LOSSES = {
-  json: `JSON cannot hold it; correct the value, ${ADVICE}`,
-  default: `it would read back as the schema's default; correct the value, ${ADVICE}`,
+
+function reasonOf(loss: Loss): string {
+  if (loss.cause === 'derived')
+    return `it would read back as the schema's default, because the value lacks the schema's input ${JSON.stringify(loss.input.join('.'))}; ${ADVICE}`
+  const reason = loss.cause === 'json' ? 'JSON cannot hold it' : "it would read back as the schema's default"
+  return `${reason}; correct the value, ${ADVICE}`
 }
 
 interface RoundTrip<T> {
@@ -22,73 +27,93 @@ interface RoundTrip<T> {
   readonly json: string
   /** The value that `json` reads back as. */
   readonly read: T
-  /** The paths at which `read` differs from the written value, apart from added fields. */
+  /** The paths at which `read` differs from the written value, including added fields. */
+  readonly differences: readonly ValuePath[]
+  /** The same without added fields. */
   readonly changed: readonly ValuePath[]
-  readonly encoding: Encoding
 }
 
 export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextPort): Codec<T> & Comparing {
   const parse = parserOf(schema)
-  const decode = (bytes: Uint8Array): T => parseJson(parse, text.decode(bytes))
+  const decode = (bytes: Uint8Array): T => parseData(parse, JSON.parse(text.decode(bytes)))
 
-  const roundTrip = (value: unknown, { input, encoding } = inputOf(schema, value)): RoundTrip<T> => {
-    const json = jsonText(input)
-    const read = parseJson(parse, json)
-    const changed = differencesOf(value, read, { added: true })
-    if (changed.length > 0 && encoding === 'incomplete') {
+  const tripOf = (value: unknown, json: string): RoundTrip<T> => {
+    const read = parseData(parse, JSON.parse(json))
+    const differences = differencesOf(value, read)
+    const changed = differences.length === 0 ? differences : differencesOf(value, read, { added: true })
+    return { json, read, differences, changed }
+  }
+
+  const roundTrip = (value: unknown): RoundTrip<T> => {
+    const { input, encoding } = inputOf(schema, value)
+    const trip = tripOf(value, jsonText(input))
+    if (trip.changed.length > 0 && encoding === 'incomplete') {
       // zod fills in no defaults while it encodes, so it may have skipped a codec.
-      const whole = withAddedFields(value, read)
+      const whole = withAddedFields(value, trip.read)
       const completed = inputOf(schema, whole)
-      if (completed.encoding === 'complete')
-        return completed.input === whole ? { json, read, changed, encoding: 'complete' } : roundTrip(value, completed)
+      if (completed.encoding === 'complete' && completed.input !== whole)
+        return tripOf(value, jsonText(completed.input))
     }
-    return { json, read, changed, encoding }
+    return trip.differences.length === trip.changed.length ? trip : withNulls(value, trip)
+  }
+
+  /** JSON omits an undefined field, which then gets its default. If the schema reads null as undefined, null is stored. */
+  const withNulls = (value: unknown, trip: RoundTrip<T>): RoundTrip<T> => {
+    const undefinedFields = trip.differences.filter((path) => hasPart(value, path) && partAt(value, path) === undefined)
+    if (undefinedFields.length === 0 || !partsOf(schema).transforms) return trip
+    for (const pattern of new Set(undefinedFields.map(patternOf))) {
+      const paths = undefinedFields.filter((path) => patternOf(path) === pattern)
+      const json = jsonText(withParts(JSON.parse(trip.json), paths, null))
+      const other = unlessRejected(() => tripOf(value, json))
+      if (other !== undefined && other.differences.length <= trip.differences.length - paths.length) trip = other
+    }
+    return trip
   }
 
   /** Returns the path at which the value that was read back would change again, or be rejected, at the next write. */
   const unstableField = ({ read, changed }: RoundTrip<T>): ValuePath | undefined => {
+    // The schema has only consumed or hidden fields, so it has converted none that it would convert again.
+    if (!changed.some((path) => hasPart(read, path))) return undefined
     try {
-      return differenceOf(read, roundTrip(read).read)
+      return roundTrip(read).differences[0]
     } catch {
       // Either the schema rejects its own output, or that output has no JSON text, as a bigint has none.
       return changed[0]
     }
   }
 
-  /** Returns a changed path at which even an update that returns its argument would alter the stored value. */
-  const damagedField = ({ changed }: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
-    const damaged = new Set(unlessRejected(() => roundTrip(decode(stored) ?? null))?.changed.map(patternOf))
-    return changed.find((path) => damaged.has(patternOf(path)))
-  }
-
-  /** Returns whether the value reads back the same without its changed fields. */
-  const ignoresChanged = ({ json, read, changed }: RoundTrip<T>): boolean => {
-    const rest = changed.reduce((value, path) => withPart(value, path, undefined), JSON.parse(json) as unknown)
-    return unlessRejected(() => differenceOf(read, parseJson(parse, jsonText(rest))) === undefined) === true
+  /** Returns a path that differs, and at which even writing back what was read would alter the stored value. */
+  const damagedField = ({ differences }: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
+    const damaged = new Set(unlessRejected(() => roundTrip(decode(stored) ?? null))?.differences.map(patternOf))
+    return differences.find((path) => damaged.has(patternOf(path)))
   }
 
   const encode = (value: T, stored?: Uint8Array): Uint8Array => {
     const trip = roundTrip(value)
-    const { json, read, changed, encoding } = trip
-    const canRename = encoding !== 'complete'
-    const onlyHides = !changed.some((path) => hasPart(read, path))
-    if (changed.length === 0 || (onlyHides && !canRename)) return text.encode(json)
-    const unstable = unstableField(trip)
-    // Undeclared fields must not fail a write that would succeed without them.
-    const altered = unstable && !(onlyHides && ignoresChanged(trip)) ? unstable : stored && damagedField(trip, stored)
+    if (trip.differences.length === 0) return text.encode(trip.json)
+    const altered = unstableField(trip) ?? (stored && damagedField(trip, stored))
     if (altered !== undefined) throw new ValueProblem(NO_ROUND_TRIP, altered, undefined)
-    const loss = lostContent(parse, value, trip, canRename)
-    if (loss !== undefined) throw new ValueProblem(LOSSES[loss.cause], loss.path, undefined)
-    return text.encode(json)
+    const loss = trip.changed.length === 0 ? undefined : lostContent(parse, partsOf(schema), value, trip)
+    if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
+    return text.encode(trip.json)
   }
 
   return {
     encode: (value) => encode(value),
     encodeUpdate: encode,
+    recentReads: () => recentReadsOf(schema),
     decode,
     means: (stored, given) => differenceOf(decode(stored), decode(given)) === undefined,
     encodesBytes: (value) => inputOf(schema, value).input !== value,
   }
+}
+
+const readsBySchema = new WeakMap<object, RecentReads>()
+
+/** All views with one schema share them. Without a transform, the stored form says no more than the value. */
+function recentReadsOf(schema: object): RecentReads | undefined {
+  if (partsOf(schema).transforms && !readsBySchema.has(schema)) readsBySchema.set(schema, new RecentReads())
+  return readsBySchema.get(schema)
 }
 
 /** Returns `value` with the fields that only `read` has. */

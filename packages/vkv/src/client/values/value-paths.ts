@@ -21,6 +21,17 @@ export function withPart(value: unknown, [step, ...rest]: ValuePath, part: unkno
   return Array.isArray(value) ? Object.assign([...value], changed) : { ...(value as object), ...changed }
 }
 
+/** Sets `part` at each of the paths of `data`, in place, and returns the data. */
+export function withParts(data: unknown, paths: readonly ValuePath[], part: unknown): unknown {
+  for (const path of paths) {
+    if (path.length === 0) return part
+    const parent = partAt(data, path.slice(0, -1))
+    const property = { value: part, enumerable: true, writable: true, configurable: true }
+    if (isObject(parent)) Object.defineProperty(parent, path.at(-1)!, property)
+  }
+  return data
+}
+
 /** Returns a text that is equal for paths that differ only in array indexes. */
 export const patternOf = (path: ValuePath): string =>
   JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))

@@ -1,6 +1,6 @@
 // One view of the store, which converts the user's keys and values to bytes and back. A view can have a prefix that is
 // hidden from the user.
-import { CoppiceError, EMPTY_BYTES, utf8Of, type Outcome, type TextPort } from '@coppice/protocol'
+import { CoppiceError, EMPTY_BYTES, utf8Of, type Index, type Outcome, type TextPort } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
 import {
@@ -91,6 +91,11 @@ export class View<K, V> {
     return bytes
   }
 
+  /** Returns the stored value of this version of the key, if the codec has kept it from a read. */
+  storedAt(key: Uint8Array, version: Index | undefined): Uint8Array | undefined {
+    return version === undefined ? undefined : (this.values as Comparing).recentReads?.()?.valueAt(key, version)
+  }
+
   /** Whether different bytes may be the same value. */
   get isWeighed(): boolean {
     return (this.values as Comparing).plain !== true
@@ -134,6 +139,8 @@ export class View<K, V> {
 
   entry(key: Uint8Array, found: Found, outcome?: Outcome): KvEntry<K, V> {
     const entry = { key: this.userKey(key), value: this.decode(key, found.value, outcome), version: found.version }
+    const codec = this.values as Comparing
+    codec.recentReads?.()?.add(key, found.version, found.value)
     return found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs }
   }
 
