@@ -2,10 +2,10 @@
 import { Refusal } from '@coppice/authority'
 import { startConfigServer } from '@coppice/configsvc/server'
 import { withEtcdApi } from '@coppice/etcd-api'
-import { sendText } from '@coppice/lookout'
+import { isOwnPage, sendText } from '@coppice/lookout'
 import { describeEvent, describeFinding } from '@coppice/lookout/diagnostics'
 import { wordsOfEvent, wordsOfFinding } from '@coppice/lookout/words'
-import { LeaseDeadline, Tenure } from '@coppice/protocol'
+import { LeaseDeadline, meetsEveryQuorum, Tenure } from '@coppice/protocol'
 import {
   hostReplica,
   openReplicaStore,
@@ -74,6 +74,13 @@ test('deprecated aliases equal their replacements', () => {
   expect(MUTANTS.map(({ story }) => story)).toEqual(MUTANTS.map(({ scenario }) => scenario))
   expect([Tenure, withPatience, Refusal]).toEqual([LeaseDeadline, retryWhileOutOfFiles, HttpError])
   expect([wordsOfEvent, wordsOfFinding]).toEqual([describeEvent, describeFinding])
+})
+
+test('helpers that the servers no longer use give their released results', () => {
+  expect([meetsEveryQuorum(0, 1), meetsEveryQuorum(1, 3), meetsEveryQuorum(2, 3)]).toEqual([true, false, true])
+  const from = (origin: string) =>
+    isOwnPage({ headers: { origin, host: 'a.example', 'content-type': 'application/json' } } as never)
+  expect([from('https://a.example'), from('https://b.example')]).toEqual([true, false])
 })
 
 test('credentials accept and report the authentication mode under the deprecated name door', async () => {

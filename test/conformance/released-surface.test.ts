@@ -1,11 +1,14 @@
-// Everything that a release documented is still there: exports, members, commands, flags and exit codes.
+// Everything that a release documented is still there: exports, members, commands, flags and exit codes. So is every
+// name that one of its entry points exported at run time, documented or not, unless that entry point is `internal`.
 // released-data.test.ts does the same for HTTP routes and metrics.
-import { readFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { buildProgram, EXIT } from '@coppice/cli'
-import { describe, expect, test } from 'vitest'
-import { RELEASES } from '../released/archive.mjs'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { runNode } from '../kit/command.mjs'
+import { RELEASES, unpackPackages } from '../released/archive.mjs'
 import { commandsOf, missingFrom } from '../released/surface.mjs'
 
 interface Surface {
@@ -22,6 +25,16 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const words = (text: string) => text.split(' ').filter(Boolean)
 
+async function exportsIn(modules: string): Promise<string[]> {
+  const { out, err } = await runNode([join(root, 'test/released/exports.mjs'), modules], { timeoutMs: 120_000 })
+  expect(out, err).not.toBe('')
+  return Object.entries<string[]>(JSON.parse(out)).flatMap(([entry, names]) => [
+    entry,
+    ...names.map((name) => `${entry} ${name}`),
+  ])
+}
+let todaysExports: Promise<string[]> | undefined
+
 describe.each(RELEASES)('the surface of %s', (release) => {
   const surface: Surface = JSON.parse(readFileSync(join(root, 'test/released', release, 'surface.json'), 'utf8'))
 
@@ -34,6 +47,15 @@ describe.each(RELEASES)('the surface of %s', (release) => {
     })
     expect(gone).toEqual([])
     expect(EXIT).toMatchObject(surface.exitCodes)
+  })
+
+  test('keeps what its entry points exported at run time', { timeout: 180_000 }, async () => {
+    const project = mkdtempSync(join(tmpdir(), 'coppice-exports-'))
+    onTestFinished(() => rmSync(project, { recursive: true, force: true }))
+    const released = await exportsIn(unpackPackages(project, release))
+    const today = new Set(await (todaysExports ??= exportsIn(join(root, 'node_modules'))))
+    expect(released.length).toBeGreaterThan(250)
+    expect(released.filter((name) => !today.has(name))).toEqual([])
   })
 
   test('keeps its exports and their members', { timeout: 180_000 }, () => {
