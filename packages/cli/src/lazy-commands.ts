@@ -43,6 +43,7 @@ export const COMMAND_LOADERS: ReadonlyMap<string, () => Promise<AddCommand>> = n
   ['server', async () => (await import('./commands/hosts/server.js')).addServer],
   ['session', async () => (await import('./commands/locks/session.js')).addSession],
   ['sim', async () => (await import('./commands/testing/sim.js')).addSim],
+  ['size', async () => (await import('./commands/members/size.js')).addSize],
   ['skip', async () => (await import('./commands/members/skip.js')).addSkip],
   ['status', async () => (await import('./commands/inspect/status.js')).addStatus],
   ['timeouts', async () => (await import('./commands/members/timeouts.js')).addTimeouts],

@@ -41,6 +41,7 @@ import { addTimeouts } from './commands/members/timeouts.js'
 import { addToken } from './commands/security/token.js'
 import { addImport } from './commands/kv/import.js'
 import { addTxn } from './commands/kv/txn.js'
+import { addSize } from './commands/members/size.js'
 import { addSkip } from './commands/members/skip.js'
 import { addWork } from './commands/members/work.js'
 import { addVerify } from './commands/inspect/verify.js'
@@ -56,7 +57,7 @@ const SECTIONS: Readonly<Record<string, readonly ((program: Command) => void)[]>
   'Inspect a cluster:': [addEvents, addEpochs, addVerify, addAlerts],
   'Restore and recover:': [addRestore, addRecover, addRestored],
   'Control access:': [addToken, addCerts, addSecure, addAudit],
-  'Change members:': [addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
+  'Change members:': [addSize, addHandover, addReplica, addReconfigure, addConfigsvc, addAffinity, addTimeouts],
   'Groups and custom state machines:': [addGroup, addWork, addSkip],
   'Test and measure:': [addBench, addChaos, addSim, addCheckHistory],
   'This program:': [addVersion, addCompletion, addIds],

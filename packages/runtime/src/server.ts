@@ -48,6 +48,7 @@ export type {
   WireMessages,
 } from './server/wire-types.js'
 export { ServerWire } from './server/server-wire.js'
+export { confirmConfigServers } from './server/wire-guard.js'
 export type { PeerLink } from './link/peer.js'
 export { plainTransport, wsTransport, type ListenOptions } from './websocket/listener.js'
 export { connectionOf, type Asker, type Http2Connection, type OnRequest } from './http/request.js'

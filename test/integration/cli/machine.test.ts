@@ -2,9 +2,9 @@
 import { mkdtempSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { DEFAULT_PARAMS, type ConfigState } from '@coppice/protocol'
+import { DEFAULT_PARAMS, needsConfigServer, type ConfigState } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { needsConfigServer, nextStep } from '../../../packages/server/src/host/growth.js'
+import { nextStep } from '../../../packages/server/src/host/growth.js'
 import { readMachine, writeMachine, type Machine } from '../../../packages/server/src/host/machine-file.js'
 import { movedTo } from '../../../packages/cli/src/host/new-machine.js'
 import { placeOption } from '../../../packages/cli/src/host/place.js'
@@ -44,7 +44,7 @@ const state = (configServers: string[], members: string[], replicas: string[], c
 
 test('two hosts wait for a third', () => {
   const two = state(['c1'], ['r1'], ['r1', 'r2'])
-  expect(needsConfigServer(machine(2), two)).toBe(false)
+  expect(needsConfigServer('c2', two)).toBe(false)
   expect(nextStep(machine(2), two, ['r1', 'r2'])).toBeUndefined()
 })
 
@@ -66,14 +66,14 @@ test('hosts with the same view use one request id, and a new one after a failure
 
 test('later hosts stand by once there are three config servers and three members', () => {
   const whole = state(['c1', 'c2', 'c3'], ['r1', 'r2', 'r3'], ['r1', 'r2', 'r3', 'r4'])
-  expect(needsConfigServer(machine(3), whole)).toBe(true)
-  expect(needsConfigServer(machine(4), whole)).toBe(false)
+  expect(needsConfigServer('c3', whole)).toBe(true)
+  expect(needsConfigServer('c4', whole)).toBe(false)
   expect(nextStep(machine(4), whole, ['r1', 'r2', 'r3', 'r4'])).toBeUndefined()
 })
 
 test('a standby replaces a removed config server, and the removed one does not return', () => {
   const left = state(['c1', 'c3'], ['r1', 'r2', 'r3'], ['r1', 'r2', 'r3', 'r4'], { formerConfigServers: ['c2'] })
-  expect(needsConfigServer(machine(2), left)).toBe(false)
+  expect(needsConfigServer('c2', left)).toBe(false)
   expect(nextStep(machine(4, { settled: true }), left, [])).toMatchObject({ do: 'addConfigServer' })
 })
 
@@ -87,6 +87,24 @@ test('the next request id is new when the oldest failure has been forgotten', ()
   const failed = (n: number) => ({ requestId: `grow-members-${alone.epoch}-${n}`, ok: false, message: '', epoch: 1 })
   const step = nextStep(machine(1), { ...alone, adminResults: [failed(1), failed(2)] }, ['r1', 'r2', 'r3'])
   expect(step).toMatchObject({ do: 'addMembers', adminId: failed(3).requestId })
+})
+
+test('hosts add voters up to the size, but not to an even number, and leave the members to the config leader', () => {
+  const three = ['r1', 'r2', 'r3']
+  const sized = (size: number, ...more: string[]) => state(['c1', 'c2', 'c3'], three, [...three, ...more], { size })
+  expect(needsConfigServer('c4', sized(5, 'r4'))).toBe(false)
+  expect(needsConfigServer('c4', sized(5, 'r4', 'r5'))).toBe(true)
+  expect(needsConfigServer('c4', sized(7, 'r4', 'r5'))).toBe(true)
+  expect(needsConfigServer('c4', sized(3, 'r4', 'r5'))).toBe(false)
+  expect(nextStep(machine(2), state(['c1'], ['r1'], three, { size: 1 }), three)).toBeUndefined()
+  expect(nextStep(machine(2), state(['c1', 'c2'], ['r1'], three, { size: 3 }), three)).toBeUndefined()
+})
+
+test('a cluster that grows again after it has shrunk uses a new request id', () => {
+  const shrunk = state(['c1'], ['r1'], ['r1', 'r2', 'r3'], { size: 3 })
+  const { adminId } = nextStep(machine(2), shrunk, [])!
+  const adminResults = [{ requestId: adminId, ok: true, message: '', epoch: 1 }]
+  expect(nextStep(machine(2), { ...shrunk, adminResults }, [])!.adminId).not.toBe(adminId)
 })
 
 test('the first host forms a cluster, and the others join it', () => {

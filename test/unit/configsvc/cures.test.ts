@@ -72,6 +72,14 @@ describe('a full disk', () => {
     })
   })
 
+  it('a former member returns to a full group, but an empty spare without space does not join', () => {
+    const net = running(4)
+    leave(net, LOW)
+    expect(net.reconfigure(['r1', 'r2'])).toMatchObject({ ok: true })
+    expect(net.reconfigure(['r1', 'r2', 'r4'])).toMatchObject({ ok: false })
+    expect(net.reconfigure(['r1', 'r2', 'r3'])).toMatchObject({ ok: true })
+  })
+
   it('full disks are named before the first epoch', () => {
     const net = new Network({ configs: 1, replicas: 3 })
     for (const r of net.replicas.values()) r.freeDiskBytes = LOW

@@ -10,6 +10,7 @@ import type {
   Ballot,
   Caller,
   ClientToConfig,
+  ClusterSize,
   ConfigServerChange,
   ConfigState,
   ConfigToClient,
@@ -320,6 +321,20 @@ export class Network {
   setTimeouts(timeouts: TimeoutsChange): AdminResult {
     const adminId = `timeouts-${this.now}-${Object.values(timeouts).join()}`
     return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], timeouts }, adminId, 20_000)
+  }
+
+  setSize(size: ClusterSize): AdminResult {
+    const adminId = `size-${size}-${this.now}`
+    return this.#askAdmin({ kind: 'admin', requestId: 1, adminId, group: 'main', to: [], size }, adminId, 20_000)
+  }
+
+  putOnStandby(id: NodeId): AdminResult {
+    const [adminId, change] = [`standby-${id}-${this.now}`, { add: null, remove: id }]
+    return this.#askAdmin(
+      { kind: 'changeConfigServers', requestId: 1, adminId, change, standby: true },
+      adminId,
+      20_000,
+    )
   }
 
   /** Asks the leader to end a group, and runs until it is answered. */

@@ -2,7 +2,14 @@
 // new cluster's first host.
 import { join } from 'node:path'
 import { readNames, storeNames, writeAuthority } from '@coppice/authority'
-import { DEFAULT_GROUP, successorId, type BackupManifest, type ClusterId } from '@coppice/protocol'
+import {
+  DEFAULT_CLUSTER_SIZE,
+  sizeFor,
+  DEFAULT_GROUP,
+  successorId,
+  type BackupManifest,
+  type ClusterId,
+} from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine } from '@coppice/server/internal/host'
 import { foundedGroups, foundRegister, newestOf, recordRestore, surveyCluster } from '@coppice/server/internal/rebuild'
@@ -41,9 +48,15 @@ export function restoreHost(
     const target = { id: replica.id, directory: join(dataDir, replica.id), group: DEFAULT_GROUP, above, clusterId }
     const restored = await restoreFiles(settings, files, target)
     const configDir = join(dataDir, configServer.id)
+    const groups = foundedGroups(
+      restored,
+      { address: replica.address, zone },
+      `${replica.id} was restored from a backup`,
+    )
     await foundRegister(configDir, configServer, {
       clusterId,
-      groups: foundedGroups(restored, { address: replica.address, zone }, `${replica.id} was restored from a backup`),
+      groups,
+      size: sizeFor(Math.max(groups[0]!.wanted, DEFAULT_CLUSTER_SIZE)),
       removedGroups: manifest?.removedGroups.filter((name) => restored.every(({ group }) => group !== name)) ?? [],
       formerConfigServers: manifest?.configServers ?? [],
     })

@@ -7,6 +7,7 @@ import {
   positiveDuration,
   textOfHostPort,
 } from '@coppice/protocol'
+import { CLUSTER_SIZES, type ClusterSize } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 
 /** Returns a parser of integers that are at least `least`. */
@@ -94,4 +95,10 @@ export function addressOption(text: string): string {
 export function addressIn(text: string): string | undefined {
   const at = parseHostPort(text.trim())
   return at === undefined ? undefined : textOfHostPort(at)
+}
+
+export function sizeOption(text: string): ClusterSize {
+  const size = CLUSTER_SIZES.find((each) => String(each) === text.trim())
+  if (size !== undefined) return size
+  throw new InvalidArgumentError('The size is 1, 3, 5 or 7. An even number survives no more failures than one less.')
 }

@@ -1,12 +1,13 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
 import { describeFinding, historyFindings } from '@coppice/lookout/diagnostics'
-import type { ConfigState, Liveness } from '@coppice/protocol'
+import { sharesHost, sizeFor, type ConfigState, type Liveness } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
+import { warn } from '../base/warnings.js'
 import { membersAfter } from './member-list.js'
 import type { Change } from './member-list.js'
 import { askReplicas, previewOf, previewText, undoOf } from './preview.js'
@@ -38,11 +39,22 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
     const { epoch, message } = result
     const undo = preview.undo
     if (preview.leaving.length > 0) await warnOfHistory(settings, state, leader)
+    warnOfVoters(state, after.length)
     if (settings.output === 'json') return printJson({ epoch, members: after, message, before: state.members, undo })
     print(`epoch ${epoch}: ${after.join(', ')}`)
     if (state.members.length > 0 && after.join() !== state.members.join())
       note(`undo: ${undoOf(state.members, state.group)}`)
   })
+}
+
+/** A group survives no more failures than the config service does, however many members it has. */
+function warnOfVoters({ configServers, servers, members }: ConfigState, count: number): void {
+  const [size, voters] = [sizeFor(count), configServers.length]
+  const areHosts = configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
+  if (areHosts && count > members.length && size > voters)
+    warn(
+      `the cluster still has ${voters} voters, so it survives no more failures than before; run "coppice size ${size}"`,
+    )
 }
 
 /** Warns if the former members must not be retired yet. The change has succeeded, so a silent leader is no error. */

@@ -12,11 +12,13 @@ const DEFAULT_TIMEOUT_MS = 30_000
 const LOOK_EVERY_MS = 100
 const REGISTER_WITHIN_MS = 5_000
 
-/** The parameters of a new group. `members` defaults to the target size of the cluster's first group. */
+/** The parameters of a new group. Without `members`, it has as many as the first group, and follows the size if that does. */
 export interface NewGroup {
   readonly group: string
   readonly machine?: string | undefined
   readonly members?: number | undefined
+  /** The number of members that the group had when it was backed up. */
+  readonly formerMembers?: number | undefined
   /** Sends the backup from which the group starts. */
   readonly upload?: ((place: Place) => Promise<void>) | undefined
   /** How long to wait for the first epoch, unless --timeout is given. */
@@ -31,19 +33,21 @@ interface Host extends Place {
 /** Resolves with the group once it has a primary. */
 export function createGroup(
   settings: Settings,
-  { group, machine, members, upload, startTimeoutMs }: NewGroup,
+  { group, machine, members, formerMembers, upload, startTimeoutMs }: NewGroup,
 ): Promise<ConfigState> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
     const view = await admin.getGroup()
     const { state } = view
     const problem = nameProblem(group, await groupsEver(settings, view))
     if (problem !== undefined) throw new ExitError(EXIT.conditionNotMet, problem)
-    const wanted = members ?? state.wanted
+    const wanted = members ?? formerMembers ?? state.wanted
     if (wanted > MAX_MEMBERS)
       throw new ExitError(EXIT.usage, `--members: a group has at most ${MAX_MEMBERS} members, not ${wanted}`)
     await untilSecondGroups(settings, admin)
     const places = await answering(settings, state.servers, wanted)
-    const spec = { group, wanted, ...(machine === undefined ? {} : { machine }) }
+    const followsSize =
+      members === undefined && wanted === state.wanted && state.size !== undefined && state.followsSize === true
+    const spec = { group, ...(followsSize ? {} : { wanted }), ...(machine === undefined ? {} : { machine }) }
     if (upload !== undefined) await restoreAtFirst(settings, places, spec, upload)
     await hostAt(settings, places, spec)
     return until(

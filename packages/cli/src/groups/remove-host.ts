@@ -2,7 +2,14 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
+import {
+  DEFAULT_GROUP,
+  historyHolders,
+  parseHostPort,
+  sharesHost,
+  type ConfigState,
+  type Liveness,
+} from '@coppice/protocol'
 import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'
@@ -10,7 +17,6 @@ import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { advising } from '../change/unknown-outcome.js'
-import { placeAt } from '../host/place.js'
 
 const DEFAULT_TIMEOUT_MS = 60_000
 /** An election, or the leader's detection of a failure, completes within this time. */
@@ -121,9 +127,7 @@ async function lostAmong(admin: AdminClient, named: readonly Role[], roles: read
 }
 
 function shareHost(configServer: Role, replica: Role): boolean {
-  const at = parseHostPort(configServer.address)
-  if (configServer.kind !== 'config' || replica.kind !== 'replica' || at === undefined) return false
-  return placeAt(at.host, at.port).replica === replica.address
+  return configServer.kind === 'config' && replica.kind === 'replica' && sharesHost(configServer, replica)
 }
 
 /**

@@ -1,5 +1,5 @@
 // The addresses of a host's servers: one host name and two ports, which by default are the same on every host.
-import { dialProblem, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { dialProblem, parseHostPort, REPLICA_PORT_OFFSET, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 import { refuseTaken } from '../base/free-ports.js'
 
@@ -9,8 +9,6 @@ const CONFIG_PORT = 7101
  * is detected automatically.
  */
 export const EVERYWHERE = `0.0.0.0:${CONFIG_PORT}`
-/** The replica's port minus the config server's port. */
-const REPLICA_OFFSET = 10
 
 export interface Place {
   readonly configServer: string
@@ -23,9 +21,9 @@ export function placeOption(text: string): Place {
   const at =
     parseHostPort(given) ?? parseHostPort(`[${given}]:${CONFIG_PORT}`) ?? parseHostPort(`${given}:${CONFIG_PORT}`)
   if (at === undefined) throw new InvalidArgumentError(`"${text}" is neither HOST nor HOST:PORT.`)
-  if (at.port + REPLICA_OFFSET > 65_535)
+  if (at.port + REPLICA_PORT_OFFSET > 65_535)
     throw new InvalidArgumentError(
-      `Port ${at.port} is too high, because the replica listens on that port + ${REPLICA_OFFSET}.`,
+      `Port ${at.port} is too high, because the replica listens on that port + ${REPLICA_PORT_OFFSET}.`,
     )
   const problem = dialProblem(textOfHostPort(at))
   if (problem !== undefined)
@@ -45,6 +43,6 @@ export function refuseTakenPlace({ configServer, replica }: Place, bind: string 
 export function placeAt(host: string, port = CONFIG_PORT): Place {
   return {
     configServer: textOfHostPort({ host, port }),
-    replica: textOfHostPort({ host, port: port + REPLICA_OFFSET }),
+    replica: textOfHostPort({ host, port: port + REPLICA_PORT_OFFSET }),
   }
 }

@@ -41,6 +41,8 @@ export interface ChangesHost {
 interface Pending {
   readonly adminId: string
   readonly change: ChangeRequest['change']
+  /** P9: whether the removed server may be added again. */
+  readonly standby: boolean
   readonly askers: Asker[]
   /** When this leader began to bring the new server up to date. */
   learningSince: Millis | undefined
@@ -79,7 +81,7 @@ export class ConfigServerChanges {
     return this.#pending === undefined ? '' : `changing the config servers: ${describeChange(this.#pending.change)}`
   }
 
-  add(connection: ConnectionId, { requestId, adminId, change }: ChangeRequest): void {
+  add(connection: ConnectionId, { requestId, adminId, change, standby }: ChangeRequest): void {
     const asker = { connection, requestId }
     const done = this.#main.adminResults.find((r) => r.requestId === adminId)
     if (done !== undefined) return this.#answer([asker], done)
@@ -96,7 +98,14 @@ export class ConfigServerChanges {
       const message = `another change of the config servers is in progress: ${describeChange(this.#pending.change)}`
       return this.#answer([asker], this.#resultOf(adminId, false, message))
     }
-    this.#pending = { adminId, change, askers: [asker], learningSince: undefined, proposing: false }
+    this.#pending = {
+      adminId,
+      change,
+      standby: standby === true,
+      askers: [asker],
+      learningSince: undefined,
+      proposing: false,
+    }
     this.advance()
   }
 
@@ -182,7 +191,9 @@ export class ConfigServerChanges {
   }
 
   #remove(p: Pending, id: NodeId): void {
-    this.#propose(p, changed(this.#main, null, id))
+    const next = changed(this.#main, null, id)
+    // The id stays with its store, whose promises keep it from repeating a ballot.
+    this.#propose(p, p.standby ? { ...next, formerConfigServers: this.#main.formerConfigServers } : next)
   }
 
   /**

@@ -1,6 +1,6 @@
 // The state that a config server has only while it is the leader (PROTOCOL P3–P5): its ballot, the confirm rounds, and
 // a proposer and a controller for each group. Every election creates a new instance.
-import { DEFAULT_GROUP, MAX_GROUPS, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
+import { DEFAULT_GROUP, firstStoreOf, MAX_GROUPS } from '@coppice/protocol'
 import type {
   Ballot,
   ConfigStats,
@@ -24,6 +24,7 @@ import { AlarmClock } from './group/alarm-clock.js'
 import { GroupController } from './group/controller.js'
 import type { ControllerHost } from './group/controller.js'
 import type { AdminRequest } from './group/operators.js'
+import { following } from './group/size.js'
 import type { Exits } from './liveness/exits.js'
 import { IdlePace } from './liveness/idle-pace.js'
 import type { OwnHealth } from './liveness/own-health.js'
@@ -418,7 +419,11 @@ export class Leadership {
     const main = this.chosen(DEFAULT_GROUP)
     if (main === undefined || this.#proposerByGroup.has(group) || this.#proposerByGroup.size >= MAX_GROUPS) return
     const { wanted, params } = this.#host.options
-    const genesis = genesisState(group, main.clusterId, main.configServers, wanted, params)
+    // P9: a group that shares the servers of `main`, and asks for no number of members, follows the size as `main` does.
+    const { storeId } = report.server
+    const followsSize = main.followsSize === true && report.wanted === undefined && firstStoreOf(storeId) !== storeId
+    const count = followsSize ? main.wanted : wanted
+    const genesis = following(genesisState(group, main.clusterId, main.configServers, count, params), followsSize)
     this.#addProposer(withRestoredStart(genesis, report)).begin()
   }
 
@@ -426,6 +431,7 @@ export class Leadership {
     const host = this.#host
     const electorate = this.#electorate
     const proposerByGroup = this.#proposerByGroup
+    let { size } = first
     const proposer = new Proposer(this.ballot, first, {
       get now() {
         return host.now
@@ -443,6 +449,8 @@ export class Leadership {
         this.#proposing.delete(proposer)
         host.onChosen(value)
         this.#news.add(value.group)
+        if (value.size !== size) this.#alarm.touchAll()
+        size = value.size
         // M4: the group is served only once its register has none of the former addresses.
         if (host.relocated(value) !== undefined) return
         const isFirst = !this.#controllerByGroup.has(value.group)
@@ -487,6 +495,7 @@ export class Leadership {
     const rounds = this.#rounds
     const electorate = this.#electorate
     const proposer = this.#proposerByGroup.get(group)!
+    const main = this.#proposerByGroup.get(DEFAULT_GROUP)!
     const controllerHost: ControllerHost = {
       get now() {
         return host.now
@@ -495,8 +504,11 @@ export class Leadership {
       get chosen() {
         return proposer.chosen!
       },
-      get olderVoters() {
-        const isOlder = (storeId: StoreId): boolean => (rounds.versionOf(storeId) ?? Infinity) < TIMEOUTS_PROTOCOL
+      get size() {
+        return main.chosen?.size
+      },
+      votersBefore: (protocol) => {
+        const isOlder = (storeId: StoreId): boolean => (rounds.versionOf(storeId) ?? Infinity) < protocol
         return electorate.servers.flatMap(({ id, storeId }) => (isOlder(storeId) ? [id] : []))
       },
       id: host.options.id,

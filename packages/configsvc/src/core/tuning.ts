@@ -114,6 +114,8 @@ export const AFFINITY_MIN_WRITES = 3
 export const ROOMY_FACTOR = 5 / 4
 /** A member whose free space is below this fraction of the watermark is about to exit. */
 export const ENDING_PART = 1 / 2
+/** A member that was removed for lack of space returns with this fraction of the watermark. It exceeds ENDING_PART. */
+export const RETURNING_PART = 3 / 4
 
 // ---- The config servers and their registers
 

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { openStoredCluster, type Lmdb, type StoredCluster } from '@coppice/runtime/server'
 import type { RecoveredRegister } from '../core/io.js'
-import { entryOf, readAll, REMEDY, TABLE } from './register-store.js'
+import { entriesOf, readAll, REMEDY, TABLE } from './register-store.js'
 import { registerDir } from './register-dir.js'
 
 /**
@@ -26,7 +26,7 @@ export async function openRegisterCluster(dir: string): Promise<StoredCluster | 
         for (const each of accepted(lmdb)) {
           const { group } = each.value
           const renamed = { ...each, value: { ...each.value, clusterId } }
-          lmdb.table(TABLE).put(...entryOf({ kind: 'accepted', group, accepted: renamed }))
+          for (const entry of entriesOf({ kind: 'accepted', group, accepted: renamed })) lmdb.table(TABLE).put(...entry)
         }
       },
     },

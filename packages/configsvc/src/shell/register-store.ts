@@ -3,7 +3,7 @@
 import { crc32 } from 'node:zlib'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { acceptedSchema, ballotSchema, readU32, writeU32 } from '@coppice/protocol'
+import { acceptedSchema, ballotSchema, configStateSchema, readU32, writeU32 } from '@coppice/protocol'
 import type { Accepted, NodeId, StoreId } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { hasStore, STORE_NAMES, StartupError, lockDataDir, openLmdb } from '@coppice/runtime/server'
@@ -18,6 +18,12 @@ export const TABLE = 'register'
 const KEY_FORMAT = 'format'
 const KEY_PROMISED = 'promised'
 const ACCEPTED_PREFIX = 'accepted/'
+/**
+ * Releases before 0.7.0 refuse an accepted value with the fields of P9, but ignore other keys. Those fields therefore
+ * have a record of their own, which counts only while it has the version of the accepted value.
+ */
+const SIZE_PREFIX = 'size/'
+const sizeRecordSchema = configStateSchema.pick({ version: true, size: true, followsSize: true })
 
 /** The first record of every register, which identifies its server and store. */
 interface Format {
@@ -98,7 +104,7 @@ async function openIn(db: Lmdb, lock: DataDirLock, path: string, id: NodeId): Pr
     onFailed: () => undefined,
     write: (writes, durable) => {
       // The writes are encoded now, because the core's state may change before the transaction runs.
-      const puts = writes.map(entryOf)
+      const puts = writes.flatMap(entriesOf)
       const put = (): void => {
         if (!abandoned) for (const [key, value] of puts) table.put(key, value)
       }
@@ -146,7 +152,10 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
     const a = read(value, acceptedSchema, path, name)
     if (name !== ACCEPTED_PREFIX + a.value.group)
       throw unusable(`store ${path} is damaged: ${name} holds group ${a.value.group}`)
-    accepted.push(a)
+    const sizeKey = SIZE_PREFIX + a.value.group
+    const stored = table.get(sizeKey)
+    const record = stored === undefined ? undefined : read(stored, sizeRecordSchema, path, sizeKey)
+    accepted.push(record?.version === a.value.version ? { ...a, value: { ...a.value, ...record } } : a)
   }
   return {
     storeId: format.storeId,
@@ -155,10 +164,14 @@ function recover(table: LmdbTable, path: string, id: NodeId | undefined): Recove
   }
 }
 
-/** Key and value of a write. */
-export function entryOf(write: RegisterWrite): [string, Uint8Array] {
-  if (write.kind === 'promised') return [KEY_PROMISED, sealed(write.ballot)]
-  return [ACCEPTED_PREFIX + write.group, sealed(write.accepted)]
+/** The keys and values of a write, which must be stored in one transaction. */
+export function entriesOf(write: RegisterWrite): [string, Uint8Array][] {
+  if (write.kind === 'promised') return [[KEY_PROMISED, sealed(write.ballot)]]
+  const { size, followsSize, ...value } = write.accepted.value
+  return [
+    [ACCEPTED_PREFIX + write.group, sealed({ ...write.accepted, value })],
+    [SIZE_PREFIX + write.group, sealed({ version: value.version, size, followsSize })],
+  ]
 }
 
 /** Encodes a value as u32 CRC · JSON, because lmdb keeps no checksums of its own. */

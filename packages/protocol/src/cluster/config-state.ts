@@ -4,6 +4,7 @@ import * as z from 'zod'
 import type { NodeId } from './ids.js'
 import { MAX_MEMBERS, MAX_ZONE_CHARS } from './limits.js'
 import { paramsSchema } from './params.js'
+import { clusterSizeSchema } from './size.js'
 import { timeoutBoundsSchema } from './timeouts.js'
 
 /** @internal The zod schema of a `NodeId`. */
@@ -131,6 +132,13 @@ export const configStateSchema = z.strictObject({
   reservedEpoch: index,
   /** How many members the group should have. */
   wanted: z.number().int().min(1).max(MAX_MEMBERS),
+  /**
+   * The size of the cluster. Only the register of group `main` has it, once `coppice init` or `coppice size` has set it.
+   * Since protocol 12.
+   */
+  size: clusterSizeSchema.optional(),
+  /** Present if the members follow the size of the cluster, and absent if an operator places them. Since protocol 12. */
+  followsSize: z.literal(true).optional(),
   servers: z.array(serverSchema),
   /**
    * The config servers that vote for every group. The list in the register of group `main` is authoritative (P6). Other

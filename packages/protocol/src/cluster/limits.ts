@@ -36,6 +36,8 @@ export const BACKFILL_PROTOCOL = 10
 export const QUIET_LINKS_PROTOCOL = 10
 /** @internal The first wire version in which a member forwards renewals and tells its clients of new epochs. */
 export const FORWARDING_PROTOCOL = 11
+/** @internal The first protocol version whose config servers store the size of the cluster. */
+export const SIZE_PROTOCOL = 12
 /** @internal The first wire version whose clients understand the reply to a put on a mergeable key. */
 export const MERGES_PROTOCOL = 5
 

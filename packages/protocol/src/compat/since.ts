@@ -170,7 +170,17 @@ const NEWS: Readonly<Record<number, News>> = {
     versions: without('code'),
     statusAnswer: without('status.code'),
   },
-  12: {},
+  12: {
+    // An older server would misread these requests without their new fields, so they are not sent at all.
+    admin: (message) => (message.size === undefined ? message : undefined),
+    changeConfigServers: (message) => (message.standby === undefined ? message : undefined),
+    // No size is set while the leader knows of an older config server. One that joins later may make the cluster forget it.
+    groupAnswer: withoutSize('state'),
+    propose: withoutSize('value'),
+    promise: withoutSize('accepted.value'),
+    preVoteReply: withoutSize('newer.accepted.value'),
+    chosen: withoutSize('values'),
+  },
 }
 
 /**
@@ -210,6 +220,10 @@ export function unknown(): undefined {
 export function without<M extends Message>(...fields: readonly string[]): Older<M> {
   const ways = fields.map((field) => field.split('.'))
   return (message) => ways.reduce<M>((left, way) => leftOut(left, way, 0) as M, message)
+}
+
+function withoutSize<M extends Message>(register: string): Older<M> {
+  return without(`${register}.size`, `${register}.followsSize`)
 }
 
 function leftOut(value: unknown, way: readonly string[], at: number): unknown {

@@ -42,8 +42,17 @@ export function confirmedEntries(
   stored: readonly ServerAddress[],
   given: readonly ServerAddress[],
 ): ServerAddress[] {
-  const added = stored.filter((entry) => !isIn(before, entry))
-  return [...before, ...added].filter((entry) => isIn(given, entry)).map(({ id, address }) => ({ id, address }))
+  return withConfirmed(before, stored)
+    .filter((entry) => isIn(given, entry))
+    .map(({ id, address }) => ({ id, address }))
+}
+
+/** @internal The confirmed entries together with `learned`, which a host has read from its cluster. */
+export function withConfirmed(
+  before: readonly ServerAddress[] = [],
+  learned: readonly ServerAddress[],
+): ServerAddress[] {
+  return [...before, ...learned.filter((entry) => !isIn(before, entry))]
 }
 
 /**

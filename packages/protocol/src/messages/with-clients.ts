@@ -10,6 +10,7 @@ import {
 } from '../cluster/config-state.js'
 import { MAX_MEMBERS, MAX_ZONE_CHARS } from '../cluster/limits.js'
 import { affinitySchema } from '../cluster/params.js'
+import { clusterSizeSchema } from '../cluster/size.js'
 import { timeoutsChangeSchema } from '../cluster/timeouts.js'
 import { denied, tokensAnswer, tokensRequest } from './access.js'
 import { deployedCode, fullIn, group, index, memory, nobodyOrNode, tag, text } from './fields.js'
@@ -142,6 +143,11 @@ const admin = z.strictObject({
   affinity: affinitySchema.shape.mode.optional(),
   /** Changes the timeouts instead of the members. `to` must be empty. Since protocol 9. */
   timeouts: timeoutsChangeSchema.optional(),
+  /**
+   * Makes the group follow the size of the cluster. A request for group `main` also sets that size. `to` must be empty.
+   * Since protocol 12.
+   */
+  size: clusterSizeSchema.optional(),
   /** Removes the group instead of changing members. Its name is never reused. Since protocol 7. */
   remove: z.literal(true).optional(),
   /**
@@ -160,6 +166,8 @@ const changeConfigServers = z.strictObject({
   requestId: index,
   adminId: tag,
   change: configServerChangeSchema,
+  /** The removed server keeps its id, and may be added again. Since protocol 12. */
+  standby: z.literal(true).optional(),
 })
 const adminAnswer = z.strictObject({
   kind: z.literal('adminAnswer'),

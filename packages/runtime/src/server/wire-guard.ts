@@ -2,7 +2,7 @@
 // a probe, so a server of an earlier release at least reveals its store and its process.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema } from '@coppice/protocol'
+import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema, withConfirmed } from '@coppice/protocol'
 import type { GuardHost, Inquiry, InquiryAnswer, NodeId, Residences } from '@coppice/protocol'
 import type { CopiedStore, ServerAddress, ServerProcess } from '@coppice/protocol'
 import type { Channel, Dial } from '../link/channel.js'
@@ -198,6 +198,20 @@ export class WireGuard {
       this.#wire.logger.warn(`cannot store ${FILE}: ${(error as Error).message}`)
     }
   }
+}
+
+/**
+ * M4: records in the data directory of a stopped server that these config servers came from the cluster itself. They then
+ * count as outdated, and not as new, if they differ from the store. The server reports a file that is damaged.
+ * @internal
+ */
+export function confirmConfigServers(dataDir: string, entries: readonly ServerAddress[]): void {
+  const path = join(dataDir, FILE)
+  const stored = existsSync(path) ? bodyOf(residencesSchema, { body: readFileSync(path, 'utf8') }) : undefined
+  if (stored === undefined) return
+  const confirmed = withConfirmed(stored.confirmed, entries)
+  if (confirmed.length > (stored.confirmed?.length ?? 0))
+    replaceSecret(path, `${JSON.stringify({ ...stored, confirmed })}\n`)
 }
 
 function processOf({ id, storeId, incarnation, address = '', moves = 0, uptimeMs }: Hello): ServerProcess {

@@ -73,7 +73,7 @@ export async function prepareRecovery(
     }
     const restored = await restoreGroups(sourcesOf(plan), target)
     const groups = foundedGroups(restored, { address: replica.address, zone }, `recovered from ${replica.id}`)
-    const founding = { clusterId, groups, removedGroups, formerConfigServers: plan.retired }
+    const founding = { clusterId, groups, removedGroups, formerConfigServers: plan.retired, size: plan.size }
     await foundRegister(stagingDirs[0], configServer, founding)
     const succession = {
       notices: noticesOf(plan, clusterId),

@@ -53,6 +53,8 @@ export interface RecoveryPlan extends Survivor {
   readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
+  /** The size of the old cluster, if this host's config server has stored one. */
+  readonly size: ConfigState['size']
   /** True if this host has learned that another restore or recovery has replaced its cluster. */
   readonly fenced: boolean
   /** The newest cluster that is known to have replaced this host's cluster. */
@@ -133,6 +135,7 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
     groups,
     missing,
     removedGroups,
+    size: main?.size,
     retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
     fenced,
     successor,

@@ -8,6 +8,7 @@ import type { FencedHost } from '../backup/stranded-writes.js'
 import { ExitError, EXIT } from '../base/exit.js'
 import { note } from '../base/note.js'
 import { shellWord } from '../base/shell-word.js'
+import { LEARNED_FILE } from './learned-servers.js'
 import { HOST_SETTINGS_FILE, MACHINE_FILE, readMachine, serverDirs, type Machine } from './machine-file.js'
 
 /** Every server that has ever run has this file in its directory. */
@@ -34,7 +35,7 @@ export async function lockHostDirectory(dataDir: string, what: string, own: read
  * locked.
  */
 export async function withDirectory(dataDir: string, what: string, work: () => Promise<void>): Promise<void> {
-  const lock = await lockHostDirectory(dataDir, what, [MACHINE_FILE, HOST_SETTINGS_FILE])
+  const lock = await lockHostDirectory(dataDir, what, [MACHINE_FILE, HOST_SETTINGS_FILE, LEARNED_FILE])
   try {
     await work()
   } finally {

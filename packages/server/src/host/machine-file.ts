@@ -5,12 +5,12 @@ import { MAX_ZONE_CHARS, nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
 import { readStateFile, writeStateFile } from '../base/state-file.js'
 
-const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })
+export const serverSchema = z.strictObject({ id: nodeIdSchema, address: z.string() })
 const machineSchema = z.strictObject({
   format: z.literal(1),
   /**
-   * The host's config server. It runs only while it is one of the cluster's three active config servers, and is on
-   * standby otherwise.
+   * The host's config server. It runs only while it is one of the cluster's voters, and is on standby
+   * otherwise.
    */
   configServer: serverSchema,
   replica: serverSchema,
@@ -26,8 +26,8 @@ const machineSchema = z.strictObject({
   /** The config servers that this host knows. */
   configServers: z.array(serverSchema).min(1),
   /**
-   * Whether the group has had three members at any time since this host joined. While this is false, the host adds
-   * members automatically. Afterwards only an operator changes the group's size.
+   * Whether the first group has been complete at any time since this host joined. While this is false, the host looks
+   * at the cluster often, and adds members if the cluster has no size.
    */
   settled: z.boolean(),
 })

@@ -1,11 +1,12 @@
 // Reconciles a host with its cluster. It periodically reads the config service's state, starts or stops the host's
 // config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import type { NodeId } from '@coppice/protocol'
+import { needsConfigServer, type NodeId } from '@coppice/protocol'
 import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
-import { needsConfigServer, nextStep, SURVIVING } from './growth.js'
+import { nextStep, sizeOf } from './growth.js'
+import { recordLearned } from './learned-servers.js'
 import { writeMachine } from './machine-file.js'
 import type { Machine, MachineServer } from './machine-file.js'
 import { renewReserve } from './reserve.js'
@@ -26,6 +27,8 @@ export class HostReconciler {
   #timer: NodeJS.Timeout | undefined
   #stopped = false
   #lastLogged = ''
+  /** Whether this host's config server waits for its vote. */
+  #isCandidate = false
   /** The version of the last configuration in which this host had nothing to do, and when to look again regardless. */
   #done: { readonly version: number; readonly until: number } | undefined
 
@@ -45,7 +48,10 @@ export class HostReconciler {
       })
       .finally(() => {
         if (this.#stopped) return
-        this.#timer = setTimeout(() => this.start(), this.#machine.settled ? SETTLED_MS : GROWING_MS)
+        this.#timer = setTimeout(
+          () => this.start(),
+          this.#machine.settled && !this.#isCandidate ? SETTLED_MS : GROWING_MS,
+        )
       })
   }
 
@@ -58,21 +64,28 @@ export class HostReconciler {
     // Each request needs a TLS handshake, which costs as much as several seconds of an idle server.
     const done = this.#done
     if (done !== undefined && done.version === this.#servers.configVersion && performance.now() < done.until) return
-    const { state } = await this.#admin.getGroup()
+    const { state } = await this.#admin.getGroup().catch(async (error: unknown) => {
+      // Every config server may have moved since the last look. The leader tells the replica, which keeps its own list.
+      await this.#admin.learnFrom(this.#machine.replica.address).catch(() => Promise.reject(error))
+      return this.#admin.getGroup()
+    })
     if (this.#stopped) return
     const known = await Promise.all(state.configServers.map((server) => this.#whereIs(server)))
     if (this.#stopped) return
-    const settled = this.#machine.settled || state.members.length >= SURVIVING
+    const size = sizeOf(state)
+    const settled = this.#machine.settled || state.members.length >= size
     this.#keep({ ...this.#machine, configServers: known, settled })
-    await this.#configServerAsNeeded(needsConfigServer(this.#machine, state))
+    recordLearned(this.#dataDir, known, state.configServers)
+    await this.#configServerAsNeeded(needsConfigServer(this.#machine.configServer.id, state))
     const step = nextStep(this.#machine, state, await this.#answering(state))
     if (this.#stopped) return
+    this.#isCandidate = step?.do === 'addConfigServer'
     if (step === undefined) {
       if (settled && known.every(({ address }, i) => address === state.configServers[i]!.address))
         this.#done = { version: state.version, until: performance.now() + UNCHANGED_MS }
-      if (!settled)
+      if (!settled && state.servers.length < size)
         this.#logOnce(
-          `${state.servers.length} of ${SURVIVING} hosts have joined; the group gets more members when all have joined`,
+          `${state.servers.length} of ${size} hosts have joined; the group gets more members when all have joined`,
         )
       return
     }
@@ -118,7 +131,7 @@ export class HostReconciler {
   }
 
   async #answering(state: GroupView['state']): Promise<NodeId[]> {
-    if (this.#machine.settled) return []
+    if (this.#machine.settled || state.size !== undefined) return []
     const answers = await Promise.all(
       state.servers.map(async ({ id, address }) => {
         return 'silence' in (await askNamedServer(this.#admin, 'replica', { id, address })) ? [] : [id]

@@ -3,6 +3,7 @@
 // its load nor its death affects the config server.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { Child } from '../process/child.js'
+import { confirmLearned } from './learned-servers.js'
 import { LocalConfigServer } from './local-config-server.js'
 import type { Machine } from './machine-file.js'
 import { configServerArguments, configServerOptions, replicaArguments } from './server-arguments.js'
@@ -36,6 +37,7 @@ export class MachineServers {
   startConfigServer(machine: Machine): Promise<void> {
     const options = configServerOptions(machine, this.#settings)
     const { id, dataDir } = options
+    confirmLearned(this.#settings.dataDir, machine, id)
     const serve = async (): Promise<RunningConfigServer> => {
       // Import lazily, because other commands and hosts without a config server do not need this code.
       const { createLogger } = await import('@coppice/runtime/server')
@@ -54,6 +56,7 @@ export class MachineServers {
   }
 
   startReplica(machine: Machine): Promise<void> {
+    confirmLearned(this.#settings.dataDir, machine, machine.replica.id)
     this.#replica = this.#childOf(machine.replica.id, replicaArguments(machine, this.#settings))
     return this.#replica.start()
   }

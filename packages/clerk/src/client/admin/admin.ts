@@ -6,6 +6,7 @@ import type {
   AdminResult,
   Affinity,
   ClientToConfig,
+  ClusterSize,
   ClientToReplica,
   Clock,
   ConfigState,
@@ -238,6 +239,15 @@ export class AdminClient {
   }
 
   /**
+   * Makes the group follow the size of the cluster. For group `main`, it also sets that size. The result arrives before
+   * the cluster has grown or shrunk, and works as in `reconfigure`.
+   * @internal
+   */
+  async setSize(size: ClusterSize, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
+    return this.#change('setSize', { adminId, to: [], size }, options)
+  }
+
+  /**
    * Removes the group permanently. The group's name is never reused. The caller must also notify the servers that host
    * the group. The result and `adminId` work as in `reconfigure`.
    */
@@ -263,6 +273,7 @@ export class AdminClient {
       handover?: true
       affinity?: Affinity['mode']
       timeouts?: TimeoutsChange
+      size?: ClusterSize
       remove?: true
       unregister?: NodeId[]
     },
@@ -287,6 +298,33 @@ export class AdminClient {
       (requestId) => ({ kind: 'changeConfigServers', requestId, adminId, change }),
       options,
     )
+  }
+
+  /**
+   * Takes the vote from a config server, which keeps its id and may be added again. The result and `adminId` work as in
+   * `changeConfigServers`.
+   * @internal
+   */
+  async putOnStandby(id: NodeId, adminId: string, options?: AdminCallOptions): Promise<AdminResult> {
+    const change = { add: null, remove: id }
+    return this.#ofLeader(
+      'putOnStandby',
+      (requestId) => ({ kind: 'changeConfigServers', requestId, adminId, change, standby: true }),
+      options,
+    )
+  }
+
+  /**
+   * Adds the config servers that a replica knows to those that this client asks.
+   * @internal
+   */
+  async learnFrom(replicaAddress: string, options?: AdminCallOptions): Promise<void> {
+    const question: ReplicaQuestion = { kind: 'getConfig', requestId: ++this.#requestId, group: this.#options.group }
+    return this.#calling('learnFrom', options, async (call) => {
+      const answer = await call.ask(this.#ports.replicaDialer, replicaAddress, question, TIMEOUT_MS)
+      if (!('kind' in answer) || answer.kind !== 'config') throw failureAt(call, replicaAddress, answer)
+      if (answer.configuration !== null) this.#learn(answer.configuration)
+    })
   }
 
   // Sends a change to the config leader. The leader replies when the change is complete, whereas any other server
@@ -399,7 +437,7 @@ export class AdminClient {
     throw call.failure(message, [...silenceByAddress.values()])
   }
 
-  #learn({ configServers, epoch }: ConfigState): void {
+  #learn({ configServers, epoch }: Configuration): void {
     this.#onEpoch(epoch)
     for (const { id, address } of configServers) {
       this.#addressById.set(id, address)

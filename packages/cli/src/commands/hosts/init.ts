@@ -1,15 +1,15 @@
 // coppice init: sets up the first host of a new, secured cluster.
 import { join, resolve } from 'node:path'
-import { parseHostPort } from '@coppice/protocol'
+import { DEFAULT_CLUSTER_SIZE, parseHostPort, type ClusterSize } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import { beginHostRestore, discardUnfinishedRestore, endHostRestore } from '@coppice/server/internal/host'
 import { FIRST_SERVERS, hasUnfinishedRestore } from '@coppice/server/internal/host'
 import { certify, applicationToken, firstToken } from '@coppice/server/internal/security'
-import type { Command } from 'commander'
+import { Option, type Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
-import { countOption } from '../../base/options.js'
+import { countOption, sizeOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
 import { newMachine } from '../../host/new-machine.js'
@@ -20,6 +20,7 @@ import { hostSettingsOf } from '../../settings/host-settings.js'
 
 interface InitFlags {
   readonly listen: Place
+  readonly size?: ClusterSize
   readonly restore?: string[]
   readonly above?: number
   readonly force?: boolean
@@ -34,6 +35,11 @@ export function addInit(program: Command): void {
       '--listen <host>',
       'the address at which others reach this host; use HOST:PORT for ports other than 7101 and 7111',
       placeOption,
+    )
+    .addOption(
+      new Option('--size <n>', 'the number of hosts that vote and hold the data: 1, 3, 5 or 7 (default: 3)')
+        .argParser(sizeOption)
+        .conflicts('restore'),
     )
     .option(
       '--restore <file>',
@@ -97,7 +103,9 @@ Examples:
           isNew: true,
           whenReady: async (admin) => {
             const url = urlOf([listen.configServer], credentials!)
-            const lines = await linesFor(admin, url)
+            // A restored cluster has its size already.
+            const size = flags.restore === undefined ? (flags.size ?? DEFAULT_CLUSTER_SIZE) : undefined
+            const lines = await linesFor(admin, url, size)
             if (settings.output === 'json') return printJson(lines)
             note('On each other host, run "coppice join" and paste this line (valid for 24 hours and 8 hosts):')
             print(lines.join)
@@ -121,15 +129,20 @@ Examples:
 async function linesFor(
   admin: AdminClient,
   url: string,
+  size: ClusterSize | undefined,
 ): Promise<{ join: string; url: string; token?: string; appToken?: string }> {
   try {
     const join = await newJoinLine(admin, url)
+    if (size !== undefined) {
+      const { ok, message } = await admin.setSize(size, 'init-size')
+      if (!ok) throw new Error(message)
+    }
     // `token` is undefined if a restored cluster already has its first token.
     const token = await firstToken(admin)
     return { join, url, ...(token === undefined ? {} : { token, appToken: await applicationToken(admin) }) }
   } catch (error) {
     const next =
-      'start it with "coppice run", then get a join line with "coppice invite" and tokens with "coppice token create"'
+      'start it with "coppice run", set its size with "coppice size", then get a join line with "coppice invite" and tokens with "coppice token create"'
     throw new ExitError(EXIT.error, `${messageOf(error)}. The host was set up despite this error: ${next}`)
   }
 }

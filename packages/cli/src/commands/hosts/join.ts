@@ -35,7 +35,7 @@ export function addJoin(program: Command): void {
       'after',
       `
 The host verifies the cluster's certificate against the CA in the line before it sends the line's secret. Its private
-keys never leave it. It runs a replica, and also a config server if the cluster has fewer than three. Afterwards, start
+keys never leave it. It runs a replica, and also a config server if the cluster has fewer than its size. Afterwards, start
 the host with "coppice run".
 
 Examples:

@@ -76,6 +76,8 @@ type Line = Pick<ProcessStatus, 'id' | 'group' | 'address' | 'note' | 'condition
 }
 interface Status {
   readonly clusterId: string | null
+  /** The size of the cluster. Null if none is set, and for groups other than the first. */
+  readonly size: number | null
   readonly group: string
   readonly epoch: number | null
   /** The group's state machine and its version. */
@@ -173,6 +175,7 @@ async function statusOf(
     )
     const status = {
       clusterId: state?.clusterId ?? null,
+      size: state?.size ?? null,
       group: settings.group,
       epoch: state?.epoch ?? null,
       machine: machineOf(lines, state?.members[0]),

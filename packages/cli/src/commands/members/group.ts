@@ -33,7 +33,8 @@ async function create(settings: Settings, group: string, flags: CreateFlags): Pr
     createGroup(settings, {
       group,
       machine: flags.machine ?? machine ?? settings.machine,
-      members: members ?? wanted,
+      members,
+      formerMembers: wanted,
       upload,
       startTimeoutMs: RESTORE_TIMEOUT_MS,
     }),
@@ -50,7 +51,7 @@ export function addGroup(program: Command): void {
     .description('create a group on the running replicas')
     .argument('<name>', '1–64 of a–z 0–9 . _ -', idOption)
     .option('--machine <file>', 'host the state machine that this module defines, instead of the key-value store')
-    .option('--members <n>', 'members of the group (default: as many as the first group has)', countOption(1))
+    .option('--members <n>', 'a fixed number of members (default: follow the size of the cluster)', countOption(1))
     .option('--restore <file>', 'start from a backup file: a path or s3://BUCKET/KEY; - reads stdin')
     .option('--source <group>', 'with --restore: the group in the file (default: NAME, or its only group)', idOption)
     .option('--identity <file>', 'the private key of an encrypted backup file')

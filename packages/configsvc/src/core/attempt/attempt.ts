@@ -45,6 +45,8 @@ export interface AttemptPlan {
   readonly removes?: ReadonlyMap<NodeId, Offence>
   /** The wanted number of members after this attempt. */
   readonly wanted: number
+  /** P9: whether the group follows the size of the cluster after this attempt. Default: as before. */
+  readonly followsSize?: boolean
   /**
    * The id of the operator request that this attempt carries out. The request's result is stored in the same register
    * value that activates the new epoch.

@@ -13,7 +13,7 @@ import {
   LONGER_ROUNDS,
   MAX_ROUND_FACTOR,
 } from '../tuning.js'
-import { machineMismatch, spaceShortage } from '../liveness/detector.js'
+import { holdsState, machineMismatch, spaceShortage } from '../liveness/detector.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import { HistoryHandover } from './history-handover.js'
@@ -65,7 +65,8 @@ export function* prepare(
   // Check the new members now, because a failure at ENTER would pause the group needlessly.
   for (const id of plan.next) {
     if (prev.members.includes(id)) continue
-    const problem = spaceShortage(env.detector, id) ?? machineMismatch(env.detector, prev.members, id)
+    const shortage = holdsState(env.detector, id) ? undefined : spaceShortage(env.detector, id)
+    const problem = shortage ?? machineMismatch(env.detector, prev.members, id)
     if (problem !== undefined) return abandoned(`server ${id} ${problem}`, [id])
   }
   const begunAt = env.now

@@ -5,6 +5,7 @@ import { assert, backoffMs, configurationOf, firstStoreOf, unreachable } from '@
 import type {
   AdminResult,
   Ballot,
+  ClusterSize,
   ConfigState,
   ConnectionId,
   GroupStats,
@@ -62,8 +63,10 @@ export interface ControllerHost extends Judge {
   /** The group's newest chosen register value. This leader has already completed its recommit (P3). */
   readonly chosen: ConfigState
   update(mutate: Mutate, done: Done): void
-  /** The config servers whose release cannot store an operator's bounds for the timeouts. */
-  readonly olderVoters: readonly NodeId[]
+  /** The size of the cluster, if one is set. */
+  readonly size: ClusterSize | undefined
+  /** The config servers that are known to lack this protocol version. */
+  votersBefore(protocol: number): readonly NodeId[]
   readonly holdVersion?: Release | undefined
   /** The liveness of the server processes, shared by all groups. */
   readonly processes: Processes
@@ -409,6 +412,7 @@ export class GroupController {
     return {
       now,
       chosen,
+      size: this.#host.size,
       detector: this.detector,
       probation: this.#slow.probation,
       expected: this.#expectedBack.expected(now),
@@ -438,8 +442,8 @@ export class GroupController {
     if (planned.waitUntil !== undefined) this.#planAgainAt = planned.waitUntil
     if (planned.answer !== undefined) {
       // A request that names the current primary also counts as the operator's choice.
-      const { affinity, unregister, timeouts } = this.#operators.head ?? {}
-      if (planned.answer.ok && (affinity ?? unregister ?? timeouts) === undefined)
+      const { affinity, unregister, timeouts, size } = this.#operators.head ?? {}
+      if (planned.answer.ok && (affinity ?? unregister ?? timeouts ?? size) === undefined)
         this.#affinity.operatorChose(now, chosen)
       return this.#conclude(planned.answer)
     }

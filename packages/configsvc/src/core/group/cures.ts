@@ -7,8 +7,8 @@ import { roomOf } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { spaceShortage, type Detector } from '../liveness/detector.js'
 import { minReplicas } from '../liveness/verdict.js'
-import { membersWithout } from './triggers.js'
-import { ROOMY_FACTOR, ENDING_PART } from '../tuning.js'
+import { fullFormerMembers, membersWithout } from './triggers.js'
+import { ROOMY_FACTOR, ENDING_PART, RETURNING_PART } from '../tuning.js'
 
 export interface Cure {
   /** Members of the next epoch, primary first. */
@@ -83,7 +83,16 @@ export function groupIsFull(s: ConfigState, detector: Detector): string | undefi
   return `the servers of group ${s.group} are out of space: ${reasons}. Deletes are accepted; other writes resume when there is free space`
 }
 
-function hasFreeSpace(detector: Detector, id: NodeId): boolean {
+/**
+ * The former members that may fill a vacant place although they are low on space. A group that still grows takes none
+ * that `leaveOutFull` would soon remove again.
+ */
+export function returningFull(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
+  const isGrowing = groupIsFull(s, detector) === undefined
+  return fullFormerMembers(s, detector, now).filter((id) => !isGrowing || freeSpaceAt(detector, id) >= RETURNING_PART)
+}
+
+export function hasFreeSpace(detector: Detector, id: NodeId): boolean {
   return freeSpaceAt(detector, id) >= ROOMY_FACTOR
 }
 

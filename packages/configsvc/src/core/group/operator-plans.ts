@@ -2,10 +2,11 @@
 // functions are pure.
 import { DEFAULT_GROUP, timeoutsProblem, withTimeouts } from '@coppice/protocol'
 import type { Millis, NodeId } from '@coppice/protocol'
-import { spaceShortage } from '../liveness/detector.js'
+import { holdsState, spaceShortage } from '../liveness/detector.js'
 import { startedFor } from './ended.js'
 import { adminProblem, type PendingAdmin } from './operators.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
+import { agreesWithSize } from './size.js'
 import { unable, unwell } from './triggers.js'
 
 /**
@@ -51,6 +52,12 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
   }
   if (admin.unregister !== undefined) return unregistration(at, admin.unregister, admin.adminId, answer)
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
+  if (admin.size !== undefined) {
+    if (chosen.group === DEFAULT_GROUP || admin.size === at.size)
+      return answer(true, `group ${chosen.group} follows the size ${admin.size}`)
+    const has = at.size === undefined ? 'no size yet' : `the size ${at.size}`
+    return answer(false, `the cluster has ${has}; set its size first, without naming a group`)
+  }
   if (admin.timeouts !== undefined) {
     const refusal = timeoutsProblem(withTimeouts(chosen, admin.timeouts))
     return answer(refusal === undefined, refusal ?? `the timeouts of group ${chosen.group} are set`)
@@ -67,8 +74,8 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
   const waitUntil = joinedBy(at, to)
   if (waitUntil !== undefined) return { ...NOTHING, waitUntil }
   for (const id of to) {
-    const stays = running && chosen.members.includes(id)
-    const why = stays ? unable(at.detector, at.now, id) : unwell(at.detector, at.now, id)
+    const needsNoCopy = running && (chosen.members.includes(id) || holdsState(at.detector, id))
+    const why = needsNoCopy ? unable(at.detector, at.now, id) : unwell(at.detector, at.now, id)
     if (why !== undefined) return answer(false, `server ${id} ${why}, so it cannot become a member`)
   }
   // Only a new primary needs free space. The current primary may stay even if it is full, because the operator's change
@@ -82,6 +89,7 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
     least: to.length,
     planned: running,
     wanted: admin.handover ? chosen.wanted : to.length,
+    ...(admin.handover ? {} : { followsSize: agreesWithSize(chosen, at.size, to) }),
     adminId: admin.adminId,
   })
 }

@@ -1,10 +1,12 @@
 // The queue of operator requests for one group. Requests are carried out once each, in order. The result is sent to
 // every client that submitted the request, and is stored in the register under the request's id.
 import { holdRefusal, readsTimeoutBounds, MAX_ADMIN_RESULTS, withTimeouts } from '@coppice/protocol'
+import { DEFAULT_GROUP, SIZE_PROTOCOL, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
 import type {
   AdminResult,
   Affinity,
   ClientToConfig,
+  ClusterSize,
   ConfigState,
   ConnectionId,
   NodeId,
@@ -13,6 +15,7 @@ import type {
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../tuning.js'
 import type { ControllerHost } from './controller.js'
 import { ended } from './ended.js'
+import { agreesWithSize, following } from './size.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
 
@@ -32,6 +35,8 @@ export interface PendingAdmin {
   readonly affinity: Affinity['mode'] | undefined
   /** The timeouts to set. A request with this field changes nothing else. */
   readonly timeouts: TimeoutsChange | undefined
+  /** The size of the cluster, which the group is to follow. A request with this field changes nothing else. */
+  readonly size: ClusterSize | undefined
   /** Whether to remove the group. A request with this field changes nothing else. */
   readonly remove: boolean
   /** Lost replicas to remove from the register. A request with this field changes nothing else. */
@@ -71,17 +76,28 @@ export class Operators {
     }
     if (request.adminId === '') return refuse('the request has no adminId')
     const handover = request.handover === true
-    const { affinity, unregister, timeouts } = request
+    const { affinity, unregister, timeouts, size } = request
     const remove = request.remove === true
     const problem =
-      (affinity ?? unregister ?? timeouts) === undefined && !remove ? adminProblem(chosen, request.to) : undefined
+      (affinity ?? unregister ?? timeouts ?? size) === undefined && !remove
+        ? adminProblem(chosen, request.to)
+        : undefined
     if (problem !== undefined) return refuse(problem)
     if (
       timeouts !== undefined &&
       (remove || handover || (affinity ?? unregister) !== undefined || request.to.length > 0)
     )
       return refuse('a change of timeouts cannot be combined with another change')
-    const { olderVoters, holdVersion } = this.#host
+    if (
+      size !== undefined &&
+      (remove || handover || (affinity ?? unregister ?? timeouts) !== undefined || request.to.length > 0)
+    )
+      return refuse('a change of the size cannot be combined with another change')
+    const withoutSize = size === undefined ? [] : this.#host.votersBefore(SIZE_PROTOCOL)
+    if (withoutSize.length > 0)
+      return refuse(`a size needs version 0.7.0 on every config server: upgrade ${withoutSize.join(', ')} first`)
+    const { holdVersion } = this.#host
+    const olderVoters = this.#host.votersBefore(TIMEOUTS_PROTOCOL)
     const storesBounds = timeouts !== undefined && withTimeouts(chosen, timeouts).timeouts !== undefined
     if (storesBounds && holdVersion !== undefined && !readsTimeoutBounds(holdVersion) && chosen.timeouts === undefined)
       return refuse(holdRefusal('these timeouts need a newer format of the register', holdVersion))
@@ -97,7 +113,18 @@ export class Operators {
     if (this.#waiting.length >= MAX_WAITING_ADMINS)
       return refuse(`too many admin requests are waiting (${MAX_WAITING_ADMINS}); try again later`)
     const { adminId, to } = request
-    this.#waiting.push({ adminId, to, handover, affinity, timeouts, remove, unregister, askers: [asker], overtaken: 0 })
+    this.#waiting.push({
+      adminId,
+      to,
+      handover,
+      affinity,
+      timeouts,
+      size,
+      remove,
+      unregister,
+      askers: [asker],
+      overtaken: 0,
+    })
   }
 
   onClientGone(connection: ConnectionId): void {
@@ -123,7 +150,7 @@ export class Operators {
     if (admin === undefined) return
     this.#concluding.push(admin)
     this.#host.update(
-      (s) => withResult(result.ok ? asAsked(s, admin) : s, result),
+      (s) => withResult(result.ok ? asAsked(s, admin, this.#host.size) : s, result),
       () => {
         this.#concluding.splice(this.#concluding.indexOf(admin), 1)
         this.#answer(admin.askers, result)
@@ -184,7 +211,9 @@ export function withResult(s: ConfigState, result: AdminResult): ConfigState {
 }
 
 /** Returns the register after a request that was carried out without a new epoch. */
-function asAsked(s: ConfigState, { to, handover, affinity, timeouts, remove, unregister }: PendingAdmin): ConfigState {
+function asAsked(s: ConfigState, admin: PendingAdmin, clusterSize: ClusterSize | undefined): ConfigState {
+  const { to, handover, affinity, timeouts, size, remove, unregister } = admin
+  if (size !== undefined) return following(s.group === DEFAULT_GROUP ? { ...s, size } : s, true)
   if (timeouts !== undefined) return withTimeouts(s, timeouts)
   if (remove) return ended(s)
   if (unregister !== undefined) {
@@ -193,7 +222,7 @@ function asAsked(s: ConfigState, { to, handover, affinity, timeouts, remove, unr
   }
   if (affinity !== undefined)
     return { ...s, params: { ...s.params, affinity: { ...s.params.affinity, mode: affinity } } }
-  return handover ? s : { ...s, wanted: to.length }
+  return handover ? s : following({ ...s, wanted: to.length }, agreesWithSize(s, clusterSize, to))
 }
 
 /** Truncates the result to the register's limits, because a value that acceptors cannot parse would never be chosen. */

@@ -1,5 +1,5 @@
 // The input and the result of planning a group's next change (PROTOCOL 2).
-import type { AdminResult, ConfigState, Millis, NodeId } from '@coppice/protocol'
+import type { AdminResult, ClusterSize, ConfigState, Millis, NodeId } from '@coppice/protocol'
 import type { AttemptPlan } from '../attempt/attempt.js'
 import type { Detector } from '../liveness/detector.js'
 import type { PrimaryAffinity } from './affinity.js'
@@ -10,6 +10,8 @@ import type { SlowServers } from './slow-servers.js'
 export interface Situation {
   readonly now: Millis
   readonly chosen: ConfigState
+  /** The size of the cluster, if one is set. */
+  readonly size: ClusterSize | undefined
   readonly detector: Detector
   readonly probation: Probation
   /** The members that shut down cleanly and are expected back, with their deadlines. */

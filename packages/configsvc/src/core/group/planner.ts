@@ -3,7 +3,7 @@
 // controller acts on their result.
 import type { NodeId } from '@coppice/protocol'
 import type { AttemptPlan } from '../attempt/attempt.js'
-import { fullMembers, handOverFromFull, leaveOutFull, replaceFull } from './cures.js'
+import { fullMembers, handOverFromFull, leaveOutFull, replaceFull, returningFull } from './cures.js'
 import type { Cure } from './cures.js'
 import { LAG_FACTOR, SPARE_AFTER_FACTOR } from '../tuning.js'
 import { machineMismatch, spaceShortage, type Detector } from '../liveness/detector.js'
@@ -11,11 +11,13 @@ import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
+import { followSize, votingHostsFirst } from './size.js'
 import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
   failoverTrigger,
   fewestAfterFailover,
+  fullFormerMembers,
   healthyServers,
   leavers,
   membersLeft,
@@ -47,10 +49,13 @@ export function nextPlan(at: Situation): Planned {
   }
   const sick = withoutSlow(at)
   if (sick?.plan !== undefined) return sick
+  const sized = sick === undefined ? followSize(at) : NOTHING
+  if (sized.plan !== undefined) return sized
   const restored = chosen.members.length < chosen.wanted ? restore(at) : replaceIll(at)
   if (restored.plan !== undefined) return restored
   return {
     ...restored,
+    waitUntil: restored.waitUntil ?? sized.waitUntil,
     note: restored.note || (sick?.note ?? ''),
     plan: sick === undefined ? followWriters(at) : undefined,
   }
@@ -152,7 +157,8 @@ function bootstrap(at: Situation): Planned {
     const note = `group ${group} cannot start: ${restored.join(' and ')} were each restored from a backup; give all but one an empty data directory`
     return { ...NOTHING, note }
   }
-  const servers = trusted(at, bootstrapServers(at.chosen, at.detector, at.now))
+  const able = trusted(at, bootstrapServers(at.chosen, at.detector, at.now))
+  const servers = restored.length > 0 ? able : votingHostsFirst(at.chosen, able)
   if (restored.length > 0 && !servers.some((id) => restored.includes(id)))
     return { ...NOTHING, note: `group ${group} waits for ${restored.join(', ')}, which holds the restored backup` }
   if (restored.length === 0 && awaitsRestoredState(at.chosen)) {
@@ -239,7 +245,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
  */
 function bySpares(at: Situation, { detail, removes }: Trigger, left: readonly NodeId[], least: number): Planned {
   const { chosen, detector, now } = at
-  const usable = healthyServers(chosen, detector, now).filter((id) => machineMismatch(detector, left, id) === undefined)
+  const running = [...healthyServers(chosen, detector, now), ...fullFormerMembers(chosen, detector, now)]
+  const usable = running.filter((id) => machineMismatch(detector, left, id) === undefined)
   const others = usable.filter((id) => !chosen.members.includes(id))
   const healthy = others.filter((id) => detector.report(id)!.epoch > 0 || mayUseEmptySpares(at, left))
   // M8: the last resort is to rebuild the members that have lost data.
@@ -286,7 +293,8 @@ function mayUseEmptySpares({ chosen, detector, now }: Situation, left: readonly 
 function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
-  const healthy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
+  const roomy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
+  const healthy = [...votingHostsFirst(chosen, roomy), ...returningFull(chosen, at.detector, at.now)]
   // M6: a replica cannot copy from an epoch below its own. It has such an epoch only if the register was rolled back.
   const ahead = healthy.find(
     (id) => at.detector.report(id)!.sealedFor > chosen.epoch || at.detector.report(id)!.epoch === chosen.epoch,

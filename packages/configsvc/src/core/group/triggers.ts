@@ -2,7 +2,7 @@
 // chosen value and the failure detector's state.
 import { GENESIS_NEXT } from '@coppice/protocol'
 import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
-import { spaceShortage, type Detector } from '../liveness/detector.js'
+import { holdsState, spaceShortage, type Detector } from '../liveness/detector.js'
 import { deathOf, minReplicas } from '../liveness/verdict.js'
 import type { Offence } from './probation.js'
 
@@ -109,6 +109,14 @@ export function healthyServers(s: ConfigState, detector: Detector, now: Millis):
     const [x, y] = [detector.report(a)!, detector.report(b)!]
     return y.epoch - x.epoch || y.nextIndex - x.nextIndex || (a < b ? -1 : 1)
   })
+}
+
+/** The former members that lack nothing but free space. They can still serve reads and deletes. */
+export function fullFormerMembers(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
+  return s.servers
+    .map(({ id }) => id)
+    .filter((id) => !s.members.includes(id) && holdsState(detector, id))
+    .filter((id) => unable(detector, now, id) === undefined && spaceShortage(detector, id) !== undefined)
 }
 
 /** Why a server may not become a member now, or undefined. */

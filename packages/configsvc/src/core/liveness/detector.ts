@@ -353,6 +353,11 @@ export function spaceShortage(detector: Detector, id: NodeId): string | undefine
   return report === undefined ? undefined : shortageOf(report)
 }
 
+/** Whether a server has been a member. It needs no room for another copy, because it keeps or replaces its own. */
+export function holdsState(detector: Detector, id: NodeId): boolean {
+  return (detector.report(id)?.epoch ?? 0) > 0
+}
+
 /** D1: why a server cannot join `members`, if it lacks the version of the state machine that they run. */
 export function machineMismatch(detector: Detector, members: readonly NodeId[], id: NodeId): string | undefined {
   const digest = members.map((member) => detector.report(member)?.digest).find((d) => d !== undefined)

@@ -1,7 +1,8 @@
 // The register of a cluster that is rebuilt on one host from a backup file or from a survivor (PROTOCOL P8). The
 // register names the restored replica as the only member of every group before any server starts, so no group can
 // start empty. Groups grow to their wanted size as other replicas register.
-import type { ClusterId, ConfigServerEntry, ConfigState, Epoch, GroupName, Index } from '@coppice/protocol'
+import { isClusterSize } from '@coppice/protocol'
+import type { ClusterId, ClusterSize, ConfigServerEntry, ConfigState, Epoch, GroupName, Index } from '@coppice/protocol'
 import type { NodeId, Params, ServerEntry } from '@coppice/protocol'
 import { ended } from '../group/ended.js'
 import type { RecoveredRegister } from '../io.js'
@@ -33,6 +34,8 @@ export interface Founding {
   readonly configServer: ConfigServerEntry
   /** Config servers of the old cluster. They can never be added to the new one. */
   readonly formerConfigServers: readonly NodeId[]
+  /** P9: the size of the cluster, if it has one. The groups that have as many members as `main` follow it. */
+  readonly size?: ClusterSize | undefined
   /** The groups of the cluster, with `main` first. */
   readonly groups: readonly FoundedGroup[]
   /** Removed groups, whose names stay reserved. */
@@ -44,11 +47,14 @@ export interface Founding {
  * @internal
  */
 export function foundingRegister(founding: Founding): RecoveredRegister {
-  const { clusterId, configServer, groups, removedGroups } = founding
+  const { clusterId, configServer, groups, removedGroups, size } = founding
   const main = groups[0]!
   const former = [...new Set(founding.formerConfigServers)].filter((id) => id !== configServer.id)
+  const isSized = size !== undefined && isClusterSize(main.wanted) && main.wanted <= size
   const running = groups.map(({ group, replica, epoch, checkpointId, start, wanted, params, detail }): ConfigState => ({
     ...genesisState(group, clusterId, [configServer], wanted, params),
+    ...(size !== undefined && group === main.group ? { size } : {}),
+    ...(isSized && wanted === main.wanted ? { followsSize: true } : {}),
     epoch,
     reservedEpoch: epoch,
     checkpointId,

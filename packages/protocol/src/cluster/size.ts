@@ -1,0 +1,51 @@
+// The size of a cluster: the number of hosts that vote and hold the data (PROTOCOL P9).
+import * as z from 'zod'
+import { parseHostPort } from '../parsing/address.js'
+import type { NodeId } from './ids.js'
+
+/** The number of hosts that vote and hold the data. An even number would survive no more failures than one less. */
+export type ClusterSize = 1 | 3 | 5 | 7
+/** @internal */
+export const CLUSTER_SIZES: readonly ClusterSize[] = [1, 3, 5, 7]
+/** @internal The size of a cluster that `coppice init` creates. */
+export const DEFAULT_CLUSTER_SIZE = 3
+/** @internal The port of a host's replica minus the port of its config server. */
+export const REPLICA_PORT_OFFSET = 10
+
+/** @internal The zod schema of a `ClusterSize`. */
+export const clusterSizeSchema = z.union([z.literal(1), z.literal(3), z.literal(5), z.literal(7)])
+
+/** @internal */
+export function isClusterSize(count: number): count is ClusterSize {
+  return CLUSTER_SIZES.some((size) => size === count)
+}
+
+/** @internal The largest size that this many hosts can fill. */
+export function sizeFor(hosts: number): ClusterSize {
+  return CLUSTER_SIZES.findLast((size) => size <= hosts) ?? 1
+}
+
+/** @internal The part of the register of `main` that decides which hosts vote. */
+export interface Voting {
+  readonly size?: ClusterSize | undefined
+  readonly servers: readonly unknown[]
+  readonly configServers: readonly { readonly id: NodeId }[]
+  readonly formerConfigServers: readonly NodeId[]
+}
+
+/**
+ * Whether a host's config server should run: it votes, or the cluster has too few voters and may add this one. Voters
+ * are added only on the way to an odd number, because two would stop working when one of them fails.
+ * @internal
+ */
+export function needsConfigServer(id: NodeId, main: Voting): boolean {
+  const { size = DEFAULT_CLUSTER_SIZE, servers, configServers, formerConfigServers } = main
+  if (configServers.some((voter) => voter.id === id)) return true
+  return !formerConfigServers.includes(id) && configServers.length < Math.min(size, sizeFor(servers.length))
+}
+
+/** @internal Whether these are the two servers of one host, at the addresses that `init` and `join` give them. */
+export function sharesHost(configServer: { readonly address: string }, replica: { readonly address: string }): boolean {
+  const [own, other] = [parseHostPort(configServer.address), parseHostPort(replica.address)]
+  return own !== undefined && own.host === other?.host && own.port + REPLICA_PORT_OFFSET === other.port
+}
