@@ -1,5 +1,8 @@
-# The number of hosts. Three are members and config servers; any more are spares.
+# The number of hosts. Those beyond the size of the cluster are spares.
 replicas: 3
+# The number of hosts that vote and hold the data: 1, 3, 5 or 7. With null, a new cluster has the size 3, and the chart
+# leaves the size of an existing one as it is.
+size: null
 
 # The image that deploy/Containerfile builds. No public registry has it, so push it to your own.
 image:

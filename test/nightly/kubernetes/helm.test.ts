@@ -2,7 +2,7 @@
 // network namespaces. Needs helm, etcd, kube-apiserver and kubectl, and the right to create namespaces.
 import { spawn, type ChildProcess } from 'node:child_process'
 import { generateKeyPairSync, randomUUID } from 'node:crypto'
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -231,6 +231,8 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
       ]),
     )
     await expect(render({ settings: { allowOrigins: 'https://a.test' } })).rejects.toThrow('allowOrigins')
+    await expect(render({ size: 4, replicas: 4 })).rejects.toThrow('size')
+    await expect(render({ size: 5 })).rejects.toThrow('replicas must be at least the size')
     await expect(render({ podLabels: { 'app.kubernetes.io/name': 'db' } })).rejects.toThrow('podLabels cannot set')
   })
 
@@ -261,6 +263,35 @@ describe.skipIf(network === undefined)('chart', { timeout: 2 * SLOW_MS }, () => 
     await pods[0]!.stop()
     rmSync(pods[0]!.volume, { recursive: true })
     pods[0]!.start()
+    await untilHealthy('c2 c3 c4 r2 r3 r4')
+    expect(await asApplication('kv', 'get', 'greeting')).toBe('hello')
+  })
+
+  test('the first pod creates no second cluster beside running pods, even if the join Secret is empty', async () => {
+    const { data } = await object('secret/db-coppice-join')
+    await pods[0]!.stop()
+    await kubectl('patch', 'secret/db-coppice-join', '-p', JSON.stringify({ data: { line: null } }))
+    renameSync(pods[0]!.volume, `${pods[0]!.volume}.kept`)
+    pods[0]!.start()
+    await until('the refusal', () => pods[0]!.log.includes('runs a cluster, and has not yet published'), SLOW_MS)
+    await pods[0]!.stop()
+    rmSync(pods[0]!.volume, { recursive: true })
+    renameSync(`${pods[0]!.volume}.kept`, pods[0]!.volume)
+    await kubectl('patch', 'secret/db-coppice-join', '-p', JSON.stringify({ data }))
+    pods[0]!.start()
+    await untilHealthy('c2 c3 c4 r2 r3 r4')
+  })
+
+  test('the value size shrinks the cluster and grows it again', async () => {
+    for (const size of [1, 3]) {
+      await upgradeAfterLoss([], { size })
+      for (const pod of pods) pod.start()
+      const isSized = async (): Promise<boolean> => {
+        const { voters, groups } = JSON.parse((await pods[1]!.exec('coppice', 'size', '-o', 'json')).out)
+        return voters.length === size && groups[0].members.length === size
+      }
+      await until(`the size ${size}`, isSized, SLOW_MS)
+    }
     await untilHealthy('c2 c3 c4 r2 r3 r4')
     expect(await asApplication('kv', 'get', 'greeting')).toBe('hello')
   })

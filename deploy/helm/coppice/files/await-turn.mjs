@@ -14,6 +14,7 @@ const { COPPICE_DATA, POD_HOST, POD_NAME, REQUEST, RECOVER_POD, REPLICAS } = pro
 const RETRY_MS = 2_000
 const CONNECT_TIMEOUT_MS = 2_000
 const REPLICA_PORT = 7111
+const LARGEST_SIZE = 7
 const isFirstPod = POD_NAME.endsWith('-0')
 const hasData = existsSync(join(COPPICE_DATA, 'machine.json'))
 
@@ -23,6 +24,13 @@ function runsServers(pod) {
     const end = (isRunning) => () => (socket.destroy(), resolve(isRunning))
     socket.on('connect', end(true)).on('error', end(false)).on('timeout', end(false))
   })
+}
+
+/** The name of a pod other than the first, among the first `count`, whose servers run. */
+async function survivorAmong(count) {
+  const pods = Array.from({ length: count - 1 }, (_, i) => POD_NAME.replace(/0$/, String(i + 1)))
+  const running = await Promise.all(pods.map(runsServers))
+  return pods[running.indexOf(true)]
 }
 
 /** Throws the reason why this pod has to wait. */
@@ -35,8 +43,10 @@ async function nextStep() {
     if (hasData) return 'run'
     // The first pod also joins if a cluster exists, so the loss of its volume cannot create a second cluster.
     if (secret.line !== undefined) return secret.line
-    if (isFirstPod) return 'init'
-    throw new Error('the first pod has not created the cluster yet')
+    if (!isFirstPod) throw new Error('the first pod has not created the cluster yet')
+    const survivor = await survivorAmong(LARGEST_SIZE)
+    if (survivor === undefined) return 'init'
+    throw new Error(`${survivor} runs a cluster, and has not yet published a new join line`)
   }
   if (RECOVER_POD !== undefined) {
     if (hasData) return 'recover'
@@ -48,11 +58,9 @@ async function nextStep() {
   }
   if (!isFirstPod)
     throw new Error('the first pod has not restored the cluster yet; it does so when its volume is empty')
-  for (let i = 1; i < Number(REPLICAS); i++) {
-    const pod = POD_NAME.replace(/0$/, String(i))
-    if (await runsServers(pod))
-      throw new Error(`${pod} still runs a cluster. To keep that cluster, remove the value restore.from`)
-  }
+  const survivor = await survivorAmong(Number(REPLICAS))
+  if (survivor !== undefined)
+    throw new Error(`${survivor} still runs a cluster. To keep that cluster, remove the value restore.from`)
   return 'restore'
 }
 

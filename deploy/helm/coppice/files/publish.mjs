@@ -1,5 +1,5 @@
-// The command of a pod's second container. It keeps the release's Secrets current, and removes the servers that this
-// pod had before it lost its volume. It acts with the certificate in the pod's data directory.
+// The command of a pod's second container. It keeps the release's Secrets current, applies the chart's size, and removes
+// the servers that this pod had before it lost its volume. It acts with the certificate in the pod's data directory.
 import { execFile } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -7,15 +7,18 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { readSecret, updateSecret } from './kubernetes.mjs'
 
-const { COPPICE_DATA, POD_HOST, POD_NAME, REQUEST } = process.env
+const { CLUSTER_SIZE, COPPICE_DATA, POD_HOST, POD_NAME, REQUEST } = process.env
 const RETRY_MS = 5_000
 const CHECK_EVERY_MS = 10 * 60_000
 /** A join line is valid for 24 hours, and is replaced long before that. */
 const INVITE_EVERY_MS = 6 * 3_600_000
 const MAX_JOINS = 64
-const CONFIG_SERVERS = 3
+const CONFIG_SERVERS = Math.min(3, Number(CLUSTER_SIZE ?? 3))
 const HOST_FILE = join(COPPICE_DATA, 'machine.json')
-/** Only one pod creates tokens, because a second secret for the same token would soon invalidate the first. */
+/**
+ * Only one pod creates tokens, because a second secret for the same token would soon invalidate the first. Only that pod
+ * sets the size, because the pods have different values during a rolling update.
+ */
 const isFirstPod = POD_NAME.endsWith('-0')
 
 async function coppice(...args) {
@@ -67,6 +70,11 @@ async function publishCredentials(ca) {
   if (tokensOf !== cluster) await updateSecret('join', { tokensOf: cluster })
 }
 
+async function applySize() {
+  const { size, voters } = await coppiceJson('size')
+  if (size !== Number(CLUSTER_SIZE) || voters.length > size) process.stderr.write(await coppice('size', CLUSTER_SIZE))
+}
+
 /** Resolves with false while the cluster is still forming. */
 async function reconcile() {
   if (!existsSync(HOST_FILE)) return false
@@ -84,9 +92,10 @@ async function reconcile() {
   const ca = await coppice('certs', 'ca')
   await publishJoinLine(configServers, ca)
   if (!isFirstPod) return true
-  // Applications get a URL that names all config servers.
+  // Applications get a URL that names enough config servers to survive a failure.
   if (configServers.length < CONFIG_SERVERS) return false
   await publishCredentials(ca)
+  if (CLUSTER_SIZE !== undefined) await applySize()
   return true
 }
 

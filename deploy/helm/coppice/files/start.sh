@@ -15,7 +15,7 @@ if [ ! -e "$COPPICE_DATA/machine.json" ]; then rm -f "$(dirname "$COPPICE_DATA")
 case $step in
 run) exec coppice run ;;
 # "init" prints tokens, which must not reach the pod's log. publish.mjs puts new ones into Secrets.
-init) exec coppice init --listen "$POD_HOST" >/dev/null ;;
+init) exec coppice init --listen "$POD_HOST" ${CLUSTER_SIZE:+--size "$CLUSTER_SIZE"} >/dev/null ;;
 restore)
   touch "$mark"
   exec coppice init --listen "$POD_HOST" --restore "$RESTORE_FROM" ${RESTORE_CLUSTER:+--cluster "$RESTORE_CLUSTER"} \

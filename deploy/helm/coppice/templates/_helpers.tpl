@@ -53,6 +53,12 @@ env:
   - { name: SECRET_PREFIX, value: {{ include "coppice.name" . | quote }} }
   - { name: SERVICE_ACCOUNT_DIR, value: /var/run/secrets/kubernetes.io/serviceaccount }
   - { name: COPPICE_DATA, value: /var/lib/coppice/data }
+  {{- $size := int (.Values.size | default 3) }}
+  {{- if lt (int .Values.replicas) $size }}
+  {{- fail (printf "replicas must be at least the size of the cluster, which is %d" $size) }}
+  {{- else if .Values.size }}
+  - { name: CLUSTER_SIZE, value: "{{ $size }}" }
+  {{- end }}
   {{- if and .Values.restore.from .Values.recover.pod }}
   {{- fail "set restore.from or recover.pod, but not both" }}
   {{- else if .Values.restore.from }}
