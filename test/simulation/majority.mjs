@@ -2,7 +2,7 @@
 // options and the notation. The exit code is 1 after a violation.
 import { fileURLToPath } from 'node:url'
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { allSequences, NAMED_SEQUENCES, randomSequence, runSequence } from '@coppice/sim'
+import { allSequences, NAMED_SEQUENCES, randomLosses, randomSequence, runSequence } from '@coppice/sim'
 import { Command, InvalidArgumentError } from 'commander'
 
 const ports = { bytes: nodeBytes, text: nodeText }
@@ -16,6 +16,7 @@ export async function runSequences(sequences, { seed = 1, show = 3, trace } = {}
   const cpuBefore = process.cpuUsage()
   const failures = []
   let checks = 0
+  let losses = 0
   let slowest = { ms: 0, sequence: '' }
   for (const sequence of sequences) {
     const result = await runSequence(sequence, { ports, seed, trace })
@@ -23,6 +24,7 @@ export async function runSequences(sequences, { seed = 1, show = 3, trace } = {}
     if (result.violation !== undefined) failures.push({ sequence, ...result.violation })
     if (result.slowestMs > slowest.ms) slowest = { ms: result.slowestMs, sequence }
     checks += result.checks
+    losses += result.losses
     // A run never yields to the event loop, which the test runner needs.
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -32,6 +34,7 @@ export async function runSequences(sequences, { seed = 1, show = 3, trace } = {}
     `${sequences.length} sequences with seed ${seed}, ${failures.length} failed, ${cpuMs} ms of CPU each`,
     `an intact majority served ${checks} times, within ${Math.round(slowest.ms)} simulated ms ('${slowest.sequence}')`,
   ]
+  if (losses > 0) lines.push(`${losses} sets of hosts that may fail were lost`)
   failures.sort((a, b) => a.after.length - b.after.length)
   for (const kind of new Set(failures.map(({ invariant }) => invariant))) {
     const ofKind = failures.filter(({ invariant }) => invariant === kind)
@@ -73,6 +76,7 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     .argument('[sequences...]', 'names or sequences (default: all named ones)')
     .option('--depth <n>', 'every sequence of this many events', count)
     .option('--random <n>', 'this many random sequences', count, 0)
+    .option('--losses <n>', 'this many random sequences that end with loseAny', count, 0)
     .option('--slice <k/n>', 'only every nth sequence, from the kth', fraction, [1, 1])
     .option('--without <regexp>', 'leave out the sequences that match', (text) => new RegExp(text))
     .option('--seed <n>', 'the seed of each run, and of the first random sequence', count, 1)
@@ -80,11 +84,12 @@ if (process.argv[1] === fileURLToPath(import.meta.url)) {
     .option('--trace', 'print the events of hosts and cores')
     .option('--steps', 'also print every input and effect')
     .parse()
-  const { depth, random, slice, without, seed, show, trace, steps } = command.opts()
+  const { depth, random, losses, slice, without, seed, show, trace, steps } = command.opts()
   const chosen = [
     ...command.args.map((text) => NAMED_SEQUENCES[text] ?? text),
     ...(depth === undefined ? [] : allSequences(depth)),
     ...Array.from({ length: random }, (_, i) => randomSequence(seed + i)),
+    ...Array.from({ length: losses }, (_, i) => randomLosses(seed + i)),
   ]
   const all = (chosen.length > 0 ? chosen : Object.values(NAMED_SEQUENCES)).filter((text) => !without?.test(text))
   const options = { seed, show, trace: steps ? 'steps' : trace && 'events' }

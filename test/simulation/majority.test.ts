@@ -6,11 +6,11 @@ import { runCleanSequences } from './majority-tests.js'
 
 const ports = { bytes: nodeBytes, text: nodeText }
 
-test.each([1, 2])('the named sequences keep both rules with seed %i', async (seed) => {
+test.each([1, 2])('the named sequences keep the rules with seed %i', async (seed) => {
   await runCleanSequences(Object.values(NAMED_SEQUENCES), seed)
 })
 
-test('every sequence of three events keeps both rules if one host has the config leader and the primary', async () => {
+test('every sequence of three events keeps the rules if one host has the config leader and the primary', async () => {
   await runCleanSequences(allSequences(3).filter((sequence) => sequence.startsWith('primary=1')))
 })
 
@@ -32,6 +32,14 @@ test('a sequence and its seed determine the whole run', async () => {
   expect(await run(2)).not.toEqual(first)
 })
 
-test.each(['start1', 'stop1 crash1', 'stop4', 'reboot1', 'primary=4'])('the sequence "%s" is refused', async (text) => {
-  await expect(runSequence(text, { ports })).rejects.toThrow(RangeError)
+test('loseAny loses each set of hosts that may fail', async () => {
+  expect(await runSequence('loseAny', { ports })).toMatchObject({ violation: undefined, losses: 3 })
+  expect(await runSequence('crash1 loseAny', { ports })).toMatchObject({ violation: undefined, losses: 0 })
 })
+
+test.each(['start1', 'stop1 crash1', 'stop4', 'reboot1', 'primary=4', 'size2', 'stop1 renumberAll', 'loseAny stop1'])(
+  'the sequence "%s" is refused',
+  async (text) => {
+    await expect(runSequence(text, { ports })).rejects.toThrow(RangeError)
+  },
+)

@@ -3,6 +3,6 @@ import { allSequences } from '@coppice/sim'
 import { test } from 'vitest'
 import { runCleanSequences } from '../../simulation/majority-tests.js'
 
-test('the first half of all sequences of five events keeps both rules', async () => {
+test('the first half of all sequences of five events keeps the rules', async () => {
   await runCleanSequences(allSequences(5).filter((_, i) => i % 2 === 0))
 })

@@ -1,13 +1,21 @@
 // Longer sequences with up to five hosts, spares, several groups and evictions. Every night tries new ones.
-import { randomSequence } from '@coppice/sim'
+import { randomLosses, randomSequence } from '@coppice/sim'
 import { test } from 'vitest'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
 import { runCleanSequences } from '../../simulation/majority-tests.js'
 
-test('random sequences keep both rules', async () => {
+test('random sequences keep the rules', async () => {
   const first = firstNewSeed()
   await runCleanSequences(
     Array.from({ length: rounds(300, 3_000) }, (_, i) => randomSequence(first + i)),
+    first,
+  )
+})
+
+test('after random events, every set of hosts that is said to be allowed to fail can fail', async () => {
+  const first = firstNewSeed()
+  await runCleanSequences(
+    Array.from({ length: rounds(100, 1_000) }, (_, i) => randomLosses(first + i)),
     first,
   )
 })

@@ -2,7 +2,7 @@
 import { ConfigNode, clusterFactsOf, listsToConfirm, registeredAddress } from '@coppice/configsvc'
 import type { ConfigOptions, ConfigView, RecoveredRegister, RegisterWrite } from '@coppice/configsvc'
 import { DEFAULT_GROUP } from '@coppice/protocol'
-import type { ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
+import type { Liveness, ClusterFacts, ConfigState, Message, NodeId, ServerStore } from '@coppice/protocol'
 import type { NodeClock } from '../kernel/clock.js'
 import { WriteQueue } from '../kernel/disk.js'
 import type { HostObserver } from './observer.js'
@@ -51,6 +51,11 @@ export class ConfigHost extends Host {
 
   get view(): ConfigView | undefined {
     return this.alive ? this.#node?.view : undefined
+  }
+
+  /** This server's view of the cluster, while it is the leader. */
+  get liveness(): Liveness | undefined {
+    return this.alive ? this.#node?.stats.liveness : undefined
   }
 
   /**

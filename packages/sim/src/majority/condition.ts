@@ -9,33 +9,59 @@ export class Condition {
   readonly #fleet: Fleet
   /** For each disk, the `moves` of each host when they were last together in a serving cluster. Default: 0. */
   readonly #known = new Map<Directory, Map<SupervisedHost, number>>()
+  /** The hosts that are certainly members: they had to be when the cluster last settled, and nothing has removed them. */
+  #members = new Set<SupervisedHost>()
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet
   }
 
-  holds(group: string): boolean {
+  get holds(): boolean {
     const intact = this.#intact(this.#fleet.running)
-    return intact.some((anchor) => anchor.isVoter && this.#isMajority(this.#knowing(anchor, intact), group))
+    return intact.some((anchor) => anchor.isVoter && this.#isMajority(this.#knowing(anchor, intact)))
   }
 
   /** Whether an outdated disk is in use while no intact majority can contradict it. */
-  dependsOnOutdatedDisk(group: string): boolean {
+  get dependsOnOutdatedDisk(): boolean {
     const up = this.#fleet.hosts.filter(({ state }) => state !== 'down')
     if (this.#intact(up).length === up.length) return false
     const awake = this.#intact(up).filter(({ servers }) => servers.every(({ alive, paused }) => alive && !paused))
-    return !this.holds(group) || !this.#isMajority(awake, group)
+    return !this.holds || !this.#isMajority(awake)
   }
 
-  /** The running hosts that know the address of a config server which a quorum knows too. */
+  /** The running hosts that know the address of a config server which a quorum knows too, or whose own that quorum knows. */
   get connected(): SupervisedHost[] {
     const { running } = this.#fleet
     const circles = running.filter(({ isVoter }) => isVoter).map((anchor) => this.#knowing(anchor, running))
-    return [...new Set(circles.filter((hosts) => this.isQuorum(hosts)).flat())]
+    const quorums = circles.filter((hosts) => this.isQuorum(hosts))
+    const isCalled = (host: SupervisedHost): boolean =>
+      quorums.some((hosts) => this.#knowing(host, hosts).length === hosts.length)
+    return running.filter((host) => quorums.flat().includes(host) || isCalled(host))
   }
 
   isQuorum(hosts: readonly SupervisedHost[]): boolean {
-    return 2 * hosts.filter(({ isVoter }) => isVoter).length > this.#fleet.layout.members
+    return 2 * hosts.filter(({ isVoter }) => isVoter).length > this.#fleet.voters.length
+  }
+
+  /** Whether a majority also has free space, so that the groups must accept puts, and not only deletes. */
+  get hasRoom(): boolean {
+    const { hosts, voters } = this.#fleet
+    if (!hosts.some(({ isFull }) => isFull)) return true
+    return 2 * this.#intact(this.connected).filter(({ isFull }) => !isFull).length > voters.length
+  }
+
+  /** These hosts have been shown to be members of all groups. */
+  onMembers(hosts: readonly SupervisedHost[]): void {
+    this.#members = new Set(hosts)
+  }
+
+  /** Called after each event. While there is a quorum, the groups may go on without a host that is not well. */
+  onEvent(): void {
+    const { hosts } = this.#fleet
+    if (!this.isQuorum(hosts.filter(({ state }) => state !== 'down'))) return
+    for (const host of hosts)
+      if (host.state !== 'running' || host.isFull || host.servers.some(({ paused }) => paused))
+        this.#members.delete(host)
   }
 
   /** These hosts have had the time to learn each other's addresses. */
@@ -60,13 +86,15 @@ export class Condition {
     )
   }
 
-  /** Spares have neither votes nor data, so a majority with spares also needs a quorum and one of the members. */
-  #isMajority(hosts: readonly SupervisedHost[], group: string): boolean {
-    const fleet = this.#fleet
-    if (2 * hosts.length <= fleet.hosts.length || !this.isQuorum(hosts)) return false
-    if (fleet.hosts.length === fleet.layout.members) return true
-    const values = hosts.flatMap(({ config }) => config.register.accepted.map(({ value }) => value))
-    const [newest] = values.filter((value) => value.group === group).sort((a, b) => b.epoch - a.epoch)
-    return newest?.members.some((id) => hosts.includes(fleet.hostOf(id))) === true
+  /**
+   * Spares have neither votes nor data, so a majority with spares also needs a quorum and one of the members. A spare with
+   * a full disk cannot take a copy.
+   */
+  #isMajority(all: readonly SupervisedHost[]): boolean {
+    const { hosts: everyone, voters } = this.#fleet
+    const hosts = all.filter(({ isVoter, isFull }) => isVoter || !isFull)
+    if (2 * hosts.length <= everyone.length || !this.isQuorum(hosts)) return false
+    // Every epoch has more members than half the size.
+    return 2 * (everyone.length - hosts.length) < voters.length || hosts.some((host) => this.#members.has(host))
   }
 }

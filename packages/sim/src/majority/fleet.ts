@@ -1,7 +1,7 @@
 // The hosts of one sequence and their network. They form their cluster in the steps of `init` and `join`.
 import { AdminClient } from '@coppice/clerk/core'
-import { DEFAULT_GROUP, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
-import type { AdminResult, ConfigState, NodeId } from '@coppice/protocol'
+import { DEFAULT_GROUP, needsConfigServer, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
+import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { KvMachine } from '@coppice/vkv/core'
 import type { SimPorts } from '../cluster.js'
 import { ClientHost } from '../hosts/client-host.js'
@@ -20,7 +20,7 @@ import { SupervisedHost } from './supervised-host.js'
 import { dialInTurn, GroupRouter } from './wiring.js'
 
 const POLL_MS = 20
-const FORMATION_MS = 20_000
+const CHANGE_MS = 30_000
 
 export class Fleet {
   readonly kernel = new Kernel()
@@ -32,6 +32,7 @@ export class Fleet {
   readonly around: Surroundings
   readonly hosts: SupervisedHost[] = []
   readonly #trace: Trace
+  #changes = 0
 
   /** `trace` receives the events of hosts and cores, and with `tracesSteps` every input and effect. */
   constructor(layout: Layout, random: Prng, ports: SimPorts, trace: Trace, tracesSteps: boolean) {
@@ -124,35 +125,55 @@ export class Fleet {
     return work
   }
 
-  /** Host 1 starts alone, and the cluster grows. No administrative request is made after this. */
+  /** Host 1 starts alone with `init`, and the others join. Those that join first get the votes. */
   async form(observer: HostObserver): Promise<void> {
     const { hosts, members, primary } = this.layout
     for (let n = 1; n <= hosts; n++) this.hosts.push(new SupervisedHost(n, this, observer))
-    const reach = async (what: string, condition: () => boolean): Promise<void> =>
-      check(await this.until(FORMATION_MS, condition), 'formation', () => `waited in vain for ${what}`)
-    const change = async (request: Promise<AdminResult>): Promise<void> => {
-      const { ok, message } = await this.complete(request)
-      check(ok, 'formation', () => message)
-    }
     const [first, ...others] = this.hosts
     first!.start()
-    await reach('the first epoch', () => this.chosen(DEFAULT_GROUP)?.members.length === 1)
+    await this.#reach('the first epoch', () => this.chosen(DEFAULT_GROUP)?.members.length === 1)
     for (const host of others) host.start()
-    await reach('all replicas', () => this.chosen(DEFAULT_GROUP)?.servers.length === hosts)
-    const client = this.newClient(DEFAULT_GROUP)
-    const admin = new AdminClient({ configServers: [first!.config.address], group: DEFAULT_GROUP }, client.ports)
-    for (const { id, address } of this.voters.slice(1).map(({ config }) => config))
-      await change(admin.changeConfigServers({ add: { id, address }, remove: null }, `add-${id}`))
+    await this.#reach('all replicas', () => this.chosen(DEFAULT_GROUP)?.servers.length === hosts)
+    await this.resize(members)
     // The order of the backups decides which of them becomes the primary, so it is drawn.
-    const backups = this.random.shuffle(this.voters.slice(1).map((host) => host.replica(DEFAULT_GROUP).id))
-    await change(admin.reconfigure(['r1', ...backups], 'grow'))
-    if (primary !== 1) await change(admin.handover(`r${primary}`, 'handover'))
-    client.crash()
-    for (const host of this.hosts) {
-      host.reconcile()
-      for (const group of this.groups.slice(1)) host.addGroup(group)
+    const ids = this.voters.map((host) => host.replica(DEFAULT_GROUP).id)
+    const order = [`r${primary}`, ...this.random.shuffle(ids.filter((id) => id !== `r${primary}`))]
+    await this.#change((admin, id) => admin.reconfigure(order, id))
+    for (const host of this.hosts) for (const group of this.groups.slice(1)) host.addGroup(group)
+    await this.#reach('all groups', () => this.groups.every((group) => this.chosen(group)?.members.length === members))
+  }
+
+  /** `coppice size`, while all hosts run. The hosts with the lowest numbers keep or get the votes. */
+  async resize(size: ClusterSize): Promise<void> {
+    await this.#change((admin, id) => admin.setSize(size, id))
+    for (const host of this.voters.slice(size).toReversed()) {
+      await this.#change((admin, id) => admin.putOnStandby(host.config.id, id))
+      host.setVoter(false)
     }
-    await reach('all groups', () => this.groups.every((group) => this.chosen(group)?.members.length === members))
+    for (const host of this.hosts.filter(({ isVoter }) => !isVoter)) {
+      await this.#reach('a config leader', () => host.reconcile())
+      if (!needsConfigServer(host.config.id, this.chosen(DEFAULT_GROUP)!)) continue
+      host.setVoter(true)
+      const { id, address } = host.config
+      await this.#change((admin, adminId) => admin.changeConfigServers({ add: { id, address }, remove: null }, adminId))
+    }
+    check(this.voters.length === size, 'resize', () => `${this.voters.length} hosts vote at the size ${size}`)
+    const running = this.groups.filter((group) => this.chosen(group) !== undefined)
+    await this.#reach(`${size} members`, () => running.every((group) => this.chosen(group)?.wanted === size))
+    for (const host of this.hosts) host.reconcile()
+  }
+
+  async #reach(what: string, condition: () => boolean): Promise<void> {
+    check(await this.until(CHANGE_MS, condition), 'resize', () => `waited in vain for ${what}`)
+  }
+
+  async #change(ask: (admin: AdminClient, adminId: string) => Promise<AdminResult>): Promise<void> {
+    const client = this.newClient(DEFAULT_GROUP)
+    const configServers = this.voters.map(({ config }) => config.address)
+    const admin = new AdminClient({ configServers, group: DEFAULT_GROUP, timeoutMs: CHANGE_MS }, client.ports)
+    const { ok, message } = await this.complete(ask(admin, `change-${++this.#changes}`))
+    client.crash()
+    check(ok, 'resize', () => message)
   }
 }
 

@@ -1,6 +1,6 @@
 // Generates sequences of events: all short ones on three hosts, and longer ones at random.
 import { Prng } from '../kernel/prng.js'
-import { WHILE_DOWN, WHILE_UP } from './sequence.js'
+import { LOSE_ANY, PROCEDURES, WHILE_DOWN, WHILE_UP } from './sequence.js'
 
 /**
  * Every sequence of `depth` events on three hosts. The rules are checked after each event, which covers the shorter
@@ -26,7 +26,7 @@ function* continuations(prefix: string, depth: number, down: number[], hosts: nu
   }
 }
 
-/** @internal A longer sequence, which may have five hosts, spares, several groups, evictions and overlapping events. */
+/** @internal A longer sequence, which may have five hosts, spares, several groups, evictions, full disks, procedures and overlapping events. */
 export function randomSequence(seed: number): string {
   const random = new Prng(seed)
   const hosts = random.pick([3, 3, 4, 5, 5])
@@ -35,11 +35,19 @@ export function randomSequence(seed: number): string {
   const layout = { hosts, members, groups, primary: 1 + random.int(3), snapshotBytes: random.pick([0, 200]) }
   const words = Object.entries(layout).map(([name, value]) => `${name}=${value}`)
   // Rule 1 demands little after many moves and rollbacks, so most sequences leave out one of them.
-  const starts = ['start', ...WHILE_DOWN.filter((kind) => kind === 'start' || random.chance(0.5))]
+  const starts = ['start', ...[...WHILE_DOWN, 'reuse'].filter((kind) => kind === 'start' || random.chance(0.5))]
+  const fillsDisks = !starts.includes('rollback') && random.chance(0.4)
+  const sizes = starts.includes('rollback') || fillsDisks ? [] : [3, 5].filter((size) => size <= hosts)
+  const procedures = [
+    ...PROCEDURES.filter((name) => fillsDisks || !/^(fill|free)/.test(name)),
+    ...sizes.map((size) => `size${size}`),
+  ]
   const overlap = random.pick([0, 0.3, 0.7])
   const down = new Set<number>()
   for (let left = 6 + random.int(10); left > 0; left--) {
     const host = 1 + random.int(hosts)
+    if (down.size === 0 && !words.at(-1)!.includes('+') && random.chance(0.3)) words.push(random.pick(procedures))
+    if (fillsDisks && random.chance(0.3)) words.push(`${random.pick(['fill', 'free'])}${1 + random.int(hosts)}`)
     const kind = random.pick<string>(down.has(host) ? starts : WHILE_UP)
     if (kind !== 'stall' && !down.delete(host)) down.add(host)
     // The longest delays let the groups quiesce.
@@ -47,4 +55,11 @@ export function randomSequence(seed: number): string {
     words.push(`${kind}${host}${delay}`)
   }
   return words.join(' ')
+}
+
+/** @internal The beginning of a random sequence, after which every set of hosts that may fail is lost. */
+export function randomLosses(seed: number): string {
+  const words = randomSequence(seed).split(' ')
+  const settings = words.filter((word) => word.includes('=')).length
+  return [...words.slice(0, settings + 1 + (seed % 6)), LOSE_ANY].join(' ')
 }

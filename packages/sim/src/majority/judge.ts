@@ -1,7 +1,8 @@
-// Checks two rules between the events of a sequence.
+// Checks three rules between the events of a sequence.
 //
 // 1. While an intact majority runs (condition.ts), each group serves reads and writes, with every acknowledged write.
 // 2. No replica removes an acknowledged write that its group lacks, and a running replica that has one reports it.
+// 3. Such a majority takes every intact host back: the hosts store each other's addresses, and those that vote are members.
 import { DEFAULT_GROUP, type ServerAddress } from '@coppice/protocol'
 import { observerOf } from '../hosts/observer.js'
 import { check } from '../kernel/violation.js'
@@ -12,6 +13,8 @@ import { Writes } from './writes.js'
 
 /** The time in which a group must serve, a replica must report, and hosts must learn each other's addresses, in ms. */
 const BOUND_MS = 20_000
+/** The time in which a host must be a member again, in ms. It covers a reserved place and the longest probation. */
+const REJOIN_MS = 40_000
 /** The time that a quorum gets for what no rule demands, such as serving from outdated disks, in ms. */
 const CHANCE_MS = 6_000
 /** The time that passes without a quorum, in ms. It exceeds the failure and election timeouts. */
@@ -39,19 +42,27 @@ export class Judge {
     this.groups = fleet.groups.map((group) => new Writes(group, fleet, this.condition))
   }
 
-  /** Checks both rules, and lets the cluster settle. Returns whether any group has served. */
+  /** Whether all hosts run with free space, and have one history. */
+  get isHealthy(): boolean {
+    const { condition } = this
+    const isWell = (host: SupervisedHost): boolean =>
+      condition.connected.includes(host) && !host.isFull && !condition.outdated.has(host.directory)
+    return this.#mustRejoin && this.#fleet.hosts.every(isWell)
+  }
+
+  /** Checks the rules, and lets the cluster settle. Returns whether any group has served. */
   async check(): Promise<boolean> {
     const fleet = this.#fleet
     const since = fleet.kernel.now
-    const isDue = this.groups.map(({ group }) => this.condition.holds(group))
+    const isDue = this.condition.holds
     const patienceMs = this.condition.isQuorum(fleet.running) ? CHANCE_MS : OUTAGE_MS
-    const probes = this.groups.map((writes, i) => writes.probe(isDue[i] ? BOUND_MS : patienceMs))
+    const probes = this.groups.map((writes) => writes.probe(isDue ? BOUND_MS : patienceMs))
     const served = await fleet.complete(Promise.all(probes))
     for (const [i, { group, mayHaveForked }] of this.groups.entries())
-      check(served[i]! || !isDue[i] || !this.condition.holds(group), this.#kindOfOutage(mayHaveForked), () => {
-        return `hosts ${fleet.running.map(({ number }) => number).join(', ')} run, but ${group} does not serve`
+      check(served[i]! || !isDue || !this.condition.holds, this.#kindOfOutage(mayHaveForked), () => {
+        return `hosts ${numbersOf(fleet.running)} run, but ${group} does not serve`
       })
-    if (isDue.every(Boolean) && served.every(Boolean)) {
+    if (isDue && served.every(Boolean)) {
       this.stats.checks++
       this.stats.slowestMs = Math.max(this.stats.slowestMs, fleet.kernel.now - since)
     }
@@ -91,20 +102,50 @@ export class Judge {
     })
   }
 
-  /** The servers' state only shortens the waits: after them, the hosts are expected to know each other in any case. */
+  /** Rule 3 for addresses. Afterwards the hosts are expected to know each other. */
+  async meet(): Promise<void> {
+    const { condition } = this
+    const hasMet = await this.#fleet.until(BOUND_MS, () => this.#areAddressesStored(condition.connected))
+    check(hasMet || !this.#mustRejoin, 'not-met', () => {
+      return `hosts ${numbersOf(condition.connected)} have not all stored each other's addresses`
+    })
+    condition.onMet(condition.connected)
+  }
+
+  /** Nothing is promised to a cluster that may have two histories. */
+  get #mustRejoin(): boolean {
+    return this.condition.holds && !this.groups.some(({ mayHaveForked }) => mayHaveForked)
+  }
+
+  /** Rule 3 for members. */
   async #settle(): Promise<void> {
     const fleet = this.#fleet
     const { condition } = this
-    await fleet.until(BOUND_MS, () => this.#areAddressesStored(condition.connected))
-    condition.onMet(condition.connected)
-    const isWhole = (writes: Writes): boolean => {
+    await this.meet()
+    // A full host has to return only if the others are full too, because they are otherwise better off without it.
+    const able = (): SupervisedHost[] => {
       const { connected } = condition
-      const members = connected.filter((host) => this.#isCurrentMember(host, writes))
-      return members.length >= Math.min(connected.length, fleet.layout.members)
+      const roomy = connected.filter(({ isFull }) => !isFull)
+      return roomy.length > 0 ? roomy : connected.filter(({ isVoter }) => isVoter)
     }
-    await fleet.until(CHANCE_MS, () => this.groups.every(isWhole))
+    const isWhole = (writes: Writes, hosts: readonly SupervisedHost[]): boolean => {
+      const members = condition.connected.filter((host) => this.#isCurrentMember(host, writes))
+      const hasVoters = hosts.every((host) => !host.isVoter || host.isFull || members.includes(host))
+      return hasVoters && members.length >= Math.min(hosts.length, fleet.voters.length)
+    }
+    const intact = (): SupervisedHost[] => able().filter(({ directory }) => !condition.outdated.has(directory))
+    if (this.#mustRejoin) {
+      const incomplete = (): Writes | undefined => this.groups.find((writes) => !isWhole(writes, intact()))
+      await fleet.until(REJOIN_MS, () => incomplete() === undefined)
+      const group = this.#mustRejoin ? incomplete()?.group : undefined
+      check(group === undefined, 'not-rejoined', () => {
+        return `hosts ${numbersOf(intact())} are intact, but ${group} has the members ${fleet.chosen(group!)?.members.join(', ')}`
+      })
+    }
+    await fleet.until(CHANCE_MS, () => this.groups.every((writes) => isWhole(writes, able())))
     for (const host of fleet.running)
       if (this.groups.every((writes) => this.#isCurrentMember(host, writes))) condition.outdated.delete(host.directory)
+    condition.onMembers(this.#mustRejoin ? intact().filter(({ isVoter, isFull }) => isVoter && !isFull) : [])
     if (fleet.hosts.some(({ directory }) => condition.outdated.has(directory))) return
     for (const writes of this.groups) if (writes.lacking.length === 0) writes.mayHaveForked = false
   }
@@ -134,4 +175,8 @@ export class Judge {
       writes.on(host, writes.acknowledged.slice(-1)).length > 0
     )
   }
+}
+
+function numbersOf(hosts: readonly SupervisedHost[]): string {
+  return hosts.map(({ number }) => number).join(', ')
 }

@@ -18,4 +18,12 @@ export const NAMED_SEQUENCES: Readonly<Record<string, string>> = {
   'two-of-five-move-and-meet-at-a-third': 'hosts=5 members=5 crash1+ crash2+ crash4+ crash5 move1+ move2',
   'second-mover-knows-only-a-follower': 'crash1+ crash2+ crash3 move1+ start3 move2 crash3',
   'spare-takes-over-in-two-groups': 'hosts=4 groups=2 stall2 crash1 move1 stop3',
+  'last-host-of-a-renumbering-returns': 'stop2 move2 stop3 move3 stop1 move1 crash2',
+  'script-renumbers-all-hosts': 'hosts=4 renumberAll crash2',
+  'full-host-returns-to-a-full-cluster': 'fillAll stop1 start1 stop2',
+  'full-host-completes-the-majority': 'fill1 crash1 crash2 start1',
+  'host-takes-the-address-of-a-dead-one': 'crash3 stop2 reuse2 start3',
+  'member-returns-after-a-spare-has-stood-in': 'hosts=4 groups=2 crash3 start3',
+  'three-grow-to-five-and-lose-two': 'hosts=5 groups=2 size5 loseAny',
+  'five-shrink-to-one-and-grow-again': 'hosts=5 members=5 primary=5 size3 size1 size5 crash1+ crash2',
 }

@@ -1,11 +1,17 @@
 // One host as `coppice run` supervises it: a config server and a replica process with one disk and one address. This
 // mirrors packages/server/src/host, and takes its durations from there and from the replica's shell.
 import { DEFAULT_ELECTION, DEFAULT_GROUP, MIN_LOG_BYTES_KEPT, NEW_GROUP_PARAMS } from '@coppice/protocol'
-import { SNAPSHOT_EVERY_BYTES, type NodeId, type ServerAddress } from '@coppice/protocol'
+import {
+  REPLICA_PORT_OFFSET,
+  SNAPSHOT_EVERY_BYTES,
+  withConfirmed,
+  type NodeId,
+  type ServerAddress,
+} from '@coppice/protocol'
 import { ConfigHost } from '../hosts/config-host.js'
 import type { Host, Surroundings } from '../hosts/host.js'
 import type { HostObserver } from '../hosts/observer.js'
-import { ReplicaHost } from '../hosts/replica-host.js'
+import { FREE_BYTES, ReplicaHost } from '../hosts/replica-host.js'
 import { FENCING_EVENTS, REPORTING_EVENTS } from './evidence.js'
 import type { Fleet } from './fleet.js'
 
@@ -19,6 +25,7 @@ const DISK_MS = 0.8
 const CLOSE_MS = 5
 /** The replica is a child process, and starts up to this much later than the config server. */
 const SPAWN_MS = 300
+const CONFIG_PORT = 7101
 const PROCESS = { pid: 1, startedAt: 0, version: 'sim' }
 
 /** The data directory. Each simulated server holds its own store, `residence.json` and time file. */
@@ -27,6 +34,8 @@ export interface Directory {
   readonly replicas: ReplicaHost[]
   /** The list in `machine.json`. */
   configServers: readonly ServerAddress[]
+  /** The list in `learned.json`. */
+  learned: readonly ServerAddress[]
   isFenced: boolean
   /** Whether a replica has reported writes that its group lacks. */
   hasReported: boolean
@@ -34,12 +43,15 @@ export interface Directory {
 
 export class SupervisedHost {
   readonly number: number
-  readonly isVoter: boolean
+  isVoter: boolean
   state: 'running' | 'stopping' | 'down' = 'down'
   /** True if the host has stopped by itself, or has refused to start. */
   hasGivenUp = false
   /** The number of changes of address, which identifies the current one. */
   moves = 0
+  ip: string
+  /** The free space of the disk, whichever directory it holds. */
+  #freeBytes = FREE_BYTES
   /** May be replaced while the host is down. */
   directory: Directory
   readonly #fleet: Fleet
@@ -50,7 +62,8 @@ export class SupervisedHost {
 
   constructor(number: number, fleet: Fleet, observer: HostObserver) {
     this.number = number
-    this.isVoter = number <= fleet.layout.members
+    this.isVoter = number === 1
+    this.ip = `10.0.0.${number}`
     this.#fleet = fleet
     this.#observer = observer
     const self = { id: `c${number}`, address: this.#addresses.config }
@@ -60,6 +73,7 @@ export class SupervisedHost {
       config: new ConfigHost(options, `${self.id}-store`, fleet.newClock(), DISK_MS, observer, fleet.around),
       replicas: [this.#newReplica({ idleAfterMs: IDLE_AFTER_MS }, fleet.around)],
       configServers: fleet.hosts[0]?.directory.configServers ?? [self],
+      learned: [],
       isFenced: false,
       hasReported: false,
     }
@@ -74,8 +88,29 @@ export class SupervisedHost {
   }
 
   get #addresses(): { config: string; replica: string } {
-    const ip = `10.0.${this.moves}.${this.number}`
-    return { config: `${ip}:7101`, replica: `${ip}:7201` }
+    return { config: `${this.ip}:${CONFIG_PORT}`, replica: `${this.ip}:${CONFIG_PORT + REPLICA_PORT_OFFSET}` }
+  }
+
+  get isFull(): boolean {
+    return this.#freeBytes < FREE_BYTES
+  }
+
+  setFreeBytes(bytes = FREE_BYTES): void {
+    this.#freeBytes = bytes
+    for (const replica of this.directory.replicas) replica.freeDiskBytes = bytes
+  }
+
+  /** Gives the stopped host another address, by default one that no host has had. */
+  moveTo(ip = `10.0.${this.moves + 1}.${this.number}`): void {
+    this.moves++
+    this.ip = ip
+  }
+
+  /** Starts or stops the config server of a running host, as its reconciler does when the size changes. */
+  setVoter(isVoter: boolean): void {
+    this.isVoter = isVoter
+    if (isVoter) this.#startConfigServer()
+    else this.config.crash()
   }
 
   replica(group: string): ReplicaHost {
@@ -83,12 +118,12 @@ export class SupervisedHost {
   }
 
   addGroup(group: string): void {
-    const { around, board, layout } = this.#fleet
+    const { around, board } = this.#fleet
     const first = (): ReplicaHost => this.replica(DEFAULT_GROUP)
     const none = (): undefined => undefined
     const setAddress: typeof board.setAddress = (_, id, address) => board.setAddress(first(), id, address)
     const shared = { hosts: [], guardOf: none, onStart: none, onEnd: none, setAddress }
-    const options = { restAfterMs: REST_AFTER_MS, wanted: layout.members }
+    const options = { restAfterMs: REST_AFTER_MS }
     this.directory.replicas.push(this.#newReplica(options, { ...around, board: shared, additional: { group, first } }))
     this.#startReplicas(this.directory.configServers)
   }
@@ -103,12 +138,9 @@ export class SupervisedHost {
     const self = { id: config.id, address: this.#addresses.config }
     const listed = directory.configServers.map((each) => (each.id === self.id ? self : each))
     directory.configServers = listed
-    const others = listed.filter((each) => each !== self)
-    config.configure({
-      ...self,
-      ...(others.length === 0 ? { peers: listed, wanted: 1 } : { peers: others, wanted: 3 }),
-    })
-    if (this.isVoter) config.start()
+    this.setFreeBytes(this.#freeBytes)
+    if (this.isVoter) this.#startConfigServer()
+    this.#confirmLearned(this.replica(DEFAULT_GROUP))
     const reconcile = (): void => this.#after(this.reconcile() ? RECONCILE_MS : RESTART_MS, reconcile)
     this.#after(this.#fleet.random.between(0, SPAWN_MS), () => {
       this.#startReplicas(listed)
@@ -119,13 +151,15 @@ export class SupervisedHost {
   /** Copies the config leader's list into `machine.json`. Returns false if the host cannot find a leader. */
   reconcile(): boolean {
     const { directory } = this
-    const answers = ({ address }: ServerAddress): boolean => this.#fleet.board.at(address) !== undefined
+    const answers = ({ id, address }: ServerAddress): boolean => this.#fleet.board.at(address)?.id === id
     const chosen = this.#fleet.chosen(DEFAULT_GROUP)
-    if (chosen === undefined || !directory.configServers.some(answers)) return false
+    const known = [...directory.configServers, ...(this.replica(DEFAULT_GROUP).store.meta.configServers ?? [])]
+    if (chosen === undefined || !known.some(answers)) return false
     directory.configServers = chosen.configServers.map(({ id, address }) => {
       const before = directory.configServers.find((each) => each.id === id)
       return before === undefined || answers({ id, address }) ? { id, address } : before
     })
+    directory.learned = common(directory.configServers, chosen.configServers)
     return true
   }
 
@@ -198,6 +232,21 @@ export class SupervisedHost {
       kernel.after(CLOSE_MS, () => server.alive || config.onEnd({ id, storeId }))
   }
 
+  #startConfigServer(): void {
+    const { config, directory } = this
+    const others = directory.configServers.filter(({ id }) => id !== config.id)
+    const part = others.length === 0 ? { peers: directory.configServers, wanted: 1 } : { peers: others, wanted: 3 }
+    config.configure({ address: this.#addresses.config, ...part })
+    this.#confirmLearned(config)
+    config.start()
+  }
+
+  #confirmLearned(server: Host): void {
+    const { residences } = server
+    const learned = common(this.directory.configServers, this.directory.learned)
+    server.residences = residences && { ...residences, confirmed: withConfirmed(residences.confirmed, learned) }
+  }
+
   #giveUp(): void {
     this.#fleet.note(`host ${this.number}`, '== stops by itself')
     this.hasGivenUp = true
@@ -254,4 +303,8 @@ export class SupervisedHost {
     if (condition()) run()
     else this.#after(CLOSE_MS, () => this.#when(condition, run))
   }
+}
+
+function common(list: readonly ServerAddress[], other: readonly ServerAddress[]): ServerAddress[] {
+  return list.filter(({ id, address }) => other.some((each) => each.id === id && each.address === address))
 }

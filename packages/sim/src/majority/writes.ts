@@ -2,7 +2,7 @@
 import { Clerk } from '@coppice/clerk/core'
 import { CoppiceError } from '@coppice/protocol'
 import type { StoreContent } from '@coppice/replica'
-import { decodeGetReply, decodeWriteReply, encodeGet, encodePut } from '@coppice/vkv/core'
+import { decodeGetReply, decodeWriteReply, encodeDelete, encodeGet, encodePut } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
 import type { Condition } from './condition.js'
 import { heldBy } from './evidence.js'
@@ -11,6 +11,8 @@ import type { SupervisedHost } from './supervised-host.js'
 
 /** The second write lets the backups know that the first one is committed. */
 const WRITES_PER_PROBE = 2
+/** A group refuses puts until it has replaced its full members. */
+const RETRY_MS = 250
 
 export class Writes {
   readonly group: string
@@ -34,8 +36,11 @@ export class Writes {
     this.#condition = condition
   }
 
-  /** Writes, and reads every acknowledged write, as a new client. Returns whether the group served in time. */
-  async probe(withinMs: number): Promise<boolean> {
+  /**
+   * Writes, and reads every acknowledged write, as a new client. Returns whether the group served in time. Without
+   * `hasRoom`, it deletes instead of writing.
+   */
+  async probe(withinMs: number, hasRoom = this.#condition.hasRoom): Promise<boolean> {
     const { kernel, voters, ports } = this.#fleet
     const client = this.#fleet.newClient(this.group)
     const configServers = voters.map(({ config }) => config.address)
@@ -47,7 +52,8 @@ export class Writes {
       return found !== undefined && ports.bytes.latin1(found.value, 0, found.value.length) === write
     }
     try {
-      for (let i = 0; i < WRITES_PER_PROBE; i++) {
+      if (!hasRoom) await clerk.submit(encodeDelete(bytesOf('absent')), options())
+      for (let i = 0; hasRoom && i < WRITES_PER_PROBE; i++) {
         const write = `<${this.group}:${this.#sent.length + 1}>`
         this.#sent.push(write)
         const reply = decodeWriteReply(await clerk.submit(encodePut(bytesOf(write), bytesOf(write)), options()))
@@ -63,7 +69,9 @@ export class Writes {
     } catch (error) {
       if (!(error instanceof CoppiceError)) throw error
       this.#fleet.note('client', `== ${this.group} does not serve: ${error.message}`)
-      return false
+      if (error.code !== 'NO_SPACE' || kernel.now + RETRY_MS >= deadline) return false
+      await client.sleep(RETRY_MS)
+      return await this.probe(deadline - kernel.now, hasRoom)
     } finally {
       client.crash()
     }
@@ -78,7 +86,7 @@ export class Writes {
 
   /** Called when the group acknowledges a write or begins an epoch. */
   onProgress(): void {
-    if (this.#condition.dependsOnOutdatedDisk(this.group)) this.mayHaveForked = this.hasUsedOutdatedDisk = true
+    if (this.#condition.dependsOnOutdatedDisk) this.mayHaveForked = this.hasUsedOutdatedDisk = true
   }
 
   /** What a replica has removed before a rollback, the group may still have had. */

@@ -1,4 +1,4 @@
-// Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M9, M10).
+// Mutants of the rules by which a majority serves, and writes that it lacks are kept (PROTOCOL 2, M2, M6, M4, M9, M10, P9).
 import type { MutantDefinition } from './mutant.js'
 
 export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
@@ -155,6 +155,59 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
       { file: 'replica/dist/core/parts/epochs/divergence.js', find: 'sharedEnd >= log.nextIndex', replace: 'true' },
     ],
     scenario: 'group-lacks-a-write-of-unknown-outcome',
+    seeds: 1,
+  },
+  {
+    name: 'a spare keeps the place of a host that votes',
+    rule: 'P9',
+    edits: [{ file: 'configsvc/dist/core/group/size.js', find: 'joining.length === 0 ||', replace: 'true ||' }],
+    scenario: 'member-returns-after-a-spare-has-stood-in',
+    seeds: 1,
+  },
+  {
+    name: 'a server on standby loses its id',
+    rule: 'P9',
+    edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.standby ?', replace: 'false ?' }],
+    scenario: 'five-shrink-to-one-and-grow-again',
+    seeds: 1,
+  },
+  {
+    name: 'a full member is not taken back',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: '...returningFull(chosen, at.detector, at.now)',
+        replace: '',
+      },
+    ],
+    scenario: 'full-host-returns-to-a-full-cluster',
+    seeds: 1,
+  },
+  {
+    name: 'a full former member does not count towards the majority',
+    rule: '2',
+    edits: [
+      {
+        file: 'configsvc/dist/core/group/planner.js',
+        find: '...fullFormerMembers(chosen, detector, now)',
+        replace: '',
+      },
+    ],
+    scenario: 'full-host-completes-the-majority',
+    seeds: 1,
+  },
+  {
+    name: 'addresses that came from the cluster count as new',
+    rule: 'M4',
+    edits: [
+      {
+        file: 'sim/dist/majority/supervised-host.js',
+        find: 'withConfirmed(residences.confirmed, learned)',
+        replace: 'residences.confirmed',
+      },
+    ],
+    scenario: 'last-host-of-a-renumbering-returns',
     seeds: 1,
   },
 ]
