@@ -17,6 +17,8 @@ export class Host {
   #ended: Promise<number | null> = Promise.resolve(0)
   /** The stderr of all runs. */
   err = ''
+  /** The file of the coppice command that is installed on this host. */
+  command = COMMAND
 
   /** `before` is a prefix that runs a command on this host, such as in its network namespace. */
   constructor(before: readonly string[]) {
@@ -29,7 +31,7 @@ export class Host {
 
   /** Resolves with the first line that it prints on stdout. */
   async start(args: readonly string[], stdin = ''): Promise<string> {
-    const command = [...this.#before, process.execPath, COMMAND, ...args, '--data', this.dataDir]
+    const command = [...this.#before, process.execPath, this.command, ...args, '--data', this.dataDir]
     const child = spawn(command[0]!, command.slice(1), { env: { ...withoutSettings(), NO_COLOR: '1' } })
     this.#child = child
     child.stderr.on('data', (data) => (this.err += data))
@@ -44,7 +46,7 @@ export class Host {
 
   /** Runs the coppice command on this host, with its data directory. */
   coppice(args: readonly string[]): Promise<Ran> {
-    return runNode([COMMAND, ...args, '--data', this.dataDir], {}, this.#before)
+    return runNode([this.command, ...args, '--data', this.dataDir], {}, this.#before)
   }
 
   /**

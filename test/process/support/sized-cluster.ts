@@ -1,0 +1,66 @@
+// What the tests of a cluster's size share: a client that keeps writing, and questions to the hosts.
+import { spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { expect, onTestFinished } from 'vitest'
+import { withoutSettings } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import type { Host } from './host.js'
+
+const WRITER = fileURLToPath(new URL('steady-writer.mjs', import.meta.url))
+export const STEP_MS = 180_000
+
+export interface Writer {
+  /** Resolves when a write that began after this call has been acknowledged. */
+  more(): Promise<void>
+  /** Stops writing, and expects that no call has failed and that no write is lost. */
+  finish(): Promise<void>
+}
+
+/** `before` is a prefix that runs the client in a network namespace. */
+export function startWriter(url: string, token: string, before: readonly string[] = []): Writer {
+  const [program, ...args] = [...before, process.execPath, WRITER]
+  const child = spawn(program!, args, { env: { ...withoutSettings(), COPPICE_URL: url, COPPICE_TOKEN: token } })
+  onTestFinished(() => void child.kill('SIGKILL'))
+  let [count, err] = [0, '']
+  createInterface({ input: child.stdout }).on('line', () => count++)
+  child.stderr.on('data', (text) => (err += text))
+  const ended = new Promise((resolve) => child.once('close', resolve))
+  return {
+    async more() {
+      const goal = count + 3
+      await until('more writes', () => count >= goal || child.exitCode !== null, STEP_MS)
+      expect(child.exitCode, err).toBeNull()
+    },
+    async finish() {
+      child.stdin.end()
+      expect(await ended, err).toBe(0)
+    },
+  }
+}
+
+/** Runs a command that must succeed, and returns its output. */
+export async function succeeds(host: Host, ...args: string[]): Promise<string> {
+  const { code, out, err } = await host.coppice(args)
+  expect(code, `coppice ${args.join(' ')}: ${out}${err}`).toBe(0)
+  return out
+}
+
+/** The result of `coppice size`, with sorted ids. */
+export async function layoutOf(host: Host): Promise<Record<string, unknown>> {
+  const { size, voters, groups } = JSON.parse(await succeeds(host, 'size', '-o', 'json')) as {
+    size: number | null
+    voters: string[]
+    groups: { group: string; members: string[] }[]
+  }
+  const members = groups.map(({ group, members: ids }) => [group, ids.toSorted().join(' ')])
+  return { size, voters: voters.toSorted().join(' '), ...Object.fromEntries(members) }
+}
+
+export async function untilLayout(host: Host, expected: Record<string, unknown>): Promise<void> {
+  const matches = async (): Promise<boolean> => {
+    expect(await layoutOf(host)).toMatchObject(expected)
+    return true
+  }
+  await until(`the layout ${JSON.stringify(expected)}`, matches, STEP_MS)
+}
