@@ -252,3 +252,20 @@ describe('ready', () => {
     await watch.ready
   })
 })
+
+test('a reader that computes through a backlog of events lets the renewals of its lock pass', async () => {
+  const { world, clerk, db } = scripted()
+  const lock = await world.run(db.lock('l', { ttl: 2_000 }))
+  const watch = db.kv.watch('')
+  const put = { stream: 0, kind: CHANGE_PUT, topic: Uint8Array.of(97), payload: Uint8Array.of(98), size: 20 }
+  const backlog = Array.from({ length: 1_000 }, (_, i) => ({ ...put, index: i + 1 }))
+  clerk.handler!.changes(backlog, 1_001)
+  const read = async () => {
+    for await (const event of watch) {
+      world.now += 5
+      if (event.next > backlog.length) return
+    }
+  }
+  await world.run(read())
+  expect(lock.valid).toBe(true)
+})

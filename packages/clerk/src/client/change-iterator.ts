@@ -1,6 +1,14 @@
 // Buffers the changes of a watch and hands them out one at a time. This is the iterator that implements every `for
 // await (const event of …watch(…))`. A slow reader does not delay the readers of other watches.
-import { CoppiceError, whenAborted, type AbortSignalLike, type Change, type Index } from '@coppice/protocol'
+import {
+  CoppiceError,
+  whenAborted,
+  type AbortSignalLike,
+  type Change,
+  type Clock,
+  type Index,
+  type Millis,
+} from '@coppice/protocol'
 import type { ClerkLike, WatchFilter, WatchHandle } from './api.js'
 import { callName } from './calls/observed.js'
 
@@ -40,6 +48,9 @@ interface Waiter {
   readonly reject: (error: unknown) => void
 }
 
+/** A reader with a backlog gets changes for this many ms in one event loop turn. It would otherwise delay renewals. */
+const TURN_MS = 10
+
 const ENDED = { code: 'ABORTED', outcome: 'not-applied', retryable: false } as const
 
 /**
@@ -49,6 +60,9 @@ const ENDED = { code: 'ABORTED', outcome: 'not-applied', retryable: false } as c
 export class ToldChanges<Event> {
   readonly #eventOf: (batch: Told) => Event
   readonly #hold: ToldOptions['hold']
+  readonly #clock: Clock
+  /** The end of the reader's share of this turn. Undefined while it waits for the next turn. */
+  #turnUntil: Millis | undefined = 0
   readonly #waiters: Waiter[] = []
   #batches: Batch[] = []
   /** A progress notification, to be delivered after everything in `#batches`. */
@@ -75,6 +89,7 @@ export class ToldChanges<Event> {
   ) {
     this.#eventOf = eventOf
     this.#hold = hold
+    this.#clock = clerk.clock
     const onAbort = (): void => {
       const epoch = clerk.configuration?.epoch
       const details = { code: 'ABORTED', outcome: 'not-applied', attempts: 0, epoch, cause: signal?.reason } as const
@@ -172,6 +187,7 @@ export class ToldChanges<Event> {
   #onChanges(changes: readonly Change[], next: Index): void {
     // Drop any pending progress notification, because the new changes supersede it. Another notification will follow.
     this.#synced = undefined
+    if (this.#batches.length === 0 && this.#turnUntil !== undefined) this.#turnUntil = this.#clock.now() + TURN_MS
     this.#batches.push({ changes, next, at: 0 })
     this.#give()
   }
@@ -202,7 +218,7 @@ export class ToldChanges<Event> {
         else waiter.reject(error)
         continue
       }
-      const batch = this.#take()
+      const batch = this.#batches.length > 0 && !this.#hasTime() ? undefined : this.#take()
       if (batch === undefined) break
       this.#waiters.shift()
       waiter.resolve(batch)
@@ -213,6 +229,17 @@ export class ToldChanges<Event> {
       this.#release?.()
       this.#release = undefined
     }
+  }
+
+  #hasTime(): boolean {
+    if (this.#turnUntil === undefined) return false
+    if (this.#clock.now() < this.#turnUntil) return true
+    this.#turnUntil = undefined
+    this.#clock.endOfTurn(() => {
+      this.#turnUntil = this.#clock.now() + TURN_MS
+      this.#give()
+    })
+    return false
   }
 
   /** Takes the next buffered item, if there is one. */
