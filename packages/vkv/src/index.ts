@@ -21,7 +21,7 @@ export {
   type ErrorCode,
   type Outcome,
 } from '@coppice/protocol'
-export type { ClusterUrl, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
+export type { ClusterUrl, ConnectionState, ConnectOptions, Resolution, TimeRange } from '@coppice/clerk'
 export type { Audit, CrashPoint, TransferResult } from './client/bank/bank-records.js'
 export type { Bank, BankOptions } from './client/bank/bank.js'
 export type { HoldState, SuspendOptions } from './client/calls/hold.js'

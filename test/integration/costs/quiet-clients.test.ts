@@ -5,13 +5,13 @@ import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
 const CLIENTS = 60
 
 /** Starts clerks that only renew a lease, and lets them become quiet. */
-async function startFleet(ttlMs = 10_000, version?: number) {
+async function startFleet(ttlMs = 10_000, version?: number, isCrowded?: () => boolean) {
   const cluster = new FakeCluster()
   const { time, network } = cluster
   network.version = version ?? network.version
   const failures: unknown[] = []
   const clerks = Array.from({ length: CLIENTS }, (_, i) => {
-    const clerk = cluster.newClerk()
+    const clerk = cluster.newClerk({}, undefined, isCrowded)
     const renew = () => {
       time.clock.after(ttlMs / 3, renew)
       clerk
@@ -310,4 +310,89 @@ test('a client with a short lease gives its new home only the usual time for the
   for (const link of linksTo('r3')) link.reply({ kind: 'moveTo', member: 'r4' })
   await time.run(2_100)
   expect(linksTo('r4').map((link) => link.isPatient?.())).toEqual(Array(moved).fill(false))
+})
+
+test.each([500, 1_000])('a job with synchronous steps of %i ms keeps its leases when a backup freezes', async (ms) => {
+  const { time, network, failures } = await startFleet()
+  const work = async () => {
+    for (const until = time.now + 20_000; time.now < until; time.now += ms) await time.settle()
+  }
+  await work()
+  network.silent.add('r2:1')
+  await work()
+  expect(failures).toEqual([])
+  await time.run(30_000)
+  expect(network.links.size).toBe(CLIENTS)
+})
+
+test('a job that begins its synchronous steps as a backup freezes keeps its leases', async () => {
+  const { time, network, failures } = await startFleet()
+  network.silent.add('r2:1')
+  for (let step = 0; step < 40; step++, time.now += 500) await time.settle()
+  expect(failures).toEqual([])
+})
+
+test('the clients of a crowded process open no spare connections when it stalls', async () => {
+  const { time, network } = await startFleet(10_000, undefined, () => true)
+  for (let step = 0; step < 40; step++, time.now += 300) await time.settle()
+  expect(network.dials).toEqual([])
+})
+
+test('a client with a late renewal keeps its home until another member answers', async () => {
+  const { cluster, time, network, failures, linksTo } = await startFleet()
+  const links = linksTo('r1')
+  network.queued.add('r2:1').add('r3:1')
+  cluster.stuck = true
+  await time.run(4_000)
+  expect(network.dials.length).toBeGreaterThan(0)
+  cluster.stuck = false
+  cluster.commitAll()
+  network.queued.clear()
+  await time.run(10_000)
+  expect(links.filter(({ closed }) => closed)).toEqual([])
+  expect([failures, network.links.size]).toEqual([[], CLIENTS])
+})
+
+test.each([
+  ['is answered', false],
+  ['has waited for a second', true],
+])('a watch resumes at a new home when the pending renewal %s', async (_, isStuck) => {
+  const kinds = ['requests', 'watch']
+  const cluster = new FakeCluster()
+  const { time, network } = cluster
+  const clerk = cluster.newClerk()
+  cluster.onWatch = (_, link, message) => {
+    const changes = { buffer: new Uint8Array(), start: 0, end: 0 }
+    if (message.kind === 'watch') link.reply({ kind: 'changes', watchId: message.watchId, epoch: 1, next: 1, changes })
+  }
+  clerk.watch({ stream: 0, exact: false, topic: bytesOf('a'), from: 1 }, { changes: vi.fn(), end: vi.fn() })
+  await time.until(clerk.submit(bytesOf('a')))
+  await time.run(30_000)
+  cluster.stuck = true
+  cluster.received.length = 0
+  for (const link of network.links) link.break('connection reset')
+  void clerk.submit(bytesOf('r'), { renewal: true, periodic: true, timeoutMs: 9_000 })
+  const sent = () => [...new Set(cluster.received.map(({ message }) => message.kind))].filter((k) => kinds.includes(k))
+  await time.run(800)
+  expect(sent()).toEqual(['requests'])
+  if (!isStuck) cluster.commitAll()
+  await time.run(isStuck ? 800 : 10)
+  expect(sent()).toEqual(kinds)
+})
+
+test('a client reports that it is connected, reconnecting and closed', async () => {
+  const cluster = new FakeCluster()
+  const { time, network } = cluster
+  const clerk = cluster.newClerk()
+  const states = [clerk.state]
+  clerk.onState((state) => states.push(state))
+  await time.until(clerk.ready())
+  expect(clerk.state).toBe('connected')
+  await time.run(10_000)
+  for (const id of cluster.configuration.members) network.kill(`${id}:1`)
+  await time.run(10_000)
+  cluster.startReplica('r2')
+  await time.run(10_000)
+  await clerk.close()
+  expect(states).toEqual(['connecting', 'connected', 'reconnecting', 'connected', 'closed'])
 })

@@ -243,6 +243,10 @@ export interface ClerkLike {
   readonly clerkId: ClerkId
   /** The newest configuration this clerk has learned. */
   readonly configuration: Configuration | undefined
+  /** The state of the connection, if this clerk has one. */
+  readonly state?: ConnectionState
+  /** Calls `listener` with each new `state`. Returns a function that ends the calls. */
+  onState?(listener: (state: ConnectionState) => void): () => void
   /** The zero-copy hot path, if this clerk has one. See `directOf`. */
   readonly direct?: DirectCalls
   /** @internal */
@@ -298,6 +302,11 @@ export interface ClerkLike {
 
 /** @internal The I/O dependencies of a clerk. The simulator passes its own. */
 export interface ClerkPorts {
+  /**
+   * Whether the process has so many clerks that their connections can make it stall.
+   * @internal
+   */
+  readonly isCrowded?: (() => boolean) | undefined
   readonly diagnostics?: Diagnostics | undefined
   readonly clock: Clock
   readonly random: Random
@@ -346,3 +355,9 @@ export interface ClerkOptions {
   /** The time to wait for a server's reply before trying other servers, in ms. Default 1,000. */
   readonly silenceMs?: number | undefined
 }
+
+/**
+ * The state of a client's connection. It is `connecting` until the cluster is found, `reconnecting` while no member of the
+ * group is connected, and `closed` after `close`. Calls wait through a reconnection, until their timeouts.
+ */
+export type ConnectionState = 'connecting' | 'connected' | 'reconnecting' | 'closed'

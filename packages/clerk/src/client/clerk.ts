@@ -20,6 +20,7 @@ import type {
   ClerkLike,
   ClerkOptions,
   ClerkPorts,
+  ConnectionState,
   DirectCalls,
   ReadAnswer,
   ReadOptions,
@@ -44,19 +45,19 @@ import {
 } from './calls/failures.js'
 import { RequestOutcomes, ambiguous } from './writes/request-outcomes.js'
 import type { Member } from './routing/members.js'
-import { MIN_QUIET_TIMEOUT_MS, Pace } from './routing/pace.js'
+import { Pace } from './routing/pace.js'
 import { OpenCalls } from './calls/open-calls.js'
 import { Readiness } from './calls/readiness.js'
 import { Reads } from './reads/reads.js'
 import { Times } from './reads/times.js'
 import { withCurrentReason } from './routing/refusal.js'
 import { Routing } from './routing/routing.js'
+import { TIMINGS } from './routing/timings.js'
+import { Observable } from './observable.js'
 import { Session } from './writes/session.js'
 import { Sessions } from './writes/sessions.js'
 import { settingsOf } from './settings.js'
 import { Watches } from './watches.js'
-
-const TICKS_PER_SILENCE = 8
 
 /**
  * A client whose operations are applied exactly once, through failovers and reconfigurations. `connectClerk` creates
@@ -82,6 +83,7 @@ export class Clerk implements ClerkLike {
   readonly #hold: ClerkPorts['hold']
   readonly #readiness: Readiness
   readonly #permanentListeners = new Set<(error: CoppiceError) => void>()
+  readonly #state = new Observable<ConnectionState>('connecting')
   #scheduled = false
   #closed = false
   #cancelTick: (() => void) | undefined = undefined
@@ -109,6 +111,7 @@ export class Clerk implements ClerkLike {
         replicaDialer: ports.replicaDialer,
         servers: ports.servers,
         onlyAt: ports.onlyAt,
+        isCrowded: ports.isCrowded,
         onMemberLost: ports.onMemberLost,
         isIdle: () => this.#isIdle,
         watchedAt: () => this.#watches.servedBy,
@@ -138,6 +141,7 @@ export class Clerk implements ClerkLike {
       schedule,
       zone,
       silenceMs,
+      isRenewing: () => !this.#pace.isActive && this.#calls.size > 0,
       takeMarkers: () => this.#sessions.map((session) => session.markers.take()),
       releaseMarkers: (markers) => markers.forEach((marker, i) => this.#sessions[i]!.markers.release(marker)),
     })
@@ -157,6 +161,9 @@ export class Clerk implements ClerkLike {
   }
   get closed(): boolean {
     return this.#closed
+  }
+  get state(): ConnectionState {
+    return this.#state.value
   }
   /** @internal For how long this clerk has only renewed and watched. */
   get quietMs(): Millis {
@@ -233,6 +240,10 @@ export class Clerk implements ClerkLike {
     return handle
   }
 
+  onState(listener: (state: ConnectionState) => void): () => void {
+    return this.#state.listen(listener)
+  }
+
   onPermanentError(listener: (error: CoppiceError) => void): () => void {
     const own = (error: CoppiceError): void => listener(error)
     this.#permanentListeners.add(own)
@@ -262,6 +273,7 @@ export class Clerk implements ClerkLike {
     if (this.#closed) return Promise.resolve()
     // Set first, so that calls made from error handlers are rejected.
     this.#closed = true
+    this.#state.set('closed')
     this.#failAll('CLOSED', 'the clerk was closed')
     this.#cancelTick?.()
     this.#cancelTick = undefined
@@ -286,7 +298,7 @@ export class Clerk implements ClerkLike {
     const refusal = refusalAtOnce(call, this.#closed, timeoutMs, signal, this.configuration?.epoch)
     if (refusal === undefined) {
       this.#calls.begin(call, timeoutMs, signal)
-      if (isPeriodic && timeoutMs >= MIN_QUIET_TIMEOUT_MS) this.#pace.onRenewal(timeoutMs)
+      if (isPeriodic && timeoutMs >= TIMINGS.renewalMs.quiet) this.#routing.connection.onRenewal(timeoutMs)
       else this.#onCall(call.owner instanceof Session || call.owner === this.#times)
       if (this.#cancelTick === undefined) this.#maybeTick()
       return true
@@ -298,7 +310,7 @@ export class Clerk implements ClerkLike {
 
   #onCall(needsPrimary: boolean): void {
     const wasQuiet = this.#pace.onCall()
-    this.#routing.links.onCall(needsPrimary)
+    this.#routing.connection.onCall(needsPrimary)
     if (!wasQuiet) return
     this.#routing.hurry()
     this.#cancelTick?.()
@@ -386,7 +398,7 @@ export class Clerk implements ClerkLike {
         return this.#times.onDenied(message.requestId, message.message)
       case 'attached':
       case 'moveTo':
-        return this.#routing.links.onMessage(member, message)
+        return this.#routing.connection.onMessage(member.id, message)
       case 'announced':
         return this.#routing.onAnnounced(message.members)
       default:
@@ -402,6 +414,8 @@ export class Clerk implements ClerkLike {
   }
 
   #onChange(): void {
+    if (this.#routing.isConnected && !this.#closed) this.#state.set('connected')
+    else if (this.state === 'connected') this.#state.set('reconnecting')
     if (this.configuration !== undefined) this.#readiness.settle()
     this.#reads.onChange()
     this.#times.onChange()
@@ -418,7 +432,7 @@ export class Clerk implements ClerkLike {
   readonly #flush = (): void => {
     this.#scheduled = false
     if (this.#closed) return
-    if (this.#routing.links.isNarrow && this.#calls.size > 0) this.#routing.members.hurry()
+    if (this.#routing.hasHome && this.#calls.size > 0) this.#routing.members.hurry()
     for (const session of this.#sessions) session.flush()
     this.#reads.flush()
     this.#times.flush()
@@ -434,14 +448,15 @@ export class Clerk implements ClerkLike {
   // The tick timer runs only while a call, a request or the start of a watch is pending.
   #maybeTick(): void {
     if (this.#cancelTick !== undefined || this.#closed) return
-    const waitMs = Math.max(this.#silenceMs / TICKS_PER_SILENCE, this.#pace.pollMs)
+    const waitMs = Math.max(this.#silenceMs * TIMINGS.ofSilence.tick, this.#pace.pollMs)
     const dueAt = this.clock.now() + waitMs
     this.#cancelTick = this.clock.after(waitMs, () => {
       this.#cancelTick = undefined
       if (this.#isIdle) return this.#routing.onIdle()
       const now = this.clock.now()
-      this.#routing.members.tick(now, Math.max(0, Math.floor(now - dueAt)))
-      this.#routing.links.tick(waitMs, this.#silenceMs)
+      const lateMs = Math.max(0, Math.floor(now - dueAt))
+      this.#routing.members.tick(now, lateMs)
+      this.#routing.connection.tick(waitMs, lateMs, this.#silenceMs)
       this.#routing.tick(now, this.#silenceMs)
       for (const session of this.#sessions) session.tick(now)
       this.#reads.tick(now)

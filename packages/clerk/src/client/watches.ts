@@ -44,6 +44,8 @@ export interface WatchesPorts {
   readonly routing: Routing
   readonly pace: Pace
   readonly schedule: () => void
+  /** Whether a renewal of a quiet clerk is unanswered. */
+  readonly isRenewing: () => boolean
   readonly zone: string
   /** The time to wait for a reply before trying another replica, in ms. */
   readonly silenceMs: number
@@ -107,6 +109,8 @@ export class Watches {
   #nextId = 1
   /** The number of watches with a view. */
   #views = 0
+  /** Set while the waiting watches give way to renewals. */
+  #resumeAt: Millis | undefined = undefined
   #cancelRetry: (() => void) | undefined = undefined
 
   constructor(ports: WatchesPorts) {
@@ -167,8 +171,12 @@ export class Watches {
   /** Starts the waiting watches at an available replica. */
   flush(): void {
     for (const watch of this.#held) this.#maybeSettle(watch, watch.start!)
-    if (this.#waiting.size === 0) return
+    if (this.#waiting.size === 0) return void (this.#resumeAt = undefined)
+    const { clock, isRenewing, silenceMs } = this.#ports
     const member = this.#choice.replica()
+    // K2: the reply to a renewal would arrive behind the changes that the watches have missed.
+    if (member !== undefined && isRenewing() && clock.now() < (this.#resumeAt ??= clock.now() + silenceMs)) return
+    this.#resumeAt = undefined
     for (const watch of [...this.#waiting]) {
       if (watch.gap !== undefined) this.#beginAcross(watch, watch.gap)
       else if (member?.link !== undefined) this.#begin(watch, member, member.link)
@@ -190,7 +198,7 @@ export class Watches {
 
   /** Called when a session has received replies. The indexes in those replies may determine where watches start. */
   onOwnReplies(): void {
-    if (this.#held.size > 0) this.#ports.schedule()
+    if (this.#held.size > 0 || this.#resumeAt !== undefined) this.#ports.schedule()
   }
 
   /** Moves watches away from replicas that do not reply. Called a few times per silenceMs unless `idle`. */
@@ -235,7 +243,7 @@ export class Watches {
     if (reason === 'denied') return this.#end(watch, refusedCall('UNAUTHORIZED', DENIED))
     if (reason === 'unsupported') return this.#end(watch, unknownView())
     // Another member may have the changes, or room for the watch.
-    if (reason !== 'moved') this.#ports.routing.links.widen()
+    if (reason !== 'moved') this.#ports.routing.connection.connectToAll()
     if (reason === 'compacted') {
       const { clock, pace, silenceMs } = this.#ports
       watch.gap ??= { floors: new Map(), until: clock.now() + silenceMs + pace.graceMs }

@@ -25,6 +25,10 @@ import { Clerk } from '../client/clerk.js'
 import type { ConnectOptions } from './options.js'
 import { type ClusterUrl, type Target, targetOf } from './target.js'
 
+/** With more clerks than this, their own connections can make a process stall. */
+const CROWD = 64
+let openClerks = 0
+
 /**
  * Connects a clerk and resolves once a configuration is known. Fails like a call: UNAVAILABLE, UNAUTHORIZED,
  * WRONG_CLUSTER, PROTOCOL_VERSION, … `url` defaults to the environment variable COPPICE_URL. `dial` opens connections;
@@ -74,9 +78,12 @@ export function openClerk(url?: ClusterUrl, options: ConnectOptions = {}, dial?:
       // A gateway has a clerk for each token, and there may be thousands.
       onlyAt: options.token ? dial?.servers?.localReplica?.(group) : undefined,
       onMemberLost: choice.onServerLost,
+      isCrowded: () => openClerks > CROWD,
       hold: newHold(),
     },
   )
+  openClerks++
+  clerk.onState((state) => state === 'closed' && openClerks--)
   choice.isQuiet = () => clerk.quietMs > 0
   return clerk
 }

@@ -1,21 +1,27 @@
 // Mutants of the rules for clients with one connection (PROTOCOL 6, rules K2 and K3).
 import type { MutantDefinition } from './mutant.js'
 
-const POLICY = 'clerk/dist/client/routing/link-policy.js'
+const POLICY = 'clerk/dist/client/routing/connection.js'
 const FORWARDER = 'replica/dist/core/parts/quiet-clerks/forwarder.js'
 
 export const QUIET_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'quiet clerk stays at a home that is cut off',
     rule: 'K2',
-    edits: [{ file: POLICY, find: 'this.#waitedMs += tickMs;', replace: '' }],
+    edits: [{ file: POLICY, find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs;', replace: '' }],
     scenario: 'home-is-cut-off',
     seeds: 2,
   },
   {
     name: 'quiet clerk leaves a frozen home too late',
     rule: 'K2',
-    edits: [{ file: POLICY, find: 'this.#waitedMs += tickMs;', replace: 'this.#waitedMs += tickMs / 3;' }],
+    edits: [
+      {
+        file: POLICY,
+        find: 'this.#waitedMs += isActive ? tickMs : tickMs + lateMs;',
+        replace: 'this.#waitedMs += tickMs / 3;',
+      },
+    ],
     scenario: 'home-freezes',
     seeds: 2,
   },

@@ -5,6 +5,7 @@ import {
   warnOfOptions,
   type CallOptions,
   type ClerkLike,
+  type ConnectionState,
   type RequestName,
   type Resolution,
   type TimeRange,
@@ -24,7 +25,7 @@ import type { KvPorts } from './ports.js'
 import type { Session } from './sessions/session.js'
 import { sessionsOf, type SessionInfo, type SessionOptions, type Sessions } from './sessions/sessions.js'
 import { Semaphore, type SemaphoreOptions } from './recipes/semaphore.js'
-import { nameText } from './values/codecs.js'
+import { checkFunction, nameText } from './values/codecs.js'
 
 /** A clerk that can be closed. */
 export interface ClosableClerk extends ClerkLike {
@@ -47,6 +48,17 @@ export class Db {
     this.ports = ports
     this.kv = textKv(clerk, ports)
     this.#sessions = sessionsOf(clerk, ports)
+  }
+
+  /** The state of the connection. Each lock and session has a state of its own. */
+  get state(): ConnectionState {
+    return this.clerk.state ?? 'connected'
+  }
+
+  /** Calls `listener` with each new state of the connection. Returns a function that ends the calls. */
+  onState(listener: (state: ConnectionState) => void): () => void {
+    checkFunction(listener, 'onState')
+    return this.clerk.onState?.(listener) ?? (() => undefined)
   }
 
   /** Acquires a lock; release it when done. */

@@ -63,9 +63,10 @@ export class FakeCluster {
     for (const { id } of servers) this.startReplica(id)
   }
 
-  newClerk(options: Partial<ClerkOptions> = {}, hold?: (busy: boolean) => void): Clerk {
+  newClerk(options: Partial<ClerkOptions> = {}, hold?: (busy: boolean) => void, isCrowded?: () => boolean): Clerk {
     const ports = {
       hold,
+      isCrowded,
       clock: this.time.clock,
       random: this.random,
       configDialer: this.network.dialer<ClientToConfig, ConfigToClient>(),

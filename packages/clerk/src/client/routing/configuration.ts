@@ -21,12 +21,7 @@ import type {
 import { noGroupMessage } from '../no-group.js'
 import type { Pace } from './pace.js'
 import { lastingRefusal } from './refusal.js'
-
-/** The time to wait for one server before trying the next, in ms. A late reply is still accepted. */
-const ANSWER_WAIT_MS = 300
-const ASK_AGAIN_MS = 1_000
-const POLL_BASE_MS = 40
-const POLL_MAX_MS = 500
+import { TIMINGS } from './timings.js'
 
 export interface FinderPorts {
   readonly clock: Clock
@@ -166,7 +161,7 @@ export class ConfigurationFinder {
     const { clock, group, replicaDialer } = this.#ports
     const link = replicaDialer.dial(address)
     link.onClose = () => this.#ask()
-    const cancelWait = clock.after(ANSWER_WAIT_MS, () => this.#ask())
+    const cancelWait = clock.after(TIMINGS.configServerMs.next, () => this.#ask())
     this.#cancel = () => {
       cancelWait()
       link.close()
@@ -189,7 +184,7 @@ export class ConfigurationFinder {
     const link = server.link ?? this.#dial(server)
     const now = this.#ports.clock.now()
     // Do not resend while a reply may be in flight. Requests on a link that is not open yet are queued.
-    if (server.askedAt === undefined || now - server.askedAt > ASK_AGAIN_MS) {
+    if (server.askedAt === undefined || now - server.askedAt > TIMINGS.configServerMs.again) {
       server.askedAt = now
       link.send({ kind: 'getConfig', requestId: ++this.#requestId, group: this.#ports.group })
     }
@@ -198,7 +193,7 @@ export class ConfigurationFinder {
 
   /** K2: a server gets its whole time to answer after the link has left the queues of this process. */
   #awaitAnswer(server: Server, wasQueued = false): void {
-    this.#cancel = this.#ports.clock.after(ANSWER_WAIT_MS + this.#ports.pace.pollMs, () => {
+    this.#cancel = this.#ports.clock.after(TIMINGS.configServerMs.next + this.#ports.pace.pollMs, () => {
       const isQueued = server.link?.isQueued === true
       if (isQueued || wasQueued) this.#awaitAnswer(server, isQueued)
       else this.#fruitlessAnswer(server, '')
@@ -306,7 +301,7 @@ export class ConfigurationFinder {
     this.#at = this.#leaderPlace(leader, server) ?? (this.#at + 1) % this.#servers.length
     const round = Math.floor(this.#fruitless++ / this.#servers.length)
     if (this.#fruitless % this.#servers.length === 0) this.#ports.onFruitless()
-    const wait = backoffMs(round, POLL_BASE_MS, POLL_MAX_MS, this.#ports.random)
+    const wait = backoffMs(round, ...TIMINGS.pollMs, this.#ports.random)
     this.#cancel?.()
     this.#cancel = this.#ports.clock.after(this.#ports.pace.pollMs + (round === 0 ? 0 : wait), () => this.#ask())
   }

@@ -10,9 +10,8 @@ import type {
   Random,
   ReplicaToClient,
 } from '@coppice/protocol'
+import { TIMINGS } from './timings.js'
 
-const REDIAL_BASE_MS = 50
-const REDIAL_MAX_MS = 1_000
 /**
  * If this many bytes arrive between two ticks, a large reply must be in transit, because heartbeats alone are smaller.
  */
@@ -178,7 +177,7 @@ export class Members {
   }
 
   #redialLater(member: Member): void {
-    this.#dialAfter(member, backoffMs(member.failures++, REDIAL_BASE_MS, REDIAL_MAX_MS, this.#ports.random))
+    this.#dialAfter(member, backoffMs(member.failures++, ...TIMINGS.redialMs, this.#ports.random))
   }
 
   #dialAfter(member: Member, waitMs: Millis): void {

@@ -27,7 +27,7 @@ export class ReplicaChoice {
   // replica in the clerk's zone becomes available.
   replica(): Member | undefined {
     const { routing, zone } = this.#ports
-    const home = routing.members.get(routing.links.home.id)
+    const home = routing.connection.homeMember
     if (home !== undefined) {
       this.#preferred = home.id
       return home.link?.open === true && !this.#avoided.has(home.id) ? home : undefined

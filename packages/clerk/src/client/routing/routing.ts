@@ -21,31 +21,11 @@ import type {
 } from '@coppice/protocol'
 import { refusedCall } from '../calls/failures.js'
 import { ConfigurationFinder } from './configuration.js'
-import { LinkPolicy } from './link-policy.js'
+import { Connection } from './connection.js'
 import { type Member, Members } from './members.js'
 import type { Pace } from './pace.js'
 import { codeOfRefusal } from './refusal.js'
-
-const MOVED_BASE_MS = 10
-const MOVED_MAX_MS = 300
-/**
- * The time for which a hint (a replica's report of who the primary is) overrides the primary named in the
- * configuration, in ms.
- */
-const HINT_MS = 1_000
-/**
- * The time for which the clerk stays connected to announced future members that no configuration includes yet, in ms.
- */
-const ANNOUNCED_MS = 30_000
-/**
- * The maximum random delay before dialling announced future members, in ms. The delay spreads the load, because all
- * clients receive an announcement at the same time.
- */
-const ANNOUNCED_DIAL_MS = 500
-/** A link that does not open within this multiple of silenceMs is dialled again. */
-const DIAL_SILENCES = 3
-/** While its first connection to a primary is queued, a clerk asks the members at this multiple of silenceMs. */
-const QUEUED_SILENCES = 2
+import { TIMINGS } from './timings.js'
 
 /** The error messages, by error code, for a client that the cluster served earlier but now refuses. */
 const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
@@ -63,6 +43,7 @@ export interface RoutingPorts {
   /** Set for a clerk inside a server. */
   readonly servers?: ServerList | undefined
   readonly onlyAt?: string | undefined
+  readonly isCrowded?: (() => boolean) | undefined
   readonly onMemberLost?: (() => void) | undefined
   /** Whether no call, request or watch waits for a server. */
   readonly isIdle: () => boolean
@@ -85,7 +66,7 @@ export interface RoutingPorts {
 
 export class Routing {
   readonly members: Members
-  readonly links: LinkPolicy
+  readonly connection: Connection
   readonly #ports: RoutingPorts
   readonly #finder: ConfigurationFinder
   /**
@@ -106,6 +87,7 @@ export class Routing {
   #lostPrimary: NodeId = ''
   /** The time of the next question while the connection to the primary is queued. */
   #askAt: Millis | undefined = undefined
+  #hasConnected = false
   #refusals = 0
   #memberIds: readonly NodeId[] = []
   #newestEpoch: Epoch = 0
@@ -119,23 +101,24 @@ export class Routing {
       clock,
       random,
       dialer: ports.replicaDialer,
-      isPatient: () => this.links.isPatient,
+      isPatient: () => this.connection.isPatient,
       onOpen: (member) => this.#onOpen(member),
       onMessage: (member, message) => {
-        if (message.kind === 'refused' && message.of === 'reads' && message.reason !== 'denied') this.links.widen()
+        if (message.kind === 'refused' && message.of === 'reads' && message.reason !== 'denied')
+          this.connection.connectToAll()
         ports.onMessage(member, message)
         // All known members may have been replaced, and an idle clerk has no other reason to ask.
-        if (message.kind === 'moveTo' && !this.links.isNarrow) this.askMembers()
+        if (message.kind === 'moveTo' && !this.hasHome) this.askMembers()
       },
       onClose: (member, refusal) => this.#onClose(member, refusal),
     })
-    this.links = new LinkPolicy({
+    this.connection = new Connection({
       ...ports,
       members: this.members,
       isServer: ports.servers?.localReplica?.(group) !== undefined,
       configuration: () => this.configuration,
       onChange: (delayMs) => {
-        if (this.links.isNarrow) this.#finder.disconnect()
+        if (this.hasHome) this.#finder.disconnect()
         this.#follow(delayMs)
         ports.onChange()
       },
@@ -164,6 +147,16 @@ export class Routing {
     return this.#finder.configuration
   }
 
+  get hasHome(): boolean {
+    return this.connection.home !== undefined
+  }
+
+  /** Whether a member is connected. Until the first connection, a known configuration is enough unless all dials fail. */
+  get isConnected(): boolean {
+    if (!this.#hasConnected) return !this.members.allFailed
+    return [...this.members.all()].some(({ link }) => link?.open === true)
+  }
+
   /** Handles a replica's reply to `askMembers`. */
   onConfiguration(configuration: Configuration | null): void {
     if (configuration !== null) this.#finder.offer(configuration)
@@ -178,19 +171,19 @@ export class Routing {
   primary(): Member | undefined {
     if (this.#blockedUntil > 0) return undefined
     const member = this.members.get(this.#primaryId())
-    return member?.link?.open === true ? member : this.links.forwarder
+    return member?.link?.open === true ? member : this.connection.forwarder
   }
 
   /** Like `primary`, for a call that only the primary can serve. */
   needPrimary(): Member | undefined {
-    this.links.needPrimary()
+    this.connection.needPrimary()
     return this.primary()
   }
 
   /** Called when the clerk waits for nothing. No reply will then end a search that a slow or leaving member has caused. */
   onIdle(): void {
     this.#ports.pace.onIdle()
-    this.links.onIdle()
+    this.connection.onIdle()
     if (this.#newestEpoch <= this.#adoptedEpoch && this.primary() !== undefined) this.#finder.enough()
   }
 
@@ -198,7 +191,7 @@ export class Routing {
   hurry(): void {
     this.#finder.hurry()
     this.#unblock()
-    if (this.#newestEpoch > this.#adoptedEpoch || (!this.links.isNarrow && this.primary() === undefined)) this.#search()
+    if (this.#newestEpoch > this.#adoptedEpoch || (!this.hasHome && this.primary() === undefined)) this.#search()
   }
 
   /** The zone of a server of the configuration, if it has one. */
@@ -213,7 +206,7 @@ export class Routing {
 
   /** Called when a member has replied. If it is the primary, ends the backoff and the search for a configuration. */
   onProgress(member: Member): void {
-    this.links.onProgress()
+    this.connection.onProgress()
     if (this.#refusals > 0 && this.isPrimary(member)) {
       this.#refusals = 0
       this.#unblock()
@@ -224,7 +217,7 @@ export class Routing {
 
   /** Called when a replica has answered reads and no write is pending, so no newer configuration is needed. */
   onReadProgress(epoch: Epoch): void {
-    this.links.onProgress()
+    this.connection.onProgress()
     const known = this.configuration?.epoch ?? 0
     if (epoch >= known && this.#newestEpoch <= known && this.primary() !== undefined) this.#finder.enough()
   }
@@ -234,7 +227,8 @@ export class Routing {
     if (epoch <= this.#adoptedEpoch) return
     this.#newestEpoch = Math.max(this.#newestEpoch, epoch)
     // The home sends the configuration when it has time.
-    if (this.#ports.pace.isActive || (this.links.forwarder?.link?.version ?? 0) < FORWARDING_PROTOCOL) this.#search()
+    if (this.#ports.pace.isActive || (this.connection.forwarder?.link?.version ?? 0) < FORWARDING_PROTOCOL)
+      this.#search()
   }
 
   /**
@@ -242,8 +236,8 @@ export class Routing {
    * server that `member` believes to be the primary.
    */
   onNotPrimary(member: Member, primary: NodeId | ''): void {
-    if (this.links.forwarder !== undefined) return this.#onRenewalRefused(member, primary)
-    if (this.isPrimary(member)) this.links.widen()
+    if (this.connection.forwarder !== undefined) return this.#onRenewalRefused(member, primary)
+    if (this.isPrimary(member)) this.connection.connectToAll()
     // After one rejection, the other requests in flight to that member are rejected too. Handle only the first
     // rejection.
     if (!this.isPrimary(member) || this.#blockedUntil > 0) return
@@ -256,37 +250,35 @@ export class Routing {
     // the first time, then with backoff.
     const n = this.#refusals++
     const { pace, random } = this.#ports
-    if (n > 0 || this.isPrimary(member))
-      this.#block(Math.max(pace.pollMs, backoffMs(n, MOVED_BASE_MS, MOVED_MAX_MS, random)))
+    if (n > 0 || this.isPrimary(member)) this.#block(Math.max(pace.pollMs, backoffMs(n, ...TIMINGS.refusedMs, random)))
     this.#ports.onChange()
   }
 
   /** A home that names the known primary cannot forward to it. Any other refusal ends with the change of epochs. */
   #onRenewalRefused(member: Member, primary: NodeId | ''): void {
-    if (primary === this.#primaryId() && primary !== member.id) return this.links.needPrimary(Infinity)
+    if (primary === this.#primaryId() && primary !== member.id) return this.connection.needPrimary(Infinity)
     if (primary !== '' && this.#newestEpoch > this.#adoptedEpoch) this.askMembers()
-    this.#block(Math.max(this.#ports.pace.pollMs, MOVED_MAX_MS / 2))
+    this.#block(Math.max(this.#ports.pace.pollMs, TIMINGS.refusedMs[1] / 2))
   }
 
   /** Called when `member` has ended a watch or has not answered it. */
   onWatchLost(member: Member): void {
-    const { links } = this
-    if (!links.isNarrow || this.#ports.pace.isActive) this.onSilent(member, false)
+    if (!this.hasHome || this.#ports.pace.isActive) this.onSilent(member, false)
     // While the epoch changes, a new home refuses watches just as any other member would.
-    else if (links.home.isSettled) links.move()
+    else if (this.connection.isSettled) this.connection.leaveHome()
   }
 
   /** Called when the primary announces the members of an epoch that is being prepared. */
   onAnnounced(servers: readonly ServerEntry[]): void {
     const { clock, random } = this.#ports
     this.#cancelDial?.()
-    this.#announced = { servers, until: clock.now() + ANNOUNCED_MS }
-    this.#cancelDial = clock.after(random() * ANNOUNCED_DIAL_MS, () => this.#follow())
+    this.#announced = { servers, until: clock.now() + TIMINGS.announcedMs.keep }
+    this.#cancelDial = clock.after(random() * TIMINGS.announcedMs.dial, () => this.#follow())
   }
 
   /** Called when replies from `member` are overdue. If `severe`, its link is also restarted. */
   onSilent(member: Member, severe: boolean): void {
-    if (this.#ports.pace.isActive) this.links.widen()
+    if (this.#ports.pace.isActive) this.connection.connectToAll()
     this.#missPrimary(member)
     if (severe) this.members.restart(member, 'connected, but not responding')
   }
@@ -305,9 +297,9 @@ export class Routing {
     const isQueued = this.members.get(this.#primaryId())?.link?.isQueued === true
     if (isQueued && this.#newestEpoch <= this.#adoptedEpoch) return this.#awaitQueued(now, silenceMs)
     this.#missPrimary()
-    if (this.links.isPatient) return
+    if (this.connection.isPatient) return
     for (const member of this.members.all()) {
-      const hangs = member.link?.open === false && now - member.lastContactAt > DIAL_SILENCES * silenceMs
+      const hangs = member.link?.open === false && now - member.lastContactAt > TIMINGS.ofSilence.dial * silenceMs
       if (hangs) this.members.restart(member, 'no answer to the connection attempt')
     }
   }
@@ -331,7 +323,7 @@ export class Routing {
   }
 
   close(): void {
-    this.links.close()
+    this.connection.close()
     this.#cancelBlock?.()
     this.#cancelDial?.()
     this.#finder.close()
@@ -347,7 +339,7 @@ export class Routing {
   // Called when the primary is unreachable. Queries the config service and also the other members. The members are
   // contacted because an idle group does not notice the loss of its primary until another member receives a message.
   #missPrimary(silent?: Member): void {
-    if (this.links.isNarrow) return this.askMembers(silent)
+    if (this.hasHome) return this.askMembers(silent)
     this.#finder.need()
     this.askMembers()
   }
@@ -358,7 +350,7 @@ export class Routing {
    */
   #awaitQueued(now: Millis, silenceMs: number): void {
     this.#finder.enough()
-    const nextAt = now + QUEUED_SILENCES * silenceMs
+    const nextAt = now + TIMINGS.ofSilence.queued * silenceMs
     this.#askAt ??= nextAt
     if (now < this.#askAt && this.#primaryId() !== this.#lostPrimary) return
     this.#askAt = nextAt
@@ -367,7 +359,7 @@ export class Routing {
 
   /** Looks for a newer configuration. */
   #search(): void {
-    if (this.links.isNarrow) this.askMembers()
+    if (this.hasHome) this.askMembers()
     else this.#finder.need()
   }
 
@@ -389,7 +381,7 @@ export class Routing {
 
   #take(id: NodeId): void {
     if (!this.#known.some((s) => s.id === id)) return
-    this.#hint = { id, until: this.#ports.clock.now() + HINT_MS }
+    this.#hint = { id, until: this.#ports.clock.now() + TIMINGS.hintMs }
     if (this.members.get(id) === undefined) this.#follow()
   }
 
@@ -399,12 +391,12 @@ export class Routing {
     const ids = new Set(configuration.members)
     if (this.#hint !== undefined) ids.add(this.#hint.id)
     for (const { id } of this.#announcedNow) ids.add(id)
-    const wanted = this.links.select(ids, this.#primaryId())
+    const wanted = this.connection.select(ids, this.#primaryId())
     this.members.follow(
       this.#known.filter((s) => wanted.has(s.id)),
       delayMs,
     )
-    this.links.attach()
+    this.connection.attach()
   }
 
   get #announcedNow(): readonly ServerEntry[] {
@@ -434,7 +426,7 @@ export class Routing {
       this.#unblock()
     }
     this.#newestEpoch = Math.max(this.#newestEpoch, configuration.epoch)
-    this.links.onConfiguration(configuration, before)
+    this.connection.onConfiguration(configuration, before)
     this.#follow()
     if (begun) for (const member of this.members.all()) this.#sendZone(member)
     // Keep searching for a newer configuration in two cases. In the first, the epoch is unchanged (the update was only
@@ -454,7 +446,8 @@ export class Routing {
 
   #onOpen(member: Member): void {
     this.#refusedBy = undefined
-    this.links.attach()
+    this.#hasConnected = true
+    this.connection.attach()
     if (this.isPrimary(member)) this.#askAt = undefined
     this.#sendZone(member)
     if (this.isPrimary(member) && this.#newestEpoch <= (this.configuration?.epoch ?? 0)) this.#finder.enough()
@@ -463,11 +456,11 @@ export class Routing {
 
   #onClose(member: Member, refusal: string | undefined): void {
     this.#refusedBy = codeOfRefusal(refusal) ?? this.#refusedBy
-    const wasNarrow = this.links.isNarrow
-    if (this.members.get(member.id) === member) this.links.onLost(member)
-    if (this.links.isNarrow) return this.#ports.onChange()
+    const hadHome = this.hasHome
+    if (this.members.get(member.id) === member) this.connection.onLost(member.id)
+    if (this.hasHome) return this.#ports.onChange()
     if (this.isPrimary(member)) this.#lostPrimary = member.id
-    if (this.isPrimary(member) || wasNarrow) this.#search()
+    if (this.isPrimary(member) || hadHome) this.#search()
     this.#maybeShutOut()
     this.#ports.onChange()
   }
