@@ -1,6 +1,9 @@
 // Mutants of locks (PROTOCOL 9).
-import type { MutantDefinition } from './mutant.js'
+import { mutant, type MutantDefinition } from './mutant.js'
 
+const HOLD = 'vkv/dist/client/calls/hold.js'
+const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'
+const TOO_LATE = 'suspended-holder-returns-too-late'
 const TABLE = 'vkv/dist/core/store/locks/lock-table.js'
 /** A patch that makes the client's deadline for a lock or a session ignore any later suspension of the host. */
 const SLEEPLESS = {
@@ -9,6 +12,24 @@ const SLEEPLESS = {
 }
 
 export const LOCK_MUTANTS: readonly MutantDefinition[] = [
+  mutant('suspended holder is valid', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'this.#hold.valid', "this.state !== 'ended'"),
+  mutant(
+    'suspension aborts no signal',
+    'PROTOCOL 9',
+    TOO_LATE,
+    HOLD,
+    'this.#abort.abort(this.#owner.suspension());',
+    '',
+  ),
+  mutant('refused renewal ends a suspension', 'PROTOCOL 9', TOO_LATE, HELD_LOCK, 'if (!held)', 'if (false)'),
+  mutant(
+    'suspended holder never resumes',
+    'PROTOCOL 9',
+    'suspended-holder-resumes',
+    HOLD,
+    "this.#state.value !== 'suspended' ||",
+    'true ||',
+  ),
   {
     // In this mutant, a lock's new holder gets the previous holder's fencing token.
     name: 'grant without a new fence',
@@ -86,7 +107,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
       },
       // This second edit is needed because the holder would otherwise confirm the lock with its first renewal.
       {
-        file: 'vkv/dist/client/locks/held-lock.js',
+        file: HELD_LOCK,
         find: 'this.#renewIn(firstMs);',
         replace: '{}',
       },
@@ -97,7 +118,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'signal that only a timer aborts',
     rule: 'PROTOCOL 9',
-    edits: [{ file: 'vkv/dist/client/calls/hold.js', find: '(() => void this.valid)', replace: '(() => undefined)' }],
+    edits: [{ file: HOLD, find: '(() => void this.valid)', replace: '(() => undefined)' }],
     scenario: 'holder-computes-for-long',
     seeds: 1,
   },
@@ -106,16 +127,16 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/client/calls/hold.js',
+        file: HOLD,
         find: 'get valid() {',
         replace: 'get valid() { return this.#state.value === "held"; }\nget looked() {',
       },
       {
-        file: 'vkv/dist/client/calls/hold.js',
+        file: HOLD,
         find: '=> {\n            if (this.valid)',
         replace: '=> { if (this.looked)',
       },
-      { file: 'vkv/dist/client/calls/hold.js', find: 'void this.valid', replace: 'void this.looked' },
+      { file: HOLD, find: 'void this.valid', replace: 'void this.looked' },
     ],
     scenario: 'holder-computes-for-long',
     seeds: 1,
@@ -123,7 +144,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'lock counts after a sleep',
     rule: 'PROTOCOL 9',
-    edits: [{ file: 'vkv/dist/client/locks/held-lock.js', ...SLEEPLESS }],
+    edits: [{ file: HELD_LOCK, ...SLEEPLESS }],
     scenario: 'holder-sleeps',
     seeds: 1,
   },
@@ -139,7 +160,7 @@ export const LOCK_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9',
     edits: [
       {
-        file: 'vkv/dist/client/locks/held-lock.js',
+        file: HELD_LOCK,
         find: 'this.#renewIn(firstMs);',
         replace: 'this.#renewIn(holding.ttlMs / 3);',
       },

@@ -53,9 +53,9 @@ async function holdsWithin(s: Script, waiter: Waiter, ms: number, when: string):
 }
 
 /** Creates a lock holder with a ttl of one second. From then on, no message from the store reaches the holder. */
-async function cutOffHolder(s: Script) {
+async function cutOffHolder(s: Script, suspend = false) {
   const { host, clerk } = s.client('away')
-  const db = new Db(clerk, { text: s.c.text })
+  const db = new Db(clerk, { text: s.c.text, suspend })
   const ttl = 1_000
   const [lock, other, session] = await Promise.all([
     db.lock(LOCK, { ttl }),
@@ -67,6 +67,30 @@ async function cutOffHolder(s: Script) {
 }
 
 export const LOCK_SCENARIOS: readonly Scenario[] = [
+  // A partitioned holder is suspended, and another client gets its lock before the partition heals.
+  scripted('suspended-holder-returns-too-late', async (s) => {
+    const { host, lock } = await cutOffHolder(s, true)
+    const { signal } = lock
+    const states: string[] = []
+    lock.onState((state) => states.push(state))
+    await holdsWithin(s, wait(s, 'waiter', 2_000), 3_000, 'the holder was cut off')
+    check(signal.aborted && !lock.valid, 'lock', () => 'a suspended holder believes in a lock that another has')
+    s.join(host.id, s.c.names)
+    await s.until(() => states.length > 1, 10_000)
+    check(states.join() === 'suspended,ended', 'lock', () => `a holder whose lock another has was ${states.join()}`)
+  }),
+  // The renewals arrive and their replies are lost, so the store keeps what the holder can no longer rely on.
+  scripted('suspended-holder-resumes', async (s) => {
+    const { host, clerk } = s.client('holder')
+    const lock = await new Db(clerk, { text: s.c.text }).lock(LOCK, { ttl: 2_000, suspend: true })
+    const waiter = wait(s, 'waiter', 2_000)
+    await s.sleep(100)
+    for (const { id } of s.members) s.c.network.block(id, host.id)
+    await s.until(() => !lock.valid)
+    s.join(host.id, s.c.names)
+    const hasResumed = await s.until(() => lock.valid, 3_000)
+    check(hasResumed && waiter.lock === undefined, 'lock', () => `a lock that the store has kept is ${lock.state}`)
+  }),
   // A holder is paused for longer than its lock's ttl. When it continues, another client has the lock.
   scripted('holder-writes-after-its-time', async (s) => {
     const { host, clerk } = s.client('stopped')

@@ -1,7 +1,7 @@
 // Processes that share one lock, and a number that only the lock's holder may increment. The store uses fencing tokens
 // to reject the writes of a holder whose lock has expired. No increment may therefore be lost, and the fencing tokens
-// of successful writes must never decrease. No two processes may believe that they hold the lock at the same time. A
-// `LockJournal` checks the changes that the lock's watchers receive.
+// of successful writes must never decrease. No two processes may believe that they hold the lock at the same time, also
+// if one of them was suspended and resumes. A `LockJournal` checks the changes that the lock's watchers receive.
 import { CompactedError, CoppiceError, Writer } from '@coppice/protocol'
 import { Db, type HeldLock } from '@coppice/vkv/core'
 import { STREAM_LOCKS, writeLockTopic } from '@coppice/vkv/internal'
@@ -107,6 +107,7 @@ export class LockClients {
 
   #spawn(): void {
     const { host, db } = this.#connect('holder')
+    const suspend = this.#names % 2 === 0
     this.#tasks.run(host, async () => {
       while (!this.#tasks.stopping) {
         // Sometimes the process dies while it waits or holds the lock, and another one replaces it.
@@ -116,9 +117,10 @@ export class LockClients {
           // Most clients wait for longer than the run lasts, so a waiter that is never woken is detected at the end of
           // the run.
           const patience = host.random.chance(0.7) ? { timeout: 60_000 } : { wait: 3_000, timeout: 5_000 }
-          const lock = await db.lock(LOCK, { ttl: 800, ...patience })
+          const lock = await db.lock(LOCK, { ttl: 800, suspend, ...patience })
           this.#acquired(lock, host)
-          await this.#raise(db, lock, host)
+          // A suspended lock ends only if its holder ends it.
+          await this.#raise(db, lock, host).catch(outcomeOf)
           // Now and then a holder dies before it releases.
           if (host.random.chance(0.1)) return this.#die(host)
           this.#holders.delete(lock)
@@ -154,6 +156,11 @@ export class LockClients {
     this.#token = lock.token
     this.#holders.clear()
     this.#holders.set(lock, host)
+    lock.onState((state) => {
+      check(state !== 'held' || lock.token === this.#token || this.#tasks.cluster.deceives(host), 'lock', () => {
+        return `a holder with token ${lock.token} resumed after another got the lock with ${this.#token}`
+      })
+    })
   }
 
   async #raise(db: Db, lock: HeldLock, host: ClientHost): Promise<void> {
