@@ -20,6 +20,7 @@ import { EpochCounts } from './metrics/epoch-counts.js'
 import { EventRing } from './events/event-ring.js'
 import { statsOf, type ServerStats } from './metrics/stats.js'
 import { EpochTimes } from './history/epoch-times.js'
+import type { EntryAge } from './history/entry-age.js'
 import { Sampler } from './history/sampler.js'
 import { fileRoute } from './dashboard-api/files.js'
 import { pageRoutes } from './dashboard-api/routes.js'
@@ -121,6 +122,11 @@ export class Lookout {
     const server = this.#server
     const answer = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group: server.group })
     return answer.kind === 'config' ? (answer.configuration ?? undefined) : undefined
+  }
+
+  /** @internal Estimates how long ago a log entry was committed. Undefined while the replica is loading. */
+  entryAge(index: number): EntryAge | undefined {
+    return this.#memory.sampler.entryAge(index)
   }
 
   /** Audits one client connection of the wire protocol. */

@@ -164,6 +164,18 @@ describe.skipIf(BROWSER === undefined)('the key browser', () => {
     expect(await lock.kv.condPut('fixed', 'new', 'still held')).toMatchObject({ ok: true })
   })
 
+  test('stops saying that a key was saved when another client has changed it', async () => {
+    await db.kv.put('noticed', 'first')
+    const page = await visit()
+    await page.goto(`${origin}/#/key/noticed`)
+    await edits(page, 'first')
+    await save(page, 'mine', 'Saved')
+    await shows(page, 'key-facts', String((await db.kv.getEntry('noticed'))!.version))
+    await db.kv.put('noticed', 'theirs')
+    await edits(page, 'theirs')
+    expect(await page.innerText('#key-done')).toBe('')
+  })
+
   test('reads, writes and revokes only within the prefix of a token', async () => {
     const { version } = await db.kv.put('private', 'secret')
     await using lock = await db.lock('team/job', { ttl: '5m' })

@@ -51,9 +51,26 @@ test.skipIf(BROWSER === undefined)(
     await page.goBack()
     await shown(/Last write pause\s+\S+ m?s \((failover|restore), epoch \d+\)/)
     expect(await agreedPrimary()).not.toBe(first)
+    await until('the end of the notice', async () => (await page.innerText('#done')) === '')
     expect(problems).toEqual([])
   },
 )
+
+test.skipIf(BROWSER === undefined)('the dashboard shows the age of a lock, and a lease as etcdctl does', async () => {
+  const { configServers, replicas } = dev.clusterJson
+  await using db = await connect(configServers.map(({ address }) => address))
+  await using _lock = await db.lock('aged', { ttl: '5m' })
+  const body = JSON.stringify({ ID: String(0xabc123), TTL: 300 })
+  await until(
+    'a lease',
+    async () => (await fetch(`http://${replicas[0]!.address}/v3/lease/grant`, { method: 'POST', body })).ok,
+  )
+  await click(page, 'Locks and sessions')
+  const [, first] = await shown(/token \d+, held for (?:at least )?([\d.]+) s/)
+  await shown(new RegExp(`held for (at least )?(?!${first} )[\\d.]+ s`))
+  await shown(/0000000000abc123\s+etcd lease/)
+  await page.goBack()
+})
 
 test.skipIf(BROWSER === undefined)('a button of the dashboard makes a member the primary', async () => {
   const [, first] = await shown(/Healthy: (r\d) is the primary/)

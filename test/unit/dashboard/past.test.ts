@@ -1,6 +1,6 @@
 // What the charts of the page make of the rows that servers have noted.
 import { expect, test } from 'vitest'
-import { growth, Past, rate, SPANS, type Line } from '../../../packages/dashboard/src/browser/past.js'
+import { growth, isolatedPoints, Past, rate, SPANS, type Line } from '../../../packages/dashboard/src/browser/past.js'
 
 const START_MS = 1_800_000_000_000
 const columns = ['atMs', 'isPrimary', 'writes']
@@ -42,4 +42,10 @@ test('the current values come from the servers that answer, also after a counter
   expect(past.now(writes)).toBe(10)
   look(START_MS + 9_000, 0, 70, 'does not answer')
   expect(past.now(writes)).toBe(0)
+})
+
+test('a value between two gaps is drawn as a point, and so is a run that is too short to see', () => {
+  expect(isolatedPoints([1, null, 2, 3, null, null, 0, null, 4])).toEqual([0, 6, 8])
+  expect(isolatedPoints([...Array(300).fill(null), 1, 2, null, ...Array(50).fill(3)])).toEqual([300, 301])
+  expect(isolatedPoints([])).toEqual([])
 })

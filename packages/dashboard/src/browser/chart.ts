@@ -2,7 +2,7 @@
 import UPlot from './uplot.js'
 import type { SeenEpoch } from './cluster-api.js'
 import { make, say } from './dom.js'
-import type { Series } from './past.js'
+import { isolatedPoints, type Series } from './past.js'
 import { figure, moment, timeOfDay } from './text.js'
 
 const HEIGHT = 150
@@ -72,7 +72,12 @@ export class Chart {
           stroke: colour(`series-${(i % 6) + 1}`),
           width: 2,
           dash: DASHES[i % 6]!,
-          points: { show: false },
+          points: {
+            show: false,
+            filter: ({ data }, series) => isolatedPoints(data[series] as Series[1]),
+            size: 5,
+            fill: colour(`series-${(i % 6) + 1}`),
+          },
           spanGaps: false,
           value: (_, value) => (value === null ? '–' : figure(value) + this.#unit),
         })),

@@ -33,6 +33,8 @@ const editor = new ValueEditor(showState)
 /** The open key and those with unsaved edits, which are still there when the viewer returns to them. */
 const opened = new Map<string, OpenKey>()
 let open: OpenKey
+/** Set while `done` reports a change: the key's version after that change, once it has been read. */
+let reported: { version?: number } | undefined
 
 const save = onClick('key-save', () => {
   if (open.key === NEW) void create(hexOf(newName.value))
@@ -48,7 +50,7 @@ const older = onClick('key-older', () => {
   refresh()
 })
 newName.addEventListener('input', showState)
-panel.addEventListener('input', () => report(done, ''))
+panel.addEventListener('input', () => showOutcome(''))
 addEventListener('beforeunload', (event) => {
   if (hasUnsavedEdits()) event.preventDefault()
 })
@@ -58,6 +60,7 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   if (key === NEW || whyUnreadable(key) !== undefined) return
   const head = await current(ask('head', { key }))
   open.head = head
+  if (reported !== undefined && (reported.version ??= head.version) !== head.version) showOutcome('')
   if (!open.draft.isEdited && open.shown?.version !== (earlier ?? head.version)) {
     const shown = await current(ask('value', { key, ...(earlier && { version: String(earlier) }) }))
     if (!open.draft.isEdited) {
@@ -75,6 +78,11 @@ const refresh = poller(byId('key-problem'), 1_000, async (current) => {
   showHistory()
 })
 
+function showOutcome(outcome: string | Error): void {
+  reported = undefined
+  report(done, outcome)
+}
+
 export function hasUnsavedEdits(): boolean {
   return [...opened.values()].some(({ draft }) => draft.isEdited)
 }
@@ -84,7 +92,7 @@ export function openKeyPanel({ view: kind, subject }: Address): void {
   if (panel.hidden) return
   const key = kind === 'key' ? subject : NEW
   // The outcome of creating a key stays while the page moves on to that key.
-  if (!opened.has(NEW) || key !== hexOf(newName.value)) report(done, '')
+  if (!opened.has(NEW) || key !== hexOf(newName.value)) showOutcome('')
   for (const each of opened.values()) if (!each.draft.isEdited) opened.delete(each.key)
   if (key === NEW && !opened.has(NEW)) newName.value = textOf(subject)
   open = opened.get(key) ?? { key, draft: draftOf('', key === NEW && may('write')), versions: HISTORY_PAGE }
@@ -101,23 +109,25 @@ export function openKeyPanel({ view: kind, subject }: Address): void {
 function view(earlier: number | undefined): void {
   if (open.draft.isEdited && !confirm('Discard your edit?')) return
   Object.assign(open, { earlier, shown: undefined, draft: draftOf('', open.key === NEW, open.draft) })
-  report(done, '')
+  showOutcome('')
   editor.show(open.draft)
   refresh()
 }
 
 async function create(key: string): Promise<void> {
   const refusal = whyUnreadable(key)
-  if (refusal !== undefined) report(done, new Error(refusal))
+  if (refusal !== undefined) showOutcome(new Error(refusal))
   else if (await apply({ action: 'put', key, ifVersion: 0, value: editor.value })) location.replace(linkTo('key', key))
 }
 
 async function apply(action: KeyAction): Promise<boolean> {
   const changed = open
   panel.disabled = true
+  reported = undefined
   const isDone = await change(action, done)
   panel.disabled = false
   if (isDone) {
+    reported = {}
     // The editor is locked until the new version is loaded, because an edit of the old one would conflict.
     const draft = { ...changed.draft, isEdited: false, isWritable: false }
     Object.assign(changed, { earlier: undefined, shown: undefined, draft })

@@ -15,6 +15,8 @@ export interface LockEntry {
   readonly waiters: number
   /** The holder's description of itself. */
   readonly says: string
+  /** For how long the holder has had the lock. Absent before release 0.7.0. */
+  readonly age?: { readonly ms: number; readonly isLowerBound: boolean }
   /** The name's bytes. */
   readonly hex: string
   /** `weight` is in use by `held` permits, of which `holders` has the oldest. */
@@ -32,6 +34,8 @@ export interface LockEntry {
 export interface SessionEntry {
   readonly id: number
   readonly name: string
+  /** The ID as etcdctl prints it, if the session is an etcd lease. */
+  readonly lease?: string
   readonly ttlMs: number
   readonly keys: number
 }

@@ -1,5 +1,5 @@
 // The view of locks, semaphores and sessions.
-import { button, byId, list, make, report } from './dom.js'
+import { button, byId, list, make, report, say } from './dom.js'
 import { linkTo, type Address } from './links.js'
 import type { Listing, LockEntry, SessionEntry } from './locks-api.js'
 import { change, get, poller } from './requests.js'
@@ -10,6 +10,8 @@ import { hexOf, labelOf, textOf } from './value-text.js'
 
 const input = byId<HTMLInputElement>('prefix')
 const done = byId('lock-done')
+/** The hold whose revocation `done` reports. */
+let revoked: Pick<LockEntry, 'hex' | 'token'> | undefined
 
 const showLocks = table<LockEntry>('locks', (row) => `${row.hex} ${'semaphore' in row}`, {
   Name: ({ hex }) => labelOf(hex),
@@ -20,13 +22,14 @@ const showLocks = table<LockEntry>('locks', (row) => `${row.hex} ${'semaphore' i
       row.semaphore?.holders ?? [row],
       ({ hex, token, state, says }) => `${hex} ${token} ${state} ${says}`,
       (holder) => holderItem(row, holder),
+      showAge,
     ),
   Waiting: ({ waiters }) => count(waiters),
 })
 
 const showSessions = table<SessionEntry>('sessions', ({ id }) => id, {
-  Id: ({ id }) => String(id),
-  Name: ({ name }) => labelOf(hexOf(name)),
+  Id: ({ id, lease }) => lease ?? String(id),
+  Name: ({ name, lease }) => (lease === undefined ? labelOf(hexOf(name)) : 'etcd lease'),
   TTL: ({ ttlMs }) => duration(ttlMs),
   Keys: ({ keys }) => count(keys),
 })
@@ -39,8 +42,11 @@ const refresh = poller(byId('lock-problem'), TABLE_POLL_MS, async (current) => {
       prefixes.map((hex) => get<Listing<LockEntry>>('page/locks', { prefix: textOf(hex), semaphores: 'true' })),
     ),
   )
+  const entries = parts.flatMap((part) => part.entries)
+  // Beside a new holder, the notice would seem to be about that one.
+  if (entries.some(({ hex, token }) => hex === revoked?.hex && token > revoked.token)) clearNotice()
   showLocks(
-    { entries: parts.flatMap(({ entries }) => entries), more: parts.some(({ more }) => more) },
+    { entries, more: parts.some(({ more }) => more) },
     prefixes.length === 0 ? 'Your token cannot list these locks.' : 'No lock is held or waited for.',
   )
   if (mayList && covers('')) showSessions(await current(get('page/sessions')), 'No session is open.')
@@ -49,13 +55,19 @@ const refresh = poller(byId('lock-problem'), TABLE_POLL_MS, async (current) => {
 
 input.addEventListener('input', () => {
   history.replaceState(null, '', linkTo('locks', hexOf(input.value)))
+  clearNotice()
   refresh()
 })
 
 export function openLocks({ subject }: Address): void {
   input.value = textOf(subject)
-  report(done, '')
+  clearNotice()
   refresh()
+}
+
+function clearNotice(): void {
+  revoked = undefined
+  report(done, '')
 }
 
 function kindOf({ semaphore }: LockEntry): string {
@@ -65,15 +77,29 @@ function kindOf({ semaphore }: LockEntry): string {
   return `semaphore, ${count(weight)} of ${count(limit)} in use${omitted}`
 }
 
+function showAge(item: Element, { age }: LockEntry): void {
+  const element = item.querySelector('.age')
+  if (element === null || age === undefined) return
+  const { ms, isLowerBound } = age
+  if (ms < 1_000) say(element, isLowerBound ? '' : ', just acquired')
+  else say(element, `, held for ${isLowerBound ? 'at least ' : ''}${duration(ms)}`)
+}
+
 function holderItem(row: LockEntry, { hex, token, state, says, weight = 1 }: LockEntry): HTMLElement {
   if (state === 'free') return make('li', { class: 'hint' }, 'free: its last holder did not release it')
   const name = 'semaphore' in row ? `permit ${token} of ${labelOf(row.hex)}` : labelOf(hex)
   const revoke = (): void => {
     if (confirm(`Take ${name} from its holder? The holder learns of it only at its next renewal.`))
-      void change({ action: 'revoke', key: hex, ifVersion: token }, done).then(refresh)
+      void change({ action: 'revoke', key: hex, ifVersion: token }, done).then((isDone) => {
+        revoked = isDone ? { hex, token } : undefined
+        refresh()
+      })
   }
   const details = make('span', { class: 'hint' }, `token ${token}${weight === 1 ? '' : `, weight ${weight}`}`)
-  const text = state === 'held' ? [labelOf(hexOf(says)), ' ', details] : ['being passed to the next waiter']
+  const text =
+    state === 'held'
+      ? [labelOf(hexOf(says)), ' ', details, make('span', { class: 'hint age' })]
+      : ['being passed to the next waiter']
   return make(
     'li',
     {},

@@ -97,3 +97,17 @@ export function rate(now: Sample, before: Sample, name: keyof Sample): number | 
   const grown = growth(now, before, name)
   return grown === undefined ? undefined : (1_000 * grown) / (now.atMs - before.atMs)
 }
+
+/**
+ * The positions of the values that a line would not show: those in a run of at most a hundredth of the chart's width,
+ * with a gap on both sides.
+ */
+export function isolatedPoints(values: readonly (number | null)[]): number[] {
+  const longest = Math.max(1, values.length / 100)
+  const points: number[] = []
+  for (let start = 0, end = 0; start < values.length; start = ++end) {
+    while (end < values.length && values[end] !== null) end++
+    if (end - start <= longest) for (let i = start; i < end; i++) points.push(i)
+  }
+  return points
+}

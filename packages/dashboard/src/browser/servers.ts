@@ -1,9 +1,10 @@
 // One row for each server, with its role and its replication lag.
 import type { ClusterLook, ClusterUpdate, SeenServer } from './cluster-api.js'
-import { byId, list, make, say } from './dom.js'
+import { byId, list, make, report, say } from './dom.js'
 import { bytes, count, duration } from './text.js'
 import { offer, type Action } from './actions.js'
 import { post, urlOf } from './requests.js'
+import { isStillTrue, type ServerAction } from './server-notice.js'
 
 const table = byId<HTMLTableElement>('servers')
 /** The columns between a server's name and its actions, each with its class. */
@@ -17,7 +18,24 @@ const CELLS = [
 ] as const
 type Cells = Partial<Record<(typeof CELLS)[number][0], string>>
 
+const done = byId('done')
+let latest: ClusterLook
+/** The action whose outcome is shown, and the time of that outcome. */
+let shown: (ServerAction & { readonly at: number }) | undefined
+
+async function perform(what: Action, id: string): Promise<void> {
+  const before = latest
+  shown = undefined
+  const isDone = await post(urlOf('page/do'), { what, id }, done)
+  shown = { what, id, isDone, before, at: performance.now() }
+}
+
 export function showServers(look: ClusterUpdate): void {
+  latest = look
+  if (shown !== undefined && !isStillTrue(shown, look, performance.now() - shown.at)) {
+    shown = undefined
+    report(done, '')
+  }
   const { from, members, servers } = look
   table.classList.toggle('read-only', !from.canBreak)
   byId('try').hidden = !from.canBreak
@@ -39,10 +57,7 @@ export function showServers(look: ClusterUpdate): void {
       say(row.cells[0]!, server.id === '' ? server.address : server.id)
       for (const [i, [name]] of CELLS.entries()) say(row.cells[i + 1]!, values[name] ?? '')
       const { id } = server
-      if (from.canBreak)
-        offer(row.cells[CELLS.length + 1]!, actionsOf(server, look), id, (what) =>
-          post(urlOf('page/do'), { what, id }, byId('done')),
-        )
+      if (from.canBreak) offer(row.cells[CELLS.length + 1]!, actionsOf(server, look), id, (what) => perform(what, id))
     },
   )
 }

@@ -20,6 +20,7 @@ const STATS_COLUMNS: readonly Column[] = [
   { name: 'slowWriteMs', thinning: 'worst', value: (now, before) => slowest(now.writes, before?.writes) },
   { name: 'reads', thinning: 'newest', value: ({ reads }) => reads.count },
   { name: 'lag', thinning: 'worst', value: ({ lag }) => Math.max(0, ...Object.values(lag)) },
+  { name: 'commitIndex', thinning: 'newest', value: ({ commitIndex }) => commitIndex },
 ]
 
 /** The first column is the time in ms since 1970. */

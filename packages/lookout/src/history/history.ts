@@ -27,6 +27,11 @@ export class History {
     return this.#tiers[0]!.rows(-Infinity).at(-1)
   }
 
+  /** The rows of each resolution, oldest first. The finest resolution comes first. */
+  tiers(): (readonly (readonly number[])[])[] {
+    return this.#tiers.map((tier) => tier.rows(-Infinity))
+  }
+
   /** The rows of the last `spanMs`, oldest first, at the finest resolution that covers that span. */
   rows(spanMs: number): readonly (readonly number[])[] {
     const tier = this.#tiers.find(({ spans }) => spans >= spanMs) ?? this.#tiers.at(-1)!

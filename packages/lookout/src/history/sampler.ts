@@ -1,8 +1,9 @@
 // Samples a replica's statistics once a second, for the dashboard's charts.
-import type { ReplicaStats } from '@coppice/protocol'
+import type { Index, ReplicaStats } from '@coppice/protocol'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { ObservedServer } from '../observed-server.js'
 import { COLUMNS, rowOf } from './columns.js'
+import { entryAge, type EntryAge } from './entry-age.js'
 import { History } from './history.js'
 
 const EVERY_MS = 1_000
@@ -12,6 +13,8 @@ export class Sampler {
   readonly #server: Pick<ObservedServer, 'figures'>
   #nextMs = 0
   #before: ReplicaStats | undefined
+  /** The rows in order, until the next sample. A list of locks asks for many ages at once. */
+  #tiers: ReturnType<History['tiers']> | undefined
 
   constructor(server: Pick<ObservedServer, 'figures'>) {
     this.#server = server
@@ -28,5 +31,10 @@ export class Sampler {
     // A replica has no statistics while it loads its state.
     if (replica !== undefined) this.history.add(rowOf(wallMs(), replica, this.#before))
     this.#before = replica
+    this.#tiers = undefined
+  }
+
+  entryAge(index: Index): EntryAge | undefined {
+    return entryAge((this.#tiers ??= this.history.tiers()), index, wallMs())
   }
 }

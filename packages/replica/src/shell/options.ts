@@ -126,6 +126,8 @@ export interface GroupAccess {
   readonly epoch: () => Epoch
   /** Returns the replica's statistics, or undefined while it is loading. */
   readonly stats: () => ReplicaStats | undefined
+  /** Estimates how long ago a log entry was committed, for display only. */
+  readonly entryAge: Lookout['entryAge']
   /** Adds the results of `collect` to `/metrics`. */
   readonly exportMetrics: (collect: () => Promise<Metric[]>) => void
   /** Whether this replica fails to reach most of the servers for which it has messages. */

@@ -17,6 +17,7 @@ import {
   TABLE_SESSIONS,
 } from '../core/wire/queries.js'
 import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies.js'
+import { leaseText } from './lease-text.js'
 
 const PAGE_ENTRIES = 50
 const MAX_SHOWN_BYTES = 256 * 1024
@@ -33,7 +34,7 @@ export async function head(read: Read, key: Uint8Array, mayListSessions: boolean
   const { version = 0, ttlMs } = found ?? {}
   const session = found && decodeKeySession(found.value)
   if (session === undefined) return { version, ttlMs, session: null }
-  const lease = session.lease === 0n ? undefined : session.lease.toString(16).padStart(16, '0')
+  const lease = session.lease === 0n ? undefined : leaseText(session.lease)
   const name = mayListSessions ? await sessionName(read, session.id).catch(ignoreRefusal) : undefined
   return { version, ttlMs, session: { ...session, lease, name } }
 }

@@ -1,5 +1,5 @@
 // The HTTP routes /locks and /sessions of a replica, for callers that are authorized to list them.
-import type { ReadAs } from '@coppice/replica/server'
+import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import { sendJson, type Route } from '@coppice/lookout'
 import { nodeText } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
@@ -9,17 +9,20 @@ import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { decodeLock } from '../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
+import { leaseOfSession } from './lease-text.js'
 
 /** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100
 
 type Read = (query: Uint8Array) => Promise<Uint8Array>
+/** A fencing token is the index of the entry that granted the lock, so the age of that entry is the age of the hold. */
+type AgeOf = GroupAccess['entryAge']
 
 /**
  * Returns the routes. `?prefix=TEXT` restricts /locks to names with that prefix, and `?semaphores=true` makes each
  * semaphore one entry.
  */
-export function shownTables(readAs: ReadAs): ReadonlyMap<string, Route> {
+export function shownTables(readAs: ReadAs, ageOf: AgeOf): ReadonlyMap<string, Route> {
   const route = (list: (read: Read, parameters: URLSearchParams) => Promise<object>): Route => ({
     for: 'readers',
     answer: async ({ response, url, who }) => {
@@ -32,18 +35,18 @@ export function shownTables(readAs: ReadAs): ReadonlyMap<string, Route> {
     },
   })
   return new Map([
-    ['/locks', route(locksShown)],
+    ['/locks', route((read, parameters) => locksShown(read, parameters, ageOf))],
     ['/sessions', route(sessionsShown)],
   ])
 }
 
-async function locksShown(read: Read, parameters: URLSearchParams): Promise<object> {
+async function locksShown(read: Read, parameters: URLSearchParams, ageOf: AgeOf): Promise<object> {
   const prefix = parameters.get('prefix') ?? ''
   const locks = readLocks(read, Buffer.from(prefix), (entry) => ({ ...lockInfoOf(entry, nodeText), entry }))
   const entries: object[] = []
   for await (const lock of parameters.get('semaphores') === 'true' ? withSemaphores(locks, prefix) : locks) {
     if (entries.length === MOST) return { more: true, entries }
-    entries.push('entry' in lock ? lockShown(lock.entry) : semaphoreShown(lock))
+    entries.push('entry' in lock ? lockShown(lock.entry, ageOf) : semaphoreShown(lock, ageOf))
   }
   return { more: false, entries }
 }
@@ -54,9 +57,11 @@ async function sessionsShown(read: Read): Promise<object> {
 }
 
 /** `held` is the number of permits, of which `holders` has the oldest. Each holder has the fields of a lock. */
-function semaphoreShown(lock: LockInfo): object {
+function semaphoreShown(lock: LockInfo, ageOf: AgeOf): object {
   const { limit, weight, holders } = lock.semaphore!
-  const shown = holders.slice(0, MOST).map((each) => ({ ...heldShown(each), weight: each.weight }))
+  const shown = holders
+    .slice(0, MOST)
+    .map((each) => ({ ...heldShown(each), weight: each.weight, age: ageOf(each.token) }))
   return { ...heldShown(lock), semaphore: { limit, weight, held: holders.length, holders: shown } }
 }
 
@@ -64,7 +69,7 @@ function heldShown({ name, token, waiters, owner }: LockInfo): object {
   return { name, token, state: 'held', waiters, says: owner, hex: Buffer.from(name).toString('hex') }
 }
 
-function lockShown({ key, value }: RangeEntry): object {
+function lockShown({ key, value }: RangeEntry, ageOf: AgeOf): object {
   const { fence, granted, waiters, value: holderValue } = decodeLock(value)
   const state = granted || (fence === 0 && waiters > 0) ? 'passed on' : fence === 0 ? 'free' : 'held'
   return {
@@ -74,12 +79,13 @@ function lockShown({ key, value }: RangeEntry): object {
     waiters,
     says: textOf(holderValue),
     hex: Buffer.from(key).toString('hex'),
+    age: state === 'held' ? ageOf(fence) : undefined,
   }
 }
 
 function sessionShown({ key, value }: RangeEntry): object {
   const { id, name, ttlMs, keys } = decodeSession(key, value)
-  return { id, name: textOf(name), ttlMs, keys }
+  return { id, name: textOf(name), ttlMs, keys, lease: leaseOfSession(textOf(name)) }
 }
 
 function textOf(bytes: Uint8Array): string {

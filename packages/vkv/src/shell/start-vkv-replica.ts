@@ -45,5 +45,8 @@ export function vkvParts({
   if (historyBytes !== undefined && !(Number.isSafeInteger(historyBytes) && historyBytes >= 0))
     throw new RangeError(`history: ${historyBytes} is not a valid number of bytes`)
   const machine = (bytes: BytesPort): KvMachine => new KvMachine(bytes, mergeables, historyBytes)
-  return withRoutes({ machine }, (read, access) => new Map([...shownTables(read), ...keyRoutes(read, access)]))
+  return withRoutes(
+    { machine },
+    (read, access) => new Map([...shownTables(read, access.entryAge), ...keyRoutes(read, access)]),
+  )
 }

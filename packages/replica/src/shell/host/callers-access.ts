@@ -30,6 +30,7 @@ export class CallersAccess {
       | 'isCutOff'
       | 'epoch'
       | 'stats'
+      | 'entryAge'
       | 'isMemberInContact'
       | 'visit'
       | 'rightsOf'

@@ -138,7 +138,11 @@ export class ReplicaHost implements LivingServer {
     const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.authMode)
     const isMemberInContact = (): boolean => this.#core?.isMemberInContact === true
     const isCutOff = (): boolean => isCutOffBy(this.#wire.links)
-    const state = { epoch: () => this.#core?.activeEpoch ?? store.meta.epoch, stats: () => this.#core?.stats }
+    const state = {
+      epoch: () => this.#core?.activeEpoch ?? store.meta.epoch,
+      stats: () => this.#core?.stats,
+      entryAge: (index: number) => this.#lookout.entryAge(index),
+    }
     const lookout = new Lookout(
       {
         ...shared,
