@@ -10,7 +10,7 @@ import { addressIn } from './options.js'
 import type { OutputFormat } from './output.js'
 import { parseJsonText, readBytes, textOfFile } from './text-file.js'
 import { MAX_TOKEN_CHARS, readToken } from './token-file.js'
-import { warnIfUnitless } from './warnings.js'
+import { isUnitless, warnIfUnitless } from './warnings.js'
 
 export const SETTINGS_FILE = 'coppice.json'
 export const DEFAULT_DATA_DIR = './coppice-data'
@@ -84,6 +84,8 @@ export interface Settings extends ServerSettings {
   readonly identity: string | undefined
   /** The history to take from a backup location that holds several. Only a flag sets it. */
   readonly backupCluster?: string | undefined
+  /** The names of the durations that were given without a unit, if any. */
+  readonly unitless?: readonly string[]
 }
 
 /** Merges the sources. Throws a usage error naming each wrong field. */
@@ -112,11 +114,11 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     check(fromEnv, 'environment', nameInEnv),
     check(named, 'flags', (field) => `--${hyphened(field)}`),
   ]
+  const typed = { ...(fromFile as Record<string, unknown>), ...fromEnv, ...named }
+  const unitless = DURATIONS.filter((field) => isUnitless(typed[field]))
   // The convention of the command line warns of flags.
-  for (const field of DURATIONS.filter((each) => named[each] === undefined)) {
-    if (fromEnv[field] !== undefined) warnIfUnitless(variableOf(field), fromEnv[field])
-    else warnIfUnitless(`./${SETTINGS_FILE}: ${field}`, (fromFile as Record<string, unknown>)[field])
-  }
+  for (const field of unitless.filter((each) => !(each in named)))
+    warnIfUnitless(field in fromEnv ? variableOf(field) : `./${SETTINGS_FILE}: ${field}`, typed[field])
   const merged = Object.assign({}, ...sources) as (typeof sources)[number]
   return {
     ...Object.fromEntries(SERVER_SETTINGS.map(({ name }) => [name, merged[name]])),
@@ -134,6 +136,7 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
     plaintextCaKey: merged.backupPlaintextCaKey ?? false,
     identity: merged.backupIdentity,
     backupCluster: flags['cluster'] as string | undefined,
+    ...(unitless.length === 0 ? {} : { unitless }),
   }
 }
 

@@ -25,9 +25,14 @@ export function takeWarnings(): string[] {
   return taken
 }
 
+/** Whether a duration is a bare number other than zero. */
+export function isUnitless(duration: unknown): boolean {
+  return /^\s*\d+(\.\d+)?\s*$/.test(String(duration)) && Number(duration) > 0
+}
+
 /** Warns if a duration has no unit, because other tools read such a number as seconds. `name` says where it was given. */
 export function warnIfUnitless(name: string, duration: unknown): void {
   const text = String(duration).trim()
-  if (/^\d+(\.\d+)?$/.test(text) && Number(text) > 0)
+  if (isUnitless(text))
     warn(`${name} ${text} has no unit and means ${text} milliseconds; write ${text}s for seconds, or ${text}ms`)
 }

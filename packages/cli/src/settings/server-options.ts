@@ -1,6 +1,7 @@
 // Translates server settings into the options of `serveConfig` and `serveReplica`.
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
 import { COMMAND_FILE } from '../base/command-file.js'
+import type { Settings } from '../base/settings.js'
 import { readClientCa } from '../security/client-ca.js'
 import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
 
@@ -12,7 +13,9 @@ export function configOptionsOf(settings: ServerSettings): Partial<ServeConfigOp
   return commonOptionsOf(settings)
 }
 
-export async function replicaOptionsOf(settings: ServerSettings): Promise<Partial<ServeReplicaOptions>> {
+export async function replicaOptionsOf(
+  settings: ServerSettings & Pick<Settings, 'unitless'>,
+): Promise<Partial<ServeReplicaOptions>> {
   const { mergeables, backupTo } = settings
   return {
     ...commonOptionsOf(settings),
@@ -36,6 +39,7 @@ export async function replicaOptionsOf(settings: ServerSettings): Promise<Partia
         : {
             dir: backupTo,
             everyMs: settings.backupEvery ?? BACKUP_EVERY_MS,
+            hasNoUnit: settings.unitless?.includes('backupEvery') === true || undefined,
             keep: settings.backupKeep ?? BACKUP_KEEP,
             encryptTo: settings.backupEncryptTo,
             plaintextCaKey: settings.backupPlaintextCaKey ?? false,

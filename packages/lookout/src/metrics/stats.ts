@@ -56,6 +56,8 @@ export interface ProcessStats {
 /** The state of a replica's scheduled backups. Times are in ms since 1970. */
 export interface BackupStatus {
   readonly everyMs: Millis
+  /** True if the interval was given as a bare number, which its author may have meant as seconds. */
+  readonly hasNoUnit?: boolean | undefined
   /** When the schedule started. */
   readonly sinceMs: Millis
   readonly lastSuccessAtMs?: Millis | undefined

@@ -18,6 +18,8 @@ export interface BackupOptions {
   readonly dir: string
   /** The interval between two backups, in milliseconds. */
   readonly everyMs: number
+  /** @internal Whether the user gave the interval without a unit. */
+  readonly hasNoUnit?: boolean | undefined
   /** The number of newest files to keep. */
   readonly keep: number
   /** The age public keys for which the files are encrypted. Encrypted files include the key of the cluster's CA. */
@@ -50,7 +52,13 @@ export class OwnBackups {
   private constructor(owner: Owner, options: BackupOptions) {
     this.#owner = owner
     this.#options = options
-    this.status = { everyMs: options.everyMs, sinceMs: Date.now(), failing: false, failures: 0 }
+    this.status = {
+      everyMs: options.everyMs,
+      hasNoUnit: options.hasNoUnit,
+      sinceMs: Date.now(),
+      failing: false,
+      failures: 0,
+    }
   }
 
   /** Throws a usage error for options with which no backup could ever succeed. */

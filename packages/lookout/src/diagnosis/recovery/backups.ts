@@ -1,13 +1,14 @@
 // Finds scheduled backups that fail or are overdue, and backups of other clusters in the same location.
 import type { Finding } from '../finding.js'
 import type { InspectedCluster } from '../view/inspection.js'
+import { backupIntervalFindings } from './backup-interval.js'
 
 const NAME = 'backup'
 /** A backup is overdue after two backup intervals plus this many ms, which allow time for writing it. */
 const GRACE_MS = 10 * 60_000
 
 export function backupFindings(cluster: InspectedCluster): Finding[] {
-  return [...foreignBackups(cluster), ...failingBackups(cluster)]
+  return [...foreignBackups(cluster), ...failingBackups(cluster), ...backupIntervalFindings(cluster)]
 }
 
 function foreignBackups({ servers }: InspectedCluster): Finding[] {
