@@ -1,6 +1,6 @@
 // Runs every example of every --help through a shell, against real clusters in network namespaces. Addresses and
 // absolute paths are replaced by those of the test, and ssh, vi and the user's own programs by local stand-ins.
-// An example must exit with 0, or with the code and the message that REFUSALS lists for it.
+// An example must exit with 0 and have its effect, or exit with the code and the message that REFUSALS lists for it.
 import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
@@ -14,6 +14,7 @@ import {
   type Sandbox,
   type Started,
 } from '../../process/support/help-examples.js'
+import { effectOf } from './help-effects.js'
 import { Network } from '../../process/support/network.js'
 import { findTool } from '../../process/support/tools.js'
 
@@ -55,9 +56,7 @@ const RULES: readonly Rule[] = [
 const REFUSALS: readonly (readonly [example: string, code: number, message: string])[] = [
   ['configsvc replace c1 ', 4, 'c4 does not answer'],
   ['kv get greeting --at', 3, 'no key greeting'],
-  ['kv cond-put leader ', 4, 'leader is not as expected'],
   ['kv merge notes ', 4, 'the key has an ordinary value'],
-  ['kv del --prefix orders/2024/', 3, 'no key begins with'],
   ['unlock nightly --token 4711', 3, 'nobody holds nightly'],
   ['leader scheduler', 3, 'has no leader'],
   ['session revoke 4711', 3, 'no session 4711'],
@@ -91,8 +90,10 @@ function write(path: string, text: string): void {
 /** A working directory with the files that examples name. */
 function sandbox(host: number, env: Record<string, string> = {}): Sandbox {
   const cwd = mkdtempSync(join(root, 'cwd-'))
-  for (const name of ['backup.sh', 'scheduler', 'deploy', 'only-one-of-us.sh']) write(join(cwd, name), '#!/bin/sh\n')
-  for (const name of ['app.mjs', 'root-etc/prometheus/prometheus.yml', '.config/fish/completions/other.fish'])
+  for (const name of ['backup.sh', 'scheduler', 'deploy', 'only-one-of-us.sh'])
+    write(join(cwd, name), `#!/bin/sh\necho "${name} ran with token $COPPICE_LOCK_TOKEN$COPPICE_LEADER_TOKEN"\n`)
+  write(join(cwd, 'app.mjs'), 'console.log(`app.mjs ran with ${process.env.COPPICE_TOKEN.slice(0, 4)}`)')
+  for (const name of ['root-etc/prometheus/prometheus.yml', '.config/fish/completions/other.fish'])
     write(join(cwd, name), '')
   write(join(cwd, 'logo.png'), 'image')
   write(join(cwd, 'seats.ts'), SEATS)
@@ -118,6 +119,8 @@ const stopAll = () => Promise.all(running.splice(0).map((server) => server.stop(
 
 async function check(line: string, { lifetime = 'exits', before, beside }: Rule, where: Sandbox): Promise<void> {
   if (before !== undefined) await until(before, () => succeed(before, where), 120_000)
+  const effect = effectOf(line)
+  if (effect.given !== undefined) await succeed(effect.given, where)
   const other = beside === undefined ? undefined : await serve(beside, where)
   const isJoin = /coppice join/.test(line)
   // A joining host has a directory of its own, and bash cannot evaluate the script for zsh.
@@ -131,6 +134,11 @@ async function check(line: string, { lifetime = 'exits', before, beside }: Rule,
   const expected = REFUSALS.find(([text, , message]) => line.includes(text) && output.includes(message))?.[1] ?? 0
   const allowed = { exits: [expected], continues: [undefined, expected], serves: [undefined] }[lifetime]
   expect(allowed, `exit code ${code}: ${output.slice(-1_000)}`).toContain(code)
+  if (lifetime !== 'exits' || expected !== 0) return
+  if (effect.prints !== undefined) expect(output).toMatch(effect.prints)
+  if (effect.leaves === undefined) return
+  const [probe, state] = effect.leaves
+  expect(await succeed(probe, own), probe).toMatch(state)
 }
 
 afterAll(async () => {
@@ -163,6 +171,7 @@ describe.skipIf(network === undefined)('examples', () => {
         'coppice kv import photos --prefix orders/ && coppice kv put logo.png image && coppice kv put notes text',
         dev,
       )
+      await succeed('for key in users/0017 users/0018 a orders/42; do coppice kv put $key "value of $key"; done', dev)
       await succeed('coppice backup monday.backup', dev)
       renameSync(join(dev.cwd, 'monday.backup'), backupFile)
     }, 300_000)

@@ -48,7 +48,7 @@ function localised(line: string, { cwd, dataDir }: Sandbox): string {
 }
 
 export async function startExample(line: string, lifetime: Lifetime, sandbox: Sandbox, stdin = ''): Promise<Started> {
-  const [program, ...args] = [...sandbox.inNetwork, 'bash', '-o', 'pipefail', '-c', localised(line, sandbox)]
+  const [program, ...args] = [...sandbox.inNetwork, 'bash', '-e', '-o', 'pipefail', '-c', localised(line, sandbox)]
   const child = spawn(program!, args, {
     cwd: sandbox.cwd,
     env: shellEnv({ HOME: sandbox.cwd, ...sandbox.env }),
