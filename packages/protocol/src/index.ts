@@ -26,6 +26,7 @@ export {
 } from './contracts/errors.js'
 export * from './base/assert.js'
 export * from './base/abort.js'
+export * from './base/deadline.js'
 export * from './base/first-where.js'
 export * from './formats/lineage.js'
 export * from './base/range-counter.js'

@@ -1,6 +1,6 @@
 // The entry for every process, including clients: clock, bytes, randomness and a dialer. It loads neither lmdb, pino
 // nor the WebSocket server.
-export { holdProcess, systemClock } from './time/clock.js'
+export { holdingTimers, holdProcess, systemClock } from './time/clock.js'
 export { randomId, randomSecret, randomSeed, systemRandom } from './process/random.js'
 export { diagnostics } from './process/diagnostics.js'
 export { environment, processName } from './process/this-process.js'

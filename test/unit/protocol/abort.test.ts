@@ -1,11 +1,8 @@
 // One AbortSignal for any number of calls: one listener, which leaves with the last of them.
-import { readdirSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { getEventListeners } from 'node:events'
 import { expect, test } from 'vitest'
 import { whenAborted } from '@coppice/protocol'
-
-const PACKAGES = join(import.meta.dirname, '../../../packages')
+import { sourcesWith } from '../../kit/sources.mjs'
 
 test('many abort listeners share one, and are called in order', () => {
   const end = new AbortController()
@@ -44,11 +41,9 @@ test('a listener that an earlier one removes is not called', () => {
 })
 
 test('all packages listen to abort signals through this module', () => {
-  // The command's own signals have one listener each. mergeable imports no other package, and shares listeners itself.
-  const own = ['protocol/src/base/abort.ts', 'mergeable/src/client/store/deadline.ts', 'cli/src/', 'server/src/']
-  const others = readdirSync(PACKAGES, { recursive: true, encoding: 'utf8' }).filter((file) => {
-    if (!/^[a-z]+\/src\/.*\.ts$/.test(file) || own.some((each) => file.startsWith(each))) return false
-    return readFileSync(join(PACKAGES, file), 'utf8').includes(".addEventListener('abort'")
-  })
-  expect(others).toEqual([])
+  // mergeable imports no other package in a browser, and shares listeners itself.
+  expect(sourcesWith(/\.addEventListener\(\s*'abort'/)).toEqual([
+    'mergeable/src/client/store/deadline.ts',
+    'protocol/src/base/abort.ts',
+  ])
 })

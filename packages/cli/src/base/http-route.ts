@@ -1,8 +1,8 @@
 // Finds a route for an HTTP request to a server whose advertised address may not be reachable from this host.
 // Connections that use the Coppice protocol find their routes from the servers' handshake messages
 // (runtime/src/link/routes.ts), but HTTP has no such handshake.
-import { setTimeout as sleep } from 'node:timers/promises'
-import { askHttp, relayPath, type Connect } from '@coppice/runtime'
+import { within } from '@coppice/protocol'
+import { systemClock, askHttp, relayPath, type Connect } from '@coppice/runtime'
 import type { Settings } from './settings.js'
 
 /**
@@ -50,7 +50,7 @@ export async function routeTo(address: string, path: string, reach: Reach, conne
   const socket = connect(address)
   const direct = { path, connect: () => socket }
   const connected = socket.then(() => direct)
-  const first = await Promise.race([connected.catch(() => undefined), sleep(RELAY_AFTER_MS, undefined, { ref: false })])
+  const first = await within(systemClock, RELAY_AFTER_MS, connected).catch(() => undefined)
   if (first !== undefined) return first
   // When no relay helps either, the caller waits for the direct connection and reports its error.
   const detour = relayed().catch(() => direct)

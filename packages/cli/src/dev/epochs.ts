@@ -2,7 +2,7 @@
 // polled only rarely.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { GroupView } from '@coppice/clerk'
-import type { EpochSummary } from '@coppice/protocol'
+import { whenAborted, type EpochSummary } from '@coppice/protocol'
 import { FileChanges } from '@coppice/runtime/server'
 import { note, paint } from '../base/output.js'
 
@@ -23,7 +23,7 @@ export async function watchEpochs(
 ): Promise<void> {
   const { connectAdmin } = await import('@coppice/clerk')
   const admin = connectAdmin(addresses, { group, timeout: 2_000 })
-  signal.addEventListener('abort', () => admin.close())
+  whenAborted(signal, () => admin.close())
   let epoch = -1
   let warned = false
   let waited = false
@@ -51,7 +51,7 @@ export async function watchEpochs(
   while (!signal.aborted && (await poll())) await sleep(POLL_MS)
   if (signal.aborted) return
   const changes = new FileChanges(registers, poll)
-  signal.addEventListener('abort', () => changes.close())
+  whenAborted(signal, () => changes.close())
 }
 
 function epochLine({ epoch, members, cause, detail, writePauseMs }: EpochSummary): string {

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { constants } from 'node:os'
 import { isatty } from 'node:tty'
+import { whenAborted } from '@coppice/protocol'
 import { passHangupOn } from '../base/interruption.js'
 import { noteAside } from './note-aside.js'
 import { ProcessTree, sharedGroup, type FamilyMark } from './process-tree.js'
@@ -85,7 +86,7 @@ class Running {
   readonly #guard: Guard | undefined
   readonly #mark: FamilyMark
   readonly #handlers = new Map<NodeJS.Signals, () => void>()
-  readonly #onAbort = (): void => this.#look()
+  readonly #stopListening: () => void
   #lookTimer: NodeJS.Timeout | undefined
   #graceTimer: NodeJS.Timeout | undefined
   #lost = false
@@ -121,7 +122,7 @@ class Running {
     // A command that failed to start needs no guard.
     if (child.pid !== undefined) this.#guard = new Guard(this.#family, this.#isOwnSession, this.#order())
     ahead?.end()
-    held.signal.addEventListener('abort', this.#onAbort)
+    this.#stopListening = whenAborted(held.signal, () => this.#look())
     this.#look()
   }
 
@@ -147,7 +148,7 @@ class Running {
     clearTimeout(this.#lookTimer)
     clearTimeout(this.#graceTimer)
     for (const [name, handler] of this.#handlers) process.off(name, handler)
-    this.#held.signal.removeEventListener('abort', this.#onAbort)
+    this.#stopListening()
     this.#guard?.end()
   }
 

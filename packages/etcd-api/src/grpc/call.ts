@@ -1,4 +1,5 @@
 // One gRPC call on an HTTP/2 stream.
+import { whenAborted } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
 import { mayWrite, type TxnRequest } from '@coppice/vkv/etcd'
 import { type ServerConnection, ErrorCode, headerOf, type RequestHead } from '@coppice/runtime/server'
@@ -250,7 +251,7 @@ export class GrpcCall implements Call {
       }
       return this.#untilWritable()
     }
-    const aborted = new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+    const aborted = new Promise<never>((_, reject) => whenAborted(signal, () => reject(signal.reason)))
     await Promise.race([aborted, whileLeaderExists(this, method.stream(this, this.#requests(), send, write))])
   }
 

@@ -1,6 +1,6 @@
 // Wakes a waiter for a lock or an election when keys of a range change. The native watch behind it survives failovers,
 // and ends when the token is revoked.
-import { CompactedError, type Index } from '@coppice/protocol'
+import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
 import { topicsOf, type KeyRange } from '@coppice/vkv/etcd'
 import type { Store } from './store.js'
 
@@ -10,15 +10,14 @@ export function nextChange(store: Store, range: KeyRange, from: Index, signal: A
     signal.throwIfAborted()
     const settle = (error?: unknown): void => {
       handle.close()
-      signal.removeEventListener('abort', onAbort)
+      stopListening()
       if (error === undefined || error instanceof CompactedError) resolve()
       else reject(error as Error)
     }
-    const onAbort = (): void => settle(signal.reason)
+    const stopListening = whenAborted(signal, () => settle(signal.reason))
     const handle = store.clerk.watch(
       { ...topicsOf(range), from, topicsOnly: true },
       { changes: () => settle(), end: settle },
     )
-    signal.addEventListener('abort', onAbort)
   })
 }

@@ -1,7 +1,7 @@
 // Tells whether this replica can reach a working group, which etcd calls having a leader. The proof is a linearizable
 // read. Nothing is sent unless a caller asks.
 import { connectClerk } from '@coppice/clerk'
-import { CoppiceError } from '@coppice/protocol'
+import { whenAborted, CoppiceError } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
 import { clearTimeout, monotonicMs, setTimeout } from '@coppice/runtime'
 import { noLeader } from '../errors.js'
@@ -54,7 +54,7 @@ export class LeaderMonitor {
       if (signal.aborted) return
       const end = (): void => reject(noLeader())
       this.#streams.add(end)
-      signal.addEventListener('abort', () => this.#streams.delete(end))
+      whenAborted(signal, () => this.#streams.delete(end))
       if (!this.#isWatching) void this.#watch()
     })
   }

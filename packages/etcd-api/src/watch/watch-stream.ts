@@ -1,7 +1,7 @@
 // One Watch stream with all its watchers. A single loop writes every response, which gives two guarantees. A progress
 // notification for revision R is sent after all events up to R, and it is sent before any event with a revision above
 // R.
-import { CompactedError, type Index } from '@coppice/protocol'
+import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
 import { clearInterval, monotonicMs, setInterval, userOfToken, type Timer } from '@coppice/runtime'
 import {
   compareKeys,
@@ -86,7 +86,7 @@ export class WatchStream {
   async run(requests: AsyncIterable<Request>): Promise<never> {
     const { signal } = this.#call
     signal.throwIfAborted()
-    signal.addEventListener('abort', () => this.#fail(signal.reason))
+    whenAborted(signal, () => this.#fail(signal.reason))
     this.#readRequests(requests).catch((error: unknown) => this.#fail(error))
     try {
       for (;;) {

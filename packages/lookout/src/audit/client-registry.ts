@@ -1,9 +1,10 @@
 // Remembers which clients a server process has served: when each token was last used, and which CAs each client trusts.
 // For a client connection, the registry is updated when the connection is first served and when it closes, never per
 // request.
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
+import { replaceFile } from '@coppice/runtime/server'
 import { hostOf, type Actor } from './audit-entry.js'
 
 const FILE = 'token-uses.json'
@@ -84,8 +85,8 @@ export class ClientRegistry {
     if (this.#path === undefined || this.#uses === undefined || this.#uses.size === 0) return
     this.#saveAt = monotonicMs() + SAVE_EVERY_MS
     try {
-      writeFileSync(`${this.#path}.new`, JSON.stringify(this.#lastUses), { mode: 0o600 })
-      renameSync(`${this.#path}.new`, this.#path)
+      // This runs on a serving process's event loop, which a flush could block for seconds.
+      replaceFile(this.#path, JSON.stringify(this.#lastUses), { mode: 0o600, isDurable: false })
     } catch (error) {
       this.#warn(`cannot save the last use of tokens in ${this.#path}: ${(error as Error).message}`)
     }

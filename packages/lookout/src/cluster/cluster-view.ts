@@ -1,7 +1,7 @@
 // One server's view of the whole cluster. While a dashboard is open, the server polls all other servers once a second.
 import type { ClusterLook } from '@coppice/dashboard'
-import type { ConfigState, Configuration, GroupName, NodeId } from '@coppice/protocol'
-import { clearInterval, setInterval, setTimeout, wallMs, type Timer } from '@coppice/runtime'
+import { within, type ConfigState, type Configuration, type GroupName, type NodeId } from '@coppice/protocol'
+import { systemClock, clearInterval, setInterval, wallMs, type Timer } from '@coppice/runtime'
 import { problemsOf } from '../diagnosis/index.js'
 import { summarize } from '../diagnosis/view/server-summary.js'
 import type { ReportedEvent } from '../routes/events.js'
@@ -91,10 +91,7 @@ export class ClusterView {
     const all = [...this.#known.values()]
     const answers = Promise.all(all.map((each) => each.look()))
     const isNew = all.some(({ last, silence }) => last === undefined && silence === undefined)
-    const soon = new Promise<void>((resolve) => {
-      setTimeout(resolve, isNew ? FIRST_ANSWERS_MS : ANSWERS_MS).unref()
-    })
-    await Promise.race([answers, soon])
+    await within(systemClock, isNew ? FIRST_ANSWERS_MS : ANSWERS_MS, answers)
     for (const { last } of this.#known.values()) this.#learn(last)
     const look = this.#asSeen()
     for (const listener of [...this.#followers]) listener(look)

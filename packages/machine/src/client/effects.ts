@@ -1,5 +1,6 @@
 // The worker that handles the effects that a machine's commands emit.
 import {
+  within,
   CoppiceError,
   isPermanent,
   parseDuration,
@@ -270,11 +271,8 @@ export class EffectWorker {
   }
 
   /** Resolves when the running attempts have ended, or after `ms`. */
-  #untilIdle(ms: Millis): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#clerk.clock.after(ms, resolve)
-      void Promise.allSettled(this.#running).then(() => resolve(cancel()))
-    })
+  async #untilIdle(ms: Millis): Promise<void> {
+    await within(this.#clerk.clock, ms, Promise.allSettled(this.#running))
   }
 
   #pollAfter(ms: Millis): void {
@@ -314,23 +312,16 @@ export class EffectWorker {
 
   /** Rejects at a timeout that the application has set, even if the handler ignores its signal. */
   async #callHandler(name: string, payload: Data, context: EffectContext, attempt: Controller): Promise<void> {
-    let cancel = nothing
-    const expired = new Promise((_, reject) => {
-      if (this.#timeoutMs === Infinity) return
-      cancel = this.#clerk.clock.after(this.#timeoutMs, () => {
-        const error = new CoppiceError(`the handler of ${name} exceeded its timeout of ${this.#timeoutMs} ms`, {
-          code: 'TIMEOUT',
-          outcome: 'unknown',
-        })
-        if (this.#enforcesTimeout) reject(error)
-        attempt.abort(error)
+    const handling = (async () => this.#handlers[name]!(payload as never, context))()
+    await within(this.#clerk.clock, this.#timeoutMs, handling, () => {
+      const error = new CoppiceError(`the handler of ${name} exceeded its timeout of ${this.#timeoutMs} ms`, {
+        code: 'TIMEOUT',
+        outcome: 'unknown',
       })
+      attempt.abort(error)
+      if (this.#enforcesTimeout) throw error
+      return handling
     })
-    try {
-      await Promise.race([this.#handlers[name]!(payload as never, context), expired])
-    } finally {
-      cancel()
-    }
   }
 
   #scheduleRenewal(): void {

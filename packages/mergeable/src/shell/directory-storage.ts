@@ -2,8 +2,9 @@
 // of several records goes through a batch file, so that after a crash either all of them exist or none
 // does.
 import { createHash } from 'node:crypto'
-import { type FileHandle, open, readdir, readFile, rename, rm } from 'node:fs/promises'
+import { readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
+import { replaceFileInBatch, syncDirectory } from '@coppice/runtime/internal/files'
 import { lockDataDir } from '@coppice/runtime/lock'
 import { CopiesError } from '../client/copies-error.js'
 import type { CopyStorage } from '../client/ports.js'
@@ -65,7 +66,7 @@ async function* scan(dir: string, prefix: string): AsyncIterable<string> {
 async function writeAll(dir: string, records: Records): Promise<void> {
   if (records.size > 1) {
     await replace(dir, BATCH, JSON.stringify([...records]))
-    await flushDirectory(dir)
+    await syncDirectory(dir)
   }
   await apply(dir, records)
 }
@@ -75,7 +76,7 @@ async function apply(dir: string, records: Records): Promise<void> {
     if (text === undefined) await rm(pathOf(dir, name), { force: true })
     else await replace(dir, name, text)
   }
-  await flushDirectory(dir)
+  await syncDirectory(dir)
   await rm(pathOf(dir, BATCH), { force: true })
 }
 
@@ -98,28 +99,8 @@ async function readRecord(dir: string, name: string): Promise<string | undefined
 }
 
 /** Replaces a record's file atomically. The replacement is durable only after the caller has flushed the directory. */
-async function replace(dir: string, name: string, text: string): Promise<void> {
-  const path = pathOf(dir, name)
-  const file = await open(`${path}.new`, 'w')
-  try {
-    await file.writeFile(`${headOf(name, text)}\n${text}`)
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-  await rename(`${path}.new`, path)
-}
-
-async function flushDirectory(dir: string): Promise<void> {
-  // Windows cannot open a directory, and does not need to flush one.
-  if (process.platform === 'win32') return
-  let directory: FileHandle | undefined
-  try {
-    directory = await open(dir, 'r')
-    await directory.sync()
-  } finally {
-    await directory?.close()
-  }
+function replace(dir: string, name: string, text: string): Promise<void> {
+  return replaceFileInBatch(pathOf(dir, name), `${headOf(name, text)}\n${text}`)
 }
 
 function headOf(name: string, text: string): string {

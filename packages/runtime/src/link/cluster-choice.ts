@@ -2,7 +2,7 @@
 // cluster and to its successor. The client therefore surveys all addresses before it sends a request, takes the newest
 // cluster, and carries that cluster's notices to the older ones, which then stop. It repeats the survey after it has
 // seen a server fail, because every recovery begins with such a failure.
-import { backoffMs, DEFAULT_GROUP, NEWEST_PROTOCOL, PROTOCOL_VERSION, supersedes } from '@coppice/protocol'
+import { within, backoffMs, DEFAULT_GROUP, NEWEST_PROTOCOL, PROTOCOL_VERSION, supersedes } from '@coppice/protocol'
 import type { ClusterId } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '../timers.js'
 import { dialWs } from '../ws-channel.js'
@@ -10,6 +10,7 @@ import type { Dial } from './channel.js'
 import type { Hello, Refusal } from './hello.js'
 import { Link } from './link.js'
 import type { Routes } from './routes.js'
+import { holdingTimers } from '../time/clock.js'
 
 const TIMING = {
   /** How long an address that neither answers nor refuses delays a new client, in ms. A later answer still counts. */
@@ -91,10 +92,8 @@ export class ClusterChoice {
 
   async #choose(): Promise<void> {
     this.#isChoosing = true
-    let timer: Timer | undefined
     const survey = this.#survey()
-    await Promise.race([survey, new Promise<void>((resolve) => (timer = setTimeout(resolve, this.#timing.choiceMs)))])
-    clearTimeout(timer)
+    await within(holdingTimers, this.#timing.choiceMs, survey)
     this.id = this.#newest.clusterId
     this.#isChoosing = false
     for (const link of [...this.#links]) link.open()

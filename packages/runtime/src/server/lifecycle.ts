@@ -1,10 +1,11 @@
 // The lifecycle of a server in this process, for every role. A server starts and may be paused. It ends in one of three
 // ways: it leaves and stops gracefully, it halts after a fatal error, or it is killed. A server stops only once, and
 // its store is closed last.
+import { within } from '@coppice/protocol'
 import { remoteFileSystem } from '../disk/remote-file-system.js'
 import type { Logger } from '../process/logger.js'
 import type { StartupError } from '../process/startup-error.js'
-import { clearTimeout, setTimeout } from '../time/timers.js'
+import { holdingTimers } from '../time/clock.js'
 
 /** Why a server is no longer running. A host that owns its process exits with `exitCode`. */
 export interface ServerStopped {
@@ -184,14 +185,11 @@ export class ServerLife {
   }
 
   #leave(withinMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, withinMs)
-      this.#onLeft = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-      if (this.ended || !this.#server.leave(withinMs)) this.#onLeft()
+    const left = new Promise<void>((resolve) => {
+      this.#onLeft = resolve
+      if (this.ended || !this.#server.leave(withinMs)) resolve()
     })
+    return within(holdingTimers, withinMs, left)
   }
 
   async #crash(): Promise<void> {

@@ -1,5 +1,6 @@
 // The client connections of one server: their identities for the core (PROTOCOL 10) and the limits that they share.
 import {
+  within,
   asKnownBy,
   encodeHead,
   encodeMessage,
@@ -20,9 +21,9 @@ import { nodeText } from '../process/node-bytes.js'
 import { clientBudget } from '../link/send-budget.js'
 import type { AuthMode } from '../tls/credentials.js'
 import { tokenHash } from '../tls/token-hash.js'
-import { clearTimeout, setTimeout } from '../time/timers.js'
 import { TokenShares } from './token-shares.js'
 import type { InboundRole, ServerRole, Visit, WireHandlers, WireMessages } from './wire-types.js'
+import { holdingTimers } from '../time/clock.js'
 
 /** The timeout in ms for a single request that arrives without a client link, such as over HTTP. */
 const VISIT_MS = 5_000
@@ -96,13 +97,12 @@ export class ServerClients<R extends ServerRole> {
   async ask(who: CallerCredentials, message: WireMessages[R]['client']): Promise<WireMessages[R]['answer']> {
     let visit: Visit<R> | undefined
     try {
-      return await new Promise((resolve, reject) => {
-        const timer = setTimeout(() => reject(new Error('the server does not answer')), VISIT_MS)
-        visit = this.visit(who, (answer) => {
-          clearTimeout(timer)
-          resolve(answer)
-        })
+      const answer = new Promise<WireMessages[R]['answer']>((resolve) => {
+        visit = this.visit(who, resolve)
         visit.send(message)
+      })
+      return await within(holdingTimers, VISIT_MS, answer, () => {
+        throw new Error('the server does not answer')
       })
     } finally {
       visit?.close()

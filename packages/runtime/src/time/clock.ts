@@ -1,12 +1,9 @@
 // The monotonic time and the timers of this process, as an implementation of the `Clock` interface of
 // packages/protocol.
-import type { Clock } from '@coppice/protocol'
+import { MAX_TIMER_MS, type Clock } from '@coppice/protocol'
 import { MachineClock } from './host-clock.js'
 import { bootMs, clearInterval, clearTimeout, monotonicMs, setInterval, setTimeout, wallMs } from '../timers.js'
 import { atEndOfTurn } from './turn.js'
-
-// The longest timer delay that Node supports. Node treats larger delays as 1 ms.
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 const machine = new MachineClock({ monotonic: monotonicMs, wall: wallMs, boot: bootMs })
 
@@ -19,11 +16,23 @@ export const systemClock: Required<Clock> = {
   },
   onJump: (run) => machine.onJump(run),
   after(delayMs, run) {
-    const timer = setTimeout(run, Math.min(Math.max(Math.ceil(delayMs), 0), MAX_TIMER_MS))
+    const timer = startTimer(delayMs, run)
     timer.unref()
     return () => clearTimeout(timer)
   },
   endOfTurn: atEndOfTurn,
+}
+
+/** @internal Timers that keep the process alive, for a wait that must end even if nothing else is open. */
+export const holdingTimers: Pick<Clock, 'after'> = {
+  after(delayMs, run) {
+    const timer = startTimer(delayMs, run)
+    return () => clearTimeout(timer)
+  },
+}
+
+function startTimer(delayMs: number, run: () => void): ReturnType<typeof setTimeout> {
+  return setTimeout(run, Math.min(Math.max(Math.ceil(delayMs), 0), MAX_TIMER_MS))
 }
 
 /**

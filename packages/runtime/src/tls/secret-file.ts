@@ -1,6 +1,7 @@
 // Small files that only their owner may read.
-import { closeSync, fsyncSync, openSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { StartupError } from '../process/startup-error.js'
+import { replaceFile } from '../disk/replace-file.js'
 
 /** @internal Returns undefined if the file does not exist. Throws a StartupError if it cannot be read. */
 export function readSecret(path: string): string | undefined {
@@ -12,19 +13,7 @@ export function readSecret(path: string): string | undefined {
   }
 }
 
-/**
- * Replaces a file atomically with one that only its owner may read. The new content is flushed to disk before the
- * rename.
- * @internal
- */
+/** @internal Replaces a file, atomically and durably, with one that only its owner may read. */
 export function replaceSecret(path: string, text: string): void {
-  const next = `${path}.new`
-  const file = openSync(next, 'w', 0o600)
-  try {
-    writeFileSync(file, text)
-    fsyncSync(file)
-  } finally {
-    closeSync(file)
-  }
-  renameSync(next, path)
+  replaceFile(path, text, { mode: 0o600 })
 }

@@ -3,6 +3,7 @@
 import { createReadStream, readFileSync, statSync } from 'node:fs'
 import { open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { whenAborted } from '@coppice/protocol'
 import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import type { S3Location } from './s3.js'
@@ -115,10 +116,9 @@ const STDOUT: BackupTarget = {
 function toStdout(part: Uint8Array, signal: AbortSignal): Promise<void> {
   signal.throwIfAborted()
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error)
-    signal.addEventListener('abort', onAbort)
+    const stopListening = whenAborted(signal, () => reject(signal.reason as Error))
     process.stdout.write(part, (error) => {
-      signal.removeEventListener('abort', onAbort)
+      stopListening()
       if (error) reject(notWritten('stdout', error))
       else resolve()
     })

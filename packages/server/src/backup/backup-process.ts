@@ -2,7 +2,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
-import type { ClusterId } from '@coppice/protocol'
+import { holdingTimers } from '@coppice/runtime'
+import { within, type ClusterId } from '@coppice/protocol'
 import { ExitError, EXIT } from '../base/exit.js'
 import { parseResult, RESULT_FD, WANTS_RESULT } from '../base/result-channel.js'
 
@@ -34,9 +35,7 @@ export class BackupProcess {
       channel.setEncoding('utf8').on('data', (data) => (result += data))
       child.stderr!.on('data', (data) => (errorTail = `${errorTail}${data}`.slice(-CRASH_OUTPUT_CHARS)))
     })
-    let timer: NodeJS.Timeout | undefined
-    const overdue = new Promise<void>((resolve) => (timer = setTimeout(resolve, this.#limitMs)))
-    const ending = await Promise.race([once(child, 'close'), overdue]).finally(() => clearTimeout(timer))
+    const ending = await within(holdingTimers, this.#limitMs, once(child, 'close'))
     // The end is not awaited, because even a killed process may hang in a file system.
     if (ending === undefined) child.kill('SIGKILL')
     const { cluster, failure } = parseResult(result)

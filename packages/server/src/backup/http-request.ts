@@ -3,6 +3,7 @@ import { request as plainRequest, type Agent, type IncomingMessage } from 'node:
 import { Agent as SecureAgent, request as secureRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { checkServerIdentity, type PeerCertificate } from 'node:tls'
+import { whenAborted } from '@coppice/protocol'
 import { HttpProxyAgent } from 'http-proxy-agent'
 import { HttpsProxyAgent } from 'https-proxy-agent'
 import { ExitError, EXIT } from '../base/exit.js'
@@ -103,9 +104,8 @@ export function sendRequest(url: URL, { method, headers, body, agent, signal }: 
       request.destroy(error)
     }
     const timer = setTimeout(() => fail(new Error('the request has timed out')), TIMEOUT_MS)
-    const onAbort = (): void => fail(signal!.reason as Error)
-    signal?.addEventListener('abort', onAbort)
-    request.once('close', () => signal?.removeEventListener('abort', onAbort))
+    const stopListening = whenAborted(signal, () => fail(signal!.reason as Error))
+    request.once('close', stopListening)
     let tunnelStatus = 200
     // A plain request needs no tunnel, so its event has no status.
     request.once('proxyConnect', ({ statusCode = 200 }: { statusCode?: number }) => (tunnelStatus = statusCode))

@@ -1,8 +1,8 @@
 // The credentials for S3, from the sources of AWS's command line, in its order. Unlike there, the instance metadata
 // service is asked only if COPPICE_S3_INSTANCE_ROLE or a profile says so.
-import { setTimeout as sleep } from 'node:timers/promises'
+import { within } from '@coppice/protocol'
 import type * as Providers from '@aws-sdk/credential-providers'
-import { monotonicMs } from '@coppice/runtime'
+import { systemClock, monotonicMs } from '@coppice/runtime'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { serverNote } from '../base/server-note.js'
 import type { AwsSettings } from './aws-settings.js'
@@ -25,7 +25,8 @@ const TIMEOUT_MS = 10_000
 
 interface Renewal {
   readonly result: Promise<S3Credentials>
-  readonly overdue: Promise<undefined>
+  /** After this time on the monotonic clock, callers that still have valid credentials no longer wait. */
+  readonly overdueAt: number
 }
 
 export const amazonHost = (service: string, region: string): string =>
@@ -69,9 +70,9 @@ export class CredentialSource {
     const leftMs = (): number => (current?.expiration?.getTime() ?? Infinity) - Date.now() - clockOffsetMs
     const marginMs = monotonicMs() - this.#failedAt < RENEW_AGAIN_MS ? 0 : RENEW_BEFORE_MS
     if (current !== undefined && leftMs() > marginMs) return current
-    const { result, overdue } = (this.#renewal ??= this.#renew())
+    const { result, overdueAt } = (this.#renewal ??= this.#renew())
     if (current === undefined) return result
-    const renewed = await Promise.race([result, overdue]).catch((error: unknown) => {
+    const renewed = await within(systemClock, overdueAt - monotonicMs(), result).catch((error: unknown) => {
       if (leftMs() <= 0) throw error
       serverNote(`${messageOf(error)}; the previous ones are valid for ${Math.floor(leftMs() / 1_000)} more seconds`)
     })
@@ -86,7 +87,7 @@ export class CredentialSource {
         () => (this.#failedAt = monotonicMs()),
       )
       .finally(() => (this.#renewal = undefined))
-    return { result, overdue: sleep(RENEWAL_WAIT_MS, undefined, { ref: false }) }
+    return { result, overdueAt: monotonicMs() + RENEWAL_WAIT_MS }
   }
 
   /** Forgets credentials that S3 has refused as expired. */

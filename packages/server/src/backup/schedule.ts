@@ -1,7 +1,7 @@
 // Takes backups at regular intervals and removes the expired ones. The interval is measured by the monotonic clock.
 // The wall clock is used only at the start, so that a restart does not cause an additional backup.
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { ClusterId } from '@coppice/protocol'
+import { MAX_TIMER_MS, type ClusterId } from '@coppice/protocol'
 import { makeDirectory } from '@coppice/runtime'
 import { EXIT, exitCodeOf } from '../base/exit.js'
 import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './backup-file.js'
@@ -32,8 +32,6 @@ export interface ScheduleOptions {
 /** The delay before a failed backup is retried. It starts at FIRST_RETRY_MS and doubles up to MAX_RETRY_MS. */
 const FIRST_RETRY_MS = 5_000
 const MAX_RETRY_MS = 5 * 60_000
-/** The longest delay that Node's timers accept. */
-const MAX_TIMER_MS = 2 ** 31 - 1
 
 export class Schedule {
   readonly #options: ScheduleOptions

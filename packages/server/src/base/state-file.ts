@@ -1,5 +1,6 @@
 // The JSON files in which the command records servers. They are replaced atomically and validated when read.
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
+import { replaceFile } from '@coppice/runtime/internal/files'
 import { z } from 'zod'
 import { ExitError, EXIT } from './exit.js'
 
@@ -23,6 +24,5 @@ export function readStateFile<T extends z.ZodType>(path: string, schema: T): z.i
 
 /** Replaces the file atomically, so that no reader sees a partial file, or an empty one after a power failure. */
 export function writeStateFile(path: string, value: unknown): void {
-  writeFileSync(`${path}.new`, `${JSON.stringify(value, undefined, 2)}\n`, { flush: true })
-  renameSync(`${path}.new`, path)
+  replaceFile(path, `${JSON.stringify(value, undefined, 2)}\n`)
 }

@@ -1,7 +1,8 @@
 // A server with certificates from an external CA records their paths in its data directory. With that record,
 // `coppice --data DIR` authenticates as the server, as it does with the cluster's own certificates.
-import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
+import { replaceFile } from '@coppice/runtime/internal/files'
 import { Credentials, makeDirectory } from '@coppice/runtime'
 import { z } from 'zod'
 import { ExitError, EXIT } from '../base/exit.js'
@@ -21,8 +22,7 @@ export function recordExternalCertificates(dataDir: string, paths: z.infer<typeo
   const text = `${JSON.stringify(absolute, undefined, 2)}\n`
   // A restart must work on a full disk.
   if (existsSync(file) && readFileSync(file, 'utf8') === text) return
-  writeFileSync(`${file}.new`, text)
-  renameSync(`${file}.new`, file)
+  replaceFile(file, text)
 }
 
 /** The credentials with which the server of this data directory was last started; undefined if it had none. */

@@ -1,5 +1,5 @@
 // One connection to a key-value group, with all features of the store, over any clerk.
-import type { Index } from '@coppice/protocol'
+import { within, type Index } from '@coppice/protocol'
 import {
   observed,
   warnOfOptions,
@@ -183,12 +183,9 @@ export class Db {
   async close(options?: Options): Promise<void> {
     warnOfOptions(this.clerk, options, KNOWN.call, 'close')
     const budget = new Budget(this.clerk, this.ports, options)
-    let cancel: () => void = () => undefined
-    const late = new Promise<void>((resolve) => (cancel = this.clerk.clock.after(FAREWELL_MS, resolve)))
-    const released = Promise.race([heldResourcesOf(this.clerk).giveAllBack(), late])
+    const released = within(this.clerk.clock, FAREWELL_MS, heldResourcesOf(this.clerk).giveAllBack())
     // Resources that could not be released expire in the store.
     await budget.within(released, 'close').catch(() => undefined)
-    cancel()
     await this.clerk.close()
   }
 

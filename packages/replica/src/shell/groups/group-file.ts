@@ -1,10 +1,10 @@
 // DATA/groups/NAME/group.json holds the settings of an additional group that this server hosts. The group's store is in
 // the same directory. A removed group's data is only moved aside.
-import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { groupSpecIn, isName, textOfGroupSpec, type GroupName, type GroupSpec } from '@coppice/protocol'
 import { makeDirectory, wallMs } from '@coppice/runtime'
-import { StartupError } from '@coppice/runtime/server'
+import { replaceFile, StartupError } from '@coppice/runtime/server'
 
 export const GROUPS_DIR = 'groups'
 const REMOVED_DIR = 'removed-groups'
@@ -49,9 +49,7 @@ export function readGroup(dataDir: string, group: GroupName): GroupSpec {
 export function writeGroup(dataDir: string, group: GroupName, spec: GroupSpec): void {
   const dir = directoryOf(dataDir, group)
   makeDirectory(dir)
-  const path = join(dir, GROUP_FILE)
-  writeFileSync(`${path}.new`, textOfGroupSpec(spec), { flush: true })
-  renameSync(`${path}.new`, path)
+  replaceFile(join(dir, GROUP_FILE), textOfGroupSpec(spec))
 }
 
 /** Removes the files that were created while checking whether a group could be hosted here. */

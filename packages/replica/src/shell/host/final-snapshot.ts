@@ -1,6 +1,7 @@
 // Limits how long a stop waits for the replica's last snapshot. A snapshot that is cut off loses nothing: the log is
 // complete, and the next start drops the snapshot's chunks.
-import { clearTimeout, monotonicMs, setTimeout } from '@coppice/runtime'
+import { within } from '@coppice/protocol'
+import { holdingTimers, monotonicMs } from '@coppice/runtime'
 
 /** The time from the first request to leave or stop. A host kills a server that has not exited after eight seconds. */
 const WITHIN_MS = 6_000
@@ -18,13 +19,13 @@ export class FinalSnapshot {
 
   /** Calls `begin` once, and resolves at `end` or at the time limit. */
   take(begin: () => void): Promise<void> {
-    return (this.#ended ??= new Promise((resolve) => {
-      const timer = setTimeout(resolve, Math.max(0, this.startClock() - monotonicMs()))
-      this.end = () => {
-        clearTimeout(timer)
-        resolve()
-      }
-      begin()
-    }))
+    return (this.#ended ??= within(
+      holdingTimers,
+      this.startClock() - monotonicMs(),
+      new Promise<void>((resolve) => {
+        this.end = resolve
+        begin()
+      }),
+    ))
   }
 }

@@ -1,17 +1,9 @@
 // The stored bundle of one version of a state machine (NAME-VERSION.mjs) and its manifest (NAME-VERSION.json). Before
 // log format 7, a bundle is replaced only when an operator accepts a change. After a downgrade of Coppice, the earlier
 // release therefore still finds the bundle exactly as it wrote it.
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { replaceFile } from '@coppice/runtime/internal/files'
 import { z } from 'zod'
 import { inferOwnFiles, isSameCode } from './compare.js'
 import { digestOf, installedPackageOf, type Bundle } from './compile.js'
@@ -51,7 +43,7 @@ function bundleFilesIn(directory: string): string[] {
 
 export function storeBundle(file: string, { code, ownFiles, sources, dependencies }: Bundle): void {
   writeManifest(file, { format: 1, bundle: digestOf(code), ownFiles: [...ownFiles], sources, dependencies })
-  replace(file, code)
+  replaceFile(file, code)
 }
 
 /**
@@ -100,16 +92,5 @@ function readManifest(file: string, bundle: string): Manifest | undefined {
 }
 
 function writeManifest(file: string, manifest: Manifest): void {
-  replace(manifestFileOf(file), `${JSON.stringify(manifest, undefined, 2)}\n`)
-}
-
-function replace(file: string, content: string): void {
-  const descriptor = openSync(`${file}.new`, 'w')
-  try {
-    writeFileSync(descriptor, content)
-    fsyncSync(descriptor)
-  } finally {
-    closeSync(descriptor)
-  }
-  renameSync(`${file}.new`, file)
+  replaceFile(manifestFileOf(file), `${JSON.stringify(manifest, undefined, 2)}\n`)
 }

@@ -1,6 +1,7 @@
 // A budget is one deadline shared by several requests to the clerk and the pauses between those requests. It makes the
 // user's `timeout` cover the whole call.
 import {
+  within,
   CoppiceError,
   whenAborted,
   type AbortSignalLike,
@@ -87,23 +88,15 @@ export class Budget {
   within<T>(work: Promise<T>, what: string): Promise<T> {
     // If this caller gives up, a later failure of the work must not be an unhandled rejection.
     work.catch(() => undefined)
-    return new Promise((resolve, reject) => {
-      if (this.signal?.aborted === true) return reject(aborted(this.#clerk, this.signal, what, this.#calls))
-      const { timeoutMs } = this.next(what)
-      const end = (): void => {
-        cancel()
-        stopListening()
-      }
-      const cancel = this.#clerk.clock.after(timeoutMs!, () => {
-        end()
-        reject(this.timedOut(what))
-      })
-      const stopListening = whenAborted(this.signal, () => {
-        end()
-        reject(aborted(this.#clerk, this.signal, what, this.#calls))
-      })
-      work.finally(end).then(resolve, reject)
-    })
+    const fail = (cause: 'timeout' | 'abort'): never => {
+      throw cause === 'abort' ? aborted(this.#clerk, this.signal, what, this.#calls) : this.timedOut(what)
+    }
+    try {
+      if (this.signal?.aborted === true) fail('abort')
+      return within(this.#clerk.clock, this.next(what).timeoutMs!, work, fail, this.signal)
+    } catch (error) {
+      return Promise.reject(error as Error)
+    }
   }
 
   /** Waits for `ms`. Rejects early with ABORTED if the signal is aborted, or with TIMEOUT at the deadline. */
