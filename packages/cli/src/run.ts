@@ -28,7 +28,12 @@ export async function run(argv: readonly string[]): Promise<number> {
     return Number(process.exitCode ?? EXIT.ok)
   } catch (error) {
     const warnings = takeWarnings()
-    if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.ok : await suggest(argv.slice(2))
+    if (error instanceof CommanderError) {
+      if (error.exitCode === 0) return EXIT.ok
+      // A command without its subcommand has printed its help.
+      if (error.code !== 'commander.help') await suggest(argv.slice(2))
+      return EXIT.usage
+    }
     const message = withArgumentsOnOneLine(messageOf(error), argv)
     note(
       isJsonWanted(program.opts())
@@ -41,14 +46,13 @@ export async function run(argv: readonly string[]): Promise<number> {
 }
 
 /** Follows commander's error with the command that the user probably meant. */
-async function suggest(args: readonly string[]): Promise<number> {
+async function suggest(args: readonly string[]): Promise<void> {
   const [{ suggestionFor }, { buildProgram }] = await Promise.all([
     import('./convention/suggest.js'),
     import('./program.js'),
   ])
   const suggestion = suggestionFor(buildProgram(), args)
   if (suggestion !== undefined) note(`try: ${suggestion}`)
-  return EXIT.usage
 }
 
 /**

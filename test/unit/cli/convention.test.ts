@@ -169,19 +169,17 @@ test.each([
   ['lease grant 60', 'kv put KEY VALUE --ttl DURATION'],
   ['lock list', 'locks'],
   ['agent -dev', 'dev'],
+  ['get a c', 'kv ls --start=a --end=c'],
+  ['lock a --ttl 5s', 'lock a --ttl 5s -- COMMAND'],
+  ['del a --prev-kv', 'kv del --help'],
 ])('the error for "%s" suggests "%s"', (typed, meant) => {
   expect(suggestionFor(program, typed.split(' '))).toBe(`coppice ${meant}`)
 })
 
-test.each([
-  'frobnicate',
-  'kv get a b',
-  'del a --prev-kv',
-  'kv put a b --ttl soon',
-  'kv',
-  'kv del -recurse',
-  'settle a',
-])('the error for "%s" suggests nothing', (typed) => expect(suggestionFor(program, typed.split(' '))).toBeUndefined())
+test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'kv del -recurse', 'settle a'])(
+  'the error for "%s" suggests nothing',
+  (typed) => expect(suggestionFor(program, typed.split(' '))).toBeUndefined(),
+)
 
 test('every translation names a command and flags that exist', () => {
   for (const [, meant] of FOREIGN_COMMANDS) {

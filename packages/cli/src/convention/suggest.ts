@@ -8,21 +8,26 @@ import { withPrefixAsOption } from './prefix.js'
 
 /** A line in parts. Each flag is followed by its value, and `rest` begins with `--` or is empty. */
 interface Parts {
-  words: string[]
+  readonly words: string[]
   readonly flags: string[][]
   readonly rest: readonly string[]
 }
 
-/** Returns a command that differs from the typed one and that `program` accepts, quoted for a shell. */
+/**
+ * Returns a command that differs from the typed one and that `program` accepts, quoted for a shell. If only the name of
+ * the command can be translated, returns the call of its help.
+ */
 export function suggestionFor(program: Command, args: readonly string[]): string | undefined {
   const typed = partsOf(program, args)
   const words = withKnownCommand(program, typed.words)
+  const { command, operands } = readLine(program, words)
   const meant = withKnownFlags(program, { ...typed, words })
-  if (meant === undefined) return undefined
-  const line = [...meant.words, ...meant.flags.flat(), ...meant.rest]
+  const lacksProgram = command.registeredArguments[1]?.name() === 'command' && operands.length === 1
+  const rest = lacksProgram && typed.rest.length < 2 ? ['--', 'COMMAND'] : typed.rest
+  const line = meant === undefined ? args : [...meant.words, ...meant.flags.flat(), ...rest]
   const isSame = line.toSorted().join('\0') === args.toSorted().join('\0')
-  if (isSame || !isAccepted(program, line)) return undefined
-  return withoutSecrets(['coppice', ...line].map(shellWord).join(' '))
+  if (!isSame && isAccepted(program, line)) return withoutSecrets(['coppice', ...line].map(shellWord).join(' '))
+  return command === readLine(program, args).command ? undefined : `coppice ${pathOf(command).join(' ')} --help`
 }
 
 function partsOf(program: Command, args: readonly string[]): Parts {
@@ -60,12 +65,16 @@ function withKnownCommand(program: Command, words: readonly string[]): string[] 
   }
   const [first = ''] = words
   const isOfKv = subcommandOf(program, first) === undefined && subcommandOf(subcommandOf(program, 'kv')!, first)
-  return isOfKv ? ['kv', ...words] : [...words]
+  const known = isOfKv ? ['kv', ...words] : [...words]
+  // etcdctl reads a range between two keys.
+  const [kv, get, start, end, ...more] = known
+  const isRange = kv === 'kv' && get === 'get' && end !== undefined && more.length === 0
+  return isRange ? ['kv', 'ls', `--start=${start}`, `--end=${end}`] : known
 }
 
 /** Returns undefined if a flag has no translation. */
-function withKnownFlags(program: Command, { words, flags, rest }: Parts): Parts | undefined {
-  const meant: Parts = { words, flags: [], rest }
+function withKnownFlags(program: Command, { words, flags }: Parts): Omit<Parts, 'rest'> | undefined {
+  const meant = { words, flags: [] as string[][] }
   const nameOf = (flag: string): string => flag.replace(/^--?|=.*/gs, '')
   if (pathOf(readLine(program, words).command).join(' ') === 'kv get') {
     const instead = flags.map(([flag]) => FOREIGN_FLAGS.get(nameOf(flag!))?.insteadOfGet).find(Boolean)

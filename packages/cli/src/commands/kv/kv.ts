@@ -254,7 +254,8 @@ function ttlOption(text: string): number | 'keep' {
 }
 
 function valueOf(value: string | undefined, file: string | undefined): Buffer {
-  if ((value === undefined) === (file === undefined)) throw new ExitError(EXIT.usage, 'give either a value or --file')
+  if ((value === undefined) === (file === undefined))
+    throw new ExitError(EXIT.usage, 'give either a value or --file; the value - reads stdin')
   if (value !== undefined && value !== '-') return Buffer.from(value)
   return readBytes(file ?? '-')
 }
