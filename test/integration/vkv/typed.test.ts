@@ -224,6 +224,26 @@ test.each<[string, AnySchema, unknown, unknown]>([
     { n: 2, on: true, total: 10 },
   ],
   ['cents that round to their fallback', z.object({ a: cents.catch(0) }), { a: 0.001 }, { a: 0 }],
+  [
+    'a computed field behind a union of zod 3',
+    z3
+      .union([z3.object({ r: z3.number() }), z3.object({ n: z3.number() })])
+      .transform((each) => ({ ...each, size: 1 })),
+    { n: 2, size: 0 },
+    { n: 2, size: 1 },
+  ],
+  [
+    'cents that round to their default beside a renamed field',
+    z.object({ a: cents.default(0), old: z.string().optional() }).transform(({ a, old }) => ({ a, name: old })),
+    { a: 0.001 },
+    { a: 0, name: undefined },
+  ],
+  [
+    'an extra field in a union beside a preprocessor',
+    z.union([order, z.object({ a: z.preprocess(Number, z.number().default(0)) })]),
+    { a: '5', id: 7 },
+    { a: 5 },
+  ],
   ['unrounded cents', cents, 0.1 + 0.2, 0.3],
   ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
   ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
@@ -407,6 +427,9 @@ test.each(Object.entries(FLATTENINGS))(
       [z.object({ all: z.array(person.transform(flatten).nullable()) }), { all: [null, { name: 'b' }, STORED] }],
       [z.record(z.string(), z.union([z.string(), person.transform(flatten)])), { one: 'text', two: STORED }],
       [z.lazy(() => person.transform(flatten)), STORED],
+      [z.unknown().transform((each) => flatten(each as Person)), STORED],
+      [z.preprocess((each) => flatten(each as Person), z.looseObject({})), STORED],
+      [person.transform(flatten).pipe(z.looseObject({})), STORED],
     ]
     for (const [i, [schema, stored]] of cases.entries()) {
       const { world, kv } = setUp()
@@ -460,9 +483,31 @@ test.each<[string, AnySchema, object]>([
   const typed = kv.typed(schema)
   await world.run(kv.json().put('k', stored))
   const { value, version } = (await world.run(typed.getEntry('k')))!
-  for (const write of [() => typed.update('k', (old) => old), () => typed.put('k', value, { ifVersion: version })])
+  for (const write of [
+    () => typed.update('k', (old) => old),
+    () => typed.put('k', value, { ifVersion: version }),
+    async () => typed.txn().check('k', version).put('k', value).commit(),
+  ])
     await expect(world.run<unknown>(write())).rejects.toMatchObject({ code: 'INVALID_VALUE', outcome: 'not-applied' })
   expect(await world.run(kv.json().get('k'))).toEqual(stored)
+})
+
+test.each<[string, AnySchema, object, object]>([
+  ['a flattened record', person.transform(FLATTENINGS['a flag']!), STORED, { ...STORED, name: 'b' }],
+  [
+    'a choice',
+    z.object({ pickup: z.boolean().default(false) }).transform(({ pickup }) => (pickup ? {} : { shipping: 5 })),
+    { pickup: true },
+    { pickup: false },
+  ],
+])('the input form of %s replaces the value that was read', async (_name, schema, stored, next) => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(schema)
+  await world.run(kv.json().put('k', stored))
+  const { version } = (await world.run(typed.getEntry('k')))!
+  await world.run(typed.put('k', next, { ifVersion: version }))
+  await world.run(typed.update('k', () => next))
+  expect(await world.run(kv.json().get('k'))).toEqual(next)
 })
 
 test('null that a schema reads as undefined does not turn into the default', async () => {
@@ -482,6 +527,15 @@ test('null that a schema reads as undefined does not turn into the default', asy
     { tries: 3 },
     { days: 30, tries: 3 },
   ])
+})
+
+test('a record with many normalized fields takes a few parses', async () => {
+  const { world, kv } = setUp()
+  const users = z.record(z.string(), z.object({ name: z.string().trim().optional() }))
+  let parses = 0
+  const typed = kv.typed({ parse: (each) => (parses++, users.parse(each)) })
+  await world.run(typed.put('k', Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`u${i}`, { name: ' a ' }]))))
+  expect(parses).toBeLessThan(10)
 })
 
 test('a schema gets no content that the caller has not written', async () => {

@@ -2,7 +2,8 @@
 import { copyOf, type Index } from '@coppice/protocol'
 import { STEP_DELETE, STEP_GET, STEP_PUT, STEP_PUT_KEEPING, STEP_PUT_LASTING } from '../../core/wire/step-cursor.js'
 import type { Lifetime } from '../../core/wire/operations.js'
-import type { Step } from '../../core/wire/txn-operations.js'
+import { sameBytes } from '../../core/table/compare-bytes.js'
+import { VERSION_EQUAL, type Comparison, type Step } from '../../core/wire/txn-operations.js'
 import type { StepResult } from '../../core/wire/txn-reply.js'
 import { byteName } from '../values/byte-name.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
@@ -43,11 +44,23 @@ export class StepList {
     return this.#written.size > 0
   }
 
-  put<K, V>(view: View<K, V>, key: K | KeyLike, value: V | Uint8Array, options: LifetimeOptions = {}): void {
+  /** `conditions` are those that hold when the step is applied. */
+  put<K, V>(
+    view: View<K, V>,
+    key: K | KeyLike,
+    value: V | Uint8Array,
+    options: LifetimeOptions = {},
+    conditions: readonly Comparison[] = [],
+  ): void {
     checkOptions(options, KNOWN.step, 'put')
     const bytes = view.key(key)
+    const replaced = view.replaced(bytes, (version) =>
+      conditions.some(
+        (each) => each.relation === VERSION_EQUAL && each.version === version && sameBytes(each.key, bytes),
+      ),
+    )
     // Copy the value, because the caller can change its bytes before the commit.
-    const put = { key: bytes, value: copyOf(view.value(bytes, value, 'value')) }
+    const put = { key: bytes, value: copyOf(view.value(bytes, value, 'value', replaced)) }
     const step = stepOf(put, lifetimeOf(options))
     this.#write(step, writtenOf(view, bytes))
   }

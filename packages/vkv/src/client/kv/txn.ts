@@ -182,7 +182,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     value: V | W | Uint8Array,
     options?: LifetimeOptions,
   ): Txn<K, V, Appended<Then, Written<K>>, Else, W> {
-    this.#success.put(this.#view, key, value as V, options)
+    this.#success.put(this.#view, key, value as V, options, this.#comparisons)
     return this as unknown as Txn<K, V, Appended<Then, Written<K>>, Else, W>
   }
 

@@ -29,7 +29,8 @@ export async function putOne<K, V>(
 ): Promise<WrittenEntry<K, V> | Conditional<K, V>> {
   const ifVersion = ifVersionOf(options)
   const bytes = view.key(key)
-  const encoded = view.value(bytes, value, 'value', view.storedAt(bytes, ifVersion))
+  const replaced = view.replaced(bytes, (version) => version === ifVersion)
+  const encoded = view.value(bytes, value, 'value', replaced)
   const conditions = { ifVersion, guards: writing.guards }
   const operation = underKey(encodePut(bytes, encoded, conditions, lifetimeOf(options)), options, writing.text)
   const reply = await submitWrite(writing, operation, budget, 'put')

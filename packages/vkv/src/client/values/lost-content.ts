@@ -8,10 +8,10 @@
 // The schema is given only the caller's own content, at most with fields left out.
 import type { ValuePath } from './invalid-value.js'
 import { differenceOf } from './same-value.js'
-import { parseData, unlessRejected, type Parse } from './schema.js'
+import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
-import { outputOf, type Fallback, type SchemaParts } from './schema-parts.js'
-import { hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
+import { outputOf, type SchemaParts } from './schema-parts.js'
+import { groupsOf, hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
 
 export type Loss =
   | { readonly cause: 'json' | 'fallback'; readonly path: ValuePath }
@@ -30,12 +30,23 @@ export function lostContent(
   const inputs = once(() => inputsOf(parse, json))
   const named = once(() => new Set(inputs().map(patternOf)))
   const isNamed = (path: ValuePath): boolean => named().has(patternOf(path))
-  const isIgnored = ignoredAmong(suspects, parse, json, read)
+  const ignored = once(() => ignoredAmong(suspects, parse, json, read))
+  const isIgnored = (path: ValuePath): boolean => ignored()(path)
 
-  const fallsBack = fallbackTest(parts.fallbacks, stored, read)
+  const gives = (schema: Schema<unknown>, path: ValuePath): boolean => {
+    const output = outputOf(schema, partAt(stored, path))
+    return output !== undefined && differenceOf(output.value, partAt(read, path)) === undefined
+  }
+  const fallsBack = atOrAbove((path) =>
+    parts.fallbacks.some(
+      ({ schemas, rejects }) => schemas.some((each) => gives(each, path)) && rejects(partAt(stored, path)),
+    ),
+  )
+  const isNormalized = atOrAbove((path) => parts.normalizers.some((each) => gives(each, path)))
+
   const replaced = suspects.find(
     (path) =>
-      (fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+      (parts.fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
       (parts.isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path)),
   )
   if (replaced !== undefined) return { cause: 'fallback', path: replaced }
@@ -48,12 +59,15 @@ export function lostContent(
   )
   if (emptied !== undefined) return { cause: 'json', path: emptied }
 
-  const hidden = parts.movesFields ? hiddenInputs(parse, parts.pipes, json, inputs()) : []
+  const { movable } = parts
+  if (movable !== 'all' && movable.size === 0) return undefined
+  const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
+  const hidden = hiddenInputs(parse, parts.pipes, json, candidates)
   for (const path of hidden.length === 0 ? [] : suspects) {
     const isShown = hasPart(read, path)
-    if (!isShown && isNamed(path)) continue
+    if (!isIgnored(path) || (isNamed(path) && (!isShown || isNormalized(path)))) continue
     const input = hidden.find((each) => isInLine(each, path)) ?? (isShown ? hidden[0] : undefined)
-    if (input !== undefined && isIgnored(path)) return { cause: 'derived', path, input }
+    if (input !== undefined) return { cause: 'derived', path, input }
   }
   return undefined
 }
@@ -62,42 +76,29 @@ export function lostContent(
 function hasContent(written: unknown, read: unknown): boolean {
   if (written === undefined || written === null || (read === false && written === 0)) return false
   if (typeof written !== 'string' || isObject(read)) return true
-  return ![String(read).toLowerCase(), ''].includes(written.trim().toLowerCase())
+  return Number(written) !== read && ![String(read).toLowerCase(), ''].includes(written.trim().toLowerCase())
 }
 
-/** Returns a test for whether a field reads back as if it had not been written. The elements of an array share a parse. */
+/** Returns a test for whether one of these fields reads back as if it had not been written. Similar fields share a parse. */
 function ignoredAmong(paths: readonly ValuePath[], parse: Parse<unknown>, json: string, read: unknown) {
-  const outputs = new Map<string, { readonly value: unknown } | undefined>()
-  return (path: ValuePath): boolean => {
-    const pattern = patternOf(path)
-    if (!outputs.has(pattern)) {
-      const alike = paths.filter((each) => each.length === path.length && patternOf(each) === pattern)
-      const without = withParts(JSON.parse(json), alike, undefined)
-      outputs.set(
-        pattern,
-        unlessRejected(() => ({ value: parseData(parse, without) })),
+  const outputs = new Map(
+    groupsOf(paths).flatMap((group) => {
+      const without = once(
+        () => unlessRejected(() => [parseData(parse, withParts(JSON.parse(json), group, undefined))]) ?? [],
       )
-    }
-    const output = outputs.get(pattern)
-    return output !== undefined && differenceOf(partAt(read, path), partAt(output.value, path)) === undefined
-  }
+      return group.map((path) => [path, without] as const)
+    }),
+  )
+  return (path: ValuePath): boolean =>
+    outputs.get(path)!().some((output) => differenceOf(partAt(read, path), partAt(output, path)) === undefined)
 }
 
-/** Returns a test for whether a field, or an object around it, reads back as the answer of a fallback to its content. */
-function fallbackTest(fallbacks: readonly Fallback[], stored: unknown, read: unknown) {
+/** Returns a test for whether `holds` is true of a field or of an object around it. Each object is examined once. */
+function atOrAbove(holds: (path: ValuePath) => boolean): (path: ValuePath) => boolean {
   const known = new Map<string, boolean>()
-  const isAnswer = (path: ValuePath): boolean => {
-    const content = partAt(stored, path)
-    const gives = (output: { readonly value: unknown } | undefined): boolean =>
-      output !== undefined && differenceOf(output.value, partAt(read, path)) === undefined
-    return fallbacks.some(
-      ({ schemas, rejects }) => schemas.some((each) => gives(outputOf(each, content))) && rejects(content),
-    )
-  }
   const test = (path: ValuePath): boolean => {
-    if (fallbacks.length === 0) return false
     const name = JSON.stringify(path)
-    if (!known.has(name)) known.set(name, isAnswer(path) || (path.length > 0 && test(path.slice(0, -1))))
+    if (!known.has(name)) known.set(name, holds(path) || (path.length > 0 && test(path.slice(0, -1))))
     return known.get(name)!
   }
   return test

@@ -20,9 +20,8 @@ export class RecentReads {
     while (this.#bytes > MAX_BYTES && this.#byKey.size > 1) this.#forget(this.#byKey.keys().next().value!)
   }
 
-  valueAt(key: Uint8Array, version: Index): Uint8Array | undefined {
-    const known = this.#byKey.get(byteName(key))
-    return known?.version === version ? known.value : undefined
+  get(key: Uint8Array): { readonly version: Index; readonly value: Uint8Array } | undefined {
+    return this.#byKey.get(byteName(key))
   }
 
   #forget(name: string): void {

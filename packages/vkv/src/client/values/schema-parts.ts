@@ -9,7 +9,7 @@ export interface Fallback {
   readonly schemas: Schema<unknown>[]
 }
 
-/** A transform of zod 4, whose two stages can run one at a time. */
+/** A transform of an object, whose two stages can run one at a time. */
 export interface Pipe {
   readonly in: Schema<unknown>
   readonly out: Schema<unknown>
@@ -17,12 +17,14 @@ export interface Pipe {
 }
 
 export interface SchemaParts {
-  /** Whether code that cannot be inspected gets unvalidated content. That code may transform it, or fall back. */
+  /** Whether code that cannot be inspected gets unvalidated content, and may thus contain a fallback. */
   readonly isOpaque: boolean
   /** Whether the output can differ from the input in a way that the schema cannot reverse. */
   readonly transforms: boolean
-  /** Whether such a transform gets an object, and can thus move content from one field to another. */
-  readonly movesFields: boolean
+  /** The names of the fields whose content a transform can move to other fields. */
+  readonly movable: ReadonlySet<string> | 'all'
+  /** The transforms that get no object, and so only change a field in its place. */
+  readonly normalizers: readonly Schema<unknown>[]
   readonly fallbacks: readonly Fallback[]
   readonly pipes: readonly Pipe[]
 }
@@ -30,9 +32,17 @@ export interface SchemaParts {
 // oxlint-disable-next-line typescript/no-explicit-any
 type Part = Record<string, any>
 
-const OPAQUE: SchemaParts = { isOpaque: true, transforms: true, movesFields: true, fallbacks: [], pipes: [] }
-const CONTAINER = /object|record|array|tuple|map|lazy/i
-const UNTYPED = /^(zod)?(any|unknown|custom|transform)$/i
+const OPAQUE: SchemaParts = {
+  isOpaque: true,
+  transforms: true,
+  movable: 'all',
+  normalizers: [],
+  fallbacks: [],
+  pipes: [],
+}
+const HAS_FIELDS = /object|lazy/i
+const CONTAINER = /object|lazy|record|array|tuple|map/i
+const UNTYPED = /^(zod)?(any|unknown|custom)$/i
 /** A getter can create new parts without end. */
 const MAX_PARTS = 10_000
 
@@ -49,25 +59,33 @@ function inspect(schema: Part): SchemaParts {
   const all = descendantsOf(schema)
   if (all.length >= MAX_PARTS) return OPAQUE
   const fallbacks = new Map(all.flatMap((part) => fallbackOf(part).map((fallback) => [part, fallback] as const)))
-  const pipes: Pipe[] = []
-  let isOpaque = all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
-  let [transforms, movesFields] = [false, false]
+  const [pipes, normalizers, names] = [[] as Pipe[], [] as Schema<unknown>[], new Set<string>()]
+  const hasUnseenParts = all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
+  let [isOpaque, transforms, movesAll] = [hasUnseenParts, hasUnseenParts, hasUnseenParts]
   for (const part of all) {
-    const source = transformedBy(part)
-    if (source === undefined) continue
+    const stages = stagesOf(part)
+    if (stages === undefined) continue
     transforms = true
-    const inside = descendantsOf(source)
-    if (inside.some((each) => CONTAINER.test(typeOf(each)))) {
-      movesFields = true
-      const { in: first, out } = part['_zod']?.def ?? {}
-      if (out !== undefined) pipes.push({ in: first, out, isUnion: typeOf(first) === 'union' })
-    } else {
-      isOpaque ||= inside.some((each) => UNTYPED.test(typeOf(each)))
-      for (const each of inside) fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
-    }
-    isOpaque ||= part['_def']?.effect?.type === 'preprocess'
+    // The transform of a preprocessor gets the raw content, and the schema behind it describes the result.
+    const inside = descendantsOf(stages.first ?? part)
+    const contains = (kind: RegExp): boolean => inside.some((each) => kind.test(typeOf(each)))
+    const isUntyped = stages.first !== undefined && UNTYPED.test(typeOf(stages.first))
+    isOpaque ||= isUntyped || stages.first === undefined
+    movesAll ||= isUntyped || (stages.first === undefined && contains(HAS_FIELDS))
+    if (!isUntyped && !contains(HAS_FIELDS)) normalizers.push(part as Schema<unknown>)
+    if (!contains(CONTAINER)) for (const each of inside) fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
+    if (stages.first === undefined || !contains(HAS_FIELDS)) continue
+    for (const each of inside) for (const name of Object.keys(fieldsOf(each) ?? {})) names.add(name)
+    pipes.push({ in: stages.first as Schema<unknown>, out: stages.rest, isUnion: /union/i.test(typeOf(stages.first)) })
   }
-  return { ...(isOpaque ? OPAQUE : { isOpaque, transforms, movesFields }), fallbacks: [...fallbacks.values()], pipes }
+  return {
+    isOpaque,
+    transforms,
+    movable: movesAll ? 'all' : names,
+    normalizers,
+    fallbacks: [...fallbacks.values()],
+    pipes,
+  }
 }
 
 const isSchema = (part: Part): boolean =>
@@ -84,29 +102,41 @@ function descendantsOf(root: Part): Part[] {
   return [...all]
 }
 
-/** The properties of a definition that hold schemas, alone or in a list or a table, in any of the three libraries. */
+/** The properties of a definition that hold a schema or a list of schemas, in any of the three libraries. */
 const CHILDREN =
-  'catchall element entries in innerType item items left options out pipe rest right schema shape type value valueType wrapped'.split(
+  'catchall element in innerType item items left options out pipe rest right schema type value valueType wrapped'.split(
     ' ',
   )
 
 function childrenOf(part: Part): Part[] {
-  const definition = definitionOf(part)
   if (typeOf(part) === 'lazy' && '_zod' in part) return [part['_zod'].innerType]
-  return CHILDREN.flatMap((name): unknown[] => {
-    const held: unknown =
-      name === 'shape' && typeof definition[name] === 'function' ? definition[name]() : definition[name]
-    if (!isObject(held) || held instanceof Uint8Array) return []
-    return name !== 'shape' && name !== 'entries' && isSchema(held) ? [held] : Object.values(held)
-  }).filter((child): child is Part => isObject(child) && isSchema(child))
+  const held = [...CHILDREN.flatMap((name) => definitionOf(part)[name]), ...Object.values(fieldsOf(part) ?? {})]
+  return held.filter((child): child is Part => isObject(child) && isSchema(child))
 }
 
-/** If the part is a one-way transform, returns the schema whose output it transforms. */
-function transformedBy(part: Part): Part | undefined {
+/** Returns the schemas of an object's fields, by name. */
+function fieldsOf(part: Part): Part | undefined {
+  const { shape, entries } = definitionOf(part)
+  return !/object/i.test(typeOf(part)) ? undefined : typeof shape === 'function' ? shape() : (shape ?? entries)
+}
+
+/** Splits a one-way transform into the schema before it, which a preprocessor lacks, and the rest. */
+function stagesOf(
+  part: Part,
+): { readonly first?: undefined } | { readonly first: Part; readonly rest: Schema<unknown> } | undefined {
   const { in: first, out, effect, schema, pipe } = definitionOf(part)
-  if ('_zod' in part) return out !== undefined && [first, out].map(typeOf).includes('transform') ? first : undefined
-  if (effect !== undefined) return effect.type === 'refinement' ? undefined : schema
-  return Array.isArray(pipe) && pipe.some((item: Part) => item['kind'] === 'transformation') ? pipe[0] : undefined
+  if ('_zod' in part) {
+    if (out === undefined) return undefined
+    return typeOf(first) === 'transform' ? {} : typeOf(out) === 'transform' ? { first, rest: out } : undefined
+  }
+  if (effect?.type === 'preprocess') return {}
+  if (effect?.type === 'transform')
+    return { first: schema, rest: { parse: (value) => effect.transform(value, { addIssue() {}, path: [] }) } }
+  const items: Part[] = Array.isArray(pipe) ? pipe.slice(1) : []
+  if (!items.some((item) => item['kind'] === 'transformation')) return undefined
+  const parse = (value: unknown): unknown =>
+    items.reduce((dataset, item) => item['~run']?.(dataset, {}) ?? dataset, { typed: true, value })['value']
+  return { first: pipe[0], rest: { parse } }
 }
 
 function fallbackOf(part: Part): Fallback[] {

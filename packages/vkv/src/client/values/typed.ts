@@ -8,8 +8,9 @@ import { lostContent, type Loss } from './lost-content.js'
 import { RecentReads } from './recent-reads.js'
 import { differenceOf, differencesOf } from './same-value.js'
 import { parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from './schema.js'
+import { inputsOf } from './schema-inputs.js'
 import { partsOf } from './schema-parts.js'
-import { hasPart, partAt, patternOf, withPart, withParts } from './value-paths.js'
+import { groupsOf, hasPart, partAt, patternOf, withPart, withParts } from './value-paths.js'
 
 const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
@@ -61,8 +62,7 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   const withNulls = (value: unknown, trip: RoundTrip<T>): RoundTrip<T> => {
     const undefinedFields = trip.differences.filter((path) => hasPart(value, path) && partAt(value, path) === undefined)
     if (undefinedFields.length === 0 || !partsOf(schema).transforms) return trip
-    for (const pattern of new Set(undefinedFields.map(patternOf))) {
-      const paths = undefinedFields.filter((path) => patternOf(path) === pattern)
+    for (const paths of groupsOf(undefinedFields)) {
       const json = jsonText(withParts(JSON.parse(trip.json), paths, null))
       const other = unlessRejected(() => tripOf(value, json))
       if (other !== undefined && other.differences.length <= trip.differences.length - paths.length) trip = other
@@ -83,9 +83,19 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   }
 
   /** Returns a path that differs, and at which even writing back what was read would alter the stored value. */
-  const damagedField = ({ differences }: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
-    const damaged = new Set(unlessRejected(() => roundTrip(decode(stored) ?? null))?.differences.map(patternOf))
-    return differences.find((path) => damaged.has(patternOf(path)))
+  const damagedField = (trip: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
+    const before = unlessRejected(() => decode(stored)) ?? null
+    const damaged = new Set(unlessRejected(() => roundTrip(before))?.differences.map(patternOf))
+    const path = trip.differences.find((each) => damaged.has(patternOf(each)))
+    return path === undefined || isInputForm(trip, before) ? undefined : path
+  }
+
+  /** Whether the value has a field that the schema takes as input and leaves out of its output. No read returns that. */
+  const isInputForm = ({ json, read, changed }: RoundTrip<T>, before: unknown): boolean => {
+    const inputs = new Set(inputsOf(parse, json).map(patternOf))
+    return changed.some(
+      (path) => (partAt(read, path) ?? partAt(before, path)) === undefined && inputs.has(patternOf(path)),
+    )
   }
 
   const encode = (value: T, stored?: Uint8Array): Uint8Array => {

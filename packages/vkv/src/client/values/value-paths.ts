@@ -35,3 +35,25 @@ export function withParts(data: unknown, paths: readonly ValuePath[], part: unkn
 /** Returns a text that is equal for paths that differ only in array indexes. */
 export const patternOf = (path: ValuePath): string =>
   JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))
+
+/** Each group costs its caller a parse of the whole value. */
+const MAX_GROUPS = 32
+const CLASSIFIERS = [
+  patternOf,
+  (path: ValuePath) => `${path.length} ${path.at(-1)}`,
+  (path: ValuePath) => `${path.length}`,
+]
+
+/** Groups the paths by their patterns. If there are many, as in a record, it groups them by name, or else by depth. */
+export function groupsOf(paths: readonly ValuePath[]): ValuePath[][] {
+  const groups = new Map<string, ValuePath[]>()
+  for (const classify of CLASSIFIERS) {
+    groups.clear()
+    for (const path of paths) {
+      const name = classify(path)
+      if (!groups.get(name)?.push(path)) groups.set(name, [path])
+    }
+    if (groups.size <= MAX_GROUPS) break
+  }
+  return [...groups.values()]
+}

@@ -91,9 +91,10 @@ export class View<K, V> {
     return bytes
   }
 
-  /** Returns the stored value of this version of the key, if the codec has kept it from a read. */
-  storedAt(key: Uint8Array, version: Index | undefined): Uint8Array | undefined {
-    return version === undefined ? undefined : (this.values as Comparing).recentReads?.()?.valueAt(key, version)
+  /** Returns the stored value from the key's last read, if the codec has kept it and a write requires its version. */
+  replaced(key: Uint8Array, isRequired: (version: Index) => boolean): Uint8Array | undefined {
+    const read = (this.values as Comparing).recentReads?.()?.get(key)
+    return read !== undefined && isRequired(read.version) ? read.value : undefined
   }
 
   /** Whether different bytes may be the same value. */
