@@ -285,6 +285,19 @@ test.each<[string, AnySchema, unknown]>([
   ['catch in zod/mini', mini.object({ a: mini.catch(mini.number(), 1) }), 'ten'],
   ['catch on the whole value', z.object({ a: z.number().optional() }).catch({}), 'ten'],
   ['a preprocessor', z.object({ a: z.preprocess((a) => Number(a) || 1, z.number()) }), 'ten'],
+  [
+    'catch on an object before a transform',
+    z
+      .object({ a: z.number() })
+      .catch({ a: 1 })
+      .transform(({ a }) => ({ a, big: a > 5 })),
+    'ten',
+  ],
+  [
+    'catch on an input that a transform consumes',
+    z.object({ a: z.number().catch(1) }).transform(({ a }) => ({ big: a > 5 })),
+    'ten',
+  ],
   ['a fallback in a record', v.record(v.string(), v.fallback(v.number(), 1)), 'ten'],
   ['catch in zod 3', z3.object({ a: z3.number().catch(1) }), NaN],
   ['a fallback of valibot', v.object({ a: v.fallback(v.number(), 1) }), 'ten'],

@@ -44,9 +44,16 @@ export function lostContent(
   )
   const isNormalized = atOrAbove((path) => parts.normalizers.some((each) => gives(each, path)))
 
+  /** The output does not show what has become of this input. */
+  const isRejectedInput = (path: ValuePath): boolean =>
+    !hasPart(read, path) &&
+    parts.fallbacks.some(({ names, rejects }) => names.has(String(path.at(-1))) && rejects(partAt(stored, path))) &&
+    isNamed(path)
+
   const replaced = suspects.find(
     (path) =>
       (parts.fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+      isRejectedInput(path) ||
       (parts.isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path)),
   )
   if (replaced !== undefined) return { cause: 'fallback', path: replaced }

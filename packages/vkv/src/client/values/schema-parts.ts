@@ -5,8 +5,10 @@ import { isObject } from './value-paths.js'
 /** A schema that answers invalid content with a value of its own, as zod's `catch` and valibot's `fallback` do. */
 export interface Fallback {
   rejects(content: unknown): boolean
-  /** The schema itself, and the transforms of a single field that contain it. */
+  /** The schema itself, and the transforms that get its result. */
   readonly schemas: Schema<unknown>[]
+  /** The names of the fields that it validates. */
+  readonly names: Set<string>
 }
 
 /** A transform of an object, whose two stages can run one at a time. */
@@ -63,6 +65,8 @@ function inspect(schema: Part): SchemaParts {
   const hasUnseenParts = all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
   let [isOpaque, transforms, movesAll] = [hasUnseenParts, hasUnseenParts, hasUnseenParts]
   for (const part of all) {
+    for (const [name, field] of Object.entries(fieldsOf(part) ?? {}))
+      for (const each of layersOf(field)) fallbacks.get(each)?.names.add(name)
     const stages = stagesOf(part)
     if (stages === undefined) continue
     transforms = true
@@ -73,7 +77,8 @@ function inspect(schema: Part): SchemaParts {
     isOpaque ||= isUntyped || stages.first === undefined
     movesAll ||= isUntyped || (stages.first === undefined && contains(HAS_FIELDS))
     if (!isUntyped && !contains(HAS_FIELDS)) normalizers.push(part as Schema<unknown>)
-    if (!contains(CONTAINER)) for (const each of inside) fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
+    for (const each of contains(CONTAINER) ? layersOf(part) : inside)
+      fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
     if (stages.first === undefined || !contains(HAS_FIELDS)) continue
     for (const each of inside) for (const name of Object.keys(fieldsOf(each) ?? {})) names.add(name)
     pipes.push({ in: stages.first as Schema<unknown>, out: stages.rest, isUnion: /union/i.test(typeOf(stages.first)) })
@@ -114,6 +119,13 @@ function childrenOf(part: Part): Part[] {
   return held.filter((child): child is Part => isObject(child) && isSchema(child))
 }
 
+/** Returns the part, and the parts within it that get the same value, such as the schema that it makes optional. */
+function layersOf(part: Part): Part[] {
+  const { in: first, innerType, schema, wrapped, pipe } = definitionOf(part)
+  const inner: unknown = first ?? innerType ?? schema ?? wrapped ?? pipe?.[0]
+  return isObject(inner) ? [part, ...layersOf(inner)] : [part]
+}
+
 /** Returns the schemas of an object's fields, by name. */
 function fieldsOf(part: Part): Part | undefined {
   const { shape, entries } = definitionOf(part)
@@ -141,13 +153,13 @@ function stagesOf(
 
 function fallbackOf(part: Part): Fallback[] {
   const definition = definitionOf(part)
-  const schemas = [part as Schema<unknown>]
+  const [schemas, names] = [[part as Schema<unknown>], new Set<string>()]
   if ('catchValue' in definition)
-    return [{ schemas, rejects: (content) => outputOf(definition['innerType'], content) === undefined }]
+    return [{ schemas, names, rejects: (content) => outputOf(definition['innerType'], content) === undefined }]
   if (!('fallback' in definition)) return []
   const marker = {}
   const marked = { ...part, fallback: marker }
-  return [{ schemas, rejects: (value) => part['~run'].call(marked, { value }, {}).value === marker }]
+  return [{ schemas, names, rejects: (value) => part['~run'].call(marked, { value }, {}).value === marker }]
 }
 
 /** Returns undefined if the schema rejects the content, or throws because the content is meant for another part. */
