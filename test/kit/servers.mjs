@@ -113,9 +113,10 @@ export async function startCoppiceServers() {
  * Starts `coppice dev` with three replicas.
  * `tls`: secures the cluster, and creates a client certificate whose files are in `certificate`.
  * `port`: the replicas listen from port + 11 on. The default takes free ports.
+ * `bin`: the script of the coppice command.
  */
-export async function startCoppice({ tls = false, port = 0 } = {}) {
-  const dev = new Dev()
+export async function startCoppice({ tls = false, port = 0, bin } = {}) {
+  const dev = new Dev(undefined, bin)
   const dir = dirname(dev.dataDir)
   const close = async () => {
     await dev.remove()

@@ -21,7 +21,7 @@ const CALLS = {
 }
 
 const COMMANDS = {
-  async connect(access, ids) {
+  async connect(access, ids, role) {
     const connect = async (id) => {
       const client = { id, last: 0, revision: 0, isWrong: false }
       const onEvent = (value, revision) => {
@@ -31,7 +31,7 @@ const COMMANDS = {
         Object.assign(client, { last: Math.max(client.last, number), revision })
         latencies.push(now() - sentAt)
       }
-      const member = { id, key: `member/${id}`, ttlSeconds: access.renews ? 10 : 3_600, prefix: 'config/', onEvent }
+      const member = { id, key: `${role}/${id}`, ttlSeconds: access.renews ? 10 : 3_600, prefix: 'config/', onEvent }
       client.api = await (access.url === undefined ? grpcClient : nativeClient)(access, member)
       clients.push(client)
     }
@@ -43,7 +43,8 @@ const COMMANDS = {
   },
   publish: () => clients[0].api.put('config/a', `${++published} ${now()}`).then(() => published),
   takeLatencies: () => latencies.splice(0),
-  countKeys: () => clients[0].api.count('member/'),
+  countKeys: (role) => clients[0].api.count(`${role}/`),
+  lostLeases: async () => (await Promise.all(clients.map(({ api }) => api.isHeld()))).filter((isHeld) => !isHeld),
   wrongWatches: (changes) => clients.filter(({ last, isWrong }) => isWrong || last !== changes).map(({ id }) => id),
 }
 

@@ -6,22 +6,36 @@ const CLIENTS_PER_PROCESS = 2_500
 
 export async function startFleet(atEnd, access, clients) {
   const processes = Math.ceil(clients / CLIENTS_PER_PROCESS)
-  const start = async (ids) => {
+  const start = async (ids, role) => {
     const child = startScript(atEnd, new URL('./client-process.mjs', import.meta.url))
     await nextMessage(child)
-    await ask(child, 'connect', access, ids)
+    await ask(child, 'connect', access, ids, role)
     return child
   }
   const ids = Array.from({ length: clients }, (_, i) => i + 1)
-  const publisher = await start([clients + 1])
+  const publisher = await start([clients + 1], 'publisher')
   const children = []
-  for (let i = 0; i < processes; i++) children.push(await start(ids.filter((id) => id % processes === i)))
+  for (let i = 0; i < processes; i++)
+    children.push(
+      await start(
+        ids.filter((id) => id % processes === i),
+        'member',
+      ),
+    )
   return {
     processes,
     /** Resolves with the results of all processes, concatenated. */
     all: async (...command) => (await Promise.all(children.map((child) => ask(child, ...command)))).flat(),
     /** One further client, whose process the fleet does not delay. */
     publisher: (...command) => ask(publisher, ...command),
+    /** Connects further clients, and kills their process. */
+    async addKilled(count) {
+      const child = await start(
+        Array.from({ length: count }, (_, i) => clients + 2 + i),
+        'killed',
+      )
+      child.kill('SIGKILL')
+    },
     stop: () => [publisher, ...children].forEach((child) => child.kill('SIGKILL')),
   }
 }

@@ -50,7 +50,7 @@ export async function grpcClient({ addresses, tls, token, renews }, { id, key, t
     }
     own.on('error', leave).on('goaway', leave).on('close', leave)
     const watch = open('Watch/Watch', (response) => session === own && onWatchResponse(response))
-    keepAlives = open('Lease/LeaseKeepAlive', () => session === own && renewals.shift()())
+    keepAlives = open('Lease/LeaseKeepAlive', (response) => session === own && renewals.shift()(response))
     for (const stream of [watch, keepAlives]) stream.on('end', leave).on('close', leave)
     watch.write(frame({ 1: { 1: prefix, 2: endOf(prefix), 3: nextRevision } }))
     renewals.forEach(() => keepAlives.write(frame({ 1: id })))
@@ -78,6 +78,7 @@ export async function grpcClient({ addresses, tls, token, renews }, { id, key, t
   await watching
   return {
     renew,
+    isHeld: async () => (await renew())[3]?.[0] > 0,
     put: (name, value) => call('KV/Put', { 1: name, 2: value }),
     get: (name) => call('KV/Range', { 1: name }),
     count: async (start) => (await call('KV/Range', { 1: start, 2: endOf(start), 9: 1 }))[4]?.[0] ?? 0,

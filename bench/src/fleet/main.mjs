@@ -1,14 +1,17 @@
 // npm run bench -- fleet: many quiet clients that each hold a lease and watch a prefix, beside etcd. Linux only.
 //
-//   --systems etcd,grpc,native   etcd, and Coppice through each of its APIs
+//   --systems etcd,grpc,native   etcd, and Coppice through each of its APIs. Also: suspend (native clients with that option),
+//                                old-clients and old-release (the clients of --release DIR, on these servers or on its own)
 //   --part loads                 the servers' CPU time, wake-ups and messages in the first minute of five light loads
 //                                together, and under each load after the warm-up. Needs ss. With --runs 3, it takes 14 minutes.
-//   --part restarts              leases of 10 s through a rolling restart and a killed primary. Exits with 1 if Coppice
-//                                loses a lease or an event, or begins an epoch that no fault explains.
+//   --part restarts              leases of 10 s and a watched key through a rolling restart and a killed primary, with 100
+//                                killed holders. Exits with 1 if grpc or suspend loses a lease, or if Coppice loses an event,
+//                                keeps a killed holder beyond the bound, or begins an epoch that no fault explains.
+//   --change-ms 1000             the interval at which that key changes
 //   --pause 5                    the seconds from a member's return to the next fault
 //   --part history               300 resumed watches, 24 lists of an old revision, and a watched delete. Only over gRPC.
 //   --tls on                     TLS for clients. Coppice then also checks a token and encrypts between its servers.
-//   --warm-up 150  --seconds 2   the length of the warm-up and of a measurement. For restarts, the defaults are 8 and 6.
+//   --warm-up 150  --seconds 2   the length of the warm-up and of a measurement. For restarts, the defaults are 2 and 1.
 //   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle
 import { markdownTable, short } from '../../dist/base/markdown.js'
 import { median, pairRatios } from '../../dist/base/stats.js'
@@ -16,7 +19,7 @@ import { namesOf, note, numberOf, optionsOf, runTool } from '../../dist/base/too
 import { startFleet } from './fleet.mjs'
 import { measureHistory } from './history.mjs'
 import { LOAD_NAMES, measureLoads } from './loads.mjs'
-import { measureRestarts } from './parts.mjs'
+import { FREED_WITHIN_S, measureRestarts } from './parts.mjs'
 import { SYSTEMS } from './systems.mjs'
 
 const PARTS = {
@@ -32,7 +35,9 @@ const RATIOS = [
 
 await runTool(async (atEnd) => {
   const options = optionsOf('See npm run bench -- fleet --help.', {
-    systems: Object.keys(SYSTEMS).join(),
+    systems: '',
+    release: '',
+    'change-ms': '1000',
     part: 'loads',
     tls: 'off',
     clients: '1000',
@@ -43,20 +48,23 @@ await runTool(async (atEnd) => {
     loads: LOAD_NAMES.join(),
   })
   const [part] = namesOf('part', options.part, Object.keys(PARTS))
-  const names = namesOf('systems', options.systems, Object.keys(SYSTEMS)).filter(
-    (name) => part !== 'history' || name !== 'native',
-  )
+  const names = namesOf(
+    'systems',
+    options.systems || `etcd,grpc,native${part === 'restarts' ? ',suspend' : ''}`,
+    Object.keys(SYSTEMS),
+  ).filter((name) => part !== 'history' || ['etcd', 'grpc'].includes(name))
   const tls = namesOf('tls', options.tls, ['on', 'off'])[0] === 'on'
   const settings = {
     clients: numberOf('clients', options.clients),
     runs: numberOf('runs', options.runs),
-    warmUp: numberOf('warm-up', options['warm-up'] || (part === 'loads' ? '150' : '8'), 0),
-    seconds: numberOf('seconds', options.seconds || (part === 'loads' ? '2' : '6')),
+    warmUp: numberOf('warm-up', options['warm-up'] || (part === 'loads' ? '150' : '2'), 0),
+    seconds: numberOf('seconds', options.seconds || (part === 'loads' ? '2' : '1')),
     pause: numberOf('pause', options.pause),
+    changeMs: numberOf('change-ms', options['change-ms']),
     loads: namesOf('loads', options.loads, LOAD_NAMES),
   }
   const start = async (name) => {
-    const system = await SYSTEMS[name](tls)
+    const system = await SYSTEMS[name](tls, options.release)
     atEnd(system.close)
     const access = { ...system.access, renews: part === 'restarts' }
     return { system, fleet: part === 'history' ? undefined : await startFleet(atEnd, access, settings.clients) }
@@ -94,8 +102,7 @@ function oneByOne(measure) {
         const { system, fleet } = await start(name)
         const stats = await measure(system, fleet, settings)
         note(`${name}: ${JSON.stringify(stats, (_, value) => (typeof value === 'number' ? format(value) : value))}`)
-        if (name !== 'etcd' && (stats['lost leases'] || stats['wrong watches'] || stats['further failovers']))
-          process.exitCode = 1
+        if (['grpc', 'native', 'suspend'].includes(name) && hasFailed(name, stats)) process.exitCode = 1
         results[i].push(stats)
         fleet?.stop()
         await system.close()
@@ -103,6 +110,12 @@ function oneByOne(measure) {
     }
     return results
   }
+}
+
+/** Native clients without the option give up by their own clocks, which no server can prevent. */
+function hasFailed(name, stats) {
+  if (stats['wrong watches'] || stats['further failovers']) return true
+  return (name !== 'native' && stats['lost leases'] > 0) || stats['killed holders freed after, s'] > FREED_WITHIN_S
 }
 
 function format(value) {

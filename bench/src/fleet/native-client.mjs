@@ -1,9 +1,13 @@
 // One member of the fleet, through the native client.
-import { connect } from '@coppice/vkv'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/session-operations.js'
 
-export async function nativeClient({ url, token }, { key, ttlSeconds, prefix, onEvent }) {
-  const db = await connect(url, { token, timeout: '60s' })
+export async function nativeClient(
+  { url, token, suspend, library = '@coppice/vkv' },
+  { key, ttlSeconds, prefix, onEvent },
+) {
+  const { connect } = await import(library)
+  const db = await connect(url, { token, timeout: '60s', ...(suspend && { suspend }) })
   const session = await db.session({ ttl: 1_000 * ttlSeconds })
   await db.kv.put(key, 'x'.repeat(200), { session })
   const watch = db.kv.watch(prefix)
@@ -15,6 +19,10 @@ export async function nativeClient({ url, token }, { key, ttlSeconds, prefix, on
   return {
     // A session renews itself. The same operation is sent here, so that the benchmark sets the rate.
     renew: () => db.clerk.submit(encodeKeepAlive([session.id]), { renewal: true, periodic: true }),
+    async isHeld() {
+      while (session.state === 'suspended') await sleep(500)
+      return !session.signal.aborted
+    },
     put: (name, value) => db.kv.put(name, value),
     get: (name) => db.kv.get(name),
     count: (start) => db.kv.count({ prefix: start }),

@@ -3,38 +3,53 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { note } from '../../dist/base/tool.js'
 import { usageOf } from '../../dist/idle/usage.js'
 
-/** Longer than a lease, so that a lease that is no longer renewed has expired. */
-const LAST_WAIT_MS = 12_000
-const CHANGE_EVERY_MS = 5_000
+const KILLED = 100
+/** The TTL and the longest postponement, plus an allowance for the failovers and for polling. */
+export const FREED_WITHIN_S = 10 + 60 + 5
+const CATCH_UP_MS = 60_000
 
-export async function measureRestarts(system, fleet, { clients, warmUp, seconds, pause }) {
+export async function measureRestarts(system, fleet, { clients, warmUp, seconds, pause, changeMs }) {
   await sleep(1_000 * warmUp)
   const percent = await cpuPercent(system, () => sleep(1_000 * seconds))
   const { pssMiB } = usageOf(system.pids())
   note(`${clients} clients take ${percent.toFixed(1)} % of a core and ${pssMiB.toFixed(0)} MiB`)
   const faultsEnded = new AbortController()
   const publishing = (async () => {
-    while (!faultsEnded.signal.aborted) await Promise.all([fleet.publisher('publish'), sleep(CHANGE_EVERY_MS)])
+    while (!faultsEnded.signal.aborted) await Promise.all([fleet.publisher('publish'), sleep(changeMs)])
   })()
   let explained = await system.epochs()
+  await fleet.addKilled(KILLED)
+  const freeing = secondsUntilFreed(fleet)
   for (const member of [0, 1, 2, 'primary']) {
     note(member === 'primary' ? 'killing the primary' : `restarting member ${member + 1}`)
     explained += await (member === 'primary' ? system.killPrimary() : system.restart(member))
     await sleep(1_000 * pause)
-    note(`${(await fleet.publisher('countKeys')) - 1} leases are left`)
+    note(`${await fleet.publisher('countKeys', 'member')} leases are left`)
   }
   faultsEnded.abort()
   await publishing
   const changes = await fleet.publisher('publish')
-  await sleep(LAST_WAIT_MS)
+  const givenUp = (await fleet.all('lostLeases')).length
+  const deadline = performance.now() + CATCH_UP_MS
+  while ((await fleet.all('wrongWatches', changes)).length > 0 && performance.now() < deadline) await sleep(500)
+  const freedAfter = await freeing
   return {
     'CPU per client, µs/s': (10_000 * percent) / clients,
     'memory per client, KiB': (1_024 * pssMiB) / clients,
-    'lost leases': clients + 1 - (await fleet.publisher('countKeys')),
+    'lost leases': Math.max(givenUp, clients - (await fleet.publisher('countKeys', 'member'))),
+    'killed holders freed after, s': freedAfter,
     'wrong watches': (await fleet.all('wrongWatches', changes)).length,
     'further failovers': Math.max(0, (await system.epochs()) - explained),
     'latest event, ms': (await fleet.all('takeLatencies')).reduce((a, b) => Math.max(a, b), 0),
   }
+}
+
+/** Gives up at twice the bound. */
+async function secondsUntilFreed(fleet) {
+  const began = performance.now()
+  const seconds = () => (performance.now() - began) / 1_000
+  while ((await fleet.publisher('countKeys', 'killed')) > 0 && seconds() < 2 * FREED_WITHIN_S) await sleep(500)
+  return seconds()
 }
 
 async function cpuPercent(system, run) {

@@ -1,12 +1,27 @@
 // The clusters that a fleet runs against. `restart` and `killPrimary` resolve when the cluster is whole again, with the
 // number of epochs or elections that the fault explains. Each server has a process session of its own, so Linux gives it
 // a share of the CPU however busy the clients are.
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { connectAdmin } from '@coppice/clerk'
 import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 import { note } from '../../dist/base/tool.js'
 
-export const SYSTEMS = { etcd, grpc: (tls) => coppice(tls, false), native: (tls) => coppice(tls, true) }
+/** `release` is the directory of an earlier release's built clone. */
+export const SYSTEMS = {
+  etcd,
+  grpc: (tls) => coppice(tls),
+  native: (tls) => coppice(tls, {}),
+  suspend: (tls) => coppice(tls, { suspend: true }),
+  'old-clients': (tls, release) => coppice(tls, { library: libraryOf(release) }),
+  'old-release': (tls, release) => coppice(tls, { library: libraryOf(release) }, join(release, 'bin/coppice.js')),
+}
+
+function libraryOf(release) {
+  if (release === '') throw new Error('old-clients and old-release need --release DIR')
+  return pathToFileURL(join(release, 'packages/vkv/dist/index.js')).href
+}
 
 async function etcd(tls) {
   const cluster = await startEtcd(3, { tls, detached: true })
@@ -37,8 +52,9 @@ async function etcd(tls) {
   }
 }
 
-async function coppice(tls, isNative) {
-  const { dev, addresses, pids, command, close } = await startCoppice({ tls })
+/** `native` has the settings of native clients. Without it, the clients use gRPC. */
+async function coppice(tls, native, bin) {
+  const { dev, addresses, pids, command, close } = await startCoppice({ tls, bin })
   const json = async (...args) => JSON.parse(await command(...args, '-o', 'json'))
   const { url, token } = tls ? await json('token', 'create', 'fleet', '--scope', 'read,write,lock') : { url: dev.url }
   // Polling with the command would take half a core from the fleet.
@@ -54,7 +70,7 @@ async function coppice(tls, isNative) {
     return 2
   }
   return {
-    access: isNative ? { url, token } : { addresses, tls, token },
+    access: native ? { url, token, ...native } : { addresses, tls, token },
     pids,
     async epochs() {
       const { epochs } = await json('epochs')
