@@ -73,12 +73,14 @@ test('on full disks, writes are refused, deletes succeed, and the group recovers
   )
 })
 
-test.each([1, 2])(
-  'an etcd lease survives each kind of outage, but only once without a renewal: seed %i',
-  async (seed) => {
-    await runCleanScenario(
-      MUTANT_SCENARIOS.find(({ name }) => name === 'etcd-lease-through-outages')!,
-      seed,
-    )
-  },
-)
+test.each([
+  'holders-through-outages',
+  'holders-wait-to-connect',
+  'holders-return-late',
+  'dead-holders-in-endless-trouble',
+])('trouble takes nothing from a live holder, and a dead one is freed: %s', async (scenario) => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === scenario)!,
+    1,
+  )
+})

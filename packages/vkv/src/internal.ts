@@ -4,7 +4,14 @@ export { decodeSession } from './core/store/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/store/locks/lock-record.js'
 export { GRANT_MS } from './core/store/locks/lock-table.js'
-export { OP_COND_PUT, OP_PUT, ParsedOperation } from './core/wire/operations.js'
+export {
+  OP_ACQUIRE,
+  OP_ACQUIRE_PERMIT,
+  OP_RENEW,
+  OP_COND_PUT,
+  OP_PUT,
+  ParsedOperation,
+} from './core/wire/operations.js'
 export {
   OP_END_SESSION,
   OP_KEEP_ALIVE,

@@ -2,7 +2,8 @@
 import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
-import { onAccepted, PacedReads } from '../../../packages/runtime/src/time/paced-reads.js'
+import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
+import { afterInput, onAccepted, PacedReads } from '../../../packages/runtime/src/time/paced-reads.js'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -27,4 +28,32 @@ test('new connections and the input of clients each get about half of a busy ser
   socket.destroy()
   expect(frames).toBeGreaterThan(800)
   expect(frames).toBeLessThan(1_200)
+})
+
+test.each([
+  [true, 1],
+  [false, 3],
+])('connections are a backlog only if they arrive in every turn for a second: %s', async (expected, turns) => {
+  clock.now += 10_000
+  await nextTurn()
+  await nextTurn()
+  for (let connections = 0; connections < 300; connections++) {
+    onAccepted()
+    clock.now += 5
+    for (let i = 0; i < turns; i++) await nextTurn()
+  }
+  expect(hasBacklog()).toBe(expected)
+  clock.now += 1_000
+  expect(hasBacklog()).toBe(false)
+})
+
+test('a renewal is handled while the events for thousands of streams are still being sent', async () => {
+  const order: unknown[] = []
+  const reads = new PacedReads(new PassThrough(), () => (order.push('renewal'), 0))
+  for (let stream = 0; stream < 2_000; stream++) afterInput(() => order.push(stream))
+  await nextTurn()
+  reads.push(Uint8Array.of(0))
+  while (order.length <= 2_000) await nextTurn()
+  expect(order.indexOf('renewal')).toBeLessThan(200)
+  expect(order.filter((each) => each !== 'renewal')).toEqual([...Array(2_000).keys()])
 })

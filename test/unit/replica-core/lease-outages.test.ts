@@ -1,4 +1,4 @@
-// A group with an etcd lease near its expiry, while its commits are slow or its servers fail (rules G1 and G2).
+// A group with an etcd lease near its expiry, while its commits are slow or its servers fail (rules G1 to G4).
 import { encodePut, type KvMachine } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
@@ -6,43 +6,56 @@ import { bytes } from '../vkv/machine-help.js'
 import { change } from './harness/setup.js'
 import { StoreClient } from './harness/store-client.js'
 
-function withLease(ttlSeconds: number) {
-  const client = new StoreClient()
+/** An old config leader keeps the group at its version. */
+function withLease(ttlSeconds: number, version = 'vkv/10') {
+  const client = new StoreClient(version === 'vkv/9' ? { configSpeaks: 3 } : {}, version)
   client.submit([etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds })])
   const { c } = client.setup
   const hasEnded = (): boolean => (c.server('a').machine as unknown as KvMachine).counts.sessions === 0
   return { client, c, hasEnded }
 }
 
-test.each([700, 1_600])('a group that needs %i ms for a commit answers each write within three commits', (commitMs) => {
-  const { client, c, hasEnded } = withLease(40)
+test.each([
+  [700, 'vkv/9', 3],
+  [1_600, 'vkv/9', 3],
+  [700, 'vkv/10', 2],
+  [4_000, 'vkv/10', 2],
+])('a group that needs %i ms for a commit at %s answers each write within %i commits', (commitMs, version, commits) => {
+  const { client, c, hasEnded } = withLease(40, version)
   const send = c.send.bind(c)
   c.send = (from, to, m) => c.after(to === 'a' && c.servers.has(from) ? commitMs : 0, () => send(from, to, m))
   c.run(18_000)
   while (c.now < 38_000) {
     client.received.length = 0
     client.send([encodePut(bytes('key'), bytes(''), {})])
-    expect(c.run(3 * commitMs, () => client.received.some(({ kind }) => kind === 'replies'))).toBe(true)
+    expect(c.run(commits * commitMs + 10, () => client.received.some(({ kind }) => kind === 'replies'))).toBe(true)
     c.run(130)
   }
-  expect(c.run(45_000, hasEnded)).toBe(true)
+  expect(c.run(version === 'vkv/9' ? 45_000 : 300_000, hasEnded)).toBe(true)
 })
 
-test('a lease survives a restart of all replicas, and then ends within its TTL', () => {
-  const { client, c, hasEnded } = withLease(10)
-  c.run(7_000)
-  for (const id of c.servers.keys()) c.crash(id)
-  c.run(60_000)
-  for (const id of c.servers.keys()) c.start(id)
-  c.run(300)
-  change(client.setup, ['a', 'b', 'c'])
-  expect([c.run(2_000, hasEnded), c.run(8_500, hasEnded)]).toEqual([false, true])
-})
+test.each(['vkv/9', 'vkv/10'])(
+  'at %s, a lease survives a restart of all replicas, and then ends within its TTL',
+  (version) => {
+    const { client, c, hasEnded } = withLease(10, version)
+    c.run(7_000)
+    for (const id of c.servers.keys()) c.crash(id)
+    c.run(60_000)
+    for (const id of c.servers.keys()) c.start(id)
+    c.run(300)
+    change(client.setup, ['a', 'b', 'c'])
+    expect([c.run(2_000, hasEnded), c.run(8_500, hasEnded)]).toEqual([false, true])
+  },
+)
 
-test('repeated long failovers do not keep the lease of a dead holder', () => {
-  const { client, c, hasEnded } = withLease(10)
+test.each([
+  ['vkv/9', 5],
+  // Each one uses up 3.3 s of the TTL and the minute.
+  ['vkv/10', 22],
+])('at %s, the lease of a dead holder ends after %i long failovers', (version, failovers) => {
+  const { client, c, hasEnded } = withLease(10, version)
   const ended: boolean[] = []
-  for (let i = 0; i < 5; i++) {
+  for (let i = 0; i < failovers; i++) {
     const [failed, next] = i % 2 === 0 ? (['a', 'b'] as const) : (['b', 'a'] as const)
     c.crash(failed)
     c.run(4_000)
@@ -52,6 +65,61 @@ test('repeated long failovers do not keep the lease of a dead holder', () => {
     c.run(300)
     ended.push(hasEnded())
   }
-  // The second failover restarts the TTL.
-  expect(ended).toEqual([false, false, false, false, true])
+  expect(ended.indexOf(true)).toBe(failovers - 1)
+})
+
+const HEALTH = { kind: 'health', wallMs: 0, sleptMs: 0, freeDiskBytes: 2 ** 40 } as const
+
+test.each(['vkv/9', 'vkv/10'])('at %s, a lease survives backups that fall silent 1.1 s before its end', (version) => {
+  const { c, hasEnded } = withLease(10, version)
+  c.run(8_900)
+  c.cut.add('b>a').add('c>a')
+  c.run(30_000)
+  c.cut.clear()
+  expect([c.run(9_500, hasEnded), c.run(2_000, hasEnded)]).toEqual([false, true])
+})
+
+test('without trouble, a lease ends on time, and only its tick is logged', () => {
+  const { c, hasEnded } = withLease(10)
+  const { nextIndex } = c.view('a')
+  expect([c.run(9_990, hasEnded), c.run(20, hasEnded)]).toEqual([false, true])
+  expect(c.view('a').nextIndex).toBe(nextIndex + 1)
+  expect(c.events.filter(({ name }) => name === 'expiryPostponed')).toEqual([])
+})
+
+test.each([
+  { server: 'a', cause: 'backlog' },
+  { server: 'b', cause: 'backlog' },
+  { server: 'a', cause: 'stall' },
+  { server: 'b', cause: 'stall' },
+  { server: 'b', cause: 'stopping' },
+  { server: 'b', cause: 'epoch' },
+])('the trouble "$cause" at $server restarts the TTL, and a metric and an event name it', ({ server, cause }) => {
+  const { client, c, hasEnded } = withLease(10)
+  c.run(4_000)
+  if (cause === 'epoch') change(client.setup, ['a', 'c'])
+  if (cause === 'stopping') c.input(server, { kind: 'leave' })
+  c.input(server, { ...HEALTH, hasBacklog: cause === 'backlog', sleptMs: cause === 'stall' ? 1_000 : 0 })
+  expect([c.run(9_800, hasEnded), c.run(1_000, hasEnded)]).toEqual([false, true])
+  expect(c.events.filter(({ name }) => name === 'expiryPostponed').map(({ fields }) => fields)).toMatchObject([
+    { cause },
+  ])
+  expect(c.server('a').core!.stats.postponedExpiries).toEqual({
+    epoch: 0,
+    stall: 0,
+    stopping: 0,
+    backlog: 0,
+    [cause]: 1,
+  })
+})
+
+test('trouble before the first lease is not logged, and does not extend that lease', () => {
+  const client = new StoreClient()
+  const { c } = client.setup
+  const { nextIndex } = c.view('a')
+  c.input('a', { ...HEALTH, hasBacklog: true })
+  c.run(1_000)
+  client.submit([etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds: 10 })])
+  c.run(1_000)
+  expect(c.view('a').nextIndex).toBe(nextIndex + 1)
 })

@@ -35,17 +35,19 @@ function replica() {
   }
   const watches = new Watches(
     fakeServices(shared) as never,
-    { valid: () => true } as unknown as Lease,
+    { valid: () => true, holds: () => true } as unknown as Lease,
     { unanswered: 0 } as unknown as Reporter,
     {} as unknown as Ping,
   )
-  const run = (): void => {
+  const run = (afterMs = 600): void => {
+    shared.now += afterMs
+    watches.tick()
     for (let i = 0; i < 10_000 && watches.hasChangesToSend; i++) watches.sendChanges()
   }
-  const publish = (bytes: number): void => {
+  const publish = (bytes: number, afterMs?: number): void => {
     changes.index = shared.commitIndex++
     changes.change(0, 0, TOPIC, 0, 1, new Uint8Array(bytes), 0, bytes)
-    run()
+    run(afterMs)
   }
   for (let connection = 0; connection < WATCHERS; connection++) {
     const filter = { kind: 'watch' as const, watchId: 1, stream: 0, exact: true, topic: TOPIC, from: 0 }
@@ -76,4 +78,15 @@ test('above the limit, a watcher that owes more waits until it has consumed its 
     watches.onCredit(connection, { kind: 'credit', watchId: 1, bytes: before[connection]! })
   run()
   expect(reported.every((bytes, i) => bytes > before[i]!)).toBe(true)
+})
+
+test('after a delivery to a fleet, the next changes wait and are then delivered together', () => {
+  const { watches, reported, publish, run } = replica()
+  publish(10)
+  const [one] = reported
+  publish(10, 100)
+  publish(10, 100)
+  expect([new Set(reported), watches.wakeAt]).toEqual([new Set([one]), 1_800])
+  run(400)
+  expect(new Set(reported)).toEqual(new Set([3 * one!]))
 })

@@ -21,6 +21,7 @@ import {
 } from '@coppice/vkv/internal'
 import { ExpiryIndex, EXPIRY_LOCK, readOrdered } from '../../../packages/vkv/src/core/table/expiry-index.js'
 import { TableCapture, TableLoader } from '../../../packages/vkv/src/core/table/capture.js'
+import { Grace } from '../../../packages/vkv/src/core/store/grace.js'
 import { LockTable } from '../../../packages/vkv/src/core/store/locks/lock-table.js'
 import { Table } from '../../../packages/vkv/src/core/table/table.js'
 import { TableHash } from '../../../packages/vkv/src/core/table/table-hash.js'
@@ -57,7 +58,13 @@ class Driven {
 
   #over(): LockTable {
     const [locks, waiting] = this.tables
-    return new LockTable(locks, waiting, this.expiries, (session) => this.sessions.has(session), this.#maxWaiters)
+    return new LockTable(
+      locks,
+      waiting,
+      new Grace(new Table(), this.expiries),
+      (session) => this.sessions.has(session),
+      this.#maxWaiters,
+    )
   }
 
   #at(): LockTable {

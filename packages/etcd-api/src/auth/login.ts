@@ -1,6 +1,7 @@
 // etcd's login. The password is that of a user, or an access token under any user name.
 import { EMPTY_BYTES, MAX_USER_NAME_CHARS } from '@coppice/protocol'
-import { isCertificateToken, loginToken } from '@coppice/runtime'
+import { isCertificateToken, loginToken, monotonicMs } from '@coppice/runtime'
+import { noteWait } from '@coppice/runtime/server'
 import { Code, EtcdError, loginFailed } from '../errors.js'
 import { authenticate } from '../services/admission.js'
 import type { Call } from '../services/method.js'
@@ -23,8 +24,11 @@ export async function logIn(call: Call, name: string, password: string): Promise
   }
   const stored =
     name.length > MAX_USER_NAME_CHARS ? null : ((await users.ask({ kind: 'password', name })).password ?? null)
+  const since = monotonicMs()
   const token = await passwords.verify(call, name, password, stored)
   if (token !== undefined) {
+    // Wrong passwords alone must not postpone the expiry of leases.
+    noteWait(since)
     call.onAuthenticated()
     return token
   }

@@ -1,4 +1,4 @@
-// The Lease service. Leases expire by the log's time, and only an outage extends them (PROTOCOL 6, rule G1).
+// The Lease service. Leases expire by the log's time, and only the cluster's own trouble extends them (PROTOCOL 6, rule G2).
 import { randomBytes } from 'node:crypto'
 import { MAX_ETCD_TTL_S } from '@coppice/protocol'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'

@@ -3,6 +3,7 @@
 // R.
 import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
 import { clearInterval, monotonicMs, setInterval, userOfToken, type Timer } from '@coppice/runtime'
+import { afterInput } from '@coppice/runtime/server'
 import {
   compareKeys,
   spanOf,
@@ -67,6 +68,7 @@ export class WatchStream {
   #firstWatchAt: number | undefined
   /** Counts the calls of `#wake`. */
   #wakes = 0
+  #isWakeDue = false
   #timer: Timer | undefined
   #isProgressDue = false
   #failure: { readonly error: unknown } | undefined
@@ -105,7 +107,12 @@ export class WatchStream {
   #wake(watcher: Watcher): void {
     this.#wakes++
     this.#ready.add(watcher)
-    this.#resume?.()
+    if (this.#isWakeDue) return
+    this.#isWakeDue = true
+    afterInput(() => {
+      this.#isWakeDue = false
+      this.#resume?.()
+    })
   }
 
   #fail(error: unknown): void {

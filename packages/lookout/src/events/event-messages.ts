@@ -2,6 +2,13 @@
 // dashboard share this table.
 import type { EventName } from '@coppice/protocol'
 
+const TROUBLES: Readonly<Record<string, string>> = {
+  epoch: 'a new epoch began',
+  stall: 'the group or one of its servers stalled',
+  stopping: 'a server was stopping',
+  backlog: 'clients had to wait for connections or logins',
+}
+
 /** @internal An event that a server logged. */
 export interface LoggedEvent {
   /** One of the fixed event names, or `warning` or `error` for a free-form message. */
@@ -89,6 +96,8 @@ const FORMATTERS: Readonly<Record<LoggedEvent['name'], Formatter>> = {
   groupEnded: () => 'learned that its group was removed',
   spaceAgain: () => 'has enough space again and accepts all writes',
   leaving: () => 'waits to leave its group before it shuts down',
+  expiryPostponed: ({ cause }) =>
+    `keeps leases and locks past their TTL, because ${TROUBLES[textOf(cause)] ?? 'the cluster had trouble'}`,
   timerFailed: ({ command, index, reason }) =>
     `failed to run the timer command ${textOf(command)} at index ${textOf(index)}: ${textOf(reason)}`,
   statesDiffer: ({ id, command, index }) =>

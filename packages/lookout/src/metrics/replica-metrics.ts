@@ -37,6 +37,13 @@ export function replicaMetrics(r: ReplicaStats): Metric[] {
       r.operations,
     ),
     counter('coppice_failed_timers_total', 'Number of timer commands that failed on this primary.', r.failedTimers),
+    each(
+      'counter',
+      'coppice_postponed_expiries_total',
+      'Number of leases and locks that this primary kept past their TTL, by the kind of trouble.',
+      'cause',
+      r.postponedExpiries ?? {},
+    ),
     histogram('coppice_write_seconds', 'Write latency, from arrival until commit.', r.writes),
     histogram('coppice_read_seconds', 'Read latency, from arrival until the response is sent.', r.reads),
     histogram('coppice_fsync_seconds', FSYNC_HELP, r.fsyncs),

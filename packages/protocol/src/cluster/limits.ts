@@ -386,7 +386,7 @@ function assertRelations(): void {
 assertRelations()
 
 /**
- * The interval between the ticks by which a state machine detects an outage, in ms (PROTOCOL 6, G1 and G2). It is part of
+ * The interval between the ticks by which a state machine detects an outage, in ms (PROTOCOL 6, G4). It is part of
  * vkv/9, and must not change.
  * @internal
  */

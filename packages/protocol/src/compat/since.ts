@@ -180,6 +180,8 @@ const NEWS: Readonly<Record<number, News>> = {
     promise: withoutSize('accepted.value'),
     preVoteReply: withoutSize('newer.accepted.value'),
     chosen: withoutSize('values'),
+    // An older primary postpones no expiry for the trouble of another server.
+    trouble: unknown,
   },
 }
 

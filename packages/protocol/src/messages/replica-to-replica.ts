@@ -104,11 +104,19 @@ const versionsAnswer = z.strictObject({
  * unasked, by a backup of 0.4.0 whose acknowledgement waits for user code (S7). Since protocol 9.
  */
 const probe = z.strictObject({ kind: z.literal('probe'), group, round: index, isEcho: z.boolean() })
+/** Tells the primary that the sender may not hear its clients (PROTOCOL 6, rule G1). Since protocol 12. */
+const trouble = z.strictObject({
+  kind: z.literal('trouble'),
+  group,
+  epoch: index,
+  cause: z.enum(['stall', 'stopping', 'backlog']),
+})
 /** @internal */
 export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   askVersions,
   versionsAnswer,
   probe,
+  trouble,
   fetchLog,
   fetchSnapshot,
   fetchRefused,

@@ -63,6 +63,7 @@ export const EVENT_NAMES = [
   'tailSetAside',
   'statesDiffer',
   'timerFailed',
+  'expiryPostponed',
   'groupEnded',
 ] as const
 /** The name of an event that a server logs. */

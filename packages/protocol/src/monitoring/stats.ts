@@ -41,6 +41,8 @@ export interface ReplicaStats {
   readonly calls: Readonly<Record<CallKind, Readonly<Partial<Record<CallOutcome, number>>>>>
   /** The number of the state machine's timer commands that failed while this replica was the primary. */
   readonly failedTimers: number
+  /** The leases and locks that were kept past their TTL while this replica was the primary, by the kind of trouble. */
+  readonly postponedExpiries?: Readonly<Record<TroubleCause, number>>
   /** The number of accepted operations and queries, keyed by the name that the state machine gives to each kind. */
   readonly operations: Readonly<Record<string, number>>
   /**
@@ -191,3 +193,6 @@ export type ConfigFigures = ConfigStats
 
 /** @deprecated Use `EpochStats`. */
 export type EpochFigures = EpochStats
+
+/** Why the cluster may not have heard its clients: a new epoch, a stall, a stopping server or a backlog of connections. */
+export type TroubleCause = 'epoch' | 'stall' | 'stopping' | 'backlog'

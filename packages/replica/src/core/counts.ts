@@ -17,6 +17,8 @@ export class Counts {
   readonly queries = new Float64Array(256)
   /** Timer commands that have failed while this replica was the primary. */
   failedTimers = 0
+  /** Holders that were kept past their own deadlines while this replica was the primary. */
+  readonly postponedExpiries = { epoch: 0, stall: 0, stopping: 0, backlog: 0 }
   /** The last known primary, and the number of times that it has changed. */
   readonly primary = { id: '', changes: 0 }
   /** The time from a record's first operation until all members have the record. */

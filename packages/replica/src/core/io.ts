@@ -263,6 +263,8 @@ export type ReplicaInput =
       readonly memory?: MemoryRoom | undefined
       /** The duration of a small durable write, or undefined if unknown. */
       readonly diskMs?: Millis | undefined
+      /** Whether clients have lately had to wait for their connections or logins. */
+      readonly hasBacklog?: boolean
     }
   /** A slow message to or from another replica has made progress (R6). */
   | { readonly kind: 'progress'; readonly peer: NodeId }

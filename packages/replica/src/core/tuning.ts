@@ -239,6 +239,9 @@ export const WATCHES = {
   stepWork: MiB,
   /** The work of a message, apart from its bytes. */
   messageWork: 512,
+  /** After a delivery to more clients than this, the next one waits. The time is about three times that of a message. */
+  fleet: 256,
+  pausePerClientMs: 0.2,
   /** A watcher without changes gets a progress notification at this interval. */
   progressEveryMs: 10_000,
   /**
@@ -313,6 +316,20 @@ export const SEARCHES = {
   forMs: 1_000,
   /** Further clerks poll, because a message to thousands would stall the new primary. */
   max: 256,
+} as const
+
+/** The cluster's own trouble, which postpones the expiry of leases and locks (PROTOCOL 6, rule G1). */
+export const TROUBLE = {
+  /** A wait for a commit, for the answer to a probe or for the process itself is a stall from this length on. */
+  stallMs: 750,
+  /** Within this time before anything expires, the primary probes its backups at this interval. */
+  probeWithinMs: 5_000,
+  probeEveryMs: 250,
+  /** Marks those probes. Other probes carry their time. */
+  probeRound: 1,
+  /** Trouble that lasts is reported and logged at this interval. */
+  tellEveryMs: 500,
+  eventEveryMs: 10_000,
 } as const
 
 /** Clerks that are connected to one member only (PROTOCOL 6, rules K2 and K3). */

@@ -24,7 +24,7 @@ const READ_BYTES = 16 * 1024
 const TICK_MS = 1_000
 /** How long a connection that has ended waits for the client to read the rest and to close its side, in ms. */
 const LINGER_MS = 10_000
-/** A connection on which no caller has shown a valid token gets GOAWAY after this long, in ms. */
+/** A connection on which no caller has shown a valid token gets GOAWAY this long after its first request, in ms. */
 const ANONYMOUS_MS = 5_000
 /** How long the gRPC calls of such a connection may then go on, in ms. */
 const ANONYMOUS_GRACE_MS = 10_000
@@ -59,8 +59,9 @@ export class Http2Session implements Http2Connection {
   readonly #streams = new Map<number, StreamHandler>()
   #onCall: OnGrpcCall | undefined
   /**
-   * When the connection began; undefined once any caller on it has shown a valid token. A refusal never sets it again,
-   * because a proxy carries many callers on one connection.
+   * When the first request arrived; undefined once any caller on it has shown a valid token. A refusal never sets it
+   * again, because a proxy carries many callers on one connection. Infinity for an unused connection: a gRPC client keeps
+   * one to each endpoint, and would redial it. Pings and the limits on unauthenticated connections still apply to it.
    */
   #anonymousSince: number | undefined
   #endedAt: number | undefined
@@ -76,7 +77,7 @@ export class Http2Session implements Http2Connection {
     this.#owner = owner
     socket.allowHalfOpen = false
     unauthenticated.stopTimer(socket)
-    if (owner.needsToken) this.#anonymousSince = now
+    if (owner.needsToken) this.#anonymousSince = Infinity
     else unauthenticated.knows(socket)
   }
 
@@ -202,6 +203,7 @@ export class Http2Session implements Http2Connection {
   }
 
   #onRequest(id: number, head: RequestHead): void {
+    if (this.#anonymousSince === Infinity) this.#anonymousSince = monotonicMs()
     if (isGrpc(head.method, headerOf(head, 'content-type'))) {
       if (this.#onCall === undefined) return this.core.finish(id, NO_GRPC)
       const call = this.#onCall(id, head)

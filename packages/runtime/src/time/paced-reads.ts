@@ -1,6 +1,7 @@
 // Limits the time that one event loop turn spends on clients' input, so that a burst cannot delay heartbeats, timers or
 // other servers' messages. Input that is left over waits, and its connections take turns. A connection with much
 // waiting input is not read from, so TCP makes its client wait.
+import { noteWait } from './backlog.js'
 import { monotonicMs, setImmediate } from './timers.js'
 import { atEndOfTurn } from './turn.js'
 
@@ -14,6 +15,8 @@ const SLICE_MS = 0.5
 const PAUSE_FROM_BYTES = 4 * 1024
 /** Beyond this much waiting input in the process, new input is handled at once, because memory matters more. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
+/** The writes of this many streams take about as long as a phase. */
+const SENDERS_PER_TURN = 64
 
 /**
  * Handles input, and asks `mayGoOn` between two frames. Returns the number of trailing bytes that it has left.
@@ -36,6 +39,11 @@ let endsAt = 0
 /** The end of the time for new connections; 0 outside that time. */
 let acceptsUntil = 0
 let hasAccepted = false
+/** Since when every turn has brought a connection; 0 if the last one has not. */
+let acceptingSince = 0
+/** The senders of watch events that wait for a turn, and the number that this turn has run. */
+const senders: (() => void)[] = []
+let sendersInTurn = 0
 
 const endPhase = (): void => void (endsAt = 0)
 
@@ -47,6 +55,17 @@ export function onAccepted(): void {
   hasAccepted = true
   acceptsUntil ||= monotonicMs() + ACCEPT_MS
   serveSoon()
+}
+
+/**
+ * Calls `send` when new connections and waiting input have had their share of the turn. Events for thousands of streams
+ * thus do not delay renewals, and a stream that waits sends several events in one write.
+ * @internal
+ */
+export function afterInput(send: () => void): void {
+  serveSoon()
+  if (senders.length > 0 || acceptsUntil !== 0 || sendersInTurn++ >= SENDERS_PER_TURN) senders.push(send)
+  else send()
 }
 
 function hasTime(): boolean {
@@ -71,8 +90,13 @@ function serveSoon(): void {
 function serveWaiting(): void {
   isServingDue = false
   const isAccepting = hasAccepted && monotonicMs() < acceptsUntil
+  acceptingSince = hasAccepted ? acceptingSince || monotonicMs() : 0
+  if (hasAccepted) {
+    noteWait(acceptingSince)
+    serveSoon()
+  }
   hasAccepted = false
-  if (isAccepting) return serveSoon()
+  if (isAccepting) return
   // The waiting input also gets the share of the new input that was held back.
   const phaseEndsAt = monotonicMs() + (acceptsUntil === 0 ? 1 : 2) * PHASE_MS
   acceptsUntil = 0
@@ -88,6 +112,9 @@ function serveWaiting(): void {
     reads.serve()
   }
   endPhase()
+  sendersInTurn = 0
+  for (const send of senders.splice(0, SENDERS_PER_TURN)) send()
+  if (senders.length > 0) serveSoon()
 }
 
 /** @internal The input of one connection. */

@@ -1,6 +1,7 @@
 // Limits TLS handshakes, each of which takes milliseconds of processor time. Hundreds of concurrent handshakes would
 // all finish late, after their connections have been given up.
-import { setImmediate } from '../time/timers.js'
+import { noteWait } from '../time/backlog.js'
+import { monotonicMs, setImmediate } from '../time/timers.js'
 
 /** The handshakes that this process makes with one server at a time. */
 const MAX_DIALING = 8
@@ -48,17 +49,18 @@ export class HandshakeSlot {
   }
 }
 
-const accepted: (() => void)[] = []
+const accepted: (readonly [begin: () => void, since: number])[] = []
 let begunInTurn = 0
 
 /** Calls `begin` now, or in a later turn if this one has had its share of handshakes. */
-export function paceHandshake(begin: () => void): void {
-  if (begunInTurn === ACCEPTED_PER_TURN) return void accepted.push(begin)
+export function paceHandshake(begin: () => void, since = monotonicMs()): void {
+  if (begunInTurn === ACCEPTED_PER_TURN) return void accepted.push([begin, since])
+  noteWait(since)
   if (begunInTurn++ === 0) setImmediate(nextTurn)
   begin()
 }
 
 function nextTurn(): void {
   begunInTurn = 0
-  for (const begin of accepted.splice(0, ACCEPTED_PER_TURN)) paceHandshake(begin)
+  for (const waiting of accepted.splice(0, ACCEPTED_PER_TURN)) paceHandshake(...waiting)
 }

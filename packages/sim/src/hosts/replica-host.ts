@@ -18,6 +18,7 @@ import { Prng } from '../kernel/prng.js'
 import { check } from '../kernel/violation.js'
 import type { HostObserver } from './observer.js'
 import { JournalDisk } from './journal-disk.js'
+import type { AcceptQueue } from '../kernel/accept-queue.js'
 import { Host } from './host.js'
 import { OLD_LOG_FORMAT } from './operation-count.js'
 import type { Placement, Surroundings } from './host.js'
@@ -304,6 +305,9 @@ export class ReplicaHost extends Host {
     return { ...noted, agoMs: this.clock.machine() - at, sure: by === this.incarnation }
   }
 
+  /** Set by a scenario that limits the rate of new connections. */
+  accepts: AcceptQueue | undefined
+
   protected override lose(): void {
     this.onLeft = undefined
     this.disk.crash()
@@ -328,6 +332,7 @@ export class ReplicaHost extends Host {
       cpuMs: this.cpu.usedMs,
       freeDiskBytes: this.freeDiskBytes,
       diskMs: this.#diskMs * this.disk.slowness,
+      hasBacklog: this.accepts?.hasBacklog === true,
     })
   }
   protected override reportHealth(lateMs = 0): void {

@@ -124,6 +124,12 @@ export class WitnessedMachine implements StateMachine {
   get detectsOutagesFrom(): Millis {
     return this.#machine.detectsOutagesFrom
   }
+  get holders(): number | undefined {
+    return this.#machine.holders
+  }
+  get postponedHolders(): number {
+    return this.#machine.postponedHolders
+  }
   get dueAt(): Millis {
     return this.#machine.dueAt
   }
@@ -136,10 +142,10 @@ export class WitnessedMachine implements StateMachine {
   read(...args: Parameters<Slicing['read']>): Index {
     return finish(this.#read(...args))
   }
-  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink): Job {
+  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job {
     this.#changes = changes
-    yield* this.#machine.slicing.tick(index, elapsedMs, this.#sink)
-    this.#endings?.ticked(index, elapsedMs, this.#published.splice(0))
+    yield* this.#machine.slicing.tick(index, elapsedMs, this.#sink, stalledAt)
+    this.#endings?.ticked(index, elapsedMs, this.#published.splice(0), stalledAt)
   }
   *#apply(...[index, elapsedMs, buffer, start, end, out, changes, asker]: Parameters<Slicing['apply']>): Job {
     this.#count.applied()

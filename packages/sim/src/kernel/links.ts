@@ -3,6 +3,7 @@
 // resets existing ones. The fault injector may reset any connection, which loses everything in flight.
 import { asKnownBy, commonVersion } from '@coppice/protocol'
 import type { Caller, ClientLink, ConnectionId, LinkKind, Message } from '@coppice/protocol'
+import type { AcceptQueue } from './accept-queue.js'
 import { pack, type Parcel } from './by-value.js'
 import { FramedWay } from './framed-way.js'
 import type { Network, NetworkNode } from './network.js'
@@ -14,6 +15,8 @@ export interface LinkServer extends NetworkNode {
   receiveCaller(connection: ConnectionId, caller: Caller): void
   receiveClient(connection: ConnectionId, version: number, message: Message): void
   clientGone(connection: ConnectionId): void
+  /** Set if the server accepts connections at a limited rate. */
+  readonly accepts?: AcceptQueue | undefined
   /** The open connections, over which `reply` effects are sent. */
   readonly connections: Map<ConnectionId, Link>
 }
@@ -152,12 +155,21 @@ export class Link implements ClientLink<Message, Message> {
         kernel.after(STALL_MS, () => this.#connect(since))
         return
       }
-      server.connections.set(this.#connection, this)
-      if (this.caller !== undefined) server.receiveCaller(this.#connection, this.caller)
-      this.open = true
-      this.client.run(() => this.onOpen?.())
-      for (const message of this.#waiting.splice(0)) this.#toServer(message)
+      if (server.accepts === undefined) this.#accept(server)
+      else server.accepts.add(() => this.#accept(server))
     })
+  }
+
+  /** Returns false if the connection has ended while it waited. */
+  #accept(server: LinkServer): boolean {
+    if (!server.alive || server.incarnation !== this.#incarnation) this.break('connection reset')
+    if (this.#broken) return false
+    server.connections.set(this.#connection, this)
+    if (this.caller !== undefined) server.receiveCaller(this.#connection, this.caller)
+    this.open = true
+    this.client.run(() => this.onOpen?.())
+    for (const message of this.#waiting.splice(0)) this.#toServer(message)
+    return true
   }
 
   #cut(): boolean {

@@ -6,13 +6,6 @@ function mutant(name: string, file: string, find: string, replace: string): Muta
   return { name, rule: 'PROTOCOL 9 etcd', edits, scenario: 'etcd-clients-through-failovers', seeds: 1 }
 }
 
-function ofOutages(name: string, rule: string, file: string, find: string, replace: string): MutantDefinition {
-  return { name, rule, edits: [{ file, find, replace }], scenario: 'etcd-lease-through-outages', seeds: 2 }
-}
-
-const GRACE = 'vkv/dist/core/store/lease-grace.js'
-const TICKS = 'replica/dist/core/parts/writes/machine-time.js'
-
 export const ETCD_MUTANTS: readonly MutantDefinition[] = [
   mutant('a step does not see the writes before it', 'etcd/txn', 'draft?.mayHaveChanged(span) === true', 'false'),
   mutant('the count of a past range is the current one', 'etcd/past-view', ' + search.surplus', ''),
@@ -21,14 +14,4 @@ export const ETCD_MUTANTS: readonly MutantDefinition[] = [
   mutant('a watcher joins a feed that has dropped its events', '../client/etcd/feed', 'next >= this.#first && ', ''),
   mutant('snapshots leave out the etcd tables', 'store/key-store', '...this.etcd.tables', '...[]'),
   mutant('a keep-alive does not renew a lease', 'etcd/apply', 'renew(index, store.elapsedMs,', 'renew(index, 0,'),
-  ofOutages('an outage ends a lease', 'G1', GRACE, 'this.#sessions.restart(index, now, session);', ''),
-  ofOutages('every outage extends a lease', 'G1', GRACE, 'nearFrom(this.#sessions.expiryOf(session), ttlMs)', '0'),
-  ofOutages(
-    'a primary that cannot commit logs ticks',
-    'G2',
-    TICKS,
-    'this.#log.uncommittedMs >= OUTAGE_CHECK_MS',
-    'false',
-  ),
-  ofOutages('a late tick does not wait for a commit', 'G2', TICKS, 'lateMs >= OUTAGE_CHECK_MS', 'false'),
 ]

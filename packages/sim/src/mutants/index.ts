@@ -15,6 +15,7 @@ import { DISK_MUTANTS } from './disks.js'
 import { DRAIN_MUTANTS } from './drain.js'
 import { ENDING_MUTANTS } from './expiry.js'
 import { ETCD_MUTANTS } from './etcd.js'
+import { GRACE_MUTANTS } from './grace.js'
 import { JOURNAL_MUTANTS } from './journal.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
@@ -48,6 +49,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PAST_MUTANTS,
   ...JOURNAL_MUTANTS,
   ...ETCD_MUTANTS,
+  ...GRACE_MUTANTS,
   ...COUNT_MUTANTS,
   ...CACHE_MUTANTS,
   ...WATCH_MUTANTS,

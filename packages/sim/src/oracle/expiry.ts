@@ -1,7 +1,7 @@
 // Checks expiry by the log's time, at a state machine that has seen every entry:
 // - A key must expire in the first tick at or after its expiry time, and in no other entry.
 // - A session must expire in one entry, together with everything that is bound to it.
-// - A long gap between two ticks near the end of an etcd lease restarts its TTL, once for each renewal (G1).
+// - A session lasts for a whole TTL after logged trouble (G2), and for at most a minute of serving time longer (G3).
 // - Watchers must be notified of each expiry once.
 // - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
 // stops while there is no primary.
@@ -14,6 +14,8 @@ import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN } from '
 import {
   CHANGE_SESSION_END,
   KEPT_TTL,
+  OP_ACQUIRE,
+  OP_ACQUIRE_PERMIT,
   OP_COND_PUT,
   OP_END_SESSION,
   OP_INCREMENT,
@@ -21,6 +23,7 @@ import {
   OP_OPEN_SESSION,
   OP_OPEN_STICKY_SESSION,
   OP_PUT,
+  OP_RENEW,
   OP_TXN,
   OP_TXN_TIMED,
   ParsedOperation,
@@ -34,6 +37,13 @@ import { check } from '../kernel/violation.js'
 const ENDS_PER_TICK = 1_000
 /** The primary's interval between two ticks, in ms of the log's time. */
 const TICK_MS = 10
+const MAX_GRACE_MS = 60_000
+
+interface Session {
+  readonly ttlMs: Millis
+  /** Its own deadline, without trouble. */
+  expiry: Millis
+}
 
 interface Ending {
   readonly expiry: Millis
@@ -52,14 +62,16 @@ export class Endings {
   readonly #bytes: BytesPort
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
-  readonly #sessions = new Map<Index, { ttlMs: Millis; expiry: Millis }>()
+  readonly #sessions = new Map<Index, Session>()
   /** The sessions whose keys stay bound when a write names no lifetime. */
   readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
-  /** The etcd leases that an outage has extended since their last renewal. */
-  readonly #extended = new Set<Index>()
-  #tickedAt: Millis = 0
+  /** The last logged trouble, and the latest time to which late renewals may have prolonged it. */
+  #loggedAt: Millis = -Infinity
+  #prolongedTo: Millis = -Infinity
+  /** The parts of stalls that do not count as serving time. */
+  readonly #outages: { readonly from: Millis; readonly to: Millis }[] = []
   /** No key or session expires before this log time. */
   #dueAt: Millis = Infinity
 
@@ -110,6 +122,8 @@ export class Endings {
       if (session !== 0) this.#checkCapacity(index, session)
     }
     if (!known) return
+    // This checker does not know the deadlines of locks, so any renewal of one may be late.
+    if ([OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW].includes(op.kind)) this.#prolong(now)
     if (op.kind === OP_OPEN_STICKY_SESSION) this.#sticky.add(index)
     if (op.kind === OP_OPEN_SESSION || op.kind === OP_OPEN_STICKY_SESSION) this.#open(index, now, op.ttlMs)
     if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
@@ -126,23 +140,22 @@ export class Endings {
     this.#dueAt = Math.min(this.#dueAt, expiry)
   }
 
-  #extendLeases(now: Millis): void {
-    for (const id of this.#leases.values()) {
-      const lease = this.#sessions.get(id)
-      if (lease === undefined || this.#extended.has(id)) continue
-      const half = lease.ttlMs / 2
-      const gapMs = now - Math.max(this.#tickedAt, lease.expiry - half, lease.expiry - 30_000)
-      if (gapMs < 1_000 || (gapMs < half - 500 && gapMs < 3_000)) continue
-      this.#renew(id, now)
-      this.#extended.add(id)
-    }
-    this.#tickedAt = now
+  #prolong(now: Millis): void {
+    if (now < this.#loggedAt + MAX_GRACE_MS) this.#prolongedTo = now
   }
 
   #renew(id: Index, now: Millis): void {
-    this.#extended.delete(id)
     const session = this.#sessions.get(id)
-    if (session !== undefined) session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
+    if (session === undefined) return
+    if (session.expiry <= now) this.#prolong(now)
+    session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
+  }
+
+  /** The expiry of a session, if trouble has ended at `troubleAt`. No workload lets a lease of over a minute expire. */
+  #endOf({ expiry, ttlMs }: Session, troubleAt: Millis): Millis {
+    let limit = expiry + MAX_GRACE_MS
+    for (const { from, to } of this.#outages) if (from < limit) limit += Math.max(0, to - Math.max(from, expiry))
+    return Math.max(expiry, Math.min(troubleAt + ttlMs + 1, limit))
   }
 
   /** The expiry that the operation requests for the key that it wrote, or undefined if the key does not expire. */
@@ -182,18 +195,30 @@ export class Endings {
    * Checks the expiries after the state machine has received a tick with the log's time. `published` lists the changes that
    * the state machine emitted.
    */
-  ticked(index: Index, elapsedMs: Millis, published: readonly PublishedChange[]): void {
+  ticked(index: Index, elapsedMs: Millis, published: readonly PublishedChange[], stalledAt?: Millis): void {
     const now = Math.floor(elapsedMs)
-    this.#extendLeases(now)
+    if (stalledAt !== undefined) {
+      this.#loggedAt = this.#prolongedTo = now
+      const from = Math.max(stalledAt + 3_000, this.#outages.at(-1)?.to ?? 0)
+      if (from < now) this.#outages.push({ from, to: now })
+    }
+    const ended = published
+      .filter((t) => t.kind === CHANGE_SESSION_END && t.stream === STREAM_SESSIONS)
+      .map((t) => sessionOf(t.topic))
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
-    const sessions = [...this.#sessions].filter(([, session]) => session.expiry <= now).map(([id]) => id)
+    const sessions = [...this.#sessions]
+      .filter(([id, session]) => this.#endOf(session, ended.includes(id) ? this.#loggedAt : this.#prolongedTo) <= now)
+      .map(([id]) => id)
     if (keys.length + sessions.length < ENDS_PER_TICK) this.#ends(index, keys, sessions, published)
   }
 
   #findsNothingLate(index: Index, now: Millis): void {
     const lateAt = now - TICK_MS
     if (this.#dueAt > lateAt) return
-    const all = [...this.#keys, ...this.#sessions]
+    const sessions = [...this.#sessions].map(
+      ([id, each]) => [id, { expiry: this.#endOf(each, this.#prolongedTo) }] as const,
+    )
+    const all = [...this.#keys, ...sessions]
     this.#dueAt = all.reduce((least, [, { expiry }]) => Math.min(least, expiry), Infinity)
     const late = all.filter(([, { expiry }]) => expiry <= lateAt)
     // Allow late expiries if there are very many, because a tick processes a limited number and leaves the rest to the

@@ -29,6 +29,7 @@ import { OVERLOAD_SCENARIOS } from './mutant-overload.js'
 import { QUIET_SCENARIOS } from './mutant-quiet.js'
 import { PAXOS_SCENARIOS } from './mutant-paxos.js'
 import { ETCD_SCENARIOS } from './mutant-etcd.js'
+import { GRACE_SCENARIOS } from './mutant-grace.js'
 import { JOURNAL_SCENARIOS } from './mutant-journal.js'
 import { PAST_SCENARIOS } from './mutant-past.js'
 import { TOKEN_SCENARIOS } from './mutant-tokens.js'
@@ -56,6 +57,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...PAST_SCENARIOS,
   ...JOURNAL_SCENARIOS,
   ...ETCD_SCENARIOS,
+  ...GRACE_SCENARIOS,
   ...COUNT_SCENARIOS,
   ...VERIFY_SCENARIOS,
   ...CACHE_SCENARIOS,

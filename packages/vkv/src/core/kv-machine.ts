@@ -78,11 +78,12 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
-import { OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
+import { OP_KEEP_ALIVE, OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
 import {
   SINCE_ETCD,
   SINCE_FIRST,
   SINCE_FORGOTTEN_LOCKS,
+  SINCE_GRACE,
   SINCE_LEASE_GRACE,
   SINCE_MERGE_PATCHES,
   SINCE_OWN_LIFETIMES,
@@ -104,7 +105,7 @@ export class KvMachine implements StateMachine {
       this.#store.sessions.owners.asker = asker
       return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
     },
-    tick: (index, elapsedMs, changes) => this.#tick(index, elapsedMs, changes),
+    tick: (index, elapsedMs, changes, stalledAt) => this.#tick(index, elapsedMs, changes, stalledAt),
     read: (buffer, start, end, out, position, caller) => {
       const before = out.length
       const version = this.#read(buffer, start, end, out, position, caller)
@@ -128,8 +129,8 @@ export class KvMachine implements StateMachine {
   #firstMergeWasLegacy = false
   /** Whether an etcd lease was granted or renewed since the last `takeWantedVersion`. */
   #leaseWasUsed = false
-  /** Whether a sticky session was opened or renewed before vkv/10 since the last `takeWantedVersion`. */
-  #stickyWasUsed = false
+  /** Whether a sticky session or a keep-alive that names no session has asked for vkv/10 since then. */
+  #wantsVkv10 = false
 
   /**
    * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
@@ -167,7 +168,10 @@ export class KvMachine implements StateMachine {
     this.#registry.use(version)
     this.#digest = version
     this.#store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
-    if (this.#registry.has(SINCE_LEASE_GRACE)) this.#store.grace.enableAt(index, this.elapsedMs)
+    if (this.#registry.has(SINCE_GRACE)) {
+      this.#store.vkv9Grace.disableAt(index)
+      this.#store.grace.enableAt(index, this.elapsedMs)
+    } else if (this.#registry.has(SINCE_LEASE_GRACE)) this.#store.vkv9Grace.enableAt(index, this.elapsedMs)
   }
 
   /** @internal */
@@ -240,24 +244,23 @@ export class KvMachine implements StateMachine {
 
   /**
    * A group that reached vkv/5 or vkv/6 for another operation must not be left with the old merge rules, and only
-   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/9 before an outage begins. Under vkv/9, the end of a
+   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/10 before any trouble begins. Under vkv/9, the end of a
    * sticky session deletes a key that another write has given a TTL.
    * @internal
    */
   takeWantedVersion(): string | undefined {
-    if (this.#stickyWasUsed) {
-      this.#stickyWasUsed = false
-      return this.#registry.versionWith(SINCE_OWN_LIFETIMES)
-    }
     if (this.#store.locks.abandoned.takeOverflow() && !this.#registry.has(SINCE_FORGOTTEN_LOCKS))
       return this.#registry.versionWith(SINCE_FORGOTTEN_LOCKS)
     if (this.#firstMergeWasLegacy) {
       this.#firstMergeWasLegacy = false
       return this.#registry.versionWith(SINCE_MERGE_PATCHES)
     }
-    if (!this.#leaseWasUsed || this.#store.grace.isEnabled) return undefined
+    if (!(this.#leaseWasUsed || this.#wantsVkv10) || this.#registry.has(SINCE_GRACE)) return undefined
+    // A lease asks for vkv/9 first, which is as far as a group with a member of 0.6.0 gets.
+    const asksFor9 = this.#leaseWasUsed && !this.#registry.has(SINCE_LEASE_GRACE)
     this.#leaseWasUsed = false
-    return this.#registry.versionWith(SINCE_LEASE_GRACE)
+    this.#wantsVkv10 = asksFor9
+    return this.#registry.versionWith(asksFor9 ? SINCE_LEASE_GRACE : SINCE_GRACE)
   }
 
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
@@ -370,7 +373,8 @@ export class KvMachine implements StateMachine {
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
-    if (!store.ttlUnbinds) this.#stickyWasUsed ||= store.sessions.usesSticky(op, buffer)
+    if (!store.ttlUnbinds)
+      this.#wantsVkv10 ||= (op.kind === OP_KEEP_ALIVE && op.ids === 0) || store.sessions.usesSticky(op, buffer)
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
@@ -382,12 +386,23 @@ export class KvMachine implements StateMachine {
   }
 
   get dueAt(): Millis {
-    return this.#mustForgetLocks ? 0 : Math.min(this.#store.expiries.dueAt, this.#store.grace.dueAt)
+    return this.#mustForgetLocks ? 0 : Math.min(this.#store.expiries.dueAt, this.#store.vkv9Grace.dueAt)
   }
 
   /** @internal */
   get detectsOutagesFrom(): Millis {
-    return this.#store.grace.nearAt
+    return this.#store.vkv9Grace.nearAt
+  }
+
+  /** @internal */
+  get holders(): number | undefined {
+    const { grace, locks, sessions } = this.#store
+    return grace.isEnabled ? sessions.table.count + locks.table.count - locks.abandoned.count : undefined
+  }
+
+  /** @internal */
+  get postponedHolders(): number {
+    return this.#store.grace.postponed
   }
 
   get #mustForgetLocks(): boolean {
@@ -398,12 +413,13 @@ export class KvMachine implements StateMachine {
     finish(this.#tick(index, elapsedMs, changes))
   }
 
-  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink): Job {
+  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job {
     this.#lastIndex = index
     const store = this.#store
     const now = store.passTo(elapsedMs)
     store.locks.at(index, now, changes)
-    yield* store.grace.tick(index, now)
+    if (stalledAt !== undefined) store.grace.onTrouble(index, now, stalledAt)
+    yield* store.vkv9Grace.tick(index, now)
     yield* endDue(store, index, now, changes)
     if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
   }
@@ -582,7 +598,7 @@ export class KvMachine implements StateMachine {
     this.#import = undefined
     this.#store = store
     store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
-    store.grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE)
+    store.vkv9Grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE) && !this.#registry.has(SINCE_GRACE)
     this.#merges = new Merges(store, this.#registry, this.#bytes)
     const loaded = (marks: MachineMarks, lastChange: Index): void => {
       this.#lastIndex = marks.lastIndex
@@ -593,6 +609,7 @@ export class KvMachine implements StateMachine {
       store.etcd.lastChange = lastChange
       store.etcd.readSettings()
       store.grace.loaded()
+      store.vkv9Grace.loaded()
       this.#resumeHistory()
     }
     return new TableLoader(this.#tables, loaded, this.#format)

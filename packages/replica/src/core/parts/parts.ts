@@ -105,6 +105,7 @@ export function createParts(s: Services) {
     fetch,
     upkeep,
     versionSwitch,
+    trouble: primary.trouble,
     machineTime: primary.machineTime,
     quiescence: new Quiescence(s, replication, watches, reporter, statusLease),
     statusLease,

@@ -86,6 +86,11 @@ export class ReplicatedState {
     return this.#machine.detectsOutagesFrom ?? Infinity
   }
 
+  /** The number of leases and locks as of the last applied entry, if trouble postpones their expiry. */
+  get holders(): number | undefined {
+    return this.stateless ? undefined : this.#machine.holders
+  }
+
   /** The state machine's object counts, as of the last applied entry. */
   get machineHolds(): Readonly<Record<string, number>> {
     return this.stateless ? {} : (this.#machine.counts ?? {})

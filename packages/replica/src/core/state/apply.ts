@@ -132,7 +132,7 @@ export class Applier {
           case 'outcomes':
             break
           case 'tick':
-            yield* this.tick(index, header.elapsedMs)
+            yield* this.tick(index, header.elapsedMs, run.stalledAt)
             break
           case 'switch':
             this.versions.use(this.#bytes.utf8(bytes, run.nameStart, run.nameEnd), index)
@@ -267,10 +267,10 @@ export class Applier {
   }
 
   /** Applies a tick entry, which tells the state machine the log's time. */
-  *tick(index: Index, elapsedMs: Millis): Job {
+  *tick(index: Index, elapsedMs: Millis, stalledAt?: Millis): Job {
     this.#changes.index = index
     if (this.#slicing === undefined) this.#machine.tick?.(index, elapsedMs, this.#changes)
-    else yield* this.#slicing.tick(index, elapsedMs, this.#changes)
+    else yield* this.#slicing.tick(index, elapsedMs, this.#changes, stalledAt)
   }
 
   /**

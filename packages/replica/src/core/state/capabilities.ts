@@ -82,6 +82,16 @@ export interface TimeCapability {
    */
   readonly detectsOutagesFrom?: Millis
   /**
+   * The number of leases and locks. If it is defined, the group's version lets ticks record the cluster's trouble.
+   * @internal
+   */
+  readonly holders?: number | undefined
+  /**
+   * Counts the holders that trouble has kept past their own deadlines.
+   * @internal
+   */
+  readonly postponedHolders?: number
+  /**
    * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
    * work, and must leave `dueAt` in the past if work remains.
    */

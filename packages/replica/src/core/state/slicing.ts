@@ -24,7 +24,8 @@ export interface Slicing {
     changes: ChangeSink,
     asker?: Asker,
   ): Job | void
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink): Job
+  /** With `stalledAt`, the cluster has trouble, and has served nobody since that log time. See `holders`. */
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job
   read(
     buffer: Uint8Array,
     start: number,

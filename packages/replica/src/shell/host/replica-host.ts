@@ -19,6 +19,7 @@ import { randomSeed, setImmediate, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,
   cpuUsedMs,
+  hasBacklog,
   NodeDriver,
   ServerLife,
   ServerWire,
@@ -389,7 +390,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([this.takeFinalSnapshot(), this.#access.drain(this.#finalSnapshot.startClock())])
+    await Promise.all([this.takeFinalSnapshot(), this.#access.drain()])
   }
 
   async quieten(): Promise<void> {
@@ -586,6 +587,7 @@ export class ReplicaHost implements LivingServer {
       diskRefusal: this.#machine.diskRefusal,
       memory: this.#machine.memory,
       diskMs: this.#machine.diskMs,
+      hasBacklog: hasBacklog(),
     }
   }
 

@@ -162,7 +162,7 @@ function* writeLease(
   if (withKeys && !mayInspect(caller, 'keys', session, store)) return EtcdStatus.LEASE_DENIED
   // A session expires one millisecond after its TTL. Correct for that, so that the remaining time never exceeds the
   // granted TTL.
-  out.u53(Math.max(0, Math.floor(sessions.expiryOf(session) - now) - 2))
+  out.u53(Math.max(0, Math.floor(sessions.keptUntil(session) - now) - 2))
   out.u53(sessions.ttlOf(session))
   if (!withKeys) return EtcdStatus.OK
   const maxLength = out.length + MAX_ETCD_WRITE_REPLY_BYTES

@@ -1,7 +1,7 @@
 // The replicated state behind the etcd API (vkv/7). It stays empty, and writes skip it, until the
 // first etcd operation enables it. From then on it follows the writes of both APIs.
 //
-//   settings:   u8 0 → u8 migrating · u53 compacted · u53 offset,  and the rows of lease-grace.ts
+//   settings:   u8 0 → u8 migrating · u53 compacted · u53 offset,  and the rows of grace.ts
 //   revisions:  key → u53 create revision · u53 version · [u53 mod revision of an imported key]
 //   leases:     u8 0 · lease ID → u53 session,  and  u8 1 · session → lease ID
 //
@@ -37,11 +37,10 @@ export function writeMeta(meta: KeyMeta, to: Uint8Array, at: number): void {
 }
 
 export class EtcdState {
-  readonly #settings = new Table()
+  readonly #settings: Table
   readonly #revisions = new Table()
   readonly #leases = new Table()
-  readonly tables: readonly Table[] = [this.#settings, this.#revisions, this.#leases]
-  readonly graceTable = this.#settings
+  readonly tables: readonly Table[]
   enabled = false
   /**
    * The index of the newest log entry that changed a key. After a snapshot is loaded, the index is recomputed from the
@@ -62,7 +61,9 @@ export class EtcdState {
   readonly #leaseKey = new Uint8Array(LEASE_KEY_BYTES)
   readonly #meta: KeyMeta = { createRevision: 0, modRevision: 0, version: 0, lease: 0n }
 
-  constructor(keys: Table, lifetimes: Lifetimes) {
+  constructor(settings: Table, keys: Table, lifetimes: Lifetimes) {
+    this.#settings = settings
+    this.tables = [settings, this.#revisions, this.#leases]
     this.#keys = keys
     this.#lifetimes = lifetimes
   }

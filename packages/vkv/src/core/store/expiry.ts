@@ -55,6 +55,7 @@ export function* endDue(state: Endable, index: Index, now: Millis, changes: Chan
         state.expire(index, due.name, 0, due.nameEnd, changes)
         break
       case EXPIRY_SESSION:
+        if (state.sessions.postpone(index, now, readOrdered(due.name, 0))) break
         ends += Math.max(0, yield* endSession(state, index, readOrdered(due.name, 0), END_EXPIRED, changes))
         break
       case EXPIRY_ONCE:

@@ -8,16 +8,17 @@ import { ExpiryIndex } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT } from '../wire/changes.js'
 import { CacheLeases, type LeasedKeys } from './cache-leases.js'
+import { LeaseGrace } from './compat/lease-grace.js'
 import { migrateSideKeys } from './etcd-migration.js'
 import { EtcdState } from './etcd-state.js'
 import type { Endable } from './expiry.js'
+import { Grace } from './grace.js'
 import { KeyHistory } from './history/key-history.js'
 import type { Keys } from './history/key-state.js'
 import { Searches } from './history/searches.js'
 import { IdempotencyTable } from './lifetimes/idempotency-table.js'
 import { Lifetimes } from './lifetimes/lifetimes.js'
 import { SessionTable } from './lifetimes/session-table.js'
-import { LeaseGrace } from './lease-grace.js'
 import { LockTable } from './locks/lock-table.js'
 import { MergeTable } from './merge-table.js'
 
@@ -36,7 +37,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   /** The previous values of keys. */
   readonly history: KeyHistory
   readonly etcd: EtcdState
-  readonly grace: LeaseGrace
+  readonly grace: Grace
+  readonly vkv9Grace: LeaseGrace
   /** The tables of the first state machine version, in snapshot order. */
   readonly firstTables: readonly Table[]
   /** `firstTables` plus the tables that vkv/4 added. */
@@ -55,14 +57,16 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.elapsedMs = elapsedMs
     this.keys = table()
     this.expiries = new ExpiryIndex(table())
-    this.sessions = new SessionTable(table(), table(), this.expiries)
-    this.locks = new LockTable(table(), table(), this.expiries, (session) => this.sessions.has(session))
+    const settings = table()
+    this.grace = new Grace(settings, this.expiries)
+    this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
+    this.locks = new LockTable(table(), table(), this.grace, (session) => this.sessions.has(session))
     this.lifetimes = new Lifetimes(table(), this.expiries, this.sessions)
     this.once = new IdempotencyTable(table(), this.expiries, bytes)
     this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
     this.merges = new MergeTable(bytes)
-    this.etcd = new EtcdState(this.keys, this.lifetimes)
-    this.grace = new LeaseGrace(this.etcd, this.sessions)
+    this.etcd = new EtcdState(settings, this.keys, this.lifetimes)
+    this.vkv9Grace = new LeaseGrace(settings, this.etcd, this.sessions)
     this.history = new KeyHistory(this, historyBytes, journal)
     const { keys, locks, expiries, sessions, lifetimes, once, caches } = this
     const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]

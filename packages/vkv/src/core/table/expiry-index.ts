@@ -2,8 +2,8 @@
 // sessions, idempotency keys, cache leases and lock holds. The index is a table whose keys begin with a big-endian
 // time, so key order is expiry order and snapshots capture it like any other table.
 //
-//   key: u64 time, big-endian · u8 kind · name          value: nothing
-import { MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
+//   key: u64 time, big-endian · u8 kind · name          value: nothing, or see store/grace.ts
+import { EMPTY_BYTES, MAX_KEY_BYTES, type Index, type Millis } from '@coppice/protocol'
 import type { Table } from './table.js'
 
 /** A key with a TTL. The name is the key. */
@@ -78,10 +78,24 @@ export class ExpiryIndex {
     this.#known = false
   }
 
-  add(index: Index, at: Millis, kind: number, name: Uint8Array, start: number, end: number): void {
+  /** Returns an entry's value, which is valid until the index changes. */
+  valueOf(at: Millis, kind: number, name: Uint8Array): Uint8Array {
+    const handle = this.table.find(this.#key, 0, this.#keyOf(at, kind, name, 0, name.length))
+    return handle === 0 ? EMPTY_BYTES : this.table.valueOf(handle)
+  }
+
+  add(
+    index: Index,
+    at: Millis,
+    kind: number,
+    name: Uint8Array,
+    start: number,
+    end: number,
+    value: Uint8Array = EMPTY_BYTES,
+  ): void {
     const length = this.#keyOf(at, kind, name, start, end)
     const handle = this.table.find(this.#key, 0, length)
-    this.table.put(handle, index, this.#key, 0, length, this.#key, 0, 0)
+    this.table.put(handle, index, this.#key, 0, length, value, 0, value.length)
     if (at < this.#dueAt) this.#dueAt = at
   }
 
@@ -106,7 +120,10 @@ export class ExpiryIndex {
     return found
   }
 
-  /** Removes and returns the first entry if it is due at `now`. The result is valid until the next call. */
+  /**
+   * Removes and returns the first entry if it is due at `now`. The result is valid until the next call. The entry of a
+   * session or a lock stays, until its own table removes or postpones it.
+   */
   takeDue(index: Index, now: Millis): Due | undefined {
     if (this.dueAt > now) return undefined
     const { table } = this
@@ -115,6 +132,7 @@ export class ExpiryIndex {
     due.kind = key[ID_BYTES]!
     due.nameEnd = key.length - HEAD_BYTES
     due.name.set(key.subarray(HEAD_BYTES))
+    if (due.kind === EXPIRY_SESSION || due.kind === EXPIRY_LOCK) return due
     table.remove(table.find(key, 0, key.length), index)
     this.#known = false
     return due

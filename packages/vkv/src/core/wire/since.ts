@@ -25,6 +25,8 @@ export const SINCE_STICKY_SESSIONS = 9
 export const SINCE_LEASE_GRACE = 9
 /** A write with a TTL of its own unbinds a key from a sticky session. */
 export const SINCE_OWN_LIFETIMES = 10
+/** The cluster's own trouble postpones the expiry of sessions, etcd leases and locks. */
+export const SINCE_GRACE = 10
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 10

@@ -23,6 +23,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
     s.disk.forgive(now, sleptMs)
     parts.replication.forgive(sleptMs)
   }
+  parts.trouble.onHealth(sleptMs, health.hasBacklog === true)
   parts.replication.sampleWaits()
   parts.alarms.look()
 }

@@ -6,6 +6,7 @@ import { onFetchBlock } from '../../parts/history/block-source.js'
 import { sendProbes } from '../../parts/health/timing.js'
 import type { Parts } from '../../parts/parts.js'
 import type { Services } from '../../services/services.js'
+import { TROUBLE } from '../../tuning.js'
 
 type Needs = Pick<Services, 'activity' | 'bytes' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'step'>
 
@@ -31,7 +32,10 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'pong':
       return parts.ping.onPong(from, m)
     case 'probe':
+      if (m.isEcho && m.round === TROUBLE.probeRound) return parts.trouble.onEcho(from.id)
       return parts.timing.onProbe(from.id, m)
+    case 'trouble':
+      return parts.trouble.onReport(m.epoch, m.cause)
     case 'fetchLog':
       return parts.source.onFetchLog(from, m)
     case 'fetchSnapshot':

@@ -66,6 +66,9 @@ export class Watches implements Task {
    */
   readonly #held = new Set<Watch>()
   #underWay = 0
+  /** The messages of the current delivery, and the time until which the next one waits; 0 if it does not. */
+  #sent = 0
+  #pausedUntil: Millis = 0
   #progressAt: Millis = 0
   #progressFrom: Position = 0
   /** The last time at which this replica was in a running epoch and not partitioned. */
@@ -193,7 +196,7 @@ export class Watches implements Task {
 
   /** Whether there are changes to deliver after this turn's messages have been sent. */
   get hasChangesToSend(): boolean {
-    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk) return false
+    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk || this.#pausedUntil > 0) return false
     if (this.#lagging.hasWork || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
     return this.#s.role.commitIndex > this.#headIndex || this.#wantProgress.size > 0
   }
@@ -202,7 +205,9 @@ export class Watches implements Task {
   sendChanges(): void {
     if (!this.hasChangesToSend || !this.#right.take()) return
     if (this.#mayRelease) for (const watch of this.#held) this.#unblock(watch)
+    this.#sent = 0
     this.#advance()
+    if (this.#sent > WATCHES.fleet && !this.#stoppedEarly) this.#pause()
     if (this.#awaitsDisk) return
     this.#meet()
     this.#meter.left = WATCHES.stepWork
@@ -214,12 +219,19 @@ export class Watches implements Task {
     if (this.#live.at - this.#progressFrom > WATCHES.progressEveryBytes) this.#sendProgress()
   }
 
+  /** Renewals go first: after a delivery to a fleet, input has the process to itself, and the next changes accumulate. */
+  #pause(): void {
+    const clients = Math.min(this.#sent, this.#open.connections.length)
+    if (clients > WATCHES.fleet) this.#pausedUntil = this.#s.step.now + clients * WATCHES.pausePerClientMs
+  }
+
   get isActive(): boolean {
     return this.#open.size > 0 || this.#right.hasRound
   }
 
   get wakeAt(): Millis {
-    return Math.min(this.#progressDueAt, this.#open.size > 0 ? this.#right.wakeAt : Infinity)
+    if (this.#open.size === 0) return Infinity
+    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#pausedUntil || Infinity)
   }
 
   get #progressDueAt(): Millis {
@@ -231,6 +243,7 @@ export class Watches implements Task {
   tick(): void {
     if (this.#open.size === 0) return
     const { now } = this.#s.step
+    if (now >= this.#pausedUntil) this.#pausedUntil = 0
     if (now >= this.#progressDueAt) this.#sendProgress()
     if (this.#s.role.running && (this.#lease.holds(now) || this.#reporter.unanswered <= WATCHES.maxUnanswered))
       this.#fineAt = now
@@ -337,6 +350,7 @@ export class Watches implements Task {
   #send(watch: Watch, changes: Ops, next: Index, at: Position): void {
     const { connection, watchId } = watch
     const bytes = changes.end - changes.start
+    this.#sent++
     watch.credit -= bytes
     watch.underWay += bytes
     watch.at = at

@@ -1,36 +1,27 @@
 // Passes the log's time to the state machine (PROTOCOL 6). When data in the state is due to expire, the primary logs a
 // tick entry, so that the data expires at the same index on every replica. No ticks are logged while nothing is due.
-import { OUTAGE_CHECK_MS, type Epoch, type Index, type Millis } from '@coppice/protocol'
+import { OUTAGE_CHECK_MS, type Millis } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { UPKEEP } from '../../tuning.js'
+import type { Proposer } from './proposer.js'
+import type { Trouble } from './trouble.js'
 
 type Needs = Pick<Services, 'due' | 'role' | 'state' | 'step' | 'time'>
 
-/** The primary's access to the log. */
-export interface LogTime {
-  readonly mayPropose: boolean
-  /** The age of the oldest uncommitted record, or 0. */
-  readonly uncommittedMs: Millis
-  /** Appends an entry without an effect, and returns its index. */
-  barrier(): Index | undefined
-  /** Appends a tick. */
-  machineTick(): void
-}
-
 export class MachineTime implements Task {
   readonly #s: Needs
-  readonly #log: LogTime
+  readonly #proposer: Proposer
+  readonly #trouble: Trouble
   /** The log time of the last tick. A new epoch may start long after the previous one ended. */
   #lastElapsed: Millis = -Infinity
   /** No unapplied entry was admitted before this log time. */
   #dueSince: Millis = -Infinity
-  /** The barrier that precedes a late tick, until that tick is logged. */
-  #probe: { readonly epoch: Epoch; readonly index: Index } | undefined
 
-  constructor(s: Needs, log: LogTime) {
+  constructor(s: Needs, proposer: Proposer, trouble: Trouble) {
     this.#s = s
-    this.#log = log
+    this.#proposer = proposer
+    this.#trouble = trouble
   }
 
   get isActive(): boolean {
@@ -38,26 +29,15 @@ export class MachineTime implements Task {
   }
 
   get wakeAt(): Millis {
-    return this.awaitsCommit && !this.#needsProbe ? Infinity : this.#tickAt
+    return this.awaitsCommit ? Infinity : this.#tickAt
   }
 
-  /**
-   * G2: whether ticks and operations must wait. A primary whose backups are silent could go on logging them, and the log
-   * would then not show the outage. A late tick tells the state machine that the outage is over, which a commit must
-   * prove first.
-   */
+  /** G4: whether ticks and operations must wait, because vkv/9 recognizes an outage only by a gap in the log. */
   get awaitsCommit(): boolean {
-    const { role, state, time } = this.#s
+    const { state, time } = this.#s
     const from = state.detectsOutagesFrom
-    if (from === Infinity || !this.#log.mayPropose || time.elapsedMs < from) return false
-    if (this.#log.uncommittedMs >= OUTAGE_CHECK_MS) return true
-    return this.#probe?.epoch === role.meta.epoch ? role.commitIndex <= this.#probe.index : this.#needsProbe
-  }
-
-  get #needsProbe(): boolean {
-    const { role, state, time } = this.#s
-    const lateMs = time.elapsedMs - Math.max(state.machineDueAt, this.#lastElapsed)
-    return lateMs >= OUTAGE_CHECK_MS && this.#probe?.epoch !== role.meta.epoch
+    if (from === Infinity || !this.#proposer.mayPropose || time.elapsedMs < from) return false
+    return this.#trouble.stalledMs >= OUTAGE_CHECK_MS
   }
 
   get #tickAt(): Millis {
@@ -68,9 +48,10 @@ export class MachineTime implements Task {
     // The due timers are known only once the pending entries have been applied.
     if (s.due.isBehind) return Infinity
     const { machineDueAt } = s.state
-    if (machineDueAt === Infinity) return Infinity
+    const { logAt } = this.#trouble
+    if (machineDueAt === Infinity) return logAt
     const dueAt = Math.max(machineDueAt, this.#lastElapsed + UPKEEP.tickMs)
-    return s.step.now + Math.max(0, dueAt - s.time.elapsedMs)
+    return Math.min(logAt, s.step.now + Math.max(0, dueAt - s.time.elapsedMs))
   }
 
   /** Whether pending entries were admitted so long ago that they may have created data that has already expired. */
@@ -80,14 +61,12 @@ export class MachineTime implements Task {
 
   tick(): void {
     if (!this.awaitsCommit) this.#logTickIfDue()
-    else if (this.#needsProbe) this.#probe = { epoch: this.#s.role.meta.epoch, index: this.#log.barrier()! }
   }
 
   #logTickIfDue(): void {
     if (this.#s.step.now < this.#tickAt) return
-    this.#probe = undefined
     this.#lastElapsed = this.#s.time.elapsedMs
-    this.#log.machineTick()
+    this.#proposer.machineTick(this.#trouble)
   }
 
   /**

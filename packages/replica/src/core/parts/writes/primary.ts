@@ -24,6 +24,7 @@ import type { PendingReplies } from './pending-replies.js'
 import type { Proposer } from './proposer.js'
 import type { Replication } from './replication.js'
 import { movedMessage, refusedMessage, storedReplies } from './replies.js'
+import { Trouble } from './trouble.js'
 import { isBeforeBarrier, waitMessage } from './write-order.js'
 import type { WritesByZone } from './writes-by-zone.js'
 
@@ -49,6 +50,7 @@ type Needs = Pick<
 
 export class Primary {
   readonly window = new WriteWindow()
+  readonly trouble: Trouble
   readonly machineTime: MachineTime
   readonly #s: Needs
   readonly #open: OpenRecord
@@ -67,7 +69,8 @@ export class Primary {
     this.#pending = pending
     this.#proposer = proposer
     this.#operations = new Operations(s, proposer, replication, pending, writes)
-    this.machineTime = new MachineTime(s, proposer)
+    this.trouble = new Trouble(s, replication)
+    this.machineTime = new MachineTime(s, proposer, this.trouble)
   }
 
   /** Called when an epoch has been activated with this server as its primary. */
@@ -92,11 +95,13 @@ export class Primary {
     s.role.becomePrimary()
     this.#writes.begin()
     this.window.begin()
+    const heardAt = s.time.logTimes.sureWord
     // PROTOCOL 6: time has advanced while there was no primary.
     s.time.clock.lead(epoch, s.time.logEnd, s.step.now, s.role.params.drift)
     s.time.trueTime.lead(epoch, s.step.now, s.role.params.drift)
     this.#proposer.begin()
     this.#replication.begin(s.role.meta.start)
+    this.trouble.begin(heardAt)
     this.#replication.advanceCommit()
     s.step.event('primaryClaimed', { epoch, start: s.role.meta.start })
   }
@@ -108,7 +113,7 @@ export class Primary {
 
   /**
    * R10: applies the pending entries that a message depends on, as far as the current slice allows. Returns false if the
-   * slice is spent, so that the message must wait for a later one, or if it must wait for a commit (G2).
+   * slice is spent, so that the message must wait for a later one, or if it must wait for a commit (G4).
    */
   prepare(connection: ConnectionId, m: WriteMessage): boolean {
     const { access, due, role, state } = this.#s

@@ -17,6 +17,7 @@ import type { Job } from '../../state/slicing.js'
 import { ABORTS_LOG_FORMAT } from '../../state/versions.js'
 import type { PendingReplies } from './pending-replies.js'
 import type { Replication } from './replication.js'
+import type { Trouble } from './trouble.js'
 
 type Needs = Pick<
   Services,
@@ -77,10 +78,6 @@ export class Proposer {
     return this.#s.role.leading && this.#s.role.running && !this.#s.role.draining
   }
 
-  get uncommittedMs(): Millis {
-    return this.#replication.oldestMs
-  }
-
   get uncommittedBytes(): number {
     return this.#replication.pendingBytes + this.open.length
   }
@@ -119,22 +116,26 @@ export class Proposer {
     return index
   }
 
-  /** Appends a tick, which passes the log's current time to the state machine. */
-  machineTick(): void {
+  /** Appends a tick, which passes the log's current time to the state machine, and any trouble since the last one. */
+  machineTick(trouble: Trouble): void {
     const s = this.#s
     // Start a new record, because all entries of a record share one time and the tick needs a later time.
     if (this.open.entries > 0 && this.open.elapsedMs < s.time.elapsedMs) this.#replication.close()
     this.reserve(0)
     const index = s.log.nextIndex
-    this.open.tick()
+    const stalledAt = trouble.take()
+    this.open.tick(stalledAt)
     s.log.nextIndex = index + 1
-    s.due.add(this.#applyTick(index, this.open.elapsedMs))
+    s.due.add(this.#applyTick(index, this.open.elapsedMs, stalledAt, trouble))
     s.due.advance()
   }
 
-  *#applyTick(index: Index, elapsedMs: Millis): Job {
+  *#applyTick(index: Index, elapsedMs: Millis, stalledAt: Millis | undefined, trouble: Trouble): Job {
     const s = this.#s
-    yield* s.state.applier.tick(index, elapsedMs)
+    const before = s.state.machine.postponedHolders ?? 0
+    yield* s.state.applier.tick(index, elapsedMs, stalledAt)
+    const postponed = (s.state.machine.postponedHolders ?? 0) - before
+    if (postponed > 0) trouble.onPostponed(postponed)
     for (const { command, failure: reason } of s.state.machine.timerRuns ?? []) {
       if (reason === undefined) continue
       s.counts.failedTimers++

@@ -17,6 +17,7 @@ import {
   RUN_TICK,
   RUN_TOKENS,
   RUN_TOUCH,
+  RUN_TROUBLE,
   Writer,
   sealRecord,
   writeRequestsHead,
@@ -119,8 +120,9 @@ export class OpenRecord {
     this.entries++
   }
 
-  tick(): void {
-    this.#writer.u8(RUN_TICK)
+  tick(stalledAt?: Millis): void {
+    this.#writer.u8(stalledAt === undefined ? RUN_TICK : RUN_TROUBLE)
+    if (stalledAt !== undefined) this.#writer.u53(stalledAt)
     this.entries++
   }
 

@@ -3,7 +3,7 @@
 //
 //   sessions: id (8 bytes, big-endian) → u53 expiry · u53 ttl · u32 number of bound items · name
 //   bound:    id · u8 kind · name → nothing                 also holds each session's owner (owners.ts)
-import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer } from '@coppice/protocol'
+import { MAX_KEY_BYTES, MAX_SESSION_KEYS, MAX_SESSIONS, readU32, readU53, Writer, writeU53 } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 import { EXPIRY_SESSION, ID_BYTES, readOrdered, writeOrdered, type ExpiryIndex } from '../../table/expiry-index.js'
 import { keysFrom } from '../../table/keys-from.js'
@@ -11,6 +11,7 @@ import type { Table } from '../../table/table.js'
 import type { ParsedOperation } from '../../wire/operations.js'
 import { FULL_SESSIONS, WRITE_FULL, WRITE_OK } from '../../wire/replies.js'
 import { OP_KEEP_ALIVE, OP_OPEN_STICKY_SESSION } from '../../wire/session-operations.js'
+import type { Grace, Holder } from '../grace.js'
 import { Owners } from './owners.js'
 
 /** The kind byte of a key that is bound to a session. */
@@ -59,15 +60,19 @@ export class SessionTable {
   /** Called when a session is renewed or ends. `after` is Infinity if it ends. */
   onExpiryChange: ((index: Index, id: Index, ttlMs: Millis, before: Millis, after: Millis) => void) | undefined
   readonly #expiries: ExpiryIndex
+  readonly #grace: Grace
+  readonly #isLease: (id: Index) => boolean
   readonly #id = new Uint8Array(ID_BYTES)
   readonly #bound = new Uint8Array(BOUND_HEAD_BYTES + MAX_KEY_BYTES)
   readonly #record = new Writer(128)
 
-  constructor(table: Table, bound: Table, expiries: ExpiryIndex) {
+  constructor(table: Table, bound: Table, grace: Grace, isLease: (id: Index) => boolean) {
     this.table = table
     this.bound = bound
     this.owners = new Owners(bound)
-    this.#expiries = expiries
+    this.#expiries = grace.expiries
+    this.#grace = grace
+    this.#isLease = isLease
   }
 
   open(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer): void {
@@ -120,17 +125,36 @@ export class SessionTable {
     const w = this.#copyOf(handle)
     const before = readU53(w.buffer, 0)
     const expiry = Math.max(before, endOf(now, readU53(w.buffer, 8)))
+    this.#grace.onRenewal(index, now, { kind: EXPIRY_SESSION, name: this.#id, expiry: before })
     if (expiry !== before) {
       this.#expiries.remove(index, before, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
       this.#expiries.add(index, expiry, EXPIRY_SESSION, this.#id, 0, ID_BYTES)
-      w.length = 0
-      w.u53(expiry)
-      w.length = this.table.valueLengthOf(handle)
+      writeU53(w.buffer, 0, expiry)
       this.#put(handle, index)
     }
     const ttlMs = readU53(w.buffer, 8)
     this.onExpiryChange?.(index, id, ttlMs, before, expiry)
     return ttlMs
+  }
+
+  /** Keeps a session that is due, if the cluster's trouble requires that. Returns whether it does. */
+  postpone(index: Index, now: Millis, id: Index): boolean {
+    const expiry = this.#grace.postpone(index, now, this.#holder(id))
+    if (expiry === 0) return false
+    const handle = this.#find(id)
+    writeU53(this.#copyOf(handle).buffer, 0, expiry)
+    this.#put(handle, index)
+    return true
+  }
+
+  /** Like `expiryOf` for an existing session, but includes a postponement that is still to come. */
+  keptUntil(id: Index): Millis {
+    return this.#grace.endOf(this.#holder(id))
+  }
+
+  #holder(id: Index): Holder {
+    const isLease = this.#isLease(id)
+    return { kind: EXPIRY_SESSION, name: this.#id, expiry: this.expiryOf(id), ttlMs: this.ttlOf(id), isLease }
   }
 
   /** Returns the TTL of an existing session. */

@@ -30,6 +30,7 @@ import {
   TAKEN_FREE,
   TAKEN_OWN,
 } from '../../wire/replies.js'
+import type { Grace } from '../grace.js'
 import { AbandonedLocks } from './abandoned-locks.js'
 import { LockQueue, type Membership, type Waiter } from './lock-queue.js'
 import { decodeLock, encodeLock, FREE, type LockRecord } from './lock-record.js'
@@ -59,6 +60,7 @@ export class LockTable {
   /** Returns whether a session is alive. A waiter whose session has ended is never granted the lock. */
   readonly #lives: (session: Index) => boolean
   readonly #expiries: ExpiryIndex
+  readonly #grace: Grace
   readonly #scratch = new Writer(128)
   readonly #payload = new Writer(128)
   readonly #topic = new Writer(128)
@@ -73,7 +75,7 @@ export class LockTable {
   constructor(
     table: Table,
     waiting: Table,
-    expiries: ExpiryIndex,
+    grace: Grace,
     lives: (session: Index) => boolean,
     maxWaiters = MAX_WAITERS,
   ) {
@@ -81,7 +83,8 @@ export class LockTable {
     this.table = table
     this.abandoned = new AbandonedLocks(table)
     this.#queue = new LockQueue(waiting)
-    this.#expiries = expiries
+    this.#expiries = grace.expiries
+    this.#grace = grace
     this.#lives = lives
   }
 
@@ -225,6 +228,13 @@ export class LockTable {
   #settled(name: Uint8Array): LockRecord {
     const lock = this.#load(name)
     if (!isInUse(lock) || this.#now < lock.expiry) return lock
+    const holder = { kind: EXPIRY_LOCK, name, expiry: lock.expiry }
+    const expiry = lock.fence === 0 || lock.granted ? 0 : this.#grace.postpone(this.#index, this.#now, holder)
+    if (expiry !== 0) {
+      const kept = { ...lock, expiry }
+      this.#save(name, kept, kept)
+      return kept
+    }
     // A waiter that did not confirm its grant never held the lock. In that case `inherited` (an earlier holder did not
     // release the lock) keeps its value.
     this.#pass(name, lock, lock.fence === 0 || lock.granted ? lock.inherited : true)
@@ -233,6 +243,7 @@ export class LockTable {
 
   /** Confirms or extends the owner's hold, so that it lasts at least until `until`. */
   #hold(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array, until: Millis): void {
+    this.#grace.onRenewal(this.#index, this.#now, { kind: EXPIRY_LOCK, name, expiry: lock.expiry })
     const held = {
       ...lock,
       granted: false,
@@ -344,7 +355,16 @@ export class LockTable {
     const nextDue = dueOf(next)
     if (oldDue !== nextDue) {
       if (oldDue !== Infinity) this.#expiries.remove(this.#index, oldDue, EXPIRY_LOCK, name, 0, name.length)
-      if (nextDue !== Infinity) this.#expiries.add(this.#index, nextDue, EXPIRY_LOCK, name, 0, name.length)
+      if (nextDue !== Infinity)
+        this.#expiries.add(
+          this.#index,
+          nextDue,
+          EXPIRY_LOCK,
+          name,
+          0,
+          name.length,
+          this.#grace.rowOf(nextDue - this.#now),
+        )
     }
     const handle = this.table.find(name, 0, name.length)
     if (next.fence !== 0 || next.waiters > 0 || next.inherited) {

@@ -1,5 +1,5 @@
-// Restarts the TTL of etcd leases after an outage (vkv/9; PROTOCOL 6, rule G1). While a lease is near its expiry, the
-// store asks for ticks at short intervals. A primary logs them only while its group commits (G2), so a long gap between
+// Restarts the TTL of etcd leases after an outage (vkv/9 only; PROTOCOL 6, rule G4). While a lease is near its expiry, the
+// store asks for ticks at short intervals. A primary logs them only while its group commits, so a long gap between
 // two ticks is a time in which the holder could not renew.
 //
 //   u8 CHECKED                → u53 the time of the last tick that found a lease near its expiry
@@ -8,11 +8,11 @@
 // A lease has one NEAR row, except between a restart of its TTL and the next renewal by its holder.
 import { OUTAGE_CHECK_MS, readU53, writeU53, type Index, type Millis } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
-import { ID_BYTES, readOrdered, writeOrdered } from '../table/expiry-index.js'
-import { keysFrom } from '../table/keys-from.js'
-import type { Table } from '../table/table.js'
-import type { EtcdState } from './etcd-state.js'
-import type { SessionTable } from './lifetimes/session-table.js'
+import { ID_BYTES, readOrdered, writeOrdered } from '../../table/expiry-index.js'
+import { keysFrom } from '../../table/keys-from.js'
+import type { Table } from '../../table/table.js'
+import type { EtcdState } from '../etcd-state.js'
+import type { SessionTable } from '../lifetimes/session-table.js'
 
 const CHECKED = Uint8Array.of(0xfe)
 const NEAR = Uint8Array.of(0xff)
@@ -37,8 +37,8 @@ export class LeaseGrace {
   #nearAt: Millis = Infinity
   #checkedAt: Millis = 0
 
-  constructor(etcd: EtcdState, sessions: SessionTable) {
-    this.#table = etcd.graceTable
+  constructor(table: Table, etcd: EtcdState, sessions: SessionTable) {
+    this.#table = table
     this.#etcd = etcd
     this.#sessions = sessions
     sessions.onExpiryChange = (index, session, ttlMs, before, after) => {
@@ -72,6 +72,14 @@ export class LeaseGrace {
     for (const id of leases) this.granted(index, this.#etcd.sessionOf(id))
     // No ticks were asked for until now, so their absence is no outage.
     if (leases.length > 0) this.#checked(index, now)
+  }
+
+  /** Removes the rows, when the entry `index` switches to vkv/10. */
+  disableAt(index: Index): void {
+    for (const key of keysFrom(this.#table, CHECKED, () => true))
+      this.#table.remove(this.#table.find(key, 0, key.length), index)
+    this.isEnabled = false
+    this.loaded()
   }
 
   granted(index: Index, session: Index): void {

@@ -1,0 +1,140 @@
+// Notices the times in which the cluster may not hear the holders of leases and locks (PROTOCOL 6, rule G1). Other
+// servers report their trouble to the primary, which logs it with its next tick (machine-time.ts).
+import type { Epoch, Millis, NodeId, TroubleCause } from '@coppice/protocol'
+import type { Task } from '../../services/scheduler.js'
+import type { Services } from '../../services/services.js'
+import { TROUBLE } from '../../tuning.js'
+import type { Replication } from './replication.js'
+
+type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'state' | 'step' | 'time'>
+
+export class Trouble implements Task {
+  readonly #s: Needs
+  readonly #replication: Replication
+  /** The trouble that is not logged yet: its longest stall, and the log time at which it was last seen. */
+  #pending: { readonly stalledMs: Millis; readonly seenAt: Millis } | undefined
+  #cause: TroubleCause = 'epoch'
+  /** The time of the oldest unanswered probe, for each backup that has one. */
+  readonly #unanswered = new Map<NodeId, Millis>()
+  #probedAt: Millis = -Infinity
+  #committedAt: Millis = -Infinity
+  /** When this replica last logged or reported trouble. */
+  #toldAt: Millis = -Infinity
+  #eventAt: Millis = -Infinity
+
+  constructor(s: Needs, replication: Replication) {
+    this.#s = s
+    this.#replication = replication
+  }
+
+  /** Called when this replica has become the primary. The last time that it knew of a primary was `heardAt`. */
+  begin(heardAt: Millis): void {
+    const pending = this.#pending
+    this.#unanswered.clear()
+    this.#toldAt = -Infinity
+    if (pending !== undefined && pending.seenAt < heardAt - TROUBLE.stallMs) this.#pending = undefined
+    this.#note('epoch', this.#s.time.elapsedMs - heardAt)
+  }
+
+  onHealth(sleptMs: Millis, hasBacklog: boolean): void {
+    const { options, role, state, step } = this.#s
+    const hasSlept = sleptMs >= TROUBLE.stallMs
+    // The primary's own stall has ended only when the backups answer.
+    if (hasSlept && role.leading && (state.holders || state.detectsOutagesFrom < Infinity))
+      this.#probe(step.now - sleptMs)
+    const cause = hasSlept ? 'stall' : role.leaving ? 'stopping' : hasBacklog ? 'backlog' : undefined
+    if (cause === undefined) return
+    if (role.leading) return this.#note(cause, sleptMs)
+    const { members = [], epoch = 0 } = role.configuration ?? {}
+    const [primary = options.id] = members
+    if (primary === options.id || step.now < this.#toldAt + TROUBLE.tellEveryMs) return
+    this.#toldAt = step.now
+    step.send(primary, { kind: 'trouble', group: role.meta.group, epoch, cause })
+  }
+
+  onReport(epoch: Epoch, cause: TroubleCause): void {
+    if (this.#s.role.leading && epoch === this.#s.role.meta.epoch) this.#note(cause, 0)
+  }
+
+  onEcho(from: NodeId): void {
+    this.#unanswered.delete(from)
+  }
+
+  onCommitted(): void {
+    this.#committedAt = this.#s.step.now
+  }
+
+  /** For how long a commit or the answer to a probe has been outstanding. */
+  get stalledMs(): Millis {
+    const { now } = this.#s.step
+    let ms = Math.min(this.#replication.oldestMs, now - this.#committedAt)
+    for (const at of this.#unanswered.values()) ms = Math.max(ms, now - at)
+    return ms
+  }
+
+  /** The time at which a tick should record the trouble. During a stall, only the ticks that are due anyway do. */
+  get logAt(): Millis {
+    if (this.#pending === undefined || this.stalledMs >= TROUBLE.stallMs) return Infinity
+    return Math.max(this.#s.step.now, this.#toldAt + TROUBLE.tellEveryMs)
+  }
+
+  /** Called for each tick that is logged. If it must record trouble, returns the log time at which the stall began. */
+  take(): Millis | undefined {
+    this.#noteStall()
+    const pending = this.#pending
+    this.#pending = undefined
+    if (pending === undefined) return undefined
+    this.#toldAt = this.#s.step.now
+    return Math.max(0, Math.floor(this.#s.time.elapsedMs - pending.stalledMs))
+  }
+
+  /** Called when a tick has kept holders past their own deadlines. */
+  onPostponed(holders: number): void {
+    const { counts, step } = this.#s
+    counts.postponedExpiries[this.#cause] += holders
+    if (step.now < this.#eventAt + TROUBLE.eventEveryMs) return
+    this.#eventAt = step.now
+    step.event('expiryPostponed', { cause: this.#cause })
+  }
+
+  get isActive(): boolean {
+    return this.#s.role.leading
+  }
+
+  /** An idle primary would not notice silent backups, so it probes them before a holder may expire. */
+  get wakeAt(): Millis {
+    const { role, state, step, time } = this.#s
+    if (!role.leading || !role.running) return Infinity
+    const nextAt = this.#probedAt + TROUBLE.probeEveryMs
+    if (this.#unanswered.size > 0) return nextAt
+    if (!state.holders) return Infinity
+    return Math.max(nextAt, step.now + state.machineDueAt - time.elapsedMs - TROUBLE.probeWithinMs)
+  }
+
+  tick(): void {
+    if (this.#s.step.now >= this.wakeAt) this.#probe(this.#s.step.now)
+    this.#noteStall()
+  }
+
+  #probe(since: Millis): void {
+    const { options, role, step } = this.#s
+    this.#probedAt = step.now
+    for (const id of role.members) {
+      if (id === options.id) continue
+      if (!this.#unanswered.has(id)) this.#unanswered.set(id, since)
+      step.send(id, { kind: 'probe', group: role.meta.group, round: TROUBLE.probeRound, isEcho: false })
+    }
+  }
+
+  #noteStall(): void {
+    if (this.stalledMs >= TROUBLE.stallMs) this.#note('stall', this.stalledMs)
+  }
+
+  #note(cause: TroubleCause, stalledMs: Millis): void {
+    const { due, state, time } = this.#s
+    this.#cause = cause
+    // Trouble does not concern the holders that begin after it.
+    if (state.holders === undefined || (state.holders === 0 && !due.any)) return
+    this.#pending = { stalledMs: Math.max(stalledMs, this.#pending?.stalledMs ?? 0), seenAt: time.elapsedMs }
+  }
+}

@@ -1,0 +1,40 @@
+// Mutants of the rule for expiry (PROTOCOL 6, rules G1 to G3).
+import { mutant, type MutantDefinition } from './mutant.js'
+
+const GRACE = 'vkv/dist/core/store/grace.js'
+const TROUBLE = 'replica/dist/core/parts/writes/trouble.js'
+const OUTAGES = 'holders-through-outages'
+const STORM = 'holders-wait-to-connect'
+const ENDLESS = 'dead-holders-in-endless-trouble'
+
+export const GRACE_MUTANTS: readonly MutantDefinition[] = [
+  mutant('a stall is no trouble', 'G1', OUTAGES, TROUBLE, "this.#note('stall', this.stalledMs);", ';'),
+  mutant(
+    'an idle primary does not probe',
+    'G1',
+    OUTAGES,
+    TROUBLE,
+    'this.#probe(this.#s.step.now);',
+    'this.#probedAt = this.#s.step.now;',
+  ),
+  mutant(
+    'a new epoch is no trouble',
+    'G1',
+    OUTAGES,
+    TROUBLE,
+    "this.#note('epoch', this.#s.time.elapsedMs - heardAt);",
+    ';',
+  ),
+  mutant('a backlog is no trouble', 'G1', STORM, TROUBLE, "hasBacklog ? 'backlog'", "false ? 'backlog'"),
+  mutant('trouble postpones no expiry', 'G2', STORM, GRACE, 'troubleAt + ttlMs + 1', '0'),
+  mutant(
+    'a late renewal does not prolong trouble',
+    'G2',
+    'holders-return-late',
+    GRACE,
+    'now < loggedAt + MAX_GRACE_MS',
+    'false',
+  ),
+  mutant('trouble keeps a dead holder for ever', 'G3', ENDLESS, GRACE, 'deadline + outageMs + graceMs', 'Infinity'),
+  mutant('each postponement begins a new minute', 'G3', ENDLESS, GRACE, 'row[1] ?? ', ''),
+]

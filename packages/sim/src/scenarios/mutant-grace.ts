@@ -1,0 +1,160 @@
+// Directed scenarios for both halves of the rule for expiry (PROTOCOL 6, rules G1 to G3): the cluster's own trouble takes
+// nothing from a holder that keeps trying to renew, and a dead holder is freed within the bound.
+import { CoppiceError } from '@coppice/protocol'
+import { Db } from '@coppice/vkv/core'
+import * as etcd from '@coppice/vkv/etcd'
+import type { ClientHost } from '../hosts/client-host.js'
+import { AcceptQueue } from '../kernel/accept-queue.js'
+import { check } from '../kernel/violation.js'
+import type { Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+import { repeat, untilDone } from './slow-kit.js'
+
+const TTL_MS = 3_000
+const MAX_GRACE_MS = 60_000
+/** A plan with `sliceWork` uses the newest version of the store. */
+const PLAN = { etcd: false, sliceWork: 100_000, healMs: 150_000 }
+
+/** The holder of an etcd lease. Like etcd's clients, it never gives up. */
+class Holder {
+  readonly host: ClientHost
+  readonly #id: bigint
+  readonly #submit: (request: etcd.EtcdRequest) => Promise<Uint8Array>
+
+  constructor(s: Script, id: number) {
+    const { host, clerk } = s.client(`holder-${id}`)
+    this.host = host
+    this.#id = BigInt(id)
+    this.#submit = (request) => clerk.submit(etcd.encodeEtcdRequest(request), { timeoutMs: 60_000 })
+  }
+
+  async grant(): Promise<this> {
+    await this.#submit({ kind: etcd.OP_ETCD_GRANT, id: this.#id, ttlSeconds: TTL_MS / 1_000 })
+    return this
+  }
+
+  async renew(): Promise<boolean> {
+    const reply = await this.#submit({ kind: etcd.OP_ETCD_KEEP_ALIVE, id: this.#id })
+    return etcd.decodeEtcdReply(reply).status === etcd.EtcdStatus.OK
+  }
+}
+
+/** Runs `faults` under holders that renew three times per TTL. None may lose its lease, and a dead one must. */
+function underHolders(
+  name: string,
+  count: number,
+  faults: (s: Script, hosts: ClientHost[]) => Promise<void>,
+): Scenario {
+  const body = async (s: Script): Promise<void> => {
+    const holders = await Promise.all(Array.from({ length: count }, (_, i) => new Holder(s, i + 1).grant()))
+    let isOver = false
+    const keep = async (holder: Holder): Promise<boolean> => {
+      for (; await holder.renew(); await holder.host.sleep(TTL_MS / 3)) if (isOver) return true
+      return false
+    }
+    const kept = Promise.all(holders.map(keep))
+    const dead = await new Holder(s, count + 1).grant()
+    await faults(
+      s,
+      holders.map(({ host }) => host),
+    )
+    isOver = true
+    const lost = (await kept).filter((isKept) => !isKept).length
+    check(lost === 0, 'endings', () => `${lost} of ${count} live holders have lost their leases`)
+    await s.sleep(2 * TTL_MS)
+    check(!(await dead.renew()), 'endings', () => 'a dead holder is kept after the trouble has ended')
+  }
+  return untilDone(name, body, PLAN)
+}
+
+function limitAccepts(s: Script, everyMs: number | undefined): void {
+  for (const host of s.c.replicas)
+    host.accepts = everyMs === undefined ? undefined : new AcceptQueue(s.c.kernel, everyMs)
+}
+
+async function restartPrimary(s: Script): Promise<void> {
+  const [primary] = s.members
+  const { epoch } = s.c.oracle.registers.newest!
+  primary!.crash()
+  await s.until(() => s.running(epoch + 1))
+  primary!.start()
+}
+
+export const GRACE_SCENARIOS: readonly Scenario[] = [
+  // Nothing reaches the primary during an outage. The config servers stop too, so that it keeps its epoch and its log.
+  untilDone(
+    'holders-through-outages',
+    async (s) => {
+      const holder = await new Holder(s, 1).grant()
+      for (const primaryMs of [0, 5_000, 10_000]) {
+        await s.until(() => s.members.length === 3 && s.running(1))
+        await s.sleep(TTL_MS / 3)
+        const [primary, ...backups] = s.members
+        if (primaryMs > 0) primary!.pause(primaryMs)
+        for (const host of [...backups, ...s.c.configs]) host.pause(10_000)
+        await s.sleep(10_000 + TTL_MS / 3)
+        check(
+          await holder.renew(),
+          'endings',
+          () => `a lease has ended in an outage, of which the primary missed ${primaryMs} ms`,
+        )
+      }
+      await s.sleep(0.9 * TTL_MS)
+      await restartPrimary(s)
+      await s.sleep(TTL_MS / 2)
+      check(await holder.renew(), 'endings', () => 'a lease has ended right after a failover')
+    },
+    PLAN,
+  ),
+  // The group commits all the time. The first storm has no new epoch, as after the restart of a load balancer.
+  underHolders('holders-wait-to-connect', 16, async (s, hosts) => {
+    limitAccepts(s, TTL_MS / 8)
+    for (const host of hosts) for (const { id } of s.members) host.resetLinksTo(id)
+    await s.sleep(4 * TTL_MS)
+    await restartPrimary(s)
+    await s.sleep(4 * TTL_MS)
+    limitAccepts(s, undefined)
+    await s.sleep(3 * TTL_MS)
+  }),
+  // The queue is on the clients' side, where no server sees it.
+  underHolders('holders-return-late', 12, async (s, hosts) => {
+    for (const [i, host] of hosts.entries()) host.pause((i * TTL_MS) / 6 + TTL_MS / 2)
+    await s.sleep(TTL_MS / 3)
+    await restartPrimary(s)
+    await s.sleep(3 * TTL_MS)
+  }),
+  untilDone(
+    'dead-holders-in-endless-trouble',
+    async (s) => {
+      const dbOf = (name: string) => {
+        const { host, clerk } = s.client(name)
+        return { host, db: new Db(clerk, { text: s.c.text }) }
+      }
+      const [dead, rival] = [dbOf('dead'), dbOf('rival')]
+      const isHeld = (): Promise<boolean> =>
+        rival.db.lock('job', { wait: 0 }).then(
+          (lock) => lock.release().then(() => false),
+          (error: unknown) => (error instanceof CoppiceError && error.code === 'LOCK_BUSY') || Promise.reject(error),
+        )
+      const lease = await new Holder(s, 1).grant()
+      await dead.db.lock('job', { ttl: TTL_MS })
+      dead.host.crash()
+      const dueAt = s.c.kernel.now + TTL_MS
+      await isHeld()
+      limitAccepts(s, 100)
+      const stop = repeat(s, 80, () => s.members.forEach((member) => s.reader(member)))
+      while (s.c.kernel.now < dueAt + MAX_GRACE_MS - 10_000) {
+        await restartPrimary(s)
+        await s.sleep(2 * TTL_MS)
+      }
+      limitAccepts(s, undefined)
+      check(await isHeld(), 'endings', () => 'a lock has expired during trouble, before the bound')
+      limitAccepts(s, 100)
+      await s.sleep(dueAt + MAX_GRACE_MS * (1 + 2 * s.c.plan.params.drift) - s.c.kernel.now)
+      stop()
+      limitAccepts(s, undefined)
+      check(!(await isHeld()) && !(await lease.renew()), 'endings', () => 'a dead holder is kept beyond the bound')
+    },
+    PLAN,
+  ),
+]
