@@ -19,9 +19,9 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
       },
       {
         file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'this.#log.machineTick();',
+        find: 'this.#proposer.machineTick(this.#trouble);',
         replace: `const s = this.#s;
-        if (s.role.leading) this.#log.machineTick();
+        if (s.role.leading) this.#proposer.machineTick(this.#trouble);
         else Array.from(s.state.applier.tick(s.log.nextIndex - 1, s.time.elapsedMs));`,
       },
     ],
@@ -56,7 +56,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'replica/dist/core/parts/writes/machine-time.js',
-        find: 'return s.step.now + Math.max(0, dueAt - s.time.elapsedMs);',
+        find: 'return Math.min(logAt, s.step.now + Math.max(0, dueAt - s.time.elapsedMs));',
         replace: `void dueAt;
         return Math.max(s.step.now + Math.max(0, machineDueAt - s.time.elapsedMs), (this.lastAt ?? 0) + UPKEEP.tickMs);`,
       },

@@ -207,7 +207,7 @@ export class Watches implements Task {
     if (this.#mayRelease) for (const watch of this.#held) this.#unblock(watch)
     this.#sent = 0
     this.#advance()
-    if (this.#sent > WATCHES.fleet && !this.#stoppedEarly) this.#pause()
+    if (!this.#stoppedEarly && this.#sent > WATCHES.fleet) this.#pause()
     if (this.#awaitsDisk) return
     this.#meet()
     this.#meter.left = WATCHES.stepWork
