@@ -39,9 +39,9 @@ export function startWriter(url: string, token: string, before: readonly string[
   }
 }
 
-/** Runs a command that must succeed, and returns its output. */
+/** Runs a command that must succeed, and returns its output. The timeout is long, because five hosts share few CPUs. */
 export async function succeeds(host: Host, ...args: string[]): Promise<string> {
-  const { code, out, err } = await host.coppice(args)
+  const { code, out, err } = await host.coppice([...args, '--timeout', `${STEP_MS}ms`])
   expect(code, `coppice ${args.join(' ')}: ${out}${err}`).toBe(0)
   return out
 }

@@ -3,18 +3,18 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import { DEFAULT_GROUP, sharesHost, SIZE_PROTOCOL, sizeFor } from '@coppice/protocol'
-import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
-import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
+import { CoppiceError, DEFAULT_GROUP, sharesHost, SIZE_PROTOCOL, sizeFor } from '@coppice/protocol'
+import type { AdminResult, ClusterSize, ConfigState, Liveness, NodeId } from '@coppice/protocol'
+import { askNamedServer, ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
-import { allGroups } from '../groups/ask-groups.js'
+import { groupsEver } from '../groups/ask-groups.js'
 import { surplusVoter } from './surplus-voter.js'
 import { advising } from './unknown-outcome.js'
 
 const DEFAULT_TIMEOUT_MS = 120_000
 const ASK_MS = 10_000
-const LOOK_EVERY_MS = 500
+const LOOK_EVERY_MS = 1_000
 const REPEAT = 'Run the command again: it continues where it stopped'
 
 /** The registers of all groups, including `main`. */
@@ -24,63 +24,77 @@ export interface Registers {
 }
 
 export async function readSize(settings: Settings): Promise<Registers> {
-  const first = { ...settings, group: DEFAULT_GROUP }
   const viewOf = (group: string): Promise<GroupView> =>
     withAdmin({ ...settings, group }, ASK_MS, (admin) => admin.getGroup())
   const view = await viewOf(DEFAULT_GROUP)
+  const { here } = await groupsEver({ ...settings, group: DEFAULT_GROUP }, view)
   const groups = [view.state]
-  for (const name of (await allGroups(first, view)).keys())
-    if (name !== DEFAULT_GROUP) groups.push((await viewOf(name)).state)
+  for (const name of here.keys()) if (name !== DEFAULT_GROUP) groups.push((await viewOf(name)).state)
   return { main: view.state, groups }
 }
 
 /** Resolves when the cluster has come as close to the size as its running hosts allow. */
 export function resize(settings: Settings, size: ClusterSize, onStep: (message: string) => void): Promise<Registers> {
   const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
-  return withAdmin({ ...settings, group: DEFAULT_GROUP }, DEFAULT_TIMEOUT_MS, async (admin) => {
+  const ofMain = { ...settings, group: DEFAULT_GROUP }
+  return withAdmin(ofMain, ASK_MS, async (admin) => {
     const before = await readSize(settings)
     await refuseOlderVoters(admin, before.main)
-    for (const group of groupsToAsk(before, settings.group))
+    const asked = groupsToAsk(before, settings.group)
+    for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
         change((id) => ofGroup.setSize(size, id)),
       )
+    const following = [...asked, ...before.groups.flatMap(({ group, followsSize }) => (followsSize ? group : []))]
+
+    /** Takes one step. Resolves with what is left to do, or else with the result. */
+    const advance = async (): Promise<string | Registers> => {
+      const view = await admin.getGroup()
+      const main = view.state
+      const { liveness } = await groupsEver(ofMain, view)
+      const { up = [], down = [] } = liveness?.configServers ?? {}
+      if (main.size !== size) return `the cluster reports the size ${main.size ?? 'none'}`
+      if (liveness === undefined || up.length + down.length !== main.configServers.length)
+        return 'the config leader has just changed'
+      if (main.configServers.length <= size) return pendingStep(main, liveness, following, size) ?? readSize(settings)
+      const { id, address } = surplusVoter(main, down)
+      await change((adminId) => admin.putOnStandby(id, adminId))
+      onStep(`${id} at ${address} no longer votes`)
+      return `${id} was the last to give up its vote`
+    }
     for (;;) {
-      const now = await readSize(settings)
-      const { main } = now
-      if (main.size !== size)
-        throw new ExitError(EXIT.conditionNotMet, `the size has meanwhile been set to ${main.size ?? 'none'}`)
-      const down = await silentServers(admin, main)
-      if (main.configServers.length > size) {
-        const { id, address } = surplusVoter(main, down)
-        await change((adminId) => admin.putOnStandby(id, adminId))
-        onStep(`${id} at ${address} no longer votes`)
-        continue
-      }
-      const waiting = pendingStep(now, size, down)
-      if (waiting === undefined) {
-        if (main.configServers.length < size) onStep(shortfallOf(main, size))
-        return now
+      // Elections are part of the change, and copies of the state make servers slow to answer.
+      const result = await advance().catch((error: unknown) =>
+        isPassing(error) ? messageOf(error) : Promise.reject(error),
+      )
+      if (typeof result !== 'string') {
+        if (result.main.configServers.length < size) onStep(shortfallOf(result.main, size))
+        return result
       }
       if (performance.now() > deadline)
-        throw new ExitError(
-          EXIT.outcomeUnknown,
-          `the size is set, but ${waiting}; "coppice doctor" says why. ${REPEAT}`,
-        )
+        throw new ExitError(EXIT.outcomeUnknown, `the size is set, but ${result}; "coppice doctor" says why. ${REPEAT}`)
       await sleep(LOOK_EVERY_MS)
     }
   })
 }
 
+function isPassing(error: unknown): boolean {
+  if (error instanceof CoppiceError) return error.code === 'UNAVAILABLE' || error.code === 'TIMEOUT'
+  return error instanceof ExitError && (error.exitCode === EXIT.noQuorum || error.exitCode === EXIT.outcomeUnknown)
+}
+
 /**
  * The groups that are to follow the size. A cluster without a size has not recorded which groups an operator has placed.
- * Those with as many members as `main`, or as there are voters, count as not placed. `main` is asked first.
+ * Those with as many members as `main`, or as there are voters, count as not placed. `main` is asked last, so that a
+ * command that was interrupted comes to the same result again.
  */
 function groupsToAsk({ main, groups }: Registers, named: string): string[] {
-  if (named !== DEFAULT_GROUP) return [named]
+  if (main.size !== undefined) return [named]
+  if (named !== DEFAULT_GROUP)
+    throw new ExitError(EXIT.conditionNotMet, 'the cluster has no size yet: set it first, without --group')
   const usual = [main.wanted, main.configServers.length]
-  return groups
-    .filter(({ group, wanted }) => group === DEFAULT_GROUP || (main.size === undefined && usual.includes(wanted)))
-    .map(({ group }) => group)
+  const others = groups.filter(({ group, wanted }) => group !== DEFAULT_GROUP && usual.includes(wanted))
+  return [...others.map(({ group }) => group), DEFAULT_GROUP]
 }
 
 /** An older leader would never answer the request. */
@@ -102,31 +116,28 @@ async function change(ask: (adminId: string) => Promise<AdminResult>): Promise<v
   if (!ok) throw new ExitError(EXIT.conditionNotMet, message)
 }
 
-async function silentServers(admin: AdminClient, { configServers, servers }: ConfigState): Promise<NodeId[]> {
-  const ask = (kind: 'config' | 'replica') => async (server: { id: NodeId; address: string }) =>
-    'silence' in (await askNamedServer(admin, kind, server)) ? [server.id] : []
-  return (await Promise.all([...configServers.map(ask('config')), ...servers.map(ask('replica'))])).flat()
-}
-
 /** Describes what the cluster has yet to do by itself, or returns undefined if that is nothing. */
-function pendingStep({ main, groups }: Registers, size: ClusterSize, down: readonly NodeId[]): string | undefined {
-  const voters = main.configServers
-  const running = main.servers.filter(({ id }) => !down.includes(id))
-  const voting = running.filter((replica) => voters.some((voter) => sharesHost(voter, replica)))
+function pendingStep(
+  { configServers: voters, servers }: ConfigState,
+  { groups }: Liveness,
+  following: readonly string[],
+  size: ClusterSize,
+): string | undefined {
+  const running = servers.filter(({ id }) => groups[DEFAULT_GROUP]?.down.includes(id) !== true)
+  const voting = running.filter((replica) => voters.some((voter) => sharesHost(voter, replica))).map(({ id }) => id)
   // Only the hosts of `init` and `join` have config servers on standby.
   const standby = voting.length === 0 ? 0 : running.length - voting.length
   const reachable = Math.min(size, sizeFor(voters.length + standby))
   if (voters.length < reachable) return `only ${voters.length} of ${reachable} hosts vote`
-  for (const { group, members, wanted, servers } of groups.filter(({ followsSize }) => followsSize)) {
-    const up = servers.filter(({ id }) => !down.includes(id))
-    const count = Math.min(size, Math.max(wanted, sizeFor(Math.min(voters.length, up.length))))
-    const missing = up.filter(({ id }) => !members.includes(id) && voting.some((each) => each.id === id))
-    if (
-      wanted !== count ||
-      members.length < Math.min(count, up.length) ||
-      (voters.length <= count && missing.length > 0)
-    )
-      return `group ${group} still has the members ${members.join(', ')}`
+  for (const name of following) {
+    const { members, wanted, up } = groups[name] ?? {}
+    if (members === undefined || wanted === undefined || up === undefined) return `group ${name} is not served yet`
+    // A host that has just joined may not host the group yet.
+    const able = new Set([...up, ...voting])
+    const count = Math.min(size, Math.max(wanted, sizeFor(Math.min(voters.length, able.size))))
+    const isMoving = voters.length <= count && voting.some((id) => !members.includes(id))
+    if (wanted !== count || members.length < Math.min(count, able.size) || isMoving)
+      return `group ${name} still has the members ${members.join(', ')}`
   }
   return undefined
 }

@@ -31,6 +31,8 @@ export interface Groups {
   readonly ended: readonly GroupName[]
   /** The reason why servers cannot host several groups now, or undefined if they can. */
   readonly noSecondGroup: string | undefined
+  /** Which servers are up. Undefined if the server that was asked no longer leads, or is too old to say. */
+  readonly liveness: ConfigStats['liveness']
 }
 
 /** Returns the existing groups by name, according to the config leader. */
@@ -49,7 +51,7 @@ export async function groupsEver(settings: Settings, view: GroupView): Promise<G
   const { config } = (await asked(settings, place, '/figures')) as { config?: Partial<ConfigStats> }
   const groups = Object.entries(config?.groups ?? {})
   const here = new Map(groups.sort(([x], [y]) => (x < y ? -1 : 1)))
-  return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup }
+  return { here, ended: config?.endedGroups ?? [], noSecondGroup: config?.noSecondGroup, liveness: config?.liveness }
 }
 
 function leaderIn({ leader, state }: GroupView): Place | undefined {

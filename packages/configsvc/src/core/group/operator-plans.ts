@@ -53,10 +53,9 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
   if (admin.unregister !== undefined) return unregistration(at, admin.unregister, admin.adminId, answer)
   if (admin.affinity !== undefined) return answer(true, `affinity of group ${chosen.group} is ${admin.affinity}`)
   if (admin.size !== undefined) {
-    if (chosen.group === DEFAULT_GROUP || admin.size === at.size)
+    if (chosen.group === DEFAULT_GROUP || admin.size === (at.size ?? admin.size))
       return answer(true, `group ${chosen.group} follows the size ${admin.size}`)
-    const has = at.size === undefined ? 'no size yet' : `the size ${at.size}`
-    return answer(false, `the cluster has ${has}; set its size first, without naming a group`)
+    return answer(false, `the cluster has the size ${at.size}; change that first, without naming a group`)
   }
   if (admin.timeouts !== undefined) {
     const refusal = timeoutsProblem(withTimeouts(chosen, admin.timeouts))
