@@ -22,7 +22,7 @@ const PAUSE_MS = 500
  * Requests to these paths carry secrets or the CA's key. They are therefore sent only to a server that presents a
  * config server's certificate.
  */
-const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/renew', '/authority', '/client-certificate']
+const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/dial-back', '/renew', '/authority', '/client-certificate']
 
 /** An error response from a server. */
 class Refused extends Error {
@@ -36,6 +36,11 @@ class Refused extends Error {
 
 /** A request was sent, and its outcome is unknown. */
 class Unanswered extends Error {}
+
+/** @internal Whether an error of `askServer` is the server's final answer, which a retry would not change. */
+export function isRefusal({ cause }: Error): boolean {
+  return cause instanceof Refused && cause.status < 500
+}
 
 /** @internal Sends a JSON request. Rejects with an error that names the server. */
 export async function askServer<T extends z.ZodType>(

@@ -12,6 +12,8 @@ const AUTHORITY_DAYS = 3_650
 const LEAF_DAYS = 30
 /** Certificates are backdated by this much, because the clocks of hosts differ. */
 const EARLY_MS = 3_600_000
+/** Every server's certificate ends with these hosts, for tools on its own host and behind forwarded ports. */
+const LOCAL_HOSTS = ['localhost', '127.0.0.1', '0:0:0:0:0:0:0:1']
 
 /** The issuer of a certificate. */
 export interface Signer {
@@ -47,7 +49,10 @@ export async function leafCertificate(
   nowMs: number,
 ): Promise<X509Certificate> {
   const x509 = await import('./x509.js')
-  const names: JsonGeneralName[] = [{ type: 'url', value: name }, ...[...new Set(hosts)].map(nameOfHost)]
+  const names: JsonGeneralName[] = [
+    { type: 'url', value: name },
+    ...[...new Set(hosts), ...LOCAL_HOSTS].map(nameOfHost),
+  ]
   return x509.X509CertificateGenerator.create({
     ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)),
     extensions: [
@@ -109,9 +114,11 @@ export function certificateOf(pem: string): ReadCertificate | undefined {
   }
 }
 
-/** The host names and IP addresses in a certificate. */
+/** The host names and IP addresses in a certificate, without the local ones that every certificate gets. */
 export function hostsIn({ subjectAltName = '' }: ReadCertificate): string[] {
-  return [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,"]+)/g)].map(([, host]) => host!)
+  const hosts = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,"]+)/g)].map(([, host]) => host!)
+  const own = hosts.slice(0, -LOCAL_HOSTS.length)
+  return hosts.slice(own.length).join() === LOCAL_HOSTS.join() ? own : hosts
 }
 
 async function common(subject: string, publicKey: webcrypto.CryptoKey, by: Signer, nowMs: number, days: number) {

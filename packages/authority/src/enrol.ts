@@ -38,20 +38,24 @@ export interface Enrolled {
 
 /**
  * Obtains certificates for the servers of this host, and writes them into their data directories. `dataDirOf` returns
- * the directory of the server with an id.
+ * the directory of the server with an id. `before` must resolve before the config server at an address is asked.
  * @internal
  */
 export async function enrol(
   { configServers, ca, secret }: JoinLine,
   servers: readonly NewServer[],
   dataDirOf: (id: NodeId) => string,
+  before?: (address: string) => Promise<void>,
 ): Promise<Enrolled> {
   const requests = await Promise.all(servers.map(() => newRequest()))
   const question = {
     secret,
     servers: servers.map(({ role, hosts }, i) => ({ role, hosts, request: requests[i]!.request })),
   }
-  const ask = (address: string) => askServer(address, { ca }, '/join', question, joinedSchema)
+  const ask = async (address: string) => {
+    await before?.(address)
+    return askServer(address, { ca }, '/join', question, joinedSchema)
+  }
   const answer = await askFirst(configServers, ask, TIMEOUT_MS)
   const { cluster, roots, door: authMode } = answer
   answer.servers.forEach(({ id, chain }, i) => {

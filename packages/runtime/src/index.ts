@@ -25,6 +25,7 @@ export {
   type HttpAnswer,
   type HttpQuestion,
 } from './http/client.js'
+export { endpointOf, reachLocally } from './dns/own-addresses.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type {

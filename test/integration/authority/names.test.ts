@@ -18,14 +18,18 @@ function change(cluster: TestCluster, wanted: Parameters<typeof changeNames>[2],
   return changeNames(cluster.configServers[0]!.credentials, addresses, wanted)
 }
 
-/** The distinct lists of hosts in the servers' certificates. */
+const LOCAL_HOSTS = ' localhost 127.0.0.1 0:0:0:0:0:0:0:1'
+
+/** The distinct lists of hosts in the servers' certificates, before the local ones. */
 async function presented({ configServers, replicas }: TestCluster): Promise<string[]> {
   const lists = [...configServers, ...replicas].map(async ({ listener, credentials }) => {
     const socket = connect(Number(listener.address.split(':')[1]), '127.0.0.1', { ca: credentials.roots })
     await once(socket, 'secureConnect')
     const { subjectaltname } = socket.getPeerCertificate()
     socket.destroy()
-    return subjectaltname!.replaceAll(/URI:\S+ |DNS:|IP Address:|,/g, '')
+    const hosts = subjectaltname!.replaceAll(/URI:\S+ |DNS:|IP Address:|,/g, '')
+    expect(hosts.endsWith(LOCAL_HOSTS)).toBe(true)
+    return hosts.slice(0, -LOCAL_HOSTS.length)
   })
   return [...new Set(await Promise.all(lists))]
 }

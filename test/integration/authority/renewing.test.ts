@@ -48,13 +48,15 @@ test.each([
   ['127.0.0.2', 'IP Address:127.0.0.2'],
   ['::1', 'IP Address:0:0:0:0:0:0:0:1'],
   ['Moved.example', 'DNS:Moved.example'],
-])('the certificate of a server that has moved to %s names only that host', async (host, name) => {
+])('the certificate of a server that has moved to %s names that host and the local ones', async (host, name) => {
   const cluster = await TestCluster.start()
   const authority = await Authority.open(cluster.configServers[0]!.dataDir)
   const { credentials, kept } = await cluster.run(await equip(authority, { role: 'replica', id: 'r9' }), false, host)
   kept.check()
   await cluster.printed('r9 has a new certificate')
-  expect(certificatesIn(credentials.chain)[0]!.subjectAltName).toBe(`URI:coppice://shop/replica/r9, ${name}`)
+  expect(certificatesIn(credentials.chain)[0]!.subjectAltName).toBe(
+    `URI:coppice://shop/replica/r9, ${name}, DNS:localhost, IP Address:127.0.0.1, IP Address:0:0:0:0:0:0:0:1`,
+  )
 })
 
 test('an expired certificate is renewed', async () => {

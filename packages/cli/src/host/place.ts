@@ -1,5 +1,5 @@
 // The addresses of a host's servers: one host name and two ports, which by default are the same on every host.
-import { dialProblem, parseHostPort, REPLICA_PORT_OFFSET, textOfHostPort } from '@coppice/protocol'
+import { dialProblem, isEveryInterface, parseHostPort, REPLICA_PORT_OFFSET, textOfHostPort } from '@coppice/protocol'
 import { InvalidArgumentError } from 'commander'
 import { refuseTaken } from '../base/free-ports.js'
 
@@ -37,6 +37,12 @@ export function refuseTakenPlace({ configServer, replica }: Place, bind: string 
     bind === undefined ? address : textOfHostPort({ host: bind, port: parseHostPort(address)!.port }),
   )
   return refuseTaken(addresses, 'choose other ports with --listen HOST:PORT, or another local address with --bind')
+}
+
+/** The names and addresses at which the host's servers are dialed, which their certificates must have. */
+export function hostsOf({ replica }: Place, bind: string | undefined): string[] {
+  const { host } = parseHostPort(replica)!
+  return bind === undefined || isEveryInterface(bind) ? [host] : [host, bind]
 }
 
 /** Returns the addresses of a host's two servers, by default on the standard ports. */

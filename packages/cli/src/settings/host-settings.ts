@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { ExitError, EXIT, readStateFile, writeStateFile } from '@coppice/server/internal/base'
+import { ExitError, EXIT, writeStateFile } from '@coppice/server/internal/base'
 import {
   HOST_SETTINGS_FILE,
   readMachine,
@@ -12,7 +12,6 @@ import {
   type RunOptions,
 } from '@coppice/server/internal/host'
 import { InvalidArgumentError, type Command } from 'commander'
-import { z } from 'zod'
 import { COMMAND_FILE } from '../base/command-file.js'
 import { freePorts } from '../base/free-ports.js'
 import { namesOption } from '../base/options.js'
@@ -20,18 +19,13 @@ import type { Settings } from '../base/settings.js'
 import { readClientCa } from '../security/client-ca.js'
 import { argumentsOf, settingFlagsOf, type SettingFlags } from './flags.js'
 import { configOptionsOf } from './server-options.js'
+import { readFlags } from './stored-flags.js'
 import { hyphened, SERVER_SETTINGS, serverSettingsSchema, type SettingName } from './table.js'
 import { durationSchema } from './values.js'
 
 const STORED = SERVER_SETTINGS.filter(({ isStored }) => isStored)
 /** These describe the host itself, so their stored values take precedence over the environment and coppice.json. */
 const PINNED: readonly SettingName[] = ['zone', 'clockError', 'machine', 'machines']
-
-/** The settings of later releases are ignored and kept. */
-const fileSchema = z.record(z.string(), z.union([z.string(), z.boolean()])).superRefine((flags, context) => {
-  for (const { path, message } of serverSettingsSchema.safeParse(flags).error?.issues ?? [])
-    context.addIssue({ code: 'custom', path, message })
-})
 
 export interface HostSettings {
   /** The command's settings, completed with the stored ones. */
@@ -99,10 +93,6 @@ async function check(settings: Settings, flags: SettingFlags): Promise<void> {
   if (flags.backupTo !== undefined) await (await import('@coppice/server/internal/backup')).checkLocation(backupTo!)
   if (flags.backupEncryptTo !== undefined)
     await (await import('@coppice/server/internal/backup')).encrypterFor(backupEncryptTo!)
-}
-
-function readFlags(dataDir: string): SettingFlags {
-  return readStateFile(join(dataDir, HOST_SETTINGS_FILE), fileSchema) ?? {}
 }
 
 function flagsIn({ zone, clockErrorMs, machine, machines, tlsMinVersion }: Partial<Machine>): SettingFlags {

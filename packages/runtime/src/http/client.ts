@@ -5,6 +5,7 @@ import { readBody } from './body.js'
 import { parseHostPort, whenAborted } from '@coppice/protocol'
 import type { IncomingMessage, Socket } from '../process/node-types.js'
 import { lookup } from '../dns/lookup.js'
+import { endpointOf } from '../dns/own-addresses.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 
 /**
@@ -33,7 +34,7 @@ const CONNECT_MS = 5_000
 
 /** @internal A connection without TLS. */
 export const plainConnect: Connect = (address) => {
-  const at = parseHostPort(address)
+  const at = endpointOf(address)
   if (at === undefined) return Promise.reject(new Error(`'${address}' is not a valid address; use host:port`))
   return new Promise((resolve, reject) => {
     const socket = connectPlain({ ...at, lookup })

@@ -1,8 +1,8 @@
 // Probes whether a process listens at an address. The port of a killed process refuses connections immediately; that of
 // an overloaded, stopped or partitioned process does not.
-import { parseHostPort } from '@coppice/protocol'
 import { connect } from 'node:net'
 import { lookup } from '../dns/lookup.js'
+import { endpointOf } from '../dns/own-addresses.js'
 
 const TIMEOUT_MS = 200
 
@@ -10,8 +10,8 @@ const TIMEOUT_MS = 200
 export type PortState = 'open' | 'refused' | 'silent'
 
 /** Connects over TCP without sending anything. */
-export function probePort(address: string): Promise<PortState> {
-  const at = parseHostPort(address)
+export function probePort(address: string, timeoutMs = TIMEOUT_MS): Promise<PortState> {
+  const at = endpointOf(address)
   if (at === undefined) return Promise.resolve('silent')
   return new Promise((resolve) => {
     const socket = connect({ ...at, lookup })
@@ -19,7 +19,7 @@ export function probePort(address: string): Promise<PortState> {
       socket.destroy()
       resolve(found)
     }
-    socket.setTimeout(TIMEOUT_MS, () => end('silent'))
+    socket.setTimeout(timeoutMs, () => end('silent'))
     socket.once('connect', () => end('open'))
     socket.once('error', (error: NodeJS.ErrnoException) => end(error.code === 'ECONNREFUSED' ? 'refused' : 'silent'))
   })

@@ -1,7 +1,7 @@
 // The client side of TLS. Nothing is sent before the other end's certificate has been verified.
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
-import { parseFingerprint, parseHostPort, type HostPort } from '@coppice/protocol'
+import { parseFingerprint, type HostPort } from '@coppice/protocol'
 import type { Dial } from '../link/channel.js'
 import type { SecureContext, Socket, TLSSocket } from '../process/node-types.js'
 import { dialWs } from './ws-channel.js'
@@ -14,6 +14,7 @@ import { HandshakeSlot } from '../tls/handshakes.js'
 import { inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
 import { rememberSession, sessionFor } from '../tls/resumption.js'
 import { lookup } from '../dns/lookup.js'
+import { endpointOf } from '../dns/own-addresses.js'
 import { plainConnect, type Connect } from '../http/client.js'
 
 /**
@@ -105,7 +106,7 @@ export function secureConnect(address: string, trust: Trust): Promise<Socket> {
  * exchanged over such a connection.
  */
 export const unverifiedConnect: Connect = async (address) => {
-  const at = parseHostPort(address)
+  const at = endpointOf(address)
   return (at && (await shakeHands(at, createSecureContext({ ca: [], minVersion: 'TLSv1.3' })))) ?? plainConnect(address)
 }
 
@@ -116,7 +117,7 @@ async function secureSocket(
   signal?: AbortSignal,
   resumes = false,
 ): Promise<Socket> {
-  const at = parseHostPort(address)
+  const at = endpointOf(address)
   if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
     const { context, cluster, alsoPlain, learn } = belief()

@@ -1,8 +1,9 @@
 // A WebSocket as the channel of a link. Frames are read from and written to its TCP socket directly (frame-reader.ts,
 // frame-writer.ts).
 import type { createConnection as netConnection, Socket } from 'node:net'
-import { FRAGMENT_BYTES, isFragment, isUsedAtOnce, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { FRAGMENT_BYTES, isFragment, isUsedAtOnce, textOfHostPort } from '@coppice/protocol'
 import type { ClientOptions, WebSocket } from './ws.js'
+import { endpointOf } from '../dns/own-addresses.js'
 import type { Connect } from '../http/client.js'
 import type { Channel, ChannelOwner } from '../link/channel.js'
 import type { FrameReader } from './frame-reader.js'
@@ -135,7 +136,7 @@ export class WsChannel implements Channel {
 
 /** Dials a WebSocket. `connect` replaces the plain TCP connection, and is cancelled when the channel closes. */
 export function dialWs(address: string, path = '/', connect?: Connect): WsChannel {
-  const at = parseHostPort(address)
+  const at = endpointOf(address)
   const url = `ws://${at === undefined ? address : textOfHostPort(at)}${path}`
   if (connect === undefined) return new WsChannel(new CoppiceSocket(url, CLIENT_OPTIONS), undefined)
   const closed = new AbortController()

@@ -1,6 +1,7 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
+import { reachLocally } from '@coppice/runtime'
 import { queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
@@ -39,6 +40,9 @@ export async function runHost(dataDir: string, machine: Machine, options: RunOpt
   }
   await refuseFenced()
   tuneCollector()
+  const { bind } = options.servers.configOptions
+  if (bind !== undefined)
+    Object.assign(process.env, reachLocally([machine.configServer.address, machine.replica.address], bind))
   const servers = new MachineServers({ ...options.servers, dataDir: resolve(dataDir) }, options.commandFile)
   const admin = await adminOf(dataDir, machine)
   const reconciler = new HostReconciler(dataDir, machine, servers, admin)

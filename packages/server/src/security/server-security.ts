@@ -21,6 +21,7 @@ import {
 import type { z } from 'zod'
 import { certificateAudit } from './audit-requests.js'
 import { ChangingTransport } from './changing-transport.js'
+import { answerDialBack, DIAL_BACK_PATH, dialBackSchema } from './dial-back.js'
 import { authModeNameOf, certificateSchema, closeSchema, type AuthModeName, type SecurityAnswer } from './messages.js'
 import { checkClientCa, checkServerIsNoUser } from './client-ca.js'
 import { PendingRequest } from './pending-request.js'
@@ -152,10 +153,19 @@ export class ServerSecurity {
         return this.#certificateEndpoint()
       case '/close':
         return validating(closeSchema, async (_, peer) => this.#enforce(peer))
+      case DIAL_BACK_PATH:
+        return this.#dialBackEndpoint()
       default:
         return undefined
     }
   })
+
+  /** Only the servers that admit new hosts dial them. */
+  #dialBackEndpoint(): Endpoint | undefined {
+    const [cluster, credentials] = [this.#cluster, this.#credentials]
+    if (cluster === undefined || credentials?.name.role !== 'config') return undefined
+    return validating(dialBackSchema, (asked) => answerDialBack(asked, cluster, credentials))
+  }
 
   async #requestCertificate(): Promise<object> {
     if (this.#credentials !== undefined) throw new HttpError(409, `${this.#options.id} already has a certificate`)

@@ -1,6 +1,6 @@
 // coppice init: sets up the first host of a new, secured cluster.
 import { join, resolve } from 'node:path'
-import { DEFAULT_CLUSTER_SIZE, parseHostPort, type ClusterSize } from '@coppice/protocol'
+import { DEFAULT_CLUSTER_SIZE, type ClusterSize } from '@coppice/protocol'
 import type { AdminClient } from '@coppice/clerk'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
@@ -12,8 +12,9 @@ import { settingsFor } from '../../base/context.js'
 import { countOption, sizeOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
+import { loopbackProblem } from '../../host/address-proof.js'
 import { newMachine } from '../../host/new-machine.js'
-import { placeOption, refuseTakenPlace } from '../../host/place.js'
+import { hostsOf, placeOption, refuseTakenPlace } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
 import { addServerSettings } from '../../settings/flags.js'
 import { hostSettingsOf } from '../../settings/host-settings.js'
@@ -87,7 +88,9 @@ Examples:
             throw error
           })
         }
-        const hosts = [parseHostPort(listen.configServer)!.host]
+        const hosts = hostsOf(listen, settings.bind)
+        const problem = await loopbackProblem(hosts[0]!, settings.bind)
+        if (problem !== undefined) note(`warning: no host can join yet, because ${problem} with "coppice run"`)
         const [credentials] = await certify(
           [
             { role: 'config', id: 'c1', hosts, dataDir: join(dataDir, 'c1') },

@@ -7,8 +7,9 @@ import type { Command } from 'commander'
 import { settingsFor } from '../../base/context.js'
 import { print, printJson } from '../../base/output.js'
 import { joinLineFrom } from '../../security/join-line.js'
+import { AddressProof } from '../../host/address-proof.js'
 import { newMachine } from '../../host/new-machine.js'
-import { EVERYWHERE, placeAt, placeOption, refuseTakenPlace } from '../../host/place.js'
+import { EVERYWHERE, hostsOf, placeAt, placeOption, refuseTakenPlace } from '../../host/place.js'
 import type { Place } from '../../host/place.js'
 import { addServerSettings } from '../../settings/flags.js'
 import { hostSettingsOf } from '../../settings/host-settings.js'
@@ -54,9 +55,16 @@ Examples:
         await refuseTakenPlace(place, settings.bind)
         const { enrol } = await import('@coppice/authority')
         const host = parseHostPort(place.replica)!.host
-        const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: [host] }))
-        const { ids, configServers } = await enrol(line, servers, (id) => join(dataDir, id)).catch((error: Error) => {
-          throw new ExitError(EXIT.error, `this host cannot join: ${error.message}`)
+        const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: hostsOf(place, settings.bind) }))
+        const proof = new AddressProof(line, place, settings.bind)
+        const enrolled = enrol(
+          line,
+          servers,
+          (id) => join(dataDir, id),
+          (peer) => proof.require(peer),
+        )
+        const { ids, configServers } = await enrolled.catch((error: Error) => {
+          throw new ExitError(EXIT.error, `this host cannot join: ${proof.problem ?? withAdvice(error)}`)
         })
         const [configServer, replica] = ids as [string, string]
         const machine = save(newMachine(place, [configServer, replica], configServers))
@@ -72,6 +80,11 @@ Examples:
       })
     })
   addServerSettings(joinCommand)
+}
+
+function withAdvice({ message }: Error): string {
+  if (!/ECONNREFUSED|ETIMEDOUT|EHOSTUNREACH|timed out|in time/.test(message)) return message
+  return `${message}. Check that the cluster's hosts run, and that their firewalls are open. "coppice doctor --data DIR" there shows whether they need --bind 0.0.0.0`
 }
 
 async function placeTowards(others: readonly string[]): Promise<Place> {

@@ -1,0 +1,17 @@
+// Reads settings.json, in which a host stores the flags of its earlier starts.
+import { join } from 'node:path'
+import { readStateFile } from '@coppice/server/internal/base'
+import { HOST_SETTINGS_FILE } from '@coppice/server/internal/host'
+import { z } from 'zod'
+import type { SettingFlags } from './flags.js'
+import { serverSettingsSchema } from './table.js'
+
+/** The settings of later releases are ignored and kept. */
+const fileSchema = z.record(z.string(), z.union([z.string(), z.boolean()])).superRefine((flags, context) => {
+  for (const { path, message } of serverSettingsSchema.safeParse(flags).error?.issues ?? [])
+    context.addIssue({ code: 'custom', path, message })
+})
+
+export function readFlags(dataDir: string): SettingFlags {
+  return readStateFile(join(dataDir, HOST_SETTINGS_FILE), fileSchema) ?? {}
+}
