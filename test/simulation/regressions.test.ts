@@ -45,6 +45,13 @@ test.each([
   )
 })
 
+test('a member that its peers cannot dial does not stay or become the primary', async () => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === 'peers-cannot-dial-the-primary')!,
+    1,
+  )
+})
+
 test('slow writes of the past do not delay the election of a config leader', async () => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === 'config-leader-freezes-long-after-slow-writes')!,

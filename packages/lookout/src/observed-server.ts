@@ -79,6 +79,8 @@ export interface ObservedServer {
   certificate(): Certificate | undefined
   /** The state of the server's links to other servers. */
   links(): readonly PeerLink[]
+  /** The HOST:PORT on which the server listens. */
+  boundAddress?(): string
   /** The reports that fenced replicas of a replaced cluster have sent to this server. */
   stranded?(): readonly StrandedReport[]
   /** The addresses at which a replaced cluster keeps running. */

@@ -46,7 +46,7 @@ test.each(['replica', 'config'] as const)('a %s certificate that is not valid ye
 
 test.each([
   ['127.0.0.2', 'IP Address:127.0.0.2'],
-  ['::1', 'IP Address:0:0:0:0:0:0:0:1'],
+  ['fd00::9', 'IP Address:FD00:0:0:0:0:0:0:9'],
   ['Moved.example', 'DNS:Moved.example'],
 ])('the certificate of a server that has moved to %s names that host and the local ones', async (host, name) => {
   const cluster = await TestCluster.start()

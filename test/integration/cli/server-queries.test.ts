@@ -4,13 +4,14 @@ import { askHttp } from '../../../packages/cli/src/base/ask-http.js'
 import { ServerQueries } from '../../../packages/cli/src/inspection/server-queries.js'
 
 vi.mock('../../../packages/cli/src/base/ask-http.js', () => ({ askHttp: vi.fn(), httpWayTo: async () => ({}) }))
-vi.mock('../../../packages/cli/src/base/context.js', () => ({ wayTo: async () => ({}) }))
+vi.mock('../../../packages/cli/src/base/context.js', () => ({ wayTo: async () => ({ options: {} }) }))
+vi.mock('../../../packages/cli/src/security/ask-security.js', () => ({ authModeAt: async () => null }))
 vi.mock('@coppice/clerk', () => ({ connectAdmin: () => ({ status: async () => ({}) }) }))
 
 test('on a busy host, doctor waits as long for the events as for the other answers', async () => {
   vi.mocked(askHttp).mockRejectedValue(new Error('timed out'))
   const clock = vi.spyOn(performance, 'now').mockReturnValue(9_000)
-  const queries = await ServerQueries.begin({} as never).finally(() => clock.mockRestore())
+  const queries = await ServerQueries.begin({} as never, 'full').finally(() => clock.mockRestore())
   await queries.of({ id: 'c1', kind: 'config', address: 'c1.test:7101' } as never)
   expect(vi.mocked(askHttp).mock.calls.map(([, path, , options]) => [path, options?.withinMs])).toEqual([
     ['/events?after=0', 9_000],

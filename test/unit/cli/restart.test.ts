@@ -118,7 +118,6 @@ describe('a restart', () => {
     ['the config service has no leader', 'c1', { role: 'configsvc' }],
     ['config server c3: no leader is known', 'c3', { note: 'no leader is known' }],
     ['r3 does not answer. Group main fails over', 'r3', 'silent'],
-    ['c2:1 is registered as the address of c2, but c3 answers there', 'c2', { id: 'c3' }],
     ['member r3 holds no lease', 'r3', { lease: 'none' }],
     ['member r1 is backup of epoch 6, not yet backup of epoch 7', 'r1', { epoch: 6 }],
     ['member r2: sealed for epoch 8', 'r2', { note: 'sealed for epoch 8' }],

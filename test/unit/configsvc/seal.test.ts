@@ -49,7 +49,7 @@ function run(
   next: readonly NodeId[] = prev.members,
   prepareDetector: (detector: Detector) => void = () => undefined,
 ): { result: unknown; lost: NodeId[]; tookMs: number } {
-  const detector = new Detector({ now: 0, chosen: prev, health: new OwnHealth() })
+  const detector = new Detector({ now: 0, chosen: prev, health: new OwnHealth(), isUndialable: () => false })
   for (const r of reports) {
     const server = { id: 'r1', storeId: 's', address: 'a:1', ...r.server }
     detector.onReport(0, { epoch: 4, durableIndex: 0, commitIndex: 0, ...r, server } as Report, prev)

@@ -117,7 +117,12 @@ test('a standby that was removed as slow stays out while some of its waits are s
 test('a group that is removed while it has a standby leaves no timer behind', () => {
   const net = new Network({ configs: 1, replicas: 3 })
   net.untilActive(IDS)
-  const judge = { now: 0, chosen: { ...net.main!, members: ['r1', 'r2'] }, health: new OwnHealth() }
+  const judge = {
+    now: 0,
+    chosen: { ...net.main!, members: ['r1', 'r2'] },
+    health: new OwnHealth(),
+    isUndialable: () => false,
+  }
   const detector = new Detector(judge)
   const slow = new SlowServers(detector, { send: () => undefined } as never)
   detector.onContact(0, 'r3')

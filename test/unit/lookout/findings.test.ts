@@ -1,9 +1,16 @@
 // The findings of `doctor`: each kind of problem is named with its server and its remedy, and agrees with what `status`,
 // the dashboard and `restart` report.
-import { findingsOf, problemsOf, restartBlockersOf, describeFinding } from '@coppice/lookout/diagnostics'
+import {
+  findingsOf,
+  problemsOf,
+  restartBlockersOf,
+  describeFinding,
+  describeTolerance,
+  toleranceOf,
+} from '@coppice/lookout/diagnostics'
 import type { InspectedServer, InspectedCluster, Vitals } from '@coppice/lookout/diagnostics'
 import { DEFAULT_PARAMS, NEWEST_PROTOCOL, NO_STATUS, STATE_DIFFERS, UPGRADE_FAILED } from '@coppice/protocol'
-import type { ConfigState, ProcessStatus } from '@coppice/protocol'
+import type { ConfigState, Liveness, ProcessStatus } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 
 const GiB = 2 ** 30
@@ -123,7 +130,6 @@ test.each([
   ['clock', 'r2', 'timedatectl', cluster({ r2: { more: { clockAheadMs: -3_600_000 } } })],
   ['link', 'r1', 'nc -vz', cluster({ r1: { vitals: { links: [unreached('r3')] } } })],
   ['version', 'c3', 'coppice restart', cluster({ c3: { status: { version: '1.0', protocol: 4 } } })],
-  ['address', 'r2', '--advertise', cluster({ r2: { status: { id: 'r1' } } })],
   ['lost-data', 'r2', 'coppice reconfigure --to r1,r3', cluster({ r2: { status: { role: 'spare', epoch: 0 } } })],
   [
     'twice',
@@ -333,4 +339,82 @@ test('different code is advice until no replica has started for five minutes', (
   const after = (ms: number) =>
     findingsOf(cluster({ r1: has('aa', 3_600_000), r2: has('bb', ms) }), 'server').map(({ isAdvice }) => isAdvice)
   expect([after(299_000), after(300_000)]).toEqual([[true], [undefined]])
+})
+
+const ENDED = dead('ended', 'nothing listens there')
+const SILENT = dead('unreachable', 'there is no response', 'Check the host')
+const BUSY = dead('stands-still', 'it does not respond in time', 'Check the load')
+const DISPLACED = dead('other-server', 'c3 answers there')
+const FOLLOWER = { status: { role: 'configsvc' } } as const
+const adviceFor = (looked: InspectedCluster): string => findingsOf(looked, 'run').map(describeFinding).join('\n')
+
+test('a recovery is offered when most config servers and a member have ended', () => {
+  expect(adviceFor(cluster({ c1: FOLLOWER, c2: ENDED, c3: ENDED, r2: ENDED, r3: ENDED }))).toContain(
+    'on the host of r1 and rebuild the cluster there: coppice recover --data DIR',
+  )
+})
+
+test.each([
+  ['hosts that are cut off', { c1: FOLLOWER, c2: SILENT, c3: SILENT, r2: SILENT, r3: SILENT }],
+  ['a busy host', { c1: BUSY, c2: BUSY, c3: BUSY, r1: BUSY, r2: BUSY, r3: BUSY }],
+  ['one ended and one silent host', { c1: FOLLOWER, c2: ENDED, c3: SILENT, r2: ENDED, r3: SILENT }],
+  ['outdated addresses', { c1: ENDED, c2: DISPLACED, c3: ENDED, r1: ENDED }],
+])('with %s, doctor says that it got no answer, and offers no recovery', (_, changes) => {
+  for (const state of [STATE, undefined]) {
+    const looked = { ...cluster(changes), state }
+    expect(findingsOf(looked, 'run')[0]).toMatchObject({ name: 'no-answer', commands: [] })
+    expect(adviceFor(looked)).not.toMatch(/recover|is stopped/)
+    expect(restartBlockersOf(looked, 'run')).not.toEqual([])
+  }
+})
+
+test('no recovery is offered while a group has all its members, and so may serve', () => {
+  const advice = adviceFor(cluster({ c1: FOLLOWER, c2: ENDED, c3: ENDED }))
+  expect(advice).toContain('the config service is stopped')
+  expect(advice).not.toContain('recover')
+})
+
+/** The view of a config leader that hears from every server. */
+function withLeaderView(looked: InspectedCluster, more: Partial<Liveness> = {}): InspectedCluster {
+  const { members, wanted, servers, configServers } = looked.state!
+  const [voters, up] = [configServers.map(({ id }) => id), servers.map(({ id }) => id)]
+  const eligible = up.filter((id) => !members.includes(id))
+  const liveness = {
+    leader: 'c1',
+    configServers: { up: voters, down: [], count: voters.length },
+    places: Object.fromEntries([...configServers, ...servers].map(({ id, address }) => [id, { address }])),
+    groups: { main: { members, wanted, minReplicas: Math.floor(wanted / 2) + 1, up, down: [], eligible } },
+  }
+  return { ...looked, liveness: { ...liveness, ...more } }
+}
+
+test('a server that its peers cannot dial is named with the remedy, and this host is not blamed', () => {
+  expect(findingsOf(withLeaderView(cluster({ r2: SILENT }), { undialable: ['r2'] }), 'run')).toMatchObject([
+    { name: 'undialable', cause: 'other hosts cannot dial r2 at r2:1', next: expect.stringContaining('--bind') },
+  ])
+})
+
+test('a running server at whose address another one answers is named, and blocks a restart', () => {
+  const looked = withLeaderView(cluster({ r2: dead('other-server', 'r1 answers at r2:1') }))
+  const cause = 'the registered address of r2 is wrong: r1 answers at r2:1'
+  expect(findingsOf(looked, 'server')).toMatchObject([
+    { name: 'address', cause, next: expect.stringContaining('--advertise') },
+  ])
+  expect(restartBlockersOf(looked, 'server')).toEqual([expect.stringContaining(cause)])
+})
+
+test('a server that advertises a name and listens on loopback gets advice', () => {
+  expect(findingsOf(cluster({ r2: { vitals: { boundAddress: '127.0.1.1:1' } } }), 'run')).toMatchObject([
+    { name: 'loopback', cause: expect.stringContaining('127.0.1.1'), isAdvice: true },
+  ])
+})
+
+test.each([
+  ['10.0.0.1', [{ name: 'failure-tolerance', isAdvice: true }]],
+  ['127.0.0.1', []],
+])('servers that all run on %s survive no failure of a host', (host, findings) => {
+  const places = Object.fromEntries(cluster().servers.map(({ id }, i) => [id, { address: `${host}:${i}` }]))
+  const looked = withLeaderView(cluster(), { places })
+  expect(describeTolerance(toleranceOf(looked.liveness)!)).toBe('0 hosts; limited by servers that share a host')
+  expect(findingsOf(looked, 'server')).toMatchObject(findings)
 })

@@ -85,8 +85,9 @@ test.each([[['r2']], [['r2', 'r3']]])(
   (dead) => {
     const output = problemsOf(state(), without('c2', 'c3', ...dead), 'run').join('\n')
     expect(output).toContain('group main is stopped')
-    expect(output).toContain('on the host of r1 and rebuild the cluster there: coppice recover --data DIR')
-    expect(output).not.toMatch(/can serve|automatically|reconfigure|host remove/)
+    expect(output).toContain('follow the runbook "A lost majority"')
+    // Only doctor finds out why a server is silent, and may therefore offer a recovery.
+    expect(output).not.toMatch(/can serve|automatically|reconfigure|host remove|recover/)
   },
 )
 

@@ -1,57 +1,124 @@
-// Collects the state of a cluster for `status`, `doctor` and `restart`: the group in the config service, the status of
-// each server, and the config leader's view of the servers. The findings of the lookout package judge the result.
+// Collects the state of a cluster for `restart`, `status` and `doctor`: the group in the config service, the answers of
+// each server, and the config leader's view of the servers. The diagnosis in the lookout package judges the result.
 import type { InspectedCluster, InspectedServer } from '@coppice/lookout/diagnostics'
 import type { ConfigState } from '@coppice/protocol'
-import type { HttpWay } from '../base/ask-http.js'
+import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
+import { allGroups } from '../groups/ask-groups.js'
 import { knownServers, UNKNOWN, withoutAliases, type KnownServer } from './known-servers.js'
-import { askLiveness, settledLiveness } from './liveness.js'
+import { askLiveness, disagrees, settledLiveness } from './liveness.js'
+import { serversHere, type ServerHere } from './local-servers.js'
+import { inspectOtherGroups } from './other-groups.js'
+import { ServerQueries, type GroupAnswer } from './server-queries.js'
+import { diagnose, diagnoseGiven, ofOtherCluster, ofOtherServer } from './silence.js'
 
-/** The group's state, or the reason why no config server returned it. */
-export interface GroupAnswer extends Pick<InspectedCluster, 'state' | 'refusal'> {
-  readonly failure?: unknown
+/** A server, and the result of its status request. */
+export interface AskedServer extends InspectedServer {
+  /** The time of the request on this process's clock, in ms. */
+  readonly askedAt: number
+  /** The error of the request, if the server does not respond. */
+  readonly silence?: string
 }
 
-/** The requests of one collection. `doctor` asks each server for more than the other commands do. */
-export interface Probe<Server extends InspectedServer> {
-  readonly way: HttpWay
-  group(): Promise<GroupAnswer>
-  server(known: KnownServer, state: ConfigState | undefined): Promise<Server>
+export interface Collected extends InspectedCluster, GroupAnswer {
+  readonly servers: readonly AskedServer[]
+  /** The servers whose data is on this host. Only a full inspection looks for them. */
+  readonly here: readonly ServerHere[]
+  /** The groups that a full inspection could check only for failed replicas. */
+  readonly skippedGroups: readonly string[]
 }
 
-export interface Collected<Server extends InspectedServer> extends InspectedCluster, GroupAnswer {
-  readonly servers: readonly Server[]
-}
+/** A server that accepts connections but is late gets this many times as long in a second inspection. */
+const SECOND_TRY_FACTOR = 3
 
-/** `livenessOf` fetches the config leader's view. A caller that polls passes `askLiveness`, which does not wait. */
-export async function collect<Server extends InspectedServer>(
-  settings: Settings,
-  probe: Probe<Server>,
-  livenessOf = settledLiveness,
-): Promise<Collected<Server>> {
-  const group = await probe.group()
+export async function collect(settings: Settings, queries: ServerQueries): Promise<Collected> {
+  const isFull = queries.depth === 'full'
+  const [group, here] = await Promise.all([queries.group(), isFull ? serversHere(settings) : []])
   const { state } = group
   const all = await Promise.all(
-    knownServers(settings, state).map(async (known) => ({ known, server: await probe.server(known, state) })),
+    knownServers(settings, state).map(async (known) => ({ known, server: await ask(known, queries, state, here) })),
   )
   // An address in --config that does not respond, and that the config service does not know, belongs to a config server
   // that was removed or waits to be added, or to no server at all.
   const servers = withoutAliases(all, state, ({ server }) => ({ ...server.status, address: server.address }))
     .filter(({ known, server }) => state === undefined || known.id !== UNKNOWN || responds(server))
     .map(({ server }) => server)
+  const found = { ...group, servers, here, skippedGroups: [], atMs: Date.now() }
   if (state === undefined) {
     // A request that timed out proves nothing. Only the leader's list of groups shows that this one does not exist.
     const leaders = servers.filter(({ status }) => status?.role === 'leader')
-    const listed = (await askLiveness(leaders, { ...probe.way, group: undefined }))?.groups
-    return { ...group, servers, isGroupUnknown: listed !== undefined && !Object.hasOwn(listed, settings.group) }
+    const listed = (await askLiveness(leaders, { ...queries.way, group: undefined }))?.groups
+    return { ...found, isGroupUnknown: listed !== undefined && !Object.hasOwn(listed, settings.group) }
   }
-  return { state, servers, liveness: await livenessOf(registered(servers, state), probe.way, state.group) }
+  const own = registered(servers, state)
+  // A caller that needs only the roles polls, and must not wait for the leader to notice a change.
+  const liveness = await (queries.depth === 'roles' ? askLiveness : settledLiveness)(own, queries.way, state.group)
+  return { ...found, liveness, ...(isFull && (await inspectOtherGroups(queries, state.group, own, liveness))) }
+}
+
+/**
+ * Collects everything, and does so a second time if the result is doubtful. A failover during the inspection, or a busy
+ * host, would otherwise cause findings that are false or contradict each other.
+ */
+export async function inspectFully(settings: Settings): Promise<Collected> {
+  const first = await collect(settings, await ServerQueries.begin(settings, 'full'))
+  const { state, liveness, servers, otherGroups = [] } = first
+  const isLate = servers.some(({ diagnosis }) => diagnosis?.name === 'stands-still' || diagnosis?.name === 'blocked')
+  const isOutdated = ({ group, members }: ConfigState): boolean =>
+    liveness?.groups[group]?.members.join() !== members.join()
+  const isDoubtful =
+    state === undefined || liveness === undefined
+      ? isLate
+      : [state, ...otherGroups.map((each) => each.state)].some(isOutdated) || disagrees(liveness, servers, state.group)
+  if (!isDoubtful) return first
+  return collect(settings, await ServerQueries.begin(settings, 'full', { timeFactor: isLate ? SECOND_TRY_FACTOR : 1 }))
+}
+
+/** Asks the config leader for the stats of all groups. Rejects at once if no server has answered as the leader. */
+export async function askGroupStats(
+  settings: Settings,
+  { state, servers }: InspectedCluster,
+): Promise<NonNullable<InspectedCluster['groupStats']>> {
+  const leader = servers.find(({ status }) => status?.role === 'leader')?.id
+  if (state === undefined || leader === undefined)
+    throw new ExitError(EXIT.noQuorum, 'the config service has no leader')
+  return allGroups(settings, { leader, state })
 }
 
 /** Selects the servers that the config service has registered, also those that answer through a forwarded port. */
-export function registered<Server extends InspectedServer>(servers: readonly Server[], state: ConfigState): Server[] {
+export function registered(servers: readonly AskedServer[], state: ConfigState): AskedServer[] {
   const entries = [...state.configServers, ...state.servers]
   return servers.filter(({ id }) => entries.some((each) => each.id === id))
+}
+
+/** An answer counts for a server only if that server has given it. */
+async function ask(
+  known: KnownServer,
+  queries: ServerQueries,
+  state: ConfigState | undefined,
+  here: readonly ServerHere[],
+): Promise<AskedServer> {
+  const { address } = known
+  const isNamed = known.id !== UNKNOWN
+  const { askedAt, ...response } = await queries.of(known)
+  const server = { ...known, id: isNamed ? known.id : address, askedAt }
+  if ('silent' in response) {
+    const { silent } = response
+    const { silence } = silent
+    if (queries.depth !== 'full') return { ...server, silence }
+    const process = here.find(({ id }) => id === known.id)
+    return { ...server, silence, diagnosis: await (isNamed ? diagnose(silent, process) : diagnoseGiven(silent)) }
+  }
+  const { id } = response.status
+  const { clusterId = '' } = response.vitals ?? {}
+  const diagnosis =
+    state !== undefined && clusterId !== '' && clusterId !== state.clusterId
+      ? ofOtherCluster(address, id, clusterId)
+      : isNamed && id !== known.id && id !== ''
+        ? ofOtherServer(address, id)
+        : undefined
+  if (diagnosis !== undefined) return { ...server, silence: diagnosis.words, diagnosis }
+  return { ...server, id: isNamed ? known.id : id, ...response }
 }
 
 function responds({ status, diagnosis }: InspectedServer): boolean {

@@ -30,14 +30,15 @@ function isDev(settings: Settings): boolean {
 }
 
 /**
- * Returns the known servers, config servers first and each address once. For a dev cluster, the list includes replicas
+ * Returns the known servers, config servers first. Two have the same address if one has taken that of the other. For a dev cluster, the list includes replicas
  * from cluster.json that have not registered yet.
  */
 export function knownServers(settings: Settings, state: ConfigState | undefined): KnownServer[] {
-  const byAddress = new Map<string, KnownServer>()
+  const all: KnownServer[] = []
   const add = (kind: KnownServer['kind'], servers: readonly Placed[]): void => {
     for (const { id, address, zone } of servers)
-      if (!byAddress.has(address)) byAddress.set(address, { id, address, kind, zone: zone ?? null })
+      if (!all.some((each) => (id === UNKNOWN ? each.address === address : each.id === id && each.kind === kind)))
+        all.push({ id, address, kind, zone: zone ?? null })
   }
   const dev = isDev(settings) ? devCluster(settings) : undefined
   add('config', state?.configServers ?? [])
@@ -50,11 +51,9 @@ export function knownServers(settings: Settings, state: ConfigState | undefined)
     'config',
     configAddresses(settings).map((address) => ({ id: UNKNOWN, address })),
   )
-  // A member takes precedence over a former replica that is still registered with the same address.
-  add('replica', state?.servers.filter(({ id }) => state.members.includes(id)) ?? [])
   add('replica', state?.servers ?? [])
   add('replica', dev?.replicas ?? [])
-  return [...byAddress.values()].sort((x, y) => order(x) - order(y) || (x.id < y.id ? -1 : 1))
+  return all.sort((x, y) => order(x) - order(y) || (x.id < y.id ? -1 : 1))
 }
 
 /**

@@ -14,7 +14,7 @@ const CONCURRENCY = 8
 type OtherGroup = NonNullable<InspectedCluster['otherGroups']>[number]
 
 /**
- * Inspects the groups other than `selected`. `skipped` lists the groups that this client may not inspect, and those
+ * Inspects the groups other than `selected`. `skippedGroups` lists the groups that this client may not inspect, and those
  * beyond MAX_GROUPS.
  */
 export async function inspectOtherGroups(
@@ -22,7 +22,7 @@ export async function inspectOtherGroups(
   selected: string,
   servers: readonly InspectedServer[],
   liveness: Liveness | undefined,
-): Promise<{ readonly otherGroups: readonly OtherGroup[]; readonly skipped: readonly string[] }> {
+): Promise<{ readonly otherGroups: readonly OtherGroup[]; readonly skippedGroups: readonly string[] }> {
   const hosted = servers.flatMap(({ groups = [] }) => groups.map(({ group }) => group))
   const names = [...new Set(liveness === undefined ? hosted : Object.keys(liveness.groups))]
     .filter((name) => name !== selected)
@@ -40,7 +40,7 @@ export async function inspectOtherGroups(
     })
     otherGroups.push(...(await Promise.all(batch)).flat())
   }
-  return { otherGroups, skipped: names.filter((name) => otherGroups.every(({ state }) => state.group !== name)) }
+  return { otherGroups, skippedGroups: names.filter((name) => otherGroups.every(({ state }) => state.group !== name)) }
 }
 
 async function replicaIn(

@@ -1,68 +1,127 @@
-// Queries each server of a cluster once, on all of its status endpoints.
+// The requests of one collection. Each server is asked once.
 import type { AdminClient } from '@coppice/clerk'
-import type { InspectedServer, Vitals } from '@coppice/lookout/diagnostics'
+import type { ServerStats } from '@coppice/lookout'
+import type { InspectedCluster, InspectedServer, Vitals } from '@coppice/lookout/diagnostics'
 import type { ConfigState, GroupHere, ProcessStatus } from '@coppice/protocol'
-import { EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { ASK_MS, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
+import { authModeNameOf } from '@coppice/server/internal/security'
 import { askHttp, httpWayTo, type HttpWay } from '../base/ask-http.js'
-import { wayTo } from '../base/context.js'
+import { configAddresses, wayTo } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { ServerEvents, type SeenEvent } from '../events/server-events.js'
+import { authModeAt } from '../security/ask-security.js'
+import { knownServers, type KnownServer } from './known-servers.js'
 import { silentOf, type Silent } from './silence.js'
-import type { KnownServer } from './known-servers.js'
 
-/** A server that has not responded within this time counts as stalled. */
+/** In a full inspection, a server that has not responded within this time counts as stalled. */
 const TIMEOUT_MS = 1_500
 const OK = 200
 
-/** The responses of one server. */
-export type ServerResponse =
-  | { readonly silent: Silent }
-  | (Pick<InspectedServer, 'vitals' | 'groups' | 'events' | 'clockAheadMs' | 'tookMs'> & {
-      readonly status: ProcessStatus
-    })
+/**
+ * How much is collected. `roles`: each server's status. `security`: also its authentication mode and its certificate.
+ * `full`: also its counters and events, the reason for each silence, the other groups, and the processes on this host.
+ */
+export type Depth = 'roles' | 'security' | 'full'
 
-/** A config server's response about the group. */
-export interface GroupResponse {
-  readonly state?: ConfigState
-  /** The reason why the server rejects this client. */
-  readonly refusal?: string
+type Details = Omit<InspectedServer, keyof KnownServer | 'status' | 'diagnosis'>
+/** The responses of one server. `askedAt` is the time of the first request on this process's clock, in ms. */
+type ServerResponse = { readonly askedAt: number } & (
+  { readonly silent: Silent } | (Details & { readonly status: ProcessStatus })
+)
+
+/** The group's state, or the reason why no config server returned it. */
+export interface GroupAnswer extends Pick<InspectedCluster, 'state' | 'refusal'> {
+  readonly failure?: unknown
+}
+
+interface Options {
+  /** A client of the cluster. Without it, each address is asked on its own, because they may be of several clusters. */
+  readonly admin?: AdminClient
+  readonly timeFactor?: number
+}
+
+interface Parts {
+  readonly settings: Settings
+  readonly admin: AdminClient | undefined
+  readonly clientOf: (address: string, group?: string) => AdminClient
+  readonly timeoutMs: number
+  /** The CAs with which this command connects, and whether it has both TLS and credentials. */
+  readonly ca: string | readonly string[] | undefined
+  readonly isAuthenticated: boolean
 }
 
 export class ServerQueries {
-  readonly #clientOf: (address: string, group?: string) => AdminClient
+  readonly depth: Depth
   readonly way: HttpWay
-  readonly #timeoutMs: number
+  readonly #parts: Parts
   readonly #responses = new Map<string, Promise<ServerResponse>>()
 
-  private constructor(clientOf: (address: string, group?: string) => AdminClient, way: HttpWay, timeoutMs: number) {
-    this.#clientOf = clientOf
+  private constructor(depth: Depth, way: HttpWay, parts: Parts) {
+    this.depth = depth
     this.way = way
-    this.#timeoutMs = timeoutMs
+    this.#parts = parts
   }
 
-  static async begin(settings: Settings): Promise<ServerQueries> {
+  static async begin(
+    settings: Settings,
+    depth: Depth,
+    { admin, timeFactor = 1 }: Options = {},
+  ): Promise<ServerQueries> {
     const { connectAdmin } = await import('@coppice/clerk')
     const [{ options, dial }, way] = await Promise.all([wayTo(settings), httpWayTo(settings)])
     // If this process was slow to start, the host is busy and the servers get a longer timeout.
-    const timeout = Math.round(Math.max(TIMEOUT_MS, performance.now()))
-    // Each server gets its own client, because one client connects only to the servers of one cluster.
-    return new ServerQueries(
-      (address, group = settings.group) => connectAdmin([address], { ...options, group, timeout }, dial),
-      way,
-      timeout,
-    )
+    const timeoutMs = admin === undefined ? Math.round(Math.max(timeFactor * TIMEOUT_MS, performance.now())) : ASK_MS
+    const clientOf: Parts['clientOf'] = (address, group = settings.group) =>
+      admin ?? connectAdmin([address], { ...options, group, timeout: timeoutMs }, dial)
+    const { ca, token } = options
+    const isAuthenticated = dial !== undefined || (ca !== undefined && token !== undefined)
+    return new ServerQueries(depth, way, { settings, admin, clientOf, timeoutMs, ca, isAuthenticated })
   }
 
-  /** Asks a server, unless it was asked already. */
+  /** Asks for the selected group. With a client of the cluster, throws if the servers reject that client. */
+  async group(): Promise<GroupAnswer> {
+    const { settings, admin } = this.#parts
+    if (admin !== undefined) {
+      const answer = await this.groupAt('')
+      if (answer.refusal !== undefined) throw answer.failure
+      return answer
+    }
+    // Each server is queried as soon as it is discovered, so that the timeouts of unresponsive servers overlap.
+    const ask = (state?: ConfigState): void => {
+      for (const server of knownServers(settings, state)) void this.of(server)
+    }
+    ask()
+    const answers = await Promise.all(
+      configAddresses(settings).map(async (address) => {
+        const answer = await this.groupAt(address)
+        ask(answer.state)
+        return answer
+      }),
+    )
+    const state = newestOfMost(answers.flatMap((answer) => answer.state ?? []))
+    return state === undefined ? (answers.find(({ refusal }) => refusal !== undefined) ?? { state }) : { state }
+  }
+
+  async groupAt(address: string, group?: string): Promise<GroupAnswer> {
+    try {
+      return { state: (await this.#parts.clientOf(address, group).getGroup()).state }
+    } catch (failure) {
+      return { state: undefined, failure, refusal: exitCodeOf(failure) === EXIT.auth ? messageOf(failure) : undefined }
+    }
+  }
+
+  /** Asks the server at an address, unless it was asked already. */
   of(server: KnownServer): Promise<ServerResponse> {
-    const response = this.#responses.get(server.address) ?? this.#ask(server)
-    this.#responses.set(server.address, response)
+    const key = `${server.kind} ${server.address}`
+    const response = this.#responses.get(key) ?? this.#ask(server)
+    this.#responses.set(key, response)
     return response
   }
 
   /** Returns a replica's status in `group`, or undefined if the replica does not respond for that group. */
   statusIn(group: string, address: string): Promise<ProcessStatus | undefined> {
-    return this.#clientOf(address, group)
+    return this.#parts
+      .clientOf(address, group)
       .status(address, 'replica')
       .catch(() => undefined)
   }
@@ -72,33 +131,56 @@ export class ServerQueries {
     return this.#json<Vitals>(address, '/process', { ...this.way, group })
   }
 
-  async groupAt(address: string, group?: string): Promise<GroupResponse> {
+  /** The status comes first, so that on a busy host it does not wait behind the handshakes of the other requests. */
+  async #ask(server: KnownServer): Promise<ServerResponse> {
+    const { address, kind } = server
+    const { clientOf, timeoutMs } = this.#parts
+    const askedAt = performance.now()
+    let status: ProcessStatus
     try {
-      return { state: (await this.#clientOf(address, group).getGroup()).state }
+      status = await clientOf(address).status(address, kind, { timeout: timeoutMs })
     } catch (error) {
-      return exitCodeOf(error) === EXIT.auth ? { refusal: messageOf(error) } : {}
+      return { askedAt, silent: silentOf(address, error, performance.now() - askedAt) }
+    }
+    const tookMs = performance.now() - askedAt
+    const [security, details] = await Promise.all([
+      this.depth === 'roles' ? {} : this.#security(address, status),
+      this.depth === 'full' ? this.#details(server) : {},
+    ])
+    return { askedAt, status, tookMs, ...security, ...details }
+  }
+
+  async #security(address: string, { lacking = 0 }: ProcessStatus): Promise<Details> {
+    const { settings, ca, isAuthenticated } = this.#parts
+    const { trust } = this.way
+    const [door, certificate] = await Promise.all([
+      authModeAt(address, ca === undefined ? undefined : { ca }, settings),
+      // A certificate cannot be seen through a relay or a proxy.
+      trust &&
+        import('@coppice/authority').then(({ shownCertificate }) =>
+          shownCertificate(address, trust).catch(() => undefined),
+        ),
+    ])
+    return {
+      authMode: door === null ? undefined : authModeNameOf(door),
+      // The server counts this command's own connection too.
+      lacking: Math.max(lacking - (isAuthenticated ? 0 : 1), 0),
+      certificate,
     }
   }
 
-  async #ask(server: KnownServer): Promise<ServerResponse> {
+  async #details(server: KnownServer): Promise<Details> {
     const { address, kind } = server
     const events = new ServerEvents(server, this.way)
-    const happened = events.next(false, this.#timeoutMs).catch(() => undefined)
-    const vitals = this.#json<Vitals>(address, '/process', this.way)
-    // Ask the group that the process was started for, because only that group knows which other groups the process
-    // hosts.
-    const groups =
-      kind === 'replica' ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined
-    const from = performance.now()
-    try {
-      const status = await this.#clientOf(address).status(address, kind)
-      const tookMs = performance.now() - from
-      const seen = await happened
-      const eventFields = seen === undefined ? {} : { clockAheadMs: events.aheadMs, events: seen.map(withAge) }
-      return { status, tookMs, vitals: await vitals, groups: await groups, ...eventFields }
-    } catch (error) {
-      return { silent: silentOf(address, error, performance.now() - from) }
-    }
+    const isReplica = kind === 'replica'
+    const [seen, vitals, groups, stats] = await Promise.all([
+      events.next(false, this.#parts.timeoutMs).catch(() => undefined),
+      this.#json<Vitals>(address, '/process', this.way),
+      // Only the group that the process was started for knows which other groups the process hosts.
+      isReplica ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined,
+      isReplica && this.way.trust !== undefined ? this.#json<ServerStats>(address, '/stats', this.way) : undefined,
+    ])
+    return { vitals, groups, stats, ...(seen && { clockAheadMs: events.aheadMs, events: seen.map(withAge) }) }
   }
 
   /**
@@ -106,9 +188,15 @@ export class ServerQueries {
    * not respond.
    */
   async #json<T>(address: string, path: string, way: HttpWay): Promise<T | undefined> {
-    const answer = await askHttp(address, path, way, { withinMs: this.#timeoutMs }).catch(() => undefined)
+    const answer = await askHttp(address, path, way, { withinMs: this.#parts.timeoutMs }).catch(() => undefined)
     return answer?.status === OK ? (JSON.parse(answer.body) as T) : undefined
   }
+}
+
+/** Picks the cluster that most of the states belong to, and returns its newest state. */
+function newestOfMost(states: readonly ConfigState[]): ConfigState | undefined {
+  const count = ({ clusterId }: ConfigState): number => states.filter((each) => each.clusterId === clusterId).length
+  return [...states].sort((x, y) => count(y) - count(x) || y.version - x.version)[0]
 }
 
 function withAge({ name, fields, atMs }: SeenEvent): NonNullable<InspectedServer['events']>[number] {

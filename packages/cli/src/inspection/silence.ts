@@ -3,6 +3,7 @@ import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Diagnosis } from '@coppice/lookout/diagnostics'
 import { CoppiceError, FREE_DISK_WATERMARK_BYTES, parseHostPort } from '@coppice/protocol'
+import { endpointOf } from '@coppice/runtime'
 import { messageOf, type CrashReason } from '@coppice/server/internal/base'
 import { cpuMsOf, stateOf } from '@coppice/server/internal/process'
 import type { ServerHere } from './local-servers.js'
@@ -63,6 +64,10 @@ export function ofOtherCluster(address: string, id: string, clusterId: string): 
     words: `${id} of the cluster ${clusterId} answers at ${address}`,
     next: 'Start it on an address of its own, with --listen HOST:PORT of "coppice run" or "coppice server"',
   }
+}
+
+export function ofOtherServer(address: string, id: string): Diagnosis {
+  return { name: 'other-server', words: `${id} answers at ${address}` }
 }
 
 async function ofProcess(here: ServerHere, address: string): Promise<Diagnosis | undefined> {
@@ -196,7 +201,7 @@ async function ofPort(silent: Silent, pid: number | undefined): Promise<Diagnosi
 
 /** Returns 'open', 'silent', or the error code of the connection attempt. */
 function probe(address: string): Promise<string> {
-  const at = parseHostPort(address)
+  const at = endpointOf(address)
   if (at === undefined) return Promise.resolve('ENOTFOUND')
   return new Promise((resolve) => {
     const socket = connect(at)

@@ -11,10 +11,9 @@ import type { ConfigState } from '@coppice/protocol'
 import { messageOf } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
 import { KnowsOneGroup } from '../groups/ask-groups.js'
-import { collect, registered } from '../inspection/collect.js'
+import { askGroupStats, collect, registered, type AskedServer } from '../inspection/collect.js'
 import { startedBy } from '../inspection/known-servers.js'
-import { askLiveness } from '../inspection/liveness.js'
-import { askGroupStats, statusProbe, type AskedServer } from '../inspection/status-probe.js'
+import { ServerQueries } from '../inspection/server-queries.js'
 
 export interface Health {
   readonly state: ConfigState
@@ -28,7 +27,7 @@ export interface Health {
 
 /** Throws if no config server returns the group. `options` select the cluster in suggested commands. */
 export async function checkHealth(settings: Settings, admin: AdminClient, options: string): Promise<Health> {
-  const cluster = { ...(await collect(settings, await statusProbe(settings, admin), askLiveness)), options }
+  const cluster = { ...(await collect(settings, await ServerQueries.begin(settings, 'roles', { admin }))), options }
   const { state, failure } = cluster
   if (state === undefined) throw failure
   const problems = await blockersOf(cluster, askGroupStats(settings, cluster), startedBy(settings))

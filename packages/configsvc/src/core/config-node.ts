@@ -264,6 +264,7 @@ export class ConfigNode implements Core<ConfigInput, ConfigEffect> {
       case 'enterReply':
       case 'relinquished':
       case 'machineWaits':
+      case 'dialFailures':
       case 'drained':
         return this.#leadership?.onReplica(from, message)
       case 'access':

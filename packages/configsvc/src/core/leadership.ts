@@ -1,6 +1,6 @@
 // The state that a config server has only while it is the leader (PROTOCOL P3–P5): its ballot, the confirm rounds, and
 // a proposer and a controller for each group. Every election creates a new instance.
-import { DEFAULT_GROUP, firstStoreOf, MAX_GROUPS } from '@coppice/protocol'
+import { DEFAULT_GROUP, firstStoreOf, hostOfAddress, MAX_GROUPS } from '@coppice/protocol'
 import type {
   Ballot,
   ConfigStats,
@@ -30,6 +30,7 @@ import { IdlePace } from './liveness/idle-pace.js'
 import type { OwnHealth } from './liveness/own-health.js'
 import { isPrompt } from './liveness/timeouts.js'
 import { Processes } from './liveness/processes.js'
+import { Reachability } from './liveness/reachability.js'
 import { genesisState } from './register/formation.js'
 import type { Won } from './register/formation.js'
 import type { ConfigOptions } from './io.js'
@@ -72,6 +73,10 @@ export class Leadership {
   readonly #controllerByGroup = new Map<GroupName, GroupController>()
   readonly #processes = new Processes()
   readonly #alarm = new AlarmClock(this.#controllerByGroup, this.#processes)
+  readonly #reachability = new Reachability({
+    isUp: (id) => this.#isUp(id),
+    witnessesOf: (id) => this.#witnessesOf(id),
+  })
   readonly #changes: ConfigServerChanges
   readonly #pace: IdlePace
   /** The groups whose register has changed since the leader last announced the versions of all groups. */
@@ -174,7 +179,9 @@ export class Leadership {
     const { now, options } = this.#host
     const since = now - options.election.stepDownMs
     const voters = this.#electorate.servers
-    const up = voters.filter(({ id, storeId }) => id === options.id || this.#rounds.lastContactAt(storeId) >= since)
+    const up = voters.filter((voter) => this.#isVoterUp(voter))
+    const places = [...this.#places]
+    const undialable = places.map(([id]) => id).filter((id) => this.#reachability.isUndialable(now, id))
     // A newly elected leader lists no voter as down, because the voters have not had time to answer yet.
     const down = this.electedAt > since ? [] : voters.filter((voter) => !up.includes(voter))
     const groups = [...this.#controllerByGroup].flatMap(([name, c]) =>
@@ -183,7 +190,8 @@ export class Leadership {
     return {
       leader: options.id,
       configServers: { up: up.map(({ id }) => id), down: down.map(({ id }) => id), count: voters.length },
-      places: Object.fromEntries([...this.#places].map(([id, { address, zone }]) => [id, { address, zone }])),
+      places: Object.fromEntries(places.map(([id, { address, zone }]) => [id, { address, zone }])),
+      ...(undialable.length === 0 ? {} : { undialable }),
       groups: Object.fromEntries(groups),
     }
   }
@@ -192,6 +200,39 @@ export class Leadership {
   get #places(): Map<NodeId, Pick<ServerEntry, 'address' | 'zone'>> {
     const replicas = [...this.#controllerByGroup.keys()].flatMap((group) => this.chosen(group)!.servers)
     return new Map([...this.#electorate.servers, ...replicas].map((server) => [server.id, server]))
+  }
+
+  #isVoterUp({ id, storeId }: ServerStore): boolean {
+    const { now, options } = this.#host
+    return id === options.id || this.#rounds.lastContactAt(storeId) >= now - options.election.stepDownMs
+  }
+
+  #isUp(id: NodeId): boolean {
+    const voter = this.#electorate.servers.find((each) => each.id === id)
+    if (voter !== undefined) return this.#isVoterUp(voter)
+    return [...this.#controllerByGroup.values()].some(({ detector }) => detector.alive(this.#host.now, id))
+  }
+
+  /** The running replicas on other hosts that know the server, from the first group that lists it. */
+  #witnessesOf(id: NodeId): NodeId[] {
+    for (const { detector } of this.#controllerByGroup.values()) {
+      const { servers, configServers } = detector.judge.chosen
+      const address = [...servers, ...configServers].find((each) => each.id === id)?.address
+      if (address === undefined) continue
+      const elsewhere = servers.filter((each) => hostOfAddress(each.address) !== hostOfAddress(address))
+      return elsewhere.map((each) => each.id).filter((each) => detector.alive(this.#host.now, each))
+    }
+    return []
+  }
+
+  /** S8: a quiescent group wakes only if its primary is named, because the message is repeated while a host is down. */
+  #onDialFailures(from: Sender, group: GroupName, ids: readonly NodeId[]): void {
+    if (this.#controllerByGroup.get(group)?.knows(from) !== true) return
+    this.#reachability.onDialFailures(this.#host.now, from.id, ids)
+    const undialable = ids.filter((id) => this.#reachability.isUndialable(this.#host.now, id))
+    if (undialable.length === 0) return
+    for (const name of this.#controllerByGroup.keys())
+      if (undialable.includes(this.chosen(name)!.members[0] ?? '')) this.#alarm.touch(name)
   }
 
   get attempt(): string | undefined {
@@ -293,6 +334,7 @@ export class Leadership {
   }
 
   onReplica(from: Sender, message: ReplicaToConfig): void {
+    if (message.kind === 'dialFailures') return this.#onDialFailures(from, message.group, message.ids)
     this.#alarm.touch(message.group)
     const controller = this.#controllerByGroup.get(message.group)
     this.#processes.onContact(this.#host.now, from.storeId)
@@ -501,6 +543,7 @@ export class Leadership {
         return host.now
       },
       health: host.health,
+      isUndialable: (id) => this.#reachability.isUndialable(host.now, id),
       get chosen() {
         return proposer.chosen!
       },

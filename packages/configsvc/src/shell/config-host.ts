@@ -103,6 +103,7 @@ class ConfigHost implements LivingServer {
       figures: () => this.#stats(),
       certificate: () => this.#wire.certificate,
       links: () => this.#wire.links,
+      boundAddress: () => this.#address,
       unfenced: () => this.#successors.unfenced,
       stranded: () => this.#successors.stranded,
       guard: () => this.#wire.guard,

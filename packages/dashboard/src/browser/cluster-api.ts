@@ -43,6 +43,8 @@ export interface ClusterLook {
   readonly leader: NodeId | null
   /** The current problems and their remedies, one line each. */
   readonly problems: readonly string[]
+  /** How many hosts may fail, and whether the size promises more. Null while no config leader reports it. */
+  readonly failureTolerance: { readonly message: string; readonly isLow: boolean } | null
   /** All groups of the cluster by name; empty while no config leader responds. */
   readonly groups: readonly (GroupLiveness & { readonly group: GroupName })[]
   readonly servers: readonly SeenServer[]

@@ -25,7 +25,10 @@ export function showVerdict(look: ClusterLook, writesPerSecond: number | undefin
   return MARKS[kind]
 }
 
-function verdictOf({ members, servers, problems }: ClusterLook): { kind: keyof typeof MARKS; headline: string } {
+function verdictOf({ members, servers, problems, failureTolerance }: ClusterLook): {
+  kind: keyof typeof MARKS
+  headline: string
+} {
   const [primary] = members
   if (primary === undefined) return { kind: 'warn', headline: 'The group has not formed yet' }
   const seen = servers.find(({ id, kind }) => kind === 'replica' && id === primary)
@@ -33,13 +36,13 @@ function verdictOf({ members, servers, problems }: ClusterLook): { kind: keyof t
     return { kind: 'bad', headline: `The primary ${primary} does not answer: writes are paused` }
   if (seen.status?.role !== 'primary')
     return { kind: 'warn', headline: `${primary} is becoming the primary: writes are paused` }
-  if (problems.length > 0)
+  if (problems.length > 0 || failureTolerance?.isLow === true)
     return { kind: 'warn', headline: `${primary} is the primary, and the cluster needs attention` }
   return { kind: 'good', headline: `Healthy: ${primary} is the primary` }
 }
 
 function factsOf(
-  { atMs, epoch, epochs, members, leader, servers }: ClusterLook,
+  { atMs, epoch, epochs, members, leader, servers, failureTolerance }: ClusterLook,
   writesPerSecond: number | undefined,
 ): [string, string][] {
   const begun = epochs[0]?.atMs ?? null
@@ -48,6 +51,7 @@ function factsOf(
   return [
     ['Primary', members[0] ?? 'none'],
     ['Other members', members.length < 2 ? 'none' : names(members.slice(1))],
+    ['Failure tolerance', failureTolerance?.message ?? 'unknown'],
     ['Epoch', epoch === null ? 'unknown' : `${epoch}${since}`],
     [
       'Last write pause',

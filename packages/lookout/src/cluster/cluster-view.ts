@@ -2,6 +2,7 @@
 import type { ClusterLook } from '@coppice/dashboard'
 import { within, type ConfigState, type Configuration, type GroupName, type NodeId } from '@coppice/protocol'
 import { systemClock, clearInterval, setInterval, wallMs, type Timer } from '@coppice/runtime'
+import { describeTolerance, isLessThanPromised, toleranceOf } from '../diagnosis/availability/tolerance.js'
 import { problemsOf } from '../diagnosis/index.js'
 import { summarize } from '../diagnosis/view/server-summary.js'
 import type { ReportedEvent } from '../routes/events.js'
@@ -189,6 +190,7 @@ export class ClusterView {
       ({ last, silence }) => silence === undefined && last?.liveness !== undefined,
     )?.last?.liveness
     const groups = Object.entries(liveness?.groups ?? {}).map(([group, each]) => ({ group, ...each }))
+    const tolerance = toleranceOf(liveness)
     const history = [...(state?.history ?? [])].sort((x, y) => y.epoch - x.epoch)
     return {
       atMs: wallMs(),
@@ -200,6 +202,10 @@ export class ClusterView {
       // If a config server responds but has not returned the group's state yet, report no problems. That server will
       // return the state in the next poll.
       problems: isKnown && state === undefined ? [] : problemsOf(isKnown ? state : undefined, seen, by, { liveness }),
+      failureTolerance:
+        tolerance === undefined
+          ? null
+          : { message: describeTolerance(tolerance), isLow: isLessThanPromised(tolerance) },
       groups: groups.sort((x, y) => (x.group < y.group ? -1 : 1)),
       servers,
       epochs: history.map((each) => ({ ...each, atMs: this.#begun.get(each.epoch) ?? null })),

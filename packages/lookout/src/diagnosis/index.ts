@@ -1,6 +1,10 @@
 // Derives all findings from what was observed of a cluster. Pure.
 import type { ConfigState } from '@coppice/protocol'
-import { assess, assessInspected, healthFindings } from './view/assessment.js'
+import { assess, assessInspected } from './view/assessment.js'
+import { toleranceFindings } from './availability/tolerance.js'
+import { healthFindings } from './health.js'
+import { loopbackFindings } from './network/undialable.js'
+import { securityFindings } from './security/index.js'
 import { backupFindings } from './recovery/backups.js'
 import { clockFindings } from './resources/clocks.js'
 import { configRedundancyFindings } from './availability/config-servers.js'
@@ -60,6 +64,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...nameFindings(looked),
     ...forgottenCluster(looked),
     ...linkFindings(looked),
+    ...loopbackFindings(looked),
     ...hostedGroupFindings(looked, context),
     ...backupFindings(looked),
     ...loadFindings(looked),
@@ -68,9 +73,15 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...versionFindings(looked),
     ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
     ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, replicasUp, context)),
+    ...toleranceFindings(assessment),
   ]
   const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
-  return [...found, ...noteFindings(looked, isCovered), ...perGroup.flatMap((each) => writerFindings(each, context))]
+  return [
+    ...found,
+    ...noteFindings(looked, isCovered),
+    ...perGroup.flatMap((each) => writerFindings(each, context)),
+    ...securityFindings(looked),
+  ]
 }
 
 /**

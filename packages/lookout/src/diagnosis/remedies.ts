@@ -101,14 +101,8 @@ export function bringBack(
  */
 const STILL_THERE = new Set(['paused', 'blocked', 'starting', 'refuses', 'isolated', 'group-stopped'])
 
-const diagnosisOf = (id: NodeId, seen: readonly ServerSummary[]): string =>
+export const diagnosisOf = (id: NodeId, seen: readonly ServerSummary[]): string =>
   seen.find((each) => each.id === id)?.diagnosis?.name ?? ''
-
-/** Whether a server that does not answer still has a process, so that its host is not lost. */
-export function isStillThere(id: NodeId, seen: readonly ServerSummary[]): boolean {
-  const name = diagnosisOf(id, seen)
-  return STILL_THERE.has(name) || name === 'stands-still'
-}
 
 /** The advice for removing the hosts of failed servers; undefined when that is impossible or makes no sense. */
 export function removeHosts(

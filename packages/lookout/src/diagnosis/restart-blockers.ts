@@ -2,7 +2,8 @@
 // lost redundancy block it. The others do not, because a restart cannot make them worse, or is their remedy. A step also
 // waits until the servers have caught up after the previous step. Pure.
 import { conditionsOf, type ConfigState } from '@coppice/protocol'
-import { assessInspected, healthFindings } from './view/assessment.js'
+import { healthFindings } from './health.js'
+import { assessInspected } from './view/assessment.js'
 import { describeFinding, type Finding } from './finding.js'
 import type { InspectedCluster, InspectedServer } from './view/inspection.js'
 import { misaddressed } from './network/names.js'
@@ -13,7 +14,7 @@ import type { StartedBy } from './view/server-summary.js'
  * at different times while entries are being committed.
  */
 const LAG = 10_000
-const LOST_REDUNDANCY = new Set(['config-servers', 'members', 'lost-data', 'history'])
+const LOST_REDUNDANCY = new Set(['config-servers', 'no-answer', 'members', 'lost-data', 'history'])
 /** The conditions whose remedy is a restart with a corrected state machine. */
 const CURED_BY_RESTART = new Set(['state-differs', 'upgrade-failed'])
 
@@ -33,7 +34,7 @@ export function restartBlockersOf(cluster: InspectedCluster, by: StartedBy): str
     LOST_REDUNDANCY.has(name) ||
     (name === 'client-cut-off' && needed.some(({ status }) => status === undefined)) ||
     (name.startsWith('slow-') && groups.some((group) => short.includes(group)))
-  const findings = [...healthFindings(assessment).filter(blocks), ...misaddressed(needed)]
+  const findings = [...healthFindings(assessment).filter(blocks), ...misaddressed(needed, cluster.liveness)]
   if (findings.length > 0) return findings.map(describeFinding)
   if (state.members.length === 0) return [`group ${state.group} has not formed yet`]
   return [...needed.flatMap((server) => unsettled(server, state, needed)), ...unsettledGroups(cluster)]

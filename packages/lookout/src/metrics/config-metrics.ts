@@ -1,4 +1,5 @@
 // The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
+import { failureTolerance } from '@coppice/protocol'
 import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
 import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 
@@ -23,7 +24,7 @@ export function configMetrics({ isLeader, hasLeader, fsyncs, groups, liveness }:
     ofGroups('coppice_primary_known', 'Whether the config leader hears from an active primary of the group.', (g) => [
       [{}, g.hasPrimary],
     ]),
-    ...(liveness === undefined ? [] : livenessMetrics(liveness)),
+    ...(liveness === undefined ? [] : [...livenessMetrics(liveness), ...toleranceMetrics(liveness)]),
     histogram('coppice_fsync_seconds', FSYNC_HELP, fsyncs),
   ]
 }
@@ -56,6 +57,27 @@ function livenessMetrics({ configServers, groups }: Liveness): Metric[] {
           return [{ group, replica, cause: cause ?? 'none' }, cause === undefined ? 0 : 1] as const
         }),
       ),
+    },
+  ]
+}
+
+function toleranceMetrics(liveness: Liveness): Metric[] {
+  const known = Object.keys(liveness.groups).flatMap((group) => {
+    const tolerance = failureTolerance(liveness, group)
+    return tolerance === undefined ? [] : { group, ...tolerance }
+  })
+  return [
+    {
+      type: 'gauge',
+      name: 'coppice_failure_tolerance',
+      help: 'Number of hosts that may fail at once without stopping the group.',
+      values: known.map(({ group, hosts }) => [{ group }, hosts]),
+    },
+    {
+      type: 'gauge',
+      name: 'coppice_failure_tolerance_promised',
+      help: "Number of host failures that the group's size promises to survive.",
+      values: known.map(({ group, promised }) => [{ group }, promised]),
     },
   ]
 }

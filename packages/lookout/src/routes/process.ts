@@ -26,6 +26,7 @@ export function processRoute(server: ObservedServer): Route {
         heap: { usedBytes: used_heap_size, limitBytes: heap_size_limit - YOUNG_BYTES },
         connections: acceptedConnections(),
         links: server.links(),
+        boundAddress: server.boundAddress?.(),
         ...(unfenced.length === 0 ? {} : { unfenced }),
         ...(stranded.length === 0 ? {} : { stranded }),
         ...(copies.length === 0 ? {} : { copies }),

@@ -391,3 +391,16 @@ assertRelations()
  * @internal
  */
 export const OUTAGE_CHECK_MS = 500
+
+/**
+ * A replica dials the servers on other hosts at this interval, in ms, and waits DIAL_TIMEOUT_MS for each. After a
+ * failure it dials again sooner. The config leader believes a report of failures for DIAL_FAILURES_VALID_MS.
+ * @internal
+ */
+export const DIAL_CHECK_MS = 10_000
+/** @internal */
+export const DIAL_AGAIN_MS = 2_000
+/** @internal */
+export const DIAL_TIMEOUT_MS = 2_000
+/** @internal */
+export const DIAL_FAILURES_VALID_MS = 3 * (DIAL_AGAIN_MS + DIAL_TIMEOUT_MS)

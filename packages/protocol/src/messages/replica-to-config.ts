@@ -234,6 +234,8 @@ const drained = z.strictObject({ kind: z.literal('drained'), group, epoch: index
  * which that has lately held up its inputs. Since protocol 10.
  */
 const machineWaits = z.strictObject({ kind: z.literal('machineWaits'), group, ms })
+/** The servers at whose registered addresses this replica could not connect just now (S8). Since protocol 12. */
+const dialFailures = z.strictObject({ kind: z.literal('dialFailures'), group, ids: z.array(nodeIdSchema).max(256) })
 /** @internal */
 export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   reportSchema,
@@ -243,6 +245,7 @@ export const replicaToConfigSchema = z.discriminatedUnion('kind', [
   relinquished,
   drained,
   machineWaits,
+  dialFailures,
   access,
 ])
 /** @internal A message from a replica to a config server. */

@@ -133,7 +133,7 @@ export interface Transport {
   /** Prepares for dialing an address later, by resolving its host name. */
   readonly prefetch?: ((address: string) => void) | undefined
   /** Probes whether a process listens at an address. Undefined if the transport does not support this. */
-  readonly knock?: ((address: string) => Promise<PortState>) | undefined
+  readonly knock?: ((address: string, timeoutMs?: number) => Promise<PortState>) | undefined
   /**
    * The server's certificate and key, if it has any.
    * @internal

@@ -46,7 +46,7 @@ export class ChangingTransport implements Transport {
   readonly dialForCallers: Transport['dial'] = (address) => this.#now.dialForCallers!(address)
 
   /** Both the plain and the secure transport implement `knock`. */
-  readonly knock: NonNullable<Transport['knock']> = (address) => this.#now.knock!(address)
+  readonly knock: NonNullable<Transport['knock']> = (address, timeoutMs) => this.#now.knock!(address, timeoutMs)
 
   readonly prefetch = (address: string): void => this.#now.prefetch?.(address)
 

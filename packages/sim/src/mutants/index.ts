@@ -27,6 +27,7 @@ import { SLICE_MUTANTS } from './slices.js'
 import { TIMEOUT_MUTANTS } from './timeouts.js'
 import { LAG_MUTANTS } from './lag.js'
 import { PROBATION_MUTANTS } from './probation.js'
+import { REACHABILITY_MUTANTS } from './reachability.js'
 import { SHORT_LEASE_MUTANTS } from './short-leases.js'
 import { THIN_LINK_MUTANTS } from './thin-links.js'
 import { TIME_MUTANTS } from './times.js'
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TIMEOUT_MUTANTS,
   ...LAG_MUTANTS,
   ...PROBATION_MUTANTS,
+  ...REACHABILITY_MUTANTS,
   ...SHORT_LEASE_MUTANTS,
   ...THIN_LINK_MUTANTS,
   ...OVERLOAD_MUTANTS,

@@ -20,6 +20,7 @@ import { QUIESCENCE_SCENARIOS } from './mutant-quiescence.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
 import { PAUSE_SCENARIOS } from './mutant-pauses.js'
 import { LAG_SCENARIOS } from './mutant-lag.js'
+import { REACHABILITY_SCENARIOS } from './mutant-reachability.js'
 import { LOAD_SCENARIOS } from './mutant-load.js'
 import { TIMEOUT_SCENARIOS } from './mutant-timeouts.js'
 import { TIME_SCENARIOS } from './mutant-times.js'
@@ -69,6 +70,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...DISK_SCENARIOS,
   ...SLICE_SCENARIOS,
   ...LAG_SCENARIOS,
+  ...REACHABILITY_SCENARIOS,
   ...LOAD_SCENARIOS,
   ...TIMEOUT_SCENARIOS,
   ...PAUSE_SCENARIOS,

@@ -1,16 +1,16 @@
 // coppice doctor: prints the problems of a cluster, their causes, and the next command to run.
 import { resolve } from 'node:path'
-import { findingsOf, type Finding } from '@coppice/lookout/diagnostics'
+import { findingsOf, toleranceOf, type Finding } from '@coppice/lookout/diagnostics'
 import { EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
 import { onOneLine, paint, print, printJson } from '../../base/output.js'
-import { admission } from '../../inspection/security.js'
+import { printTolerance } from '../../inspection/print-tolerance.js'
 import { fenceFindings } from '../../inspection/fences.js'
 import { serversHere } from '../../inspection/local-servers.js'
 import { startedBy } from '../../inspection/known-servers.js'
-import { inspectCluster, type View } from '../../inspection/inspect-cluster.js'
+import { inspectFully, type Collected } from '../../inspection/collect.js'
 
 export function addDoctor(program: Command): void {
   program
@@ -34,10 +34,9 @@ Examples:
       const here = await serversHere(settings)
       const fences = await fenceFindings(here, resolve(settings.data))
       const seen =
-        fences.length > 0 ? { state: undefined, servers: [], unseen: [], here } : await inspectCluster(settings)
+        fences.length > 0 ? { state: undefined, servers: [], skippedGroups: [], here } : await inspectFully(settings)
       const view = { ...seen, options: clusterOptionsOf(command) }
-      const findings =
-        fences.length > 0 ? fences : [...findingsOf(view, startedBy(settings)), ...(await admission(settings, view))]
+      const findings = fences.length > 0 ? fences : findingsOf(view, startedBy(settings))
       if (settings.output === 'json') printJson(asJson(view, findings))
       else show(view, findings)
       const fails = findings.some(({ isAdvice }) => strict === true || isAdvice !== true)
@@ -45,11 +44,21 @@ Examples:
     })
 }
 
-function asJson({ state, servers, unseen }: View, findings: readonly Finding[]): object {
+/** Messages about the checks that could not be made. */
+function unseenIn({ servers, skippedGroups }: Collected): string[] {
+  const old = servers.filter(({ status, vitals }) => status !== undefined && vitals === undefined).map(({ id }) => id)
+  const older = `${old.join(', ')} ${old.length === 1 ? 'runs' : 'run'} an older version, so clocks, memory and connections were not checked there`
+  const partly = `these groups were checked only for failed replicas: ${skippedGroups.join(', ')}`
+  return [...(old.length === 0 ? [] : [older]), ...(skippedGroups.length === 0 ? [] : [partly])]
+}
+
+function asJson(view: Collected, findings: readonly Finding[]): object {
+  const { state, servers, liveness } = view
   return {
     clusterId: state?.clusterId ?? null,
     group: state?.group ?? null,
     healthy: findings.every(({ isAdvice }) => isAdvice === true),
+    failureTolerance: toleranceOf(liveness) ?? null,
     findings: findings.map(({ isAdvice = false, commands = [], groups = [], ...finding }) => ({
       ...finding,
       commands,
@@ -59,11 +68,12 @@ function asJson({ state, servers, unseen }: View, findings: readonly Finding[]):
     lookedAt: servers.map(({ id, address, status, diagnosis }) => {
       return { id, address, answers: status !== undefined, silence: diagnosis?.name ?? null }
     }),
-    unseen,
+    unseen: unseenIn(view),
   }
 }
 
-function show({ servers, unseen, here }: View, findings: readonly Finding[]): void {
+function show(view: Collected, findings: readonly Finding[]): void {
+  const { servers, here, liveness } = view
   for (const { cause, effect, next, isAdvice } of findings) {
     print(paint(isAdvice === true ? 'yellow' : 'red', onOneLine(cause)))
     if (effect !== '') print(`  ${onOneLine(effect)}.`)
@@ -76,8 +86,10 @@ function show({ servers, unseen, here }: View, findings: readonly Finding[]): vo
   const local =
     here.length === 0 ? '' : `, and ${here.length} data ${here.length === 1 ? 'directory' : 'directories'} here`
   if (findings.length === 0) print(paint('green', 'nothing is wrong'))
+  const tolerance = toleranceOf(liveness)
+  if (tolerance !== undefined) printTolerance(tolerance)
   print(paint('dim', `${looked}${local}`))
-  for (const line of unseen) print(paint('dim', line))
+  for (const line of unseenIn(view)) print(paint('dim', line))
   if (here.length === 0)
     print(paint('dim', 'on a host of the cluster, --data DIR also checks the processes and disks there'))
 }

@@ -58,7 +58,8 @@ async function whoIsThere(settings: Settings): Promise<readonly KnownServer[]> {
     if (exitCodeOf(error) === EXIT.auth) throw error
     return undefined
   })
-  const servers = knownServers(settings, view?.state)
+  const known = knownServers(settings, view?.state)
+  const servers = known.filter(({ address }, i) => known.findIndex((each) => each.address === address) === i)
   // If the cluster knows none of the addresses that the user gave, those addresses are forwarded ports of servers that
   // are already in the list. Leave them out.
   const isForwarded =

@@ -1,8 +1,9 @@
 // coppice status: prints the status that each server of the cluster reports.
 import {
-  authModeFindings,
   availabilityOf,
-  certificateFindings,
+  securityFindings,
+  toleranceOf,
+  type GroupTolerance,
   problemsOf,
   describeFinding,
   type InspectedCluster,
@@ -16,25 +17,22 @@ import {
   type MemoryRoom,
   type ProcessStatus,
 } from '@coppice/protocol'
-import type { Trust } from '@coppice/runtime'
 import { ExitError, EXIT, exitCodeOf, messageOf } from '@coppice/server/internal/base'
-import { authModeNameOf, type AuthModeName, type SecurityAnswer } from '@coppice/server/internal/security'
+import type { AuthModeName, SecurityAnswer } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { clusterOptionsOf } from '../../base/command-line.js'
 import { askDowngrade, describeDowngrade, type Downgrade } from '../../inspection/downgrade.js'
-import { collect, type Probe } from '../../inspection/collect.js'
-import { askGroupStats, statusProbe, type AskedServer } from '../../inspection/status-probe.js'
-import { settingsFor, wayTo, withAdmin } from '../../base/context.js'
+import { askGroupStats, collect, type AskedServer } from '../../inspection/collect.js'
+import { settingsFor, withAdmin } from '../../base/context.js'
 import { endWithReader, note, paint, print, printJson, table } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { startedBy, UNKNOWN, type KnownServer } from '../../inspection/known-servers.js'
-import { shownCertificates } from '../../inspection/security.js'
-import { authModeAt } from '../../security/ask-security.js'
-import { trustOf } from '../../security/trust.js'
+import { printTolerance } from '../../inspection/print-tolerance.js'
+import { ServerQueries } from '../../inspection/server-queries.js'
 import { groupsTable } from '../../groups/groups-table.js'
-import type { Reach } from '../../base/http-route.js'
 
 const DEFAULT_TIMEOUT_MS = 5_000
+const DOORS = { disabled: 'open', permissive: 'both', strict: 'closed' } as const
 const WATCH_MS = 1_000
 const NO_GROUPS: ReadonlyMap<string, GroupStats> = new Map()
 
@@ -91,6 +89,8 @@ interface Status {
   readonly affinity: Affinity['mode'] | null
   /** The ids of the servers that do not respond. */
   readonly unreachable: readonly string[]
+  /** How many hosts may fail, for the group that survives least. Null if no config leader reports it. */
+  readonly failureTolerance: GroupTolerance | null
   /** Messages that describe each problem and its remedy. Empty when the cluster is healthy. */
   readonly problems: readonly string[]
   readonly processes: readonly Line[]
@@ -151,26 +151,16 @@ async function statusOf(
   options: string,
 ): Promise<{ status: Status; cluster: InspectedCluster; failure: unknown }> {
   return withAdmin(settings, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const [own, probe] = await Promise.all([ownOf(settings), statusProbe(settings, admin)])
-    const server: Probe<Answers>['server'] = async (known, state) => {
-      const [asked, mode] = await Promise.all([
-        probe.server(known, state),
-        authModeAt(known.address, own.trust, own.reach),
-      ])
-      return { ...asked, mode }
-    }
-    const collected = await collect(settings, { ...probe, server })
+    const queries = await ServerQueries.begin(settings, 'security', { admin })
+    const collected = await collect(settings, queries)
     const { state, servers, liveness, failure, isGroupUnknown } = collected
     const groups = await askGroupStats(settings, collected).catch(() => NO_GROUPS)
-    const lines = servers.map((each) => lineOf(each, settings.group, own))
-    const trust = trustOf(settings)
-    const certificates =
-      trust === undefined ? [] : certificateFindings(await shownCertificates(lines, trust), Date.now())
+    const lines = servers.map((each) => lineOf(each, settings.group))
     const replicas = lines.filter(({ kind, role }) => kind === 'replica' && role !== 'unreachable')
     const downgrade = await askDowngrade(
       replicas,
       [...new Set([settings.group, ...groups.keys()])],
-      probe.way,
+      queries.way,
       liveness,
     )
     const status = {
@@ -185,12 +175,13 @@ async function statusOf(
       members: state?.members ?? [],
       affinity: state?.params.affinity.mode ?? null,
       unreachable: lines.filter(({ role }) => role === 'unreachable').map(({ id }) => id),
+      failureTolerance: toleranceOf(liveness) ?? null,
       problems:
         state === undefined
           ? problemsOf(undefined, lines.map(named), startedBy(settings), { options, isGroupUnknown })
           : [
               ...problemsOf(state, lines, startedBy(settings), { liveness, options }),
-              ...[...authModeFindings(lines), ...certificates].map(describeFinding),
+              ...securityFindings(collected).map(describeFinding),
             ],
       processes: lines,
       groups: [...groups].map(([group, stats]) => ({ group, ...stats })),
@@ -205,33 +196,9 @@ function named(line: Line): Line {
   return line.id === UNKNOWN ? { ...line, id: line.address } : line
 }
 
-/** How this command connects to the servers. */
-interface Own {
-  /** The trusted CAs, or undefined to connect without TLS. */
-  readonly trust: Trust | undefined
-  readonly reach: Reach
-  /**
-   * 1 if this command's own connection lacks TLS or a token, and otherwise 0. It is subtracted from each server's count
-   * of such connections.
-   */
-  readonly lacking: 0 | 1
-}
-
-async function ownOf(settings: Settings): Promise<Own> {
-  const { options, dial } = await wayTo(settings)
-  const { ca, token } = options
-  const isComplete = dial !== undefined || (ca !== undefined && token !== undefined)
-  return { trust: ca === undefined ? undefined : { ca }, reach: settings, lacking: isComplete ? 0 : 1 }
-}
-
-/** A server's status and its authentication mode. */
-interface Answers extends AskedServer {
-  readonly mode: SecurityAnswer['door'] | null
-}
-
-function lineOf(server: Answers, group: string, own: Own): Line {
-  const { address, kind, zone, mode, status: answer, silence = '' } = server
-  const authMode = mode === null ? null : authModeNameOf(mode)
+function lineOf(server: AskedServer, group: string): Line {
+  const { address, kind, zone, authMode = null, status: answer, silence = '' } = server
+  const mode = authMode && DOORS[authMode]
   if (answer === undefined) {
     const id = server.id === address ? UNKNOWN : server.id
     const unknown = {
@@ -275,7 +242,7 @@ function lineOf(server: Answers, group: string, own: Own): Line {
     code: answer.code ?? null,
     authMode,
     door: mode,
-    lacking: Math.max((answer.lacking ?? 0) - own.lacking, 0),
+    lacking: server.lacking ?? 0,
     note: remark,
     conditions: [...conditionsOf(answer)],
   }
@@ -325,6 +292,7 @@ function show(settings: Settings, status: Status): void {
   )
   const { unreachable, processes, problems, groups, downgrade } = status
   if (groups.length > 1) print(`\n${groupsTable(new Map(groups.map((each) => [each.group, each])))}`)
+  if (status.failureTolerance !== null) printTolerance(status.failureTolerance)
   if (downgrade !== null) print(describeDowngrade(downgrade))
   for (const problem of problems) print(paint('yellow', problem))
   if (unreachable.length === 0) return

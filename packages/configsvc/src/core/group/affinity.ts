@@ -5,7 +5,7 @@
 import type { ConfigState, Millis, NodeId, Report } from '@coppice/protocol'
 import { AFFINITY_FACTOR, AFFINITY_MIN_WRITES, AFFINITY_PARTS } from '../tuning.js'
 import type { Detector } from '../liveness/detector.js'
-import { unwell } from './triggers.js'
+import { dialable, unwell } from './triggers.js'
 
 type Counts = ReadonlyMap<string, number>
 
@@ -55,7 +55,7 @@ export class PrimaryAffinity {
     const zoneById = new Map(chosen.servers.map(({ id, zone }) => [id, zone ?? '']))
     const [primary, ...backups] = chosen.members
     const home = zoneById.get(primary!)!
-    const ahead = backups.filter((id) => this.#isFarAhead(zoneById.get(id)!, home))
+    const ahead = dialable(detector, backups).filter((id) => this.#isFarAhead(zoneById.get(id)!, home))
     if (ahead.length === 0) return undefined
     const writes = (id: NodeId): number => this.#total(zoneById.get(id)!)
     const to = ahead.reduce((best, id) => (writes(id) > writes(best) ? id : best))

@@ -15,6 +15,7 @@ import { followSize, votingHostsFirst } from './size.js'
 import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
+  dialable,
   failoverTrigger,
   fewestAfterFailover,
   fullFormerMembers,
@@ -41,8 +42,11 @@ export function nextPlan(at: Situation): Planned {
   }
   const leave = leaving(at)
   if (leave !== undefined) return leave
-  const handover = handOverFromFull(chosen, at.detector, trusted(at, chosen.members))
+  const handover = handOverFromFull(chosen, at.detector, trusted(at, dialable(at.detector, chosen.members)))
   if (handover !== undefined) return cure(at, handover)
+  const [primary] = chosen.members as [NodeId]
+  const moved = at.detector.judge.isUndialable(primary) ? handOver(at, `its peers cannot dial ${primary}`) : undefined // S8
+  if (moved !== undefined) return moved
   if (at.admin !== undefined) {
     const planned = operator(at, at.admin, true)
     return (planned.plan && moreUrgent(at, planned.plan)) ?? planned
@@ -127,7 +131,8 @@ function withoutSlow(at: Situation): Planned | undefined {
 }
 
 function handOver(at: Situation, why: string): Planned | undefined {
-  const heir = trusted(at, backupsBySpeed(at.detector)).find((id) => unwell(at.detector, at.now, id) === undefined)
+  const backups = dialable(at.detector, backupsBySpeed(at.detector))
+  const heir = trusted(at, backups).find((id) => unwell(at.detector, at.now, id) === undefined)
   return heir === undefined
     ? undefined
     : cure(at, { next: handedTo(at.chosen, heir)!, detail: `${why}: ${heir} leads` })
@@ -230,7 +235,8 @@ function failover(at: Situation, trigger: Trigger): Planned {
   if (waitUntil !== undefined && now < waitUntil && next.length < chosen.members.length)
     return { ...NOTHING, waitUntil }
   // The old primary stays if it can. Otherwise the member with the longest log becomes the primary.
-  const primary = next.includes(chosen.members[0]!) ? chosen.members[0]! : mostAdvanced(next, detector)
+  const heirs = dialable(detector, next).length > 0 ? dialable(detector, next) : next
+  const primary = heirs.includes(chosen.members[0]!) ? chosen.members[0]! : mostAdvanced(heirs, detector)
   const order = [primary, ...next.filter((id) => id !== primary)]
   const { detail, removes, byTimeout } = trigger
   const { wanted } = chosen

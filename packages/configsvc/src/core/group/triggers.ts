@@ -83,10 +83,14 @@ export function membersWithout(
   if (stay.length === 0 || stay.length < minReplicas(s)) return undefined
   if (stay.some((id) => unable(detector, now, id) !== undefined)) return undefined
   if (stay[0] === s.members[0]) return stay
-  // The next primary needs free space for writes.
-  return stay.toSorted(
-    (a, b) => Number(spaceShortage(detector, a) !== undefined) - Number(spaceShortage(detector, b) !== undefined),
-  )
+  // The next primary needs free space for writes, and clients must be able to dial it.
+  const isUnfit = (id: NodeId): boolean => spaceShortage(detector, id) !== undefined || detector.judge.isUndialable(id)
+  return stay.toSorted((a, b) => Number(isUnfit(a)) - Number(isUnfit(b)))
+}
+
+/** S8: the servers that may become the primary, as far as their addresses are concerned. */
+export function dialable({ judge }: Detector, ids: readonly NodeId[]): NodeId[] {
+  return ids.filter((id) => !judge.isUndialable(id))
 }
 
 /**

@@ -8,6 +8,8 @@ export interface Judge {
   /** The group's newest chosen register value. */
   readonly chosen: ConfigState
   readonly health: OwnHealth
+  /** S8: whether most of a running server's peers cannot dial it. */
+  isUndialable(id: NodeId): boolean
 }
 
 /** See `Detector` for the meaning of each fact. */

@@ -1,12 +1,13 @@
 // Finds failed config servers, and describes what the cluster can still do without them.
 import { findCondition, type ConfigState } from '@coppice/protocol'
 import { listOf, type Finding } from '../finding.js'
-import { acceptsWrites, type GroupHealth } from '../view/group-health.js'
+import type { Assessment } from '../view/assessment.js'
+import { acceptsWrites } from '../view/group-health.js'
+import { isQuorumUnknown, isShownLost } from './evidence.js'
 import {
   bringBack,
   byRemedy,
   commandOf,
-  isStillThere,
   manually,
   removeHosts,
   run,
@@ -17,8 +18,10 @@ import {
 import {
   describeCount,
   describeMissing,
+  quorumOf,
   reasonsOf,
   describeSilence,
+  reconciled,
   type Count,
   type ServerSummary,
 } from '../view/server-summary.js'
@@ -28,6 +31,8 @@ const WITHOUT_CONFIG_SERVICE =
   'Without the config service, a group serves its connected clients only while all of its members are up, and no failed member is replaced'
 const MAY_BE_ALIVE =
   'That is only the view from this host: servers that do not answer here may be running, and may be serving other clients'
+const IF_LOST =
+  'If you have seen for yourself that their hosts are lost for good, follow the runbook "A lost majority" in the manual'
 const ELECTION: Finding = {
   name: NAME,
   cause: 'the config service has no leader: an election is in progress',
@@ -35,21 +40,12 @@ const ELECTION: Finding = {
   next: 'Check again in a few seconds',
 }
 
-export function quorumOf({ ids }: Count): number {
-  return Math.floor(ids.length / 2) + 1
-}
-
-/**
- * Reports failed config servers. `hasLeader` is true if some config server is known to be the leader, even if the
- * inspecting client cannot reach that server.
- */
-export function configServerFindings(
-  count: Count,
-  hasLeader: boolean,
-  groups: readonly GroupHealth[],
-  seen: readonly ServerSummary[],
-  context: Context,
-): Finding[] {
+/** Reports failed config servers. */
+export function configServerFindings(assessment: Assessment): Finding[] {
+  const { configServers: count, liveness, groups, context } = assessment
+  const seen = reconciled(assessment.seen, liveness?.configServers)
+  // A leader may be known although the inspecting client cannot reach it.
+  const hasLeader = liveness !== undefined || assessment.seen.some(({ role }) => role === 'leader')
   const { up, gone } = count
   const needed = quorumOf(count)
   if (!context.hasQuorum) {
@@ -62,11 +58,8 @@ export function configServerFindings(
       {
         name: NAME,
         cause: `the config service is stopped: ${describeCount(count, 'config server')}, and a quorum is ${needed}. ${describeMissing(count, seen)}`,
-        effect: `No failed member is replaced, no membership change is possible, and no lease is renewed${still}${gone.length === 0 || context.by === 'dev' ? '' : `. ${MAY_BE_ALIVE}`}`,
-        ...together(
-          bringBack(gone, needed - up.length, 'configsvc', context, seen),
-          recovery(gone, seen, context, groups),
-        ),
+        effect: `No failed member is replaced, no membership change is possible, and no lease is renewed${still}${gone.length === 0 || context.by === 'dev' || isShownLost(assessment) ? '' : `. ${MAY_BE_ALIVE}`}`,
+        ...together(bringBack(gone, needed - up.length, 'configsvc', context, seen), recovery(assessment)),
       },
     ]
   }
@@ -81,14 +74,34 @@ export function configServerFindings(
   }))
 }
 
+/** Reports that too few config servers answer, when that does not show that the cluster has stopped. */
+export function noAnswerFinding({ configServers: count, seen, context }: Assessment): Finding {
+  const { up, gone } = count
+  const leaderless = up.filter((id) =>
+    findCondition(
+      seen.find((each) => each.id === id),
+      'no-leader',
+    ),
+  )
+  const confirmation = leaderless.length === 0 ? '' : `. ${listOf(leaderless)} cannot reach a leader either`
+  return {
+    name: 'no-answer',
+    cause: `this host gets no answer from ${listOf(gone)}${reasonsOf(gone, seen)}${confirmation}`,
+    effect: `It is unknown whether the cluster serves. The config servers that do not answer may be down, but they may also be busy or cut off from this host, and serve other clients`,
+    ...together(
+      bringBack(gone, quorumOf(count) - up.length, 'configsvc', context, seen),
+      manually(`Run "${commandOf(context, 'doctor')}" on those hosts too`),
+      context.by === 'dev' ? undefined : manually(IF_LOST),
+    ),
+  }
+}
+
 /** The remedy when a quorum of the config servers will never return. */
-function recovery(
-  gone: readonly string[],
-  seen: readonly ServerSummary[],
-  { by, options }: Context,
-  groups: readonly GroupHealth[],
-): Remedy | undefined {
-  if (by === 'dev' || (gone.length > 0 && gone.every((id) => isStillThere(id, seen)))) return undefined
+function recovery(assessment: Assessment): Remedy | undefined {
+  const { groups, context } = assessment
+  const { by, options } = context
+  if (by === 'dev') return undefined
+  if (!isShownLost(assessment)) return manually(IF_LOST)
   const survivors = groups[0]?.members.up ?? []
   const host = survivors.length === 0 ? 'one surviving host' : `the host of ${survivors[0]}`
   const command =
@@ -96,8 +109,7 @@ function recovery(
       ? `coppice recover ${options.startsWith('--data ') ? options : '--data DIR'}`
       : 'coppice recover CONFIG_DIR REPLICA_DIR'
   return manually(
-    'Silence does not show that a host is down, so check the missing hosts themselves, and switch them off if they cannot be repaired. ' +
-      `If they are lost for good, and not merely cut off from here, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
+    `If they are lost for good, and have not moved to other addresses, stop the servers on ${host} and rebuild the cluster there: ${command}. ` +
       'If no host survives, start a new cluster from a backup file: coppice init --listen HOST --restore FILE',
   )
 }
@@ -138,7 +150,8 @@ export function removedConfigServers({ formerConfigServers }: ConfigState, seen:
 }
 
 /** Explains why no config server returned the state of the requested group. */
-export function unknownGroup(all: readonly ServerSummary[], context: Context, isConfirmed: boolean): Finding[] {
+export function unknownGroup(assessment: Assessment): Finding[] {
+  const { seen: all, context, isGroupUnknown: isConfirmed } = assessment
   const seen = all.filter(({ kind }) => kind === 'config')
   const silent = seen
     .filter(({ role }) => role === 'unreachable')
@@ -166,11 +179,12 @@ export function unknownGroup(all: readonly ServerSummary[], context: Context, is
       manually('Run this on a host of the cluster, where no token is needed: coppice doctor --data DIR'),
     )
   if (silent.length === 0) return [ELECTION]
+  if (isQuorumUnknown(assessment)) return [noAnswerFinding(assessment)]
   if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
     const moved = manually(
       'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"',
     )
-    const remedy = together(restart, moved, recovery(silent, seen, context, []))
+    const remedy = together(restart, moved, recovery(assessment))
     return found(
       `the config service has no leader, because it lacks a quorum. ${missing}`,
       WITHOUT_CONFIG_SERVICE,
@@ -186,6 +200,6 @@ export function unknownGroup(all: readonly ServerSummary[], context: Context, is
   return found(
     `no config server answers, so the state of the cluster is unknown${reasonsOf(silent, seen)}`,
     `Either this host is cut off from them, or they are down. ${WITHOUT_CONFIG_SERVICE}`,
-    together(restart, context.by === 'run' ? recovery(silent, seen, context, []) : undefined),
+    together(restart, context.by === 'run' ? recovery(assessment) : undefined),
   )
 }

@@ -1,18 +1,13 @@
 // Finds servers that respond but no longer have their data. These servers count as failed, because the cluster never
 // accepts an empty data directory in place of a lost one (PROTOCOL P7).
-import { findCondition, type NodeId } from '@coppice/protocol'
+import type { NodeId } from '@coppice/protocol'
 import { listOf, type Finding } from '../finding.js'
 import type { GroupHealth } from '../view/group-health.js'
 import { LATELY_MS, type InspectedCluster } from '../view/inspection.js'
 import { commandOf, manually, run, together, type Context } from '../remedies.js'
-import type { ServerSummary } from '../view/server-summary.js'
 
 const NAME = 'lost-data'
 const RESTART = manually('If its previous directory still exists, start it with that directory')
-
-export function emptyConfigServers(seen: readonly ServerSummary[]): NodeId[] {
-  return seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
-}
 
 export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }: Context): Finding[] {
   return ids.map((id) => ({

@@ -9,7 +9,11 @@ export function cutOffFindings(seen: readonly ServerSummary[], liveness: Livenes
   const groups = Object.entries(liveness.groups)
   const isUp = (id: NodeId): boolean =>
     liveness.configServers.up.includes(id) || groups.some(([, { up }]) => up.includes(id))
-  const ids = seen.filter(({ id, role }) => role === 'unreachable' && isUp(id)).map(({ id }) => id)
+  // Other findings report the servers that nobody can reach at their address.
+  const ids = seen
+    .filter(({ id, role, diagnosis }) => role === 'unreachable' && isUp(id) && diagnosis?.name !== 'other-server')
+    .map(({ id }) => id)
+    .filter((id) => liveness.undialable?.includes(id) !== true)
   if (ids.length === 0) return []
   const blocked = groups.filter(([, { members }]) => ids.includes(members[0] ?? '')).map(([name]) => name)
   const writes =

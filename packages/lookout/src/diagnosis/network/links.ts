@@ -17,14 +17,14 @@ interface Cut {
   readonly link: PeerLink
 }
 
-export function linkFindings({ servers }: InspectedCluster): Finding[] {
+export function linkFindings({ servers, liveness }: InspectedCluster): Finding[] {
   // Consider only servers that respond, because unresponsive servers are reported by other findings.
   const answering = servers.filter(({ status }) => status !== undefined)
   const cuts = new Map<string, Cut>()
   for (const from of answering) {
     for (const link of from.vitals?.links ?? []) {
       const to = answering.find(({ id }) => id === link.id)
-      if (to === undefined || link.failure === undefined) continue
+      if (to === undefined || link.failure === undefined || liveness?.undialable?.includes(to.id) === true) continue
       // A failure while either end was stalled or not yet running is not a partition.
       if (link.failure.agoMs > Math.min(LATELY_MS, awakeMs(from), awakeMs(to))) continue
       // Skip the failure if the other end has already reported the same partition.

@@ -1,4 +1,5 @@
 // Finds mistaken identities: two processes with one id, or an address that leads to another server.
+import type { Liveness } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.js'
 
@@ -11,7 +12,7 @@ const TURNS = 3
 type Events = NonNullable<InspectedServer['events']>
 
 export function nameFindings(looked: InspectedCluster): Finding[] {
-  return [...astray(looked), ...misaddressed(looked.servers), ...twice(looked)]
+  return [...astray(looked), ...misaddressed(looked.servers, looked.liveness), ...twice(looked)]
 }
 
 /**
@@ -31,14 +32,19 @@ function astray({ state, servers }: InspectedCluster): Finding[] {
 }
 
 /** Finds registered addresses at which another server of the cluster answers. */
-export function misaddressed(servers: readonly InspectedServer[]): Finding[] {
-  return servers.flatMap(({ id, address, kind, status }) => {
-    if (status === undefined || status.id === id || status.id === '') return []
+export function misaddressed(servers: readonly InspectedServer[], liveness: Liveness | undefined): Finding[] {
+  // A server that is down is reported as that, whoever has taken its address.
+  const down =
+    liveness === undefined
+      ? []
+      : [liveness.configServers, ...Object.values(liveness.groups)].flatMap((each) => each.down)
+  return servers.flatMap(({ id, kind, diagnosis }) => {
+    if (diagnosis?.name !== 'other-server' || down.includes(id)) return []
     const option = kind === 'config' ? '--peers' : '--advertise'
     return [
       {
         name: 'address',
-        cause: `${address} is registered as the address of ${id}, but ${status.id} answers there`,
+        cause: `the registered address of ${id} is wrong: ${diagnosis.words}`,
         effect: `${id} cannot be reached`,
         next: `Start ${id} at an address of its own, and set that address with --listen of "coppice run", or ${option} of "coppice server"`,
       },

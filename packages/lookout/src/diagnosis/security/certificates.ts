@@ -3,7 +3,7 @@
 import type { Finding } from '../finding.js'
 
 /** The certificate that a server presents. */
-export interface SeenCertificate {
+interface SeenCertificate {
   readonly id: string
   readonly endsMs: number
   /** The fingerprints of the CAs in its chain. */

@@ -13,7 +13,7 @@ import type {
 } from '@coppice/protocol'
 import type { PeerLink } from '@coppice/runtime/server'
 import type { LoggedEvent } from '../../events/event-messages.js'
-import type { BackupStatus } from '../../metrics/stats.js'
+import type { BackupStatus, ServerStats } from '../../metrics/stats.js'
 
 /** A problem that occurred within the last LATELY_MS milliseconds is assumed to persist. */
 export const LATELY_MS = 60_000
@@ -30,6 +30,8 @@ export interface Vitals {
    */
   readonly connections: { readonly count: number; readonly most: number; readonly files: number }
   readonly links: readonly PeerLink[]
+  /** The HOST:PORT on which the server listens. Since 0.7.0. */
+  readonly boundAddress?: string | undefined
   /** The fenced replicas of a replaced cluster that hold writes which this cluster lacks; absent if there are none. */
   readonly stranded?: readonly StrandedReport[]
   /** The addresses at which a replaced cluster keeps running; absent if there are none. */
@@ -87,6 +89,12 @@ export interface InspectedServer {
   readonly vitals?: Vitals | undefined
   /** The groups that a replica hosts. The first is the group for which the replica was started. */
   readonly groups?: readonly GroupHere[] | undefined
+  readonly authMode?: 'disabled' | 'permissive' | 'strict' | undefined
+  /** The number of connections without TLS or a token, apart from that of the inspecting client. */
+  readonly lacking?: number | undefined
+  /** The end of the certificate that the server presents, and the fingerprints of the CAs in its chain. */
+  readonly certificate?: { readonly endsMs: number; readonly cas: readonly string[] } | undefined
+  readonly stats?: Pick<ServerStats, 'atMs' | 'clientCertificates'> | undefined
   /** How far the server's clock is ahead of the inspecting host's clock, in ms. */
   readonly clockAheadMs?: number | undefined
   /** The server's recent events. */
@@ -109,6 +117,8 @@ export interface InspectedCluster {
   readonly liveness?: Liveness | undefined
   /** The config leader's stats of all groups, if they were requested. */
   readonly groupStats?: ReadonlyMap<GroupName, GroupStats> | undefined
+  /** The time of the inspection, in ms since 1970. */
+  readonly atMs?: number | undefined
   /** The command-line options that select this cluster, quoted for a shell. They are appended to suggested commands. */
   readonly options?: string | undefined
 }

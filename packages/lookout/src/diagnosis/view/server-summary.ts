@@ -108,6 +108,10 @@ export function countOf(ids: readonly NodeId[], seen: readonly ServerSummary[], 
   return { ids, up: rest.filter((id) => responding.has(id)), gone: rest.filter((id) => !responding.has(id)), empty }
 }
 
+export function quorumOf({ ids }: Count): number {
+  return Math.floor(ids.length / 2) + 1
+}
+
 /** For example "2 of 3 members are up (r1, r2)". */
 export function describeCount({ ids, up, empty }: Count, what: string): string {
   const who = up.length === 0 ? '' : ` (${up.join(', ')})`

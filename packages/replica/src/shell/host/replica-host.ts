@@ -44,6 +44,7 @@ import { CallersAccess, rightsAmong } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
 import { isCutOffBy } from './cut-off.js'
+import { DialChecks } from './dial-checks.js'
 import { FinalSnapshot } from './final-snapshot.js'
 import { LoadingInbox, type ClientInput } from '../../core/parts/inbox/loading-inbox.js'
 import { internalDials } from './internal-dials.js'
@@ -73,6 +74,7 @@ interface Own {
   readonly wire: ServerWire<'replica'>
   readonly watch: HostMonitor
   readonly successors: SuccessorCheck
+  readonly dialChecks: DialChecks | undefined
 }
 
 export class ReplicaHost implements LivingServer {
@@ -159,6 +161,7 @@ export class ReplicaHost implements LivingServer {
         foreignMetrics: () => this.#access.metrics(),
         certificate: () => this.#wire.certificate,
         links: () => this.#wire.links,
+        boundAddress: () => this.#address,
         stranded: () => this.#own?.successors.stranded ?? [],
         guard: () => this.#own?.wire.guard,
         replica: () => this.#vitals(),
@@ -205,6 +208,8 @@ export class ReplicaHost implements LivingServer {
         onMessage: (from, message) => {
           this.#cluster.onMessageFrom(from.id)
           this.#driver?.input({ kind: 'message', from, message })
+          if ((message.kind === 'grant' || message.kind === 'answer') && message.configuration !== null)
+            this.#own?.dialChecks?.onConfiguration(message.configuration)
         },
         onProgress: (peer) => this.#driver?.input({ kind: 'progress', peer }),
         onClient: (connection, message, version) => this.#onClient({ kind: 'client', connection, version, message }),
@@ -335,7 +340,9 @@ export class ReplicaHost implements LivingServer {
       transport,
       speaks: maxProtocolVersion,
     })
-    return { wire, successors, watch: new HostMonitor(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0)) }
+    const { knock } = transport ?? wsTransport
+    const watch = new HostMonitor(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0))
+    return { wire, successors, watch, dialChecks: knock && new DialChecks(id, knock, wire) }
   }
 
   get #listHistory(): ListHistory {
@@ -401,6 +408,7 @@ export class ReplicaHost implements LivingServer {
     this.#finalSnapshot.end()
     this.#own?.watch.stop()
     this.#own?.successors.stop()
+    this.#own?.dialChecks?.stop()
     this.#reads.clear()
     this.#stalls.stop()
     await this.#leadership.end()

@@ -1,0 +1,8 @@
+// Prints the line in which `status` and `doctor` state how many hosts may fail.
+import { describeTolerance, isLessThanPromised, type GroupTolerance } from '@coppice/lookout/diagnostics'
+import { paint, print } from '../base/output.js'
+
+export function printTolerance(tolerance: GroupTolerance): void {
+  const line = `failure tolerance: ${describeTolerance(tolerance)}`
+  print(isLessThanPromised(tolerance) ? paint('yellow', line) : line)
+}

@@ -1,0 +1,110 @@
+// States how many hosts may fail, and finds layouts that survive less than they seem to.
+import {
+  failureTolerance,
+  hostOfAddress,
+  isLoopback,
+  type FailureTolerance,
+  type GroupName,
+  type Liveness,
+} from '@coppice/protocol'
+import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
+import { manually, type Remedy } from '../remedies.js'
+import type { Assessment } from '../view/assessment.js'
+
+const NAME = 'failure-tolerance'
+/** The loss of a zone can be survived only with this many zones. */
+const MIN_ZONES = 3
+
+/** The failure tolerance of one group. */
+export interface GroupTolerance extends FailureTolerance {
+  readonly group: GroupName
+}
+
+/** The failure tolerance of the group that survives least, or undefined if the config leader does not report it. */
+export function toleranceOf(liveness: Liveness | undefined): GroupTolerance | undefined {
+  return tolerancesOf(liveness).sort((x, y) => x.hosts - y.hosts || y.promised - x.promised)[0]
+}
+
+/** For example "1 host, but the size promises 2; limited by 3 running config servers". */
+export function describeTolerance(tolerance: GroupTolerance): string {
+  const { hosts, zones, promised, group } = tolerance
+  const ofZones = zones === null ? '' : ` or ${counted(zones, 'zone')}`
+  const less = isLessThanPromised(tolerance) ? `, but the size promises ${promised}` : ''
+  return `${counted(hosts, 'host')}${ofZones}${less}; limited by ${describeLimit(tolerance, group)}`
+}
+
+/** Servers that share a host do not count here, because a cluster on one machine was never meant to survive it. */
+export function isLessThanPromised({ servers, promised }: FailureTolerance): boolean {
+  return servers < promised
+}
+
+/** The findings are advice, because nothing has failed. The findings about failed servers state their own effect. */
+export function toleranceFindings(assessment: Assessment): Finding[] {
+  const { liveness } = assessment
+  if (liveness === undefined) return []
+  const found = tolerancesOf(liveness).flatMap((tolerance) => {
+    const finding = tooFewVoters(tolerance, assessment) ?? badPlacement(tolerance, liveness)
+    return finding === undefined ? [] : { name: NAME, ...finding, groups: [tolerance.group], isAdvice: true as const }
+  })
+  return mergedAcrossGroups(found)
+}
+
+type Text = Pick<Finding, 'cause' | 'effect'> & Remedy
+
+function tooFewVoters({ group, hosts, promised }: GroupTolerance, { state, context }: Assessment): Text | undefined {
+  const voters = state!.configServers.length
+  const needed = 2 * promised + 1
+  // Another finding reports a cluster with one or two config servers.
+  if (voters >= needed || voters < 3 || context.by === 'dev') return undefined
+  return {
+    cause: `only ${voters} config servers vote, and a cluster that is to survive ${promised} failures needs ${needed}`,
+    effect: `Group ${group} survives the loss of ${counted(hosts, 'host')}`,
+    ...manually(
+      `Start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
+    ),
+  }
+}
+
+function badPlacement(tolerance: GroupTolerance, { places = {} }: Liveness): Text | undefined {
+  const { group, hosts, zones, promised, limit, limitedBy } = tolerance
+  const shared = [...new Set(limitedBy.map((id) => hostOfAddress(places[id]!.address)))]
+  if (limit === 'shared-host' && hosts < promised && !shared.every(isLoopback))
+    return {
+      cause: `several config servers or replicas run on ${listOf(shared)}`,
+      effect: `Group ${group} survives the loss of ${counted(hosts, 'host')}, but its size promises ${promised}`,
+      ...manually('Give each config server and each replica a host of its own; one of each may share a host'),
+    }
+  const all = new Set(Object.values(places).flatMap(({ zone }) => zone ?? []))
+  if (zones !== 0 || hosts === 0 || all.size < MIN_ZONES) return undefined
+  return {
+    cause: `the hosts are in ${all.size} zones, but one of them has too many of the config servers or members`,
+    effect: `Group ${group} does not survive the loss of that zone`,
+    ...manually('Spread them over the zones, with "coppice configsvc replace" and "coppice replica replace"'),
+  }
+}
+
+function tolerancesOf(liveness: Liveness | undefined): GroupTolerance[] {
+  return Object.keys(liveness?.groups ?? {}).flatMap((group) => {
+    const tolerance = failureTolerance(liveness!, group)
+    return tolerance === undefined ? [] : { group, ...tolerance }
+  })
+}
+
+function describeLimit({ limit, limitedBy }: FailureTolerance, group: GroupName): string {
+  switch (limit) {
+    case 'voters':
+      return counted(limitedBy.length, 'running config server')
+    case 'members':
+      return `${counted(limitedBy.length, 'running member')} of group ${group}`
+    case 'space':
+      return `the free space of ${listOf(limitedBy)}`
+    case 'reachability':
+      return `${listOf(limitedBy)}, which other hosts cannot dial`
+    case 'shared-host':
+      return 'servers that share a host'
+  }
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}

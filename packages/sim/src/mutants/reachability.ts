@@ -1,0 +1,32 @@
+// Mutants of the rule that the primary can be dialed (PROTOCOL 2.8, S8).
+import { mutant, type MutantDefinition } from './mutant.js'
+
+const CORE = 'configsvc/dist/core'
+const SCENARIO = 'peers-cannot-dial-the-primary'
+
+export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a primary that cannot be dialed stays',
+    'S8',
+    SCENARIO,
+    `${CORE}/group/planner.js`,
+    'at.detector.judge.isUndialable(primary)',
+    'false',
+  ),
+  mutant(
+    'a failover chooses a primary that cannot be dialed',
+    'S8',
+    SCENARIO,
+    `${CORE}/group/planner.js`,
+    'dialable(detector, next).length > 0',
+    'false',
+  ),
+  mutant(
+    'one witness moves the primary',
+    'S8',
+    SCENARIO,
+    `${CORE}/liveness/reachability.js`,
+    '.length > witnesses.length',
+    '.length > 0',
+  ),
+]

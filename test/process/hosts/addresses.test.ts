@@ -1,0 +1,62 @@
+// A host's addresses: it reaches its own servers whatever it advertises, and joins only if the cluster can dial it.
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
+import { connect } from 'node:tls'
+import { askServer } from '@coppice/authority'
+import { parseClusterUrl } from '@coppice/clerk'
+import { dialedBackSchema } from '@coppice/server/internal/security'
+import { afterAll, expect, onTestFinished, test } from 'vitest'
+import { freeAddress } from '../../kit/index.mjs'
+import { Host } from '../support/host.js'
+
+const [first, second] = [new Host([]), new Host([])] as const
+afterAll(() => Promise.all([first.remove(), second.remove()]))
+const port = Number((await freeAddress()).split(':')[1])
+const [ADVERTISED, BOUND] = ['127.0.81.1', '127.0.81.2']
+// Other systems have one address on loopback.
+const onLinux = test.runIf(process.platform === 'linux')
+let line = ''
+
+onLinux('a host serves although its advertised address does not lead back to it', async () => {
+  await first.start(['init', '--listen', `${ADVERTISED}:${port}`, '--bind', BOUND])
+  expect(await first.coppice(['kv', 'put', 'a', 'b'])).toMatchObject({ code: 0 })
+  expect(await first.coppice(['doctor'])).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/failure tolerance: 0 hosts;.*\n2 of 2 servers answered/),
+  })
+  line = (await first.coppice(['invite', '--machines', '1'])).out.trim().replace(ADVERTISED, BOUND)
+})
+
+onLinux.each([undefined, 'localhost'])(
+  'a local tool verifies the certificate under the name %s',
+  async (servername) => {
+    const ca = (await first.coppice(['certs', 'ca'])).out
+    const socket = connect({ host: BOUND, port, ca, servername })
+    await once(socket, 'secureConnect')
+    expect(socket.authorized).toBe(true)
+    socket.destroy()
+  },
+)
+
+onLinux('a config server dials only for the holder of a join line, and notices another process', async () => {
+  let connections = 0
+  const stranger = createServer((socket) => (connections++, socket.resume().end('HTTP/1.1 200 OK\r\n\r\nhello')))
+  await once(stranger.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void stranger.close())
+  const { ca, join } = parseClusterUrl(line)
+  const addresses = [`127.0.0.1:${(stranger.address() as AddressInfo).port}`]
+  const ask = (secret: string) =>
+    askServer(`${BOUND}:${port}`, { ca: ca! }, '/dial-back', { secret, addresses, proof: 'x' }, dialedBackSchema)
+  expect([await ask('join-wrong'), connections]).toEqual([{ outcomes: null }, 0])
+  expect([await ask(join!), connections]).toEqual([{ outcomes: ['stranger'] }, 1])
+})
+
+onLinux('a host that cannot be dialed is told the remedy, and its join line stays valid', async () => {
+  const args = ['join', '--listen', `127.0.81.3:${port}`]
+  await expect(second.start([...args, '--bind', '127.0.81.4'], `${line}\n`)).rejects.toThrow(
+    /cannot reach 127\.0\.81\.3:\d+ and .*: the connection is refused\. Open the TCP ports .* --bind 0\.0\.0\.0/,
+  )
+  await first.stop()
+  await first.start(['run', '--listen', `${BOUND}:${port}`])
+  expect(await second.start(args, `${line}\n`)).toContain('joined as r2')
+})
