@@ -418,3 +418,21 @@ test.each([
   expect(describeTolerance(toleranceOf(looked.liveness)!)).toBe('0 hosts; limited by servers that share a host')
   expect(findingsOf(looked, 'server')).toMatchObject(findings)
 })
+
+test.each([
+  ['five members and no size', 5, { wanted: 5 }, ['coppice size 5']],
+  ['three members, two spares and no size', 5, { wanted: 3 }, ['coppice size 5']],
+  ['five members that were placed in a cluster of size 3', 5, { wanted: 5, size: 3 }, ['coppice size 5']],
+  ['three members and two spares in a cluster of size 3', 5, { wanted: 3, size: 3 }, []],
+  ['three members and one spare', 4, { wanted: 3 }, []],
+] as const)('three voters on hosts with %s get the right advice', (_, hosts, more, commands) => {
+  const at = (letter: string, count: number, port: number) =>
+    Array.from({ length: count }, (__, i) => ({ ...entry(`${letter}${i + 1}`), address: `h${i}:${port}` }))
+  const [configServers, servers] = [at('c', 3, 7101), at('r', hosts, 7111)]
+  const members = servers.slice(0, more.wanted).map(({ id }) => id)
+  const state = { ...STATE, ...more, configServers, servers, members }
+  const looked = withLeaderView({ state, servers: [...configServers, ...servers].map(({ id }) => server(id)) })
+  expect(findingsOf(looked, 'run')).toMatchObject(
+    commands.map((command) => ({ name: 'failure-tolerance', isAdvice: true, commands: [command] })),
+  )
+})

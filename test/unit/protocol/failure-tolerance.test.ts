@@ -63,6 +63,13 @@ test.for<[string, Layout, object]>([
   expect(failureTolerance(livenessOf(layout), 'main')).toMatchObject(expected)
 })
 
+test('a group that follows the size is measured against it while hosts are missing', () => {
+  const liveness = { ...livenessOf({ voters: 3, members: 3 }), size: 5 }
+  const groups = { main: { ...liveness.groups['main']!, followsSize: true as const } }
+  expect(failureTolerance({ ...liveness, groups }, 'main')).toMatchObject({ hosts: 1, promised: 2 })
+  expect(failureTolerance(liveness, 'main')).toMatchObject({ hosts: 1, promised: 1 })
+})
+
 test('nothing is stated for an unknown group, an older leader, or a leader that has not heard from everyone', () => {
   const liveness = livenessOf({ voters: 3, members: 3 })
   const { places: _, ...older } = liveness

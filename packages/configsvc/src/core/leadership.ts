@@ -190,6 +190,7 @@ export class Leadership {
     return {
       leader: options.id,
       configServers: { up: up.map(({ id }) => id), down: down.map(({ id }) => id), count: voters.length },
+      size: this.chosen(DEFAULT_GROUP)?.size,
       places: Object.fromEntries(places.map(([id, { address, zone }]) => [id, { address, zone }])),
       ...(undialable.length === 0 ? {} : { undialable }),
       groups: Object.fromEntries(groups),

@@ -40,7 +40,7 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
   const { configServers, places, undialable = [] } = liveness
   const group = Object.hasOwn(liveness.groups, name) ? liveness.groups[name] : undefined
   if (places === undefined || group?.minReplicas === undefined) return undefined
-  const { wanted, minReplicas, members, up, down, full = [] } = group
+  const { minReplicas, members, up, down, full = [] } = group
   const voterCount = configServers.up.length + configServers.down.length
   if (voterCount !== configServers.count || members.some((id) => !up.includes(id) && !down.includes(id)))
     return undefined
@@ -53,12 +53,12 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
   const hostOf: DomainOf = (id) => hostOfAddress(places[id]!.address)
   const unfit = [...full, ...undialable]
   const [hosts, servers] = [ofBoth(hostOf, unfit), ofBoth(itself, unfit)]
+  const promised = promiseOf(group, minReplicas, liveness.size)
   const running = [...configServers.up, ...up]
 
   const limitOf = (): readonly [ToleranceLimit, readonly NodeId[]] => {
     const shares = (ids: readonly NodeId[]): NodeId[] =>
       ids.filter((id) => ids.some((other) => other !== id && hostOf(other) === hostOf(id)))
-    const promised = promiseOf(wanted, minReplicas)
     // Spreading the servers does not help while there are too few of them.
     if (hosts < servers && servers >= promised) return ['shared-host', [...shares(configServers.up), ...shares(up)]]
     if (servers < ofBoth(itself, full)) return ['reachability', running.filter((id) => undialable.includes(id))]
@@ -80,15 +80,16 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
     hosts: Math.max(0, hosts),
     servers: Math.max(0, servers),
     zones: hasZones ? Math.max(0, ofBoth(zoneOf, unfit)) : null,
-    promised: promiseOf(wanted, minReplicas),
+    promised,
     limit,
     limitedBy,
   }
 }
 
 /** A minority of the members may fail, unless the operator requires more copies. */
-function promiseOf(wanted: number, minReplicas: number): number {
-  return Math.max(0, wanted - Math.max(majorityOf(wanted), minReplicas))
+function promiseOf({ wanted, followsSize }: GroupLiveness, minReplicas: number, size = wanted): number {
+  const count = followsSize === true ? size : wanted
+  return Math.max(0, count - Math.max(majorityOf(count), count < wanted ? 0 : minReplicas))
 }
 
 /**

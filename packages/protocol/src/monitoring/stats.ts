@@ -102,8 +102,10 @@ export interface GroupLiveness extends ServerLiveness {
   readonly members: readonly NodeId[]
   /** The number of members that the group should have. */
   readonly wanted: number
-  /** The fewest members that an automatic change may leave. Since 0.7.0, like the next field. */
+  /** The fewest members that an automatic change may leave. Since 0.7.0, like the next two fields. */
   readonly minReplicas?: number
+  /** Set if the group follows the cluster's size. `wanted` is lower until enough hosts have joined. */
+  readonly followsSize?: true
   /** The replicas that are up, but nearly out of disk space or memory. */
   readonly full?: readonly NodeId[]
   /** The spares that could become members now: they are up and have enough disk space and memory. */
@@ -144,8 +146,10 @@ export interface SlowServer {
 /** @internal The config leader's view of the whole cluster. */
 export interface Liveness {
   readonly leader: NodeId
-  /** `count` is the number of voters. Since 0.7.0, like `places` and `undialable`. */
+  /** `count` is the number of voters. Since 0.7.0, like the next three fields. */
   readonly configServers: ServerLiveness & { readonly count?: number }
+  /** The cluster's size, if it has one. */
+  readonly size?: number | undefined
   /** The address and the zone of every server in this view. */
   readonly places?: Readonly<Record<NodeId, { readonly address: string; readonly zone?: string | undefined }>>
   /** The servers that are up, but that most replicas on other hosts cannot dial. */

@@ -35,6 +35,7 @@ export function livenessOf(detector: Detector, { servers: slow, probation }: Slo
     eligible: healthyServers(chosen, detector, now).filter(isSpare),
     timeoutMs: Math.round(Math.max(chosen.params.failMs, ...members.map((id) => detector.timeoutOf(id)))),
     ...(chosen.timeouts === undefined ? {} : { hasTimeoutBounds: true as const }),
+    ...(chosen.followsSize === true && { followsSize: true as const }),
     ...(full.length === 0 ? {} : { full }),
     ...(slow.length === 0 ? {} : { slow }),
     ...(missingHistory.length === 0 ? {} : { missingHistory }),

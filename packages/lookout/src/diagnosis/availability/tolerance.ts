@@ -3,12 +3,14 @@ import {
   failureTolerance,
   hostOfAddress,
   isLoopback,
+  sharesHost,
+  sizeFor,
   type FailureTolerance,
   type GroupName,
   type Liveness,
 } from '@coppice/protocol'
 import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
-import { manually, type Remedy } from '../remedies.js'
+import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'
 
 const NAME = 'failure-tolerance'
@@ -52,16 +54,31 @@ export function toleranceFindings(assessment: Assessment): Finding[] {
 type Text = Pick<Finding, 'cause' | 'effect'> & Remedy
 
 function tooFewVoters({ group, hosts, promised }: GroupTolerance, { state, context }: Assessment): Text | undefined {
-  const voters = state!.configServers.length
-  const needed = 2 * promised + 1
+  const { size, configServers, servers } = state!
+  const voters = configServers.length
+  const isOfHosts = configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
+  // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
+  const isUnsized = isOfHosts && size === undefined && 2 * promised + 1 <= voters
+  const needed = isUnsized ? sizeFor(servers.length) : 2 * promised + 1
   // Another finding reports a cluster with one or two config servers.
   if (voters >= needed || voters < 3 || context.by === 'dev') return undefined
+  const individually = manually(
+    `If the servers were started with "coppice server", start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
+  )
+  const ofHosts =
+    servers.length < needed
+      ? run(
+          `Bring the cluster to ${needed} hosts with "coppice join", using the line from`,
+          commandOf(context, 'invite'),
+        )
+      : run(
+          `To get ${needed} voters and members, once all hosts run 0.7.0 or later`,
+          commandOf(context, `size ${needed}`),
+        )
   return {
-    cause: `only ${voters} config servers vote, and a cluster that is to survive ${promised} failures needs ${needed}`,
+    cause: `only ${voters} config servers vote, and surviving the loss of ${(needed - 1) / 2} hosts takes ${needed} voters`,
     effect: `Group ${group} survives the loss of ${counted(hosts, 'host')}`,
-    ...manually(
-      `Start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
-    ),
+    ...together(isOfHosts ? ofHosts : undefined, isOfHosts && context.by === 'run' ? undefined : individually),
   }
 }
 
