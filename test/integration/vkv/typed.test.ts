@@ -294,6 +294,14 @@ test.each<[string, AnySchema, unknown]>([
     'ten',
   ],
   [
+    'a fallback on a nullable object before a transform',
+    v.pipe(
+      v.fallback(v.nullable(v.object({ a: v.number() })), { a: 1 }),
+      v.transform((each) => ({ ...each, isSet: each !== null })),
+    ),
+    'ten',
+  ],
+  [
     'catch on an input that a transform consumes',
     z.object({ a: z.number().catch(1) }).transform(({ a }) => ({ big: a > 5 })),
     'ten',
@@ -507,6 +515,7 @@ test.each<[string, AnySchema, object]>([
 
 test.each<[string, AnySchema, object, object]>([
   ['a flattened record', person.transform(FLATTENINGS['a flag']!), STORED, { ...STORED, name: 'b' }],
+  ['a flattened record without its optional inputs', person.transform(FLATTENINGS['a flag']!), STORED, { name: 'b' }],
   [
     'a choice',
     z.object({ pickup: z.boolean().default(false) }).transform(({ pickup }) => (pickup ? {} : { shipping: 5 })),

@@ -122,7 +122,8 @@ function childrenOf(part: Part): Part[] {
 /** Returns the part, and the parts within it that get the same value, such as the schema that it makes optional. */
 function layersOf(part: Part): Part[] {
   const { in: first, innerType, schema, wrapped, pipe } = definitionOf(part)
-  const inner: unknown = first ?? innerType ?? schema ?? wrapped ?? pipe?.[0]
+  // A pipe of valibot also has the properties of its first schema, so `wrapped` would skip that schema.
+  const inner: unknown = pipe?.[0] ?? first ?? innerType ?? schema ?? wrapped
   return isObject(inner) ? [part, ...layersOf(inner)] : [part]
 }
 

@@ -83,10 +83,12 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   }
 
   /** Returns a path that differs, and at which even writing back what was read would alter the stored value. */
-  const damagedField = (trip: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
+  const damagedField = (value: T, trip: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
     const before = unlessRejected(() => decode(stored)) ?? null
     const damaged = new Set(unlessRejected(() => roundTrip(before))?.differences.map(patternOf))
-    const path = trip.differences.find((each) => damaged.has(patternOf(each)))
+    // A caller that leaves out a field of what it has read asks for the default.
+    const isLeftOut = (path: ValuePath): boolean => partAt(before, path) !== undefined && !hasPart(value, path)
+    const path = trip.differences.find((each) => damaged.has(patternOf(each)) && !isLeftOut(each))
     return path === undefined || isInputForm(trip, before) ? undefined : path
   }
 
@@ -101,7 +103,7 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   const encode = (value: T, stored?: Uint8Array): Uint8Array => {
     const trip = roundTrip(value)
     if (trip.differences.length === 0) return text.encode(trip.json)
-    const altered = unstableField(trip) ?? (stored && damagedField(trip, stored))
+    const altered = unstableField(trip) ?? (stored && damagedField(value, trip, stored))
     if (altered !== undefined) throw new ValueProblem(NO_ROUND_TRIP, altered, undefined)
     const loss = trip.changed.length === 0 ? undefined : lostContent(parse, partsOf(schema), value, trip)
     if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
