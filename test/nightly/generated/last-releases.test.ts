@@ -1,0 +1,21 @@
+// New drawn programs, on each of the last three releases and on today's built packages (test/oracles/releases).
+import { expect, test } from 'vitest'
+import { rounds } from '../../kit/rounds.mjs'
+import { firstNewSeed } from '../../kit/seeds.mjs'
+import { check } from '../../oracles/releases/check.js'
+import { KINDS } from '../../oracles/releases/kinds.mjs'
+import { RELEASES } from '../../released/archive.mjs'
+
+const firstSeed = firstNewSeed()
+const seeds = rounds(40, 400)
+const counts = Object.fromEntries(Object.keys(KINDS).map((kind) => [kind, seeds]))
+
+test.each(RELEASES.slice(-3))(
+  `programs from seed ${firstSeed} on behave as on %s, except for the listed differences`,
+  { timeout: seeds * 30_000 },
+  async (release) => {
+    const { unexplained, programs } = await check(release, 'today', { firstSeed, counts })
+    expect(unexplained).toEqual([])
+    expect(programs).toBe(seeds * Object.keys(KINDS).length)
+  },
+)

@@ -1,0 +1,227 @@
+// The differences between releases that are not faults of the newer one. Every other difference must be fixed.
+//
+// `isIn` tells which releases have the old behaviour. An entry applies only if the older side has it, and the newer one
+// does not. `matches` must check both results, so that it cannot excuse another fault in the same kind of step.
+// `isRare` marks an entry that the few programs of CI do not meet.
+import { isDeepStrictEqual } from 'node:util'
+import { isOlder } from './draw.mjs'
+import { RECOVERY_MS } from './faults.mjs'
+import { isRecord, parseOnce, schemaText, withoutFallbacks } from './schemas.mjs'
+
+const only = (release) => (version) => version === release
+const upTo = (release) => (version) => !isOlder(release, version)
+
+/** Whether a machine received what one parse of the caller's input with the servers' schema yields. */
+function isParsedOnce({ library, schema, input }, { value }) {
+  const parsed = parseOnce(library, schema, input)
+  return parsed !== undefined && isDeepStrictEqual(value, { result: { input: parsed.value } })
+}
+
+const isRefused = ({ value }) => value.write?.error === 'INVALID_VALUE'
+const isAccepted = ({ value: { write = {} } }) => 'result' in write && write.result !== false
+
+/** Whether a typed write reads back as it was given, or as a parse of that in which no fallback has replaced content. */
+function readsBack({ library, schema }, { value: { read }, note: { given } }) {
+  return [{ value: given }, parseOnce(library, withoutFallbacks(schema), given)].some(
+    (each) => each && isDeepStrictEqual(read, { result: each.value }),
+  )
+}
+
+/** Whether a write passed on a part of the value as it was read, and that part now reads differently. */
+function changesUneditedPart({ value: { read }, note: { before, given } }) {
+  const changes = (old, edited, now) => {
+    if (isDeepStrictEqual(old, edited)) return !isDeepStrictEqual(old, now)
+    if (!isRecord(edited) && !Array.isArray(edited)) return false
+    return Object.keys({ ...edited, ...now }).some((name) => changes(old?.[name], edited[name], now?.[name]))
+  }
+  return before !== undefined && changes(before.result, given, read.result)
+}
+
+/** Whether a value was edited and written back, and a transform has dropped the input from which the edited part came. */
+const ignoresEdit = ({ schema, edit }, { value: { read }, note: { given } }) =>
+  edit > 0 &&
+  !isDeepStrictEqual(read.result, given) &&
+  /\.(hide|hideUnless|rename|summarize|flatten)\(/.test(schemaText(schema))
+
+const acceptsWithoutLoss = ({ step, older, newer }) =>
+  isRefused(older) &&
+  isAccepted(newer) &&
+  readsBack(step, newer) &&
+  (step.edit === undefined || !changesUneditedPart(newer))
+
+/**
+ * If a key has expired in one release and is kept in the other, returns the lifetimes of the writes since its registration:
+ * 'ttl' for a write with a ttl of its own, and 'none' for a plain one.
+ */
+function lifetimesSinceRegistration({ program, step, scopes: [key] }, expired, kept) {
+  if (expired?.value.events?.at(-1) !== 'expire' || kept?.value.value === undefined) return []
+  const steps = program.steps.filter(({ id }) => id <= step.id)
+  const from = steps.findIndex((each) => each.action === 'register' && each.key === key)
+  return (from < 0 ? [] : steps.slice(from))
+    .flatMap((each) => each.writes ?? each)
+    .filter((write) => REPLACING.test(write.action) && (write.keys ?? [write.key]).includes(key))
+    .filter(({ ttl, session }) => ttl !== 'keep' && session === undefined)
+    .map(({ ttl }) => (ttl === undefined ? 'none' : 'ttl'))
+}
+const REPLACING = /^(put.*|txn|update|condPut)$/
+
+/** Faults of a release that a later one has corrected, and changes that the changelog announces. */
+export const LISTED = [
+  {
+    name: 'values that keep changing',
+    kind: 'typed',
+    isIn: upTo('0.4.0'),
+    reason: 'A typed view stored a value that its schema would convert again, or reject, at the next update.',
+    matches: ({ step: { library, schema }, older, newer }) => {
+      const { result } = older.value.read ?? {}
+      if (!isAccepted(older) || !isRefused(newer) || isDeepStrictEqual(result, older.note.given)) return false
+      const again = result === undefined ? undefined : parseOnce(library, schema, JSON.parse(JSON.stringify(result)))
+      return !isDeepStrictEqual(again, { value: result })
+    },
+  },
+  {
+    name: 'content under a fallback',
+    kind: 'typed',
+    isIn: upTo('0.6.0'),
+    isRare: true,
+    reason: 'A typed view stored invalid content, which then read as the fallback of its schema.',
+    matches: ({ step: { library, schema }, older, newer }) =>
+      isAccepted(older) &&
+      isRefused(newer) &&
+      !isDeepStrictEqual(
+        ...[schema, withoutFallbacks(schema)].map((each) => parseOnce(library, each, older.note.given)),
+      ),
+  },
+  {
+    name: 'lost attempts count',
+    kind: 'effects',
+    isIn: upTo('0.4.0'),
+    reason: 'An attempt whose worker was lost did not count in `tries`, so an effect that kills workers ran for ever.',
+    matches: ({ older, newer }) =>
+      newer?.note?.isAfterLoss === true &&
+      older?.ms !== undefined &&
+      isDeepStrictEqual({ ...older.value, tries: older.value.tries + 1 }, newer.value) &&
+      Math.abs(older.ms - newer.ms) <= RECOVERY_MS,
+  },
+  {
+    name: 'lost attempts are given back',
+    kind: 'effects',
+    isIn: only('0.5.0'),
+    reason:
+      'A lost attempt still counted after a later one had reported a failure, although the effect was not at fault.',
+    matches: ({ older, newer, newerRun, scopes: [effect] }) =>
+      newerRun.some(({ scopes, note, atMs }) => scopes[0] === effect && note?.isAfterLoss && atMs < newer?.atMs) &&
+      newer.value.tries < (older?.value.tries ?? Infinity),
+  },
+  {
+    name: 'defaults for older clients',
+    kind: 'inputs',
+    isIn: upTo('0.5.0'),
+    reason: 'In version 1 of a machine, the input of an older client did not get the defaults of the servers.',
+    matches: ({ step, newer }) => step.older !== undefined && isParsedOnce(step, newer),
+  },
+  {
+    name: 'normalized values',
+    kind: 'typed',
+    isIn: only('0.5.0'),
+    reason: 'A typed view refused values that its schema normalizes without losing anything.',
+    matches: acceptsWithoutLoss,
+  },
+  {
+    name: 'plain writes of registered keys',
+    kind: 'keys',
+    isIn: only('0.5.0'),
+    reason:
+      'A write without a ttl or a session made a registered key permanent. The key now ends with its registration.',
+    matches: (each) =>
+      lifetimesSinceRegistration(each, each.newer, each.older).includes('none') && !each.older.value.expires,
+  },
+  {
+    name: 'second parse',
+    kind: 'inputs',
+    isIn: only('0.6.0'),
+    reason:
+      "The servers parsed the client's output again, which put defaults into fields that a transform had removed.",
+    matches: ({ step, older, newer }) => 'result' in older.value && isParsedOnce(step, newer),
+  },
+  {
+    name: 'values in the form of the input',
+    kind: 'typed',
+    isIn: only('0.6.0'),
+    reason: 'A typed view refused some valid inputs of a schema that hides or renames fields.',
+    matches: acceptsWithoutLoss,
+  },
+  {
+    name: 'lost fields',
+    kind: 'typed',
+    isIn: upTo('0.6.0'),
+    reason: 'Writing back a value that was read ignored an edit, or changed parts that the program had not touched.',
+    matches: ({ step, older, newer }) =>
+      isAccepted(older) &&
+      (changesUneditedPart(older) || ignoresEdit(step, older)) &&
+      (isRefused(newer) ||
+        newer.value.write.result === false ||
+        (isAccepted(newer) && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
+  },
+  {
+    name: 'comparisons that never hold',
+    kind: 'typed',
+    isIn: upTo('0.6.0'),
+    reason: 'A comparison with the value that was just read failed for ever, because that value would not read back.',
+    matches: ({ older, newer }) =>
+      older.value.write?.result === false &&
+      (isRefused(newer) ||
+        (newer.value.write.result === true && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
+  },
+  {
+    name: 'own ttl of a registered key',
+    kind: 'keys',
+    isIn: only('0.6.0'),
+    reason: 'The end of a registration deleted its key even after a write had given the key a ttl of its own.',
+    matches: (each) => {
+      const lifetimes = lifetimesSinceRegistration(each, each.older, each.newer)
+      return (
+        lifetimes.includes('ttl') &&
+        (each.newer.value.expires || lifetimes.lastIndexOf('none') > lifetimes.indexOf('ttl'))
+      )
+    },
+  },
+  {
+    name: 'waiting for any write',
+    kind: 'keys',
+    isIn: only('0.6.0'),
+    reason: '`mirror.waitFor` rejected the results of writes that have no `version`.',
+    matches: ({ id, older, newer }) =>
+      id.endsWith('mirror') && older?.value.error === 'INVALID_ARGUMENT' && newer?.value.result !== undefined,
+  },
+  {
+    name: 'order of permits',
+    kind: 'locks',
+    isIn: only('0.6.0'),
+    reason: "A client's first request for a permit was served after its later ones.",
+    matches: ({ program, older, newer }) =>
+      program.primitive === 'permit' &&
+      older?.value.result?.isInCallOrder === false &&
+      newer?.value.result?.isInCallOrder === true,
+  },
+  {
+    name: 'effects behind a lost one',
+    kind: 'effects',
+    isIn: only('0.6.0'),
+    reason: 'After the loss of a worker, all busy workers started nothing while they waited to retry its effect alone.',
+    matches: ({ id, older, newer, olderRun }) =>
+      id.startsWith('attempt') &&
+      newer !== undefined &&
+      olderRun.some((each) => each.id.startsWith('whether') && each.value && each.atMs < newer.atMs) &&
+      (older === undefined || (isDeepStrictEqual(older.value, newer.value) && older.ms > newer.ms)),
+  },
+]
+
+/** Returns the entry that explains a difference between these versions, or undefined. */
+export function listedAs(difference, olderVersion, newerVersion) {
+  if (difference.id === 'the process') return undefined
+  return LISTED.find(
+    ({ kind, isIn, matches }) =>
+      kind === difference.program.kind && isIn(olderVersion) && !isIn(newerVersion) && matches(difference),
+  )
+}

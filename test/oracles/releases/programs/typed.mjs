@@ -1,0 +1,97 @@
+// Programs that write and read through typed views with drawn schemas. Each step has a key of its own. It writes an
+// input, perhaps over a stored value, or it reads a stored value, edits it and writes it back.
+import { outcomeOf } from '../outcome.mjs'
+import { buildSchema, drawCase, drawInput, isRecord } from '../schemas.mjs'
+
+export const since = '0.1.0'
+
+const REWRITES = ['update', 'condPut', 'putIfVersion', 'txnIfVersion', 'txnIfValue']
+
+export function draw(d) {
+  const libraries = d.has('0.5.0') ? ['zod', 'zod', 'valibot'] : ['zod']
+  const kindsOf = (library) => (d.has('0.5.0') ? ['date', ...(library === 'zod' ? ['codec'] : [])] : [])
+  const cases = d.times(12, 12, () => drawCase(d, libraries, kindsOf))
+  const writes = ['put', 'put', 'txn', ...(d.has('0.2.0') ? ['putMany'] : []), ...(d.has('0.5.0') ? ['register'] : [])]
+  const stepsOf = ({ input, ...view }) => [
+    { ...view, action: d.pick(writes), input: d.chance(0.7) ? input : drawInput(d, view.schema, 0.1) },
+    { ...view, action: 'replace', stored: input, input: d.chance(0.5) ? input : drawInput(d, view.schema) },
+    ...d.some(REWRITES, 0.5).map((action) => ({ ...view, action, stored: input, edit: d.int(0, 5) })),
+  ]
+  return { replicas: 1, clients: ['app'], steps: cases.flatMap(stepsOf) }
+}
+
+/** Changes one primitive inside a value, and keeps its type. The edit 0 changes nothing. */
+function edited(value, edit) {
+  if (edit === 0) return value
+  if (typeof value === 'string')
+    return value === 'open' ? 'closed' : ['closed', 'all'].includes(value) ? 'open' : `${value}e`
+  if (typeof value === 'number') return value + edit
+  if (typeof value === 'boolean') return !value
+  if (!Array.isArray(value) && !isRecord(value)) return value
+  const names = Object.keys(value)
+  if (names.length === 0) return value
+  const name = names[edit % names.length]
+  return Object.assign(structuredClone(value), { [name]: edited(value[name], edit) })
+}
+
+/** `given` notes the value that the program passes to a write. */
+const ACTIONS = {
+  put: async ({ view, given }, { key, input }) => (await view.put(key, given(input))).value,
+  putMany: async ({ view, given }, { key, input }) => void (await view.putMany([{ key, value: given(input) }])),
+  register: async ({ view, given }, { key, input }) => void (await view.register(key, given(input))),
+  txn: async ({ view, given }, { key, input }) => (await view.txn().put(key, given(input)).commit()).ok,
+  update: async ({ view, given }, { key, edit }) =>
+    (await view.update(key, (value) => given(edited(value, edit))))?.value,
+  async condPut({ view, given }, { key, edit }) {
+    const value = await view.get(key)
+    return (await view.condPut(key, value, given(edited(value, edit)))).ok
+  },
+  async putIfVersion({ view, given }, { key, edit }) {
+    const { value, version } = await view.getEntry(key)
+    return (await view.put(key, given(edited(value, edit)), { ifVersion: version })).ok
+  },
+  async replace({ view, given }, { key, input }) {
+    const { version } = await view.getEntry(key)
+    return (await view.put(key, given(input), { ifVersion: version })).ok
+  },
+  async txnIfVersion({ view, given }, { key, edit }) {
+    const { value, version } = await view.getEntry(key)
+    return (
+      await view
+        .txn()
+        .check(key, version)
+        .put(key, given(edited(value, edit)))
+        .commit()
+    ).ok
+  },
+  async txnIfValue({ view, given }, { key, edit }) {
+    const value = await view.get(key)
+    const next = given(edited(value, edit))
+    return (await view.txn().if(key, { value }).put(key, next).commit()).ok
+  },
+}
+
+export const CALLS = Object.keys(ACTIONS)
+
+export async function start(run) {
+  await run.start()
+  const { kv } = run.clients.get('app')
+  const act = async (step) => {
+    const key = `key ${step.id}`
+    const view = kv.typed(buildSchema(step.library, step.schema))
+    const read = async () => (await outcomeOf(() => view.get(key))).value
+    const note = {}
+    if ('stored' in step) {
+      await kv.put(key, JSON.stringify(step.stored))
+      note.before = await read()
+      run.observe(`step ${step.id}, read`, [key], { step: step.id, value: note.before })
+      if (note.before.result === undefined) return
+    }
+    const given = (value) => ((note.given = structuredClone(value)), structuredClone(value))
+    const write = await outcomeOf(() => ACTIONS[step.action]({ view, given }, { ...step, key }))
+    const stored = await kv.get(key)
+    const value = { write: write.value, read: await read(), stored: stored && JSON.parse(stored) }
+    run.observe(`step ${step.id}`, [key], { step: step.id, value, note: { ...note, message: write.note } })
+  }
+  return { act }
+}

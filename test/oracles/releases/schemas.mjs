@@ -1,0 +1,257 @@
+// Draws schemas and their inputs. A schema is drawn as plain data, from which each process builds it with zod or valibot.
+import { isDeepStrictEqual } from 'node:util'
+import * as v from 'valibot'
+import { z } from 'zod'
+
+const STRINGS = ['a', 'b', 'Oslo', ' Padded ', '', 'x,y', '7']
+const NUMBERS = [0, 1, 5, 30, -2, 2.345, 1_500]
+const CHOICES = ['open', 'closed', 'all']
+const WRAPPERS = ['nullable', 'optional', 'default', 'catch', 'transform']
+const FIELDS = ['name', 'tags', 'size', 'home']
+
+export const isRecord = (value) => value?.constructor === Object
+const without = ({ ...object }, field) => (delete object[field], object)
+
+/** Transforms by the type of value that they change. They leave values of other types as they are. */
+const TRANSFORMS = {
+  string: {
+    trim: (text) => text.trim(),
+    lower: (text) => text.toLowerCase(),
+    length: (text) => text.length,
+    split: (text) => text.split(','),
+    prefix: (text) => `id-${text}`,
+  },
+  number: {
+    round: (number) => Math.round(number),
+    clamp: (number) => Math.max(1, Math.min(number, 10)),
+    scale: (number) => number * 1_000,
+    format: (number) => String(number),
+    isPositive: (number) => number > 0,
+  },
+  boolean: { negate: (flag) => !flag, count: (flag) => Number(flag) },
+  array: {
+    unique: (items) => [...new Set(items)],
+    reverse: (items) => items.toReversed(),
+    first: (items) => items[0],
+    isFilled: (items) => items.length > 0,
+  },
+  object: {
+    compute: (object, { field }) => ({ ...object, computed: typeof object[field] }),
+    hide: (object, { field }) => without(object, field),
+    hideUnless: (object, { field, other }) => (object[other] ? object : without(object, field)),
+    rename: (object, { field }) => ({ ...without(object, field), renamed: object[field] }),
+    summarize: (object, { field }) => ({ ...without(object, field), summary: summaryOf(object[field]) }),
+    flatten: (object, { field }) =>
+      isRecord(object[field]) ? { ...without(object, field), ...object[field] } : object,
+  },
+}
+const summaryOf = (value) =>
+  Array.isArray(value) ? value.length > 0 : isRecord(value) ? Object.values(value)[0] : Boolean(value)
+const typeOf = (value) =>
+  Array.isArray(value) ? 'array' : isRecord(value) ? 'object' : value?.constructor?.name.toLowerCase()
+
+function transformOf({ on, name, ...args }) {
+  if (name === 'omit') return (value) => (value === args.value ? undefined : value)
+  if (name === 'fill') return (value) => value ?? structuredClone(args.value)
+  return (value) => (typeOf(value) === on ? TRANSFORMS[on][name](value, args) : value)
+}
+
+/** `kinds` names the optional kinds of schema that may occur: date, codec, map and set. */
+function drawSchema(d, kinds, depth = 2) {
+  const inner = () => drawSchema(d, kinds, depth - 1)
+  const nests = depth > 0
+  const base = d.oneOf(
+    [depth < 2 && 10, () => ({ type: d.pick(['string', 'string', 'number', 'number', 'boolean', 'enum']) })],
+    [1, () => ({ type: d.pick(['string', 'number', 'unknown', ...kinds.filter((kind) => /date|codec/.test(kind))]) })],
+    [nests && 3 * depth ** 2, () => drawObject(d, inner)],
+    [
+      nests && 2,
+      () => ({
+        type: d.pick(['array', 'array', 'record', ...kinds.filter((kind) => /map|set/.test(kind))]),
+        of: inner(),
+      }),
+    ],
+    [nests && 1, () => ({ type: d.pick(['union', 'union', 'tuple']), members: [inner(), inner()] })],
+  )
+  let schema = base
+  if (d.chance(0.2)) schema = { type: 'nullable', of: schema }
+  if (depth < 2 && d.chance(0.2)) schema = { type: 'optional', of: schema }
+  else if (depth < 2 && d.chance(0.45)) schema = { type: 'default', of: schema, value: drawInput(d, base) }
+  if (d.chance(0.06)) schema = { type: 'catch', of: schema, value: drawInput(d, base) }
+  if (d.chance(base.type === 'object' ? 0.45 : 0.25))
+    schema = { type: 'transform', of: schema, transform: drawTransform(d, base, schema) }
+  return schema
+}
+
+function drawObject(d, inner) {
+  const fields = Object.fromEntries(d.some(FIELDS, 0.55).map((name) => [name, inner()]))
+  return { type: 'object', fields, unknownFields: d.pick(['strip', 'strip', 'strip', 'keep', 'reject']) }
+}
+
+function drawTransform(d, base, schema) {
+  const on = base.type
+  const fields = Object.keys(base.fields ?? {})
+  const args = on === 'object' ? { field: d.pick(fields), other: d.pick(fields) } : {}
+  const isAtom = ['string', 'number', 'boolean', 'enum'].includes(on)
+  return d.oneOf(
+    [on in TRANSFORMS && 6, () => ({ on, name: d.pick(Object.keys(TRANSFORMS[on])), ...args })],
+    [isAtom ? 4 : 0.5, () => ({ name: 'omit', value: isAtom ? drawInput(d, schema) : null })],
+    [1, () => ({ name: 'fill', value: drawInput(d, base) })],
+  )
+}
+
+/** Returns an input that the schema accepts, except that each part is invalid with the probability `mistakes`. */
+export function drawInput(d, schema, mistakes = 0, isField = false) {
+  const inner = (of = schema.of) =>
+    drawInput(d, of, mistakes, schema.type === 'object' || (isField && WRAPPERS.includes(schema.type)))
+  if (d.chance(mistakes)) return d.pick([null, 'wrong', 13, [], {}])
+  switch (schema.type) {
+    case 'string':
+      return d.pick(STRINGS)
+    case 'number':
+    case 'codec':
+      return d.pick(NUMBERS)
+    case 'boolean':
+      return d.chance(0.5)
+    case 'enum':
+      return d.pick(CHOICES)
+    case 'date':
+      return new Date(d.int(0, 3) * 86_400_000)
+    case 'unknown':
+      return d.pick([null, 'a', 3, [1], { any: true }])
+    case 'object': {
+      const entries = Object.entries(schema.fields).map(([name, field]) => [name, inner(field)])
+      if (schema.unknownFields !== 'reject' && d.chance(0.1)) entries.push(['extra', 1])
+      return Object.fromEntries(entries.filter(([, value]) => value !== undefined))
+    }
+    case 'array':
+      return d.times(0, 3, () => inner())
+    case 'set':
+      return new Set(d.times(0, 2, () => d.pick(STRINGS)))
+    case 'record':
+      return Object.fromEntries(d.times(0, 2, (index) => [`k${index}`, inner()]))
+    case 'map':
+      return new Map(d.times(0, 2, (index) => [`k${index}`, inner()]))
+    case 'tuple':
+      return schema.members.map((member) => inner(member))
+    case 'union':
+      return inner(d.pick(schema.members))
+    case 'nullable':
+      return d.chance(0.35) ? null : inner()
+    case 'optional':
+    case 'default':
+      return isField && d.chance(0.3) ? undefined : inner()
+    default:
+      // A transform that drops a value matters only if that value occurs.
+      return schema.transform?.name === 'omit' && d.chance(0.4) ? schema.transform.value : inner()
+  }
+}
+
+const copier = (value) => () => structuredClone(value)
+const LIBRARIES = {
+  zod: {
+    string: () => z.string(),
+    number: () => z.number(),
+    boolean: () => z.boolean(),
+    enum: () => z.enum(CHOICES),
+    date: () => z.date(),
+    unknown: () => z.unknown(),
+    codec: () => z.codec(z.number(), z.number(), { decode: (number) => number * 4, encode: (number) => number / 4 }),
+    object: ({ fields, unknownFields }) =>
+      ({ strip: z.object, keep: z.looseObject, reject: z.strictObject })[unknownFields](fields),
+    array: ({ of }) => z.array(of),
+    set: () => z.set(z.string()),
+    record: ({ of }) => z.record(z.string(), of),
+    map: ({ of }) => z.map(z.string(), of),
+    tuple: ({ members }) => z.tuple(members),
+    union: ({ members }) => z.union(members),
+    nullable: ({ of }) => of.nullable(),
+    optional: ({ of }) => of.optional(),
+    default: ({ of, value }) => of.default(copier(value)),
+    catch: ({ of, value }) => of.catch(copier(value)),
+    transform: ({ of, transform }) => of.transform(transformOf(transform)),
+  },
+  valibot: {
+    string: () => v.string(),
+    number: () => v.number(),
+    boolean: () => v.boolean(),
+    enum: () => v.picklist(CHOICES),
+    date: () => v.date(),
+    unknown: () => v.unknown(),
+    object: ({ fields, unknownFields }) =>
+      ({ strip: v.object, keep: v.looseObject, reject: v.strictObject })[unknownFields](fields),
+    array: ({ of }) => v.array(of),
+    set: () => v.set(v.string()),
+    record: ({ of }) => v.record(v.string(), of),
+    map: ({ of }) => v.map(v.string(), of),
+    tuple: ({ members }) => v.tuple(members),
+    union: ({ members }) => v.union(members),
+    nullable: ({ of }) => v.nullable(of),
+    optional: ({ of }) => v.optional(of),
+    default: ({ of, value }) => v.optional(of, copier(value)),
+    catch: ({ of, value }) => v.fallback(of, copier(value)),
+    transform: ({ of, transform }) => v.pipe(of, v.transform(transformOf(transform))),
+  },
+}
+
+const mapParts = (schema, change) => ({
+  ...schema,
+  of: schema.of && change(schema.of),
+  members: schema.members?.map(change),
+  fields: schema.fields && Object.fromEntries(Object.entries(schema.fields).map(([name, of]) => [name, change(of)])),
+})
+
+export function buildSchema(library, schema) {
+  return LIBRARIES[library][schema.type](mapParts(schema, (inner) => buildSchema(library, inner)))
+}
+
+/** Parses once, without Coppice. Returns `{ value }`, or undefined if the schema rejects the input. */
+export function parseOnce(library, schema, input) {
+  const { issues, value } = buildSchema(library, schema)['~standard'].validate(structuredClone(input))
+  return issues === undefined ? { value } : undefined
+}
+
+/** What happens when a schema is given its own output, again and again. */
+function behaviourOf(library, schema, input) {
+  const { validate } = buildSchema(library, schema)['~standard']
+  let value = input
+  for (const ifStable of ['unchanged', 'normalized', 'settling']) {
+    const result = validate(structuredClone(value))
+    if (result.issues !== undefined) return 'rejected'
+    if (isDeepStrictEqual(result.value, value)) return ifStable
+    value = result.value
+  }
+  return 'drifting'
+}
+
+/**
+ * Draws a library, a schema and an input. Most schemas leave most inputs unchanged, so this first chooses a behaviour,
+ * and then draws until it finds a case with that behaviour. `kindsOf(library)` gives the `kinds` of `drawSchema`.
+ */
+export function drawCase(d, libraries, kindsOf) {
+  const wanted = d.pick(['unchanged', 'normalized', 'settling', 'drifting', 'rejected'])
+  const library = d.pick(libraries)
+  for (let tries = 1; ; tries++) {
+    const schema = drawSchema(d, kindsOf(library))
+    const input = drawInput(d, schema)
+    if (behaviourOf(library, schema, input) === wanted || tries === 100) return { library, schema, input }
+  }
+}
+
+/** Returns a schema that rejects what this one answers with a fallback. */
+export function withoutFallbacks(schema) {
+  return schema.type === 'catch' ? withoutFallbacks(schema.of) : mapParts(schema, withoutFallbacks)
+}
+
+/** A short text for reports, such as `{ size: number.default(30).scale() }`. */
+export function schemaText({ type, of, members, fields, unknownFields, value, transform }) {
+  if (type === 'object') {
+    const parts = Object.entries(fields).map(([name, field]) => `${name}: ${schemaText(field)}`)
+    return `{ ${parts.join(', ')} }${unknownFields === 'strip' ? '' : `.${unknownFields}Unknown()`}`
+  }
+  if (members !== undefined) return `${type}(${members.map(schemaText).join(', ')})`
+  if (of === undefined) return type
+  if (transform === undefined) return `${schemaText(of)}.${type}(${JSON.stringify(value) ?? ''})`
+  const args = [transform.field, transform.name === 'hideUnless' && transform.other, JSON.stringify(transform.value)]
+  return `${schemaText(of)}.${transform.name}(${args.filter(Boolean).join(', ')})`
+}
