@@ -443,7 +443,13 @@ test.each(Object.entries(FLATTENINGS))(
     const cases: [AnySchema, unknown][] = [
       [person.transform(flatten), STORED],
       [person3.transform(flatten), STORED],
-      [v.pipe(personV, v.transform(flatten)), STORED],
+      [
+        v.pipe(
+          personV,
+          v.transform((each) => flatten(each)),
+        ),
+        STORED,
+      ],
       [{ parse: (each) => flatten(each as Person) }, STORED],
       [z.object({ all: z.array(person.transform(flatten).nullable()) }), { all: [null, { name: 'b' }, STORED] }],
       [z.record(z.string(), z.union([z.string(), person.transform(flatten)])), { one: 'text', two: STORED }],
