@@ -5,6 +5,7 @@ import { EtcdStatus } from '@coppice/vkv/etcd'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
+import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
 import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -102,6 +103,17 @@ test.each([
     const drain = () => (drainedAfterMs.push(Date.now() - began), how === 'close' && socket.emit('close'))
     server.accept({ socket, start: () => undefined, drain } as never)
   }
-  const [ended] = await Promise.all([access.drain().then(() => Date.now()), vi.runAllTimersAsync()])
+  const [ended] = await Promise.all([access.drain(Infinity).then(() => Date.now()), vi.runAllTimersAsync()])
   expect([drainedAfterMs, ended - began]).toEqual([Array(2_000).fill(0), expectedMs])
+})
+
+test.each([
+  [5_000, 5_000],
+  [9_000, 6_000],
+])('a protocol that requests %i ms before a stop gets %i ms', async (wantedMs, expectedMs) => {
+  const access = new CallersAccess()
+  access.within({} as never, {} as never).beforeStop((requestTime) => new Promise(() => requestTime!(wantedMs)))
+  const [began, deadline] = [Date.now(), new FinalSnapshot().startClock()]
+  const [ended] = await Promise.all([access.drain(deadline).then(() => Date.now()), vi.runAllTimersAsync()])
+  expect(ended - began).toBe(expectedMs)
 })

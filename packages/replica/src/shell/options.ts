@@ -136,9 +136,9 @@ export interface GroupAccess {
   readonly isMemberInContact: () => boolean
   /**
    * Registers `run` to be called before the replica stops gracefully, while it still serves. The replica waits for `run`
-   * for up to three seconds.
+   * for up to three seconds. `requestTime` asks for a longer timeout, and returns the one that applies, in ms.
    */
-  readonly beforeStop: (run: () => Promise<void>) => void
+  readonly beforeStop: (run: (requestTime?: (ms: number) => number) => Promise<void>) => void
   /** Registers `run` to be called when the replica stops. The replica waits until `run` has finished. */
   readonly atEnd: (run: () => Promise<void>) => void
 }
@@ -285,5 +285,5 @@ export type Shows = MakeRoutes
 /** @deprecated Use `SharedHost`. */
 export type Beside = SharedHost
 
-/** @internal The time that `GroupAccess.beforeStop` allows, in ms. */
+/** @internal The time that `GroupAccess.beforeStop` allows unless a callback requests more, in ms. */
 export const DRAIN_TIMEOUT_MS = 3_000

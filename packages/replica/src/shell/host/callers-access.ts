@@ -51,10 +51,19 @@ export class CallersAccess {
     }
   }
 
-  drain(): Promise<void> {
+  /** A protocol may prolong the drain until `deadline`. */
+  drain(deadline: number): Promise<void> {
+    const now = monotonicMs()
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, DRAIN_TIMEOUT_MS)
-      void Promise.allSettled(this.#beforeStop.map((run) => run())).then(() => {
+      let timeoutMs = DRAIN_TIMEOUT_MS
+      let timer = setTimeout(resolve, timeoutMs)
+      const requestTime = (wantedMs: number): number => {
+        timeoutMs = Math.max(timeoutMs, Math.min(wantedMs, deadline - now))
+        clearTimeout(timer)
+        timer = setTimeout(resolve, Math.max(0, now + timeoutMs - monotonicMs()))
+        return timeoutMs
+      }
+      void Promise.allSettled(this.#beforeStop.map((run) => run(requestTime))).then(() => {
         clearTimeout(timer)
         resolve()
       })

@@ -397,7 +397,7 @@ export class ReplicaHost implements LivingServer {
   }
 
   async drain(): Promise<void> {
-    await Promise.all([this.takeFinalSnapshot(), this.#access.drain()])
+    await Promise.all([this.takeFinalSnapshot(), this.#access.drain(this.#finalSnapshot.startClock())])
   }
 
   async quieten(): Promise<void> {
