@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { clientDialers, connectAdmin } from '@coppice/clerk'
 import { secureDial, tokenHash } from '@coppice/runtime'
-import { createLogger } from '@coppice/runtime/server'
+import { createLogger, type Logger } from '@coppice/runtime/server'
 import { serveConfig, serveReplica, type ServeReplicaOptions } from '@coppice/server'
 import { freeAddress, until } from '../kit/index.mjs'
 import type { jsonClient } from '../oracles/etcd/clients.mjs'
@@ -25,10 +25,25 @@ export async function serverOptions(role: 'config' | 'replica', id: string, { ke
   }
 }
 
-export async function startSecured(options: Partial<ServeReplicaOptions> = {}) {
+function recordingLogger(log: (line: string) => void): Logger {
+  const record = (...entry: unknown[]) => log(JSON.stringify(entry))
+  const silent = createLogger({ id: 'r0', role: 'replica', level: 'silent' })
+  return { ...silent, event: record, debug: record, info: record, warn: record, error: record }
+}
+
+/** `oldCa` is trusted like the cluster's own CA until `dropOldCa`. With `log`, the servers pass it all their log lines. */
+export async function startSecured(
+  options: Partial<ServeReplicaOptions> = {},
+  { oldCa, log }: { oldCa?: TestCa; log?: (line: string) => void } = {},
+) {
   const ca = await TestCa.create()
-  const optionsOf = async (role: 'config' | 'replica', id: string) =>
-    serverOptions(role, id, await ca.issue(`test/${role}/${id}`, { ip: '127.0.0.1' }))
+  const started: Awaited<ReturnType<typeof serverOptions>>[] = []
+  const optionsOf = async (role: 'config' | 'replica', id: string) => {
+    const issued = await ca.issue(`test/${role}/${id}`, { ip: '127.0.0.1' })
+    const own = await serverOptions(role, id, { ...issued, roots: issued.roots + (oldCa?.pem ?? '') })
+    started.push(own)
+    return log === undefined ? own : { ...own, logger: recordingLogger(log) }
+  }
   const config = await optionsOf('config', 'c1')
   const configServers = [{ id: 'c1', address: config.listen }]
   const servers: { stop(): Promise<unknown> }[] = [await serveConfig({ ...config, peers: configServers })]
@@ -43,6 +58,11 @@ export async function startSecured(options: Partial<ServeReplicaOptions> = {}) {
   return {
     admin,
     adminToken: secret,
+    ca,
+    credentials,
+    configAddress: config.listen,
+    dataDirs: started.map(({ dataDir }) => dataDir),
+    dropOldCa: () => started.forEach(({ certificates }) => writeFileSync(certificates.ca, ca.pem)),
     url: `coppice://${config.listen}?ca=${ca.fingerprint}`,
     tls: { ca: Buffer.from(ca.pem) },
     /** The primary, the backups and the spare. */

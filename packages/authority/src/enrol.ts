@@ -4,6 +4,7 @@ import type { ConfigServerEntry, NodeId } from '@coppice/protocol'
 import { Credentials } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
 import type { ServerName } from './authority.js'
+import { storeClientTrust } from './client-trust.js'
 import { joinedSchema } from './messages.js'
 import { newRequest } from './request.js'
 
@@ -59,6 +60,7 @@ export async function enrol(
   const answer = await askFirst(configServers, ask, TIMEOUT_MS)
   const { cluster, roots, door: authMode } = answer
   answer.servers.forEach(({ id, chain }, i) => {
+    storeClientTrust(dataDirOf(id), answer.clientTrust)
     Credentials.write(dataDirOf(id), { key: requests[i]!.key, chain, roots, authMode })
   })
   return { cluster, ids: answer.servers.map(({ id }) => id), configServers: answer.configServers }

@@ -17,7 +17,7 @@ export async function answerJoin(
   authority: Authority,
   cluster: ClusterClient,
   authMode: AuthMode,
-): Promise<z.infer<typeof joinedSchema>> {
+): Promise<Omit<z.infer<typeof joinedSchema>, 'clientTrust'>> {
   const { state } = await cluster.getGroup()
   // Identify this use of the join secret by a hash of the request, so that a retry after a lost response is not counted
   // again.

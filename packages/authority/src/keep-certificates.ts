@@ -4,6 +4,7 @@ import type { CertificateName, Credentials } from '@coppice/runtime'
 import { HttpError, jsonEndpoint, router, type OnRequest } from '@coppice/runtime/server'
 import { Authority } from './authority.js'
 import { CLIENT_CERTIFICATE_PATH, clientCertificateAnswer } from './client-certificate.js'
+import { readClientTrust } from './client-trust.js'
 import { HandOver } from './hand-over.js'
 import { answering, type Answer } from './http-answers.js'
 import { answerJoin } from './join-answer.js'
@@ -96,13 +97,16 @@ function answersOfAll(
 }
 
 function answersOfConfigServers(
-  { credentials, cluster }: CertificatesOptions,
+  { dataDir, credentials, cluster }: CertificatesOptions,
   authority: Authority,
 ): Record<string, Answer> {
   return {
-    '/join': answering(joinSchema, (asked) => {
+    '/join': answering(joinSchema, async (asked) => {
       checkReady(authority)
-      return answerJoin(asked, authority, cluster, credentials.authMode)
+      return {
+        ...(await answerJoin(asked, authority, cluster, credentials.authMode)),
+        clientTrust: readClientTrust(dataDir),
+      }
     }),
     '/renew': answering(renewSchema, (asked) => {
       checkReady(authority)

@@ -2,6 +2,7 @@
 // `error` message.
 import { configServerSchema, nodeIdSchema } from '@coppice/protocol'
 import { z } from 'zod'
+import { trustItemsSchema } from './client-trust.js'
 
 const pem = z.string().max(20_000)
 const host = z.string().min(1).max(255)
@@ -23,6 +24,8 @@ export const joinedSchema = z.object({
   /** The config server's authentication mode, which the new servers adopt. */
   door: z.enum(['both', 'closed']),
   configServers: z.array(configServerSchema.pick({ id: true, address: true })),
+  /** The CAs of users, so that the new servers accept those users from their first moment. */
+  clientTrust: trustItemsSchema.default([]),
 })
 
 /**

@@ -1,5 +1,6 @@
 // The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so each error has the
 // same message and code as in etcd. Coppice's own explanation is sent separately, as `details`.
+import { NEEDS_CERTIFICATE } from '@coppice/lookout'
 import { CoppiceError, NO_TOKEN } from '@coppice/protocol'
 
 /** The status codes of gRPC that this API uses. */
@@ -20,6 +21,8 @@ export const Code = {
   UNAUTHENTICATED: 16,
 } as const
 
+export const TOO_MANY_REQUESTS = 'etcdserver: too many requests'
+export const NO_LEADER = 'etcdserver: no leader'
 const NO_USER = 'etcdserver: user name is empty'
 const LOGIN_FAILED = 'etcdserver: authentication failed, invalid user ID or password'
 
@@ -63,7 +66,7 @@ export const keyNotFound = (): EtcdError => invalidArgument('etcdserver: key not
 export const requestTooLarge = (details: string): EtcdError =>
   invalidArgument('etcdserver: request is too large', details)
 export const tooManyRequests = (details: string): EtcdError =>
-  new EtcdError(Code.RESOURCE_EXHAUSTED, 'etcdserver: too many requests', details)
+  new EtcdError(Code.RESOURCE_EXHAUSTED, TOO_MANY_REQUESTS, details)
 export const permissionDenied = (details: string): EtcdError =>
   new EtcdError(Code.PERMISSION_DENIED, 'etcdserver: permission denied', details)
 export const invalidToken = (details: string): EtcdError =>
@@ -72,8 +75,9 @@ export const timedOut = (details: string): EtcdError =>
   new EtcdError(Code.UNAVAILABLE, 'etcdserver: request timed out', details)
 export const noToken = (details = NO_TOKEN): EtcdError => invalidArgument(NO_USER, details)
 export const loginFailed = (details?: string): EtcdError => invalidArgument(LOGIN_FAILED, details)
+export const needsCertificate = (): EtcdError => new EtcdError(Code.UNAUTHENTICATED, NEEDS_CERTIFICATE)
 export const noLeader = (): EtcdError =>
-  new EtcdError(Code.UNAVAILABLE, 'etcdserver: no leader', 'this replica cannot reach a working group')
+  new EtcdError(Code.UNAVAILABLE, NO_LEADER, 'this replica cannot reach a working group')
 
 // These two end thousands of streams at once, and the stack trace of a new error costs more than the rest of that.
 export const SERVER_STOPPED = new EtcdError(Code.UNAVAILABLE, 'etcdserver: server stopped')

@@ -10,7 +10,7 @@ import type {
   OnRequest,
   CallerCredentials,
 } from '@coppice/runtime/server'
-import { HttpError, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
+import { HttpError, isServer, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'
@@ -37,7 +37,8 @@ import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
 import { supervisorOf, itself, type ObservedServer } from './observed-server.js'
-import { refusalOf, shownBy } from './http/callers.js'
+import { addressOf, lacksCertificate, NEEDS_CERTIFICATE, passwordIn, refusalOf, shownBy } from './http/callers.js'
+import { LoginFailed, Users } from './http/users.js'
 
 /** @internal The server whose HTTP interface this is. */
 export type LookoutOptions = ObservedServer
@@ -53,6 +54,7 @@ export class Lookout {
   readonly #audit: AuditLog
   readonly #clients: ClientRegistry
   readonly #memory: Memory
+  readonly #users: Users
   readonly #epochs = new EpochCounts()
   /**
    * The server's original logger, which does not copy entries to `/events`. Audit entries go to this logger, because
@@ -75,6 +77,7 @@ export class Lookout {
     }
     const events = new EventRing(server.role === 'replica' ? server.group : undefined)
     this.#memory = { events, epochs: new EpochTimes(server.group), sampler: new Sampler(server) }
+    this.#users = new Users(server)
     const routes = this.#routes()
     const requests = router((path) => {
       const route = routes.get(path) ?? (path.startsWith('/page/') ? fileRoute : undefined)
@@ -170,7 +173,7 @@ export class Lookout {
       ['/process', processRoute(server)],
       ['/liveness', livenessRoute(server)],
       ['/audit', auditRoute(server, this.#audit)],
-      ['/clients', clientsRoute(this.#clients)],
+      ['/clients', clientsRoute(server, this.#clients, this.#users)],
       ['/tokens', tokensRoute(server)],
       // Deprecated aliases of /stats and /summary. Servers still use the aliases when they query each other, because
       // older servers know no other paths.
@@ -212,8 +215,8 @@ export class Lookout {
   async #answer(route: Route, exchange: Exchange): Promise<void> {
     const { request, response, url, asker } = exchange
     const server = this.#server
-    const who = shownBy(request, asker, groupOf(server, url))
-    const actor = actorOf(who, `${request.socket.remoteAddress}:${request.socket.remotePort}`)
+    let who = shownBy(request, asker, server, groupOf(server, url))
+    const from = addressOf(request)
     const details: Record<string, unknown> = { path: url.pathname }
     const audit = (status: number): void => {
       if (route.auditsItself === true) return
@@ -223,16 +226,22 @@ export class Lookout {
       if (!isDenied && (route.audit === undefined || status === 503)) return
       const outcome = isDenied ? 'denied' : status < 400 ? 'ok' : 'failed'
       const group = who.group.slice(0, MAX_NAME_CHARS)
-      this.#record({ group, actor, action: route.audit ?? 'request', outcome, details })
+      this.#record({ group, actor: actorOf(who, from), action: route.audit ?? 'request', outcome, details })
     }
     try {
       if (route.for === 'readers') {
         if (!asker.byOwnName && server.door() !== 'closed') throw new HttpError(403, unknownHost(request.headers.host))
+        if (server.door() === 'closed' && !isServer(who)) {
+          if (lacksCertificate(request, who)) throw new HttpError(401, NEEDS_CERTIFICATE)
+          const login = passwordIn(request)
+          if (login !== undefined)
+            who = { ...who, peer: undefined, token: await this.#users.logIn(who.group, login, from) }
+        }
         const refusal = await refusalOf(who, server)
         if (refusal !== undefined) throw new HttpError(refusal.status, refusal.words)
         asker.authenticated?.()
-        if (actor.kind === 'token' && server.door() === 'closed')
-          this.#clients.visit({ group: who.group, actor, trusts: null })
+        if (server.door() === 'closed' && !isServer(who))
+          this.#clients.visit({ group: who.group, actor: actorOf(who, from), trusts: null })
       }
       if (route.isPageAction === true) requireOwnPage(exchange)
       const other = groupElsewhere(server, url)
@@ -241,7 +250,7 @@ export class Lookout {
         throw new HttpError(404, `${server.id} does not host group ${other}`)
       await route.answer({ request, response, url, who, auditDetails: details, authenticated: asker.authenticated })
     } catch (error) {
-      audit(statusOf(error))
+      if (!(error instanceof LoginFailed)) audit(statusOf(error))
       throw error
     }
     audit(response.statusCode)

@@ -66,6 +66,7 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['token create prometheus', file('coppice.token', /^cop_/)],
   ['certs ca', file('coppice-ca.pem', /BEGIN CERTIFICATE/)],
   ['certs names', { leaves: ['coppice certs names', /coppice\.example\.com/] }],
+  ['certs client-ca', { prints: /has no CAs for users/ }],
   ['handover r2', members(/\["r2"/)],
   ['replica add r4 --dry-run', members(/^(?!.*r4).*r3/)],
   ['--to r4,r2,r3 --dry-run', members(/\["r1"/)],

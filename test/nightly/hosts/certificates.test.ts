@@ -137,6 +137,20 @@ test('no call fails while certificates are renewed and the CA is replaced', { ti
   await expect(shownCertificate(address, pinned)).rejects.toThrow('from a CA that is not trusted here')
 })
 
+test("a command that runs with a host's certificate connects again with the new one after --drop-old", async () => {
+  const host = new Host([])
+  ending.push(() => host.remove())
+  const listen = await freeAddress()
+  await host.start(['init', '--listen', listen, '-o', 'json'])
+  const db = await connect([listen], PATIENT, secureDial({ credentials: Credentials.open(join(host.dataDir, 'r1'))! }))
+  ending.push(() => db.close())
+  await db.kv.put('key', 'before')
+  for (const step of [[], ['--drop-old']])
+    expect(await host.coppice(['certs', 'rotate-ca', ...step])).toMatchObject({ code: 0 })
+  await db.kv.put('key', 'after')
+  expect(await db.kv.get('key')).toBe('after')
+})
+
 test('certs rotate-ca keeps the old URL valid until --drop-old', async () => {
   const host = new Host([])
   ending.push(() => host.remove())

@@ -138,6 +138,7 @@ export function grpcClient(
   const failure = ({ code, details }) => ({ error: { code, message: details } })
   const open = (name, shown) => client.makeBidiStreamRequest(...definitionOf(name), metadataWith(shown))
   return {
+    open,
     call: (name, message, shown) =>
       new Promise((resolve) => {
         const settle = (error, response) => resolve(error ? failure(error) : response)

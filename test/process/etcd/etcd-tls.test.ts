@@ -165,7 +165,7 @@ test('every kind of caller gets the same answers over HTTP/1.1 and HTTP/2, at re
     ['metrics', await tokenOf('metrics'), {}, '200 200 403 403 403 200 200 403'],
     ['read', await tokenOf('read'), {}, '200 200 403 200 403 200 200 403'],
     ['admin', await tokenOf('read,write,admin'), {}, '200 200 403 200 200 200 200 403'],
-    ['a client certificate', '', { cert, key }, '200 401 401 200 200 401 401 403'],
+    ['a client certificate', '', { cert, key }, '200 200 403 200 200 401 200 403'],
     ["a server's certificate", '', { cert: ofServer('crt'), key: ofServer('key') }, '200 200 200 400 400 401 200 200'],
     ['no TLS', '', undefined, '403 403 403 403 403 403 403 403'],
   ] as const

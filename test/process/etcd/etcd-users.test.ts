@@ -61,7 +61,7 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))('users of a sec
     expect(await load('shpo:x')).toMatchObject({ code: 2, err: expect.stringContaining('no user "shpo"') })
     expect(await load('\ufeff# ours\r\nshop:a: b \r\n\r\n')).toMatchObject({
       code: 0,
-      err: expect.stringContaining('No password was supplied for "dns".'),
+      err: expect.stringMatching(/No password was supplied for "dns".*etcd refuses the supplied password of "shop"/s),
     })
     const shop = etcdctl('--user=shop:a: b ')
     expect(await shop(['lease', 'keep-alive', '--once', lease])).toContain('TTL(600)')

@@ -1,7 +1,7 @@
 // `coppice init --restore`: uses backup files to create the replica's data, the config server's data and the CA on a
 // new cluster's first host.
 import { join } from 'node:path'
-import { readNames, storeNames, writeAuthority } from '@coppice/authority'
+import { readClientTrust, readNames, storeClientTrust, storeNames, writeAuthority } from '@coppice/authority'
 import {
   DEFAULT_CLUSTER_SIZE,
   sizeFor,
@@ -63,6 +63,7 @@ export function restoreHost(
     const former = replacesOld ? old.filter((address) => !own.includes(address)) : []
     recordRestore([configDir, target.directory], clusterId, configServer.address, restored, former)
     storeNames(configDir, readNames(target.directory))
+    storeClientTrust(configDir, readClientTrust(target.directory))
     if (manifest?.authority !== undefined) {
       // Remove this host's servers from the list of excluded ids, so that they can renew their certificates even if the
       // old cluster had excluded the same ids.

@@ -48,6 +48,10 @@ export async function restoreFiles(
     const { changedNames, storeNames } = await import('@coppice/authority')
     storeNames(target.directory, changedNames([], first.certificateNames))
   }
+  if (first?.clientTrust !== undefined) {
+    const { changedTrust, storeClientTrust } = await import('@coppice/authority')
+    storeClientTrust(target.directory, changedTrust([], first.clientTrust))
+  }
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))
     if (restored.every((each) => each.group !== omitted.group))
       note(`group ${omitted.group} is not restored, because it is not in the file: ${omitted.reason}`)

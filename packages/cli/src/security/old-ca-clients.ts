@@ -14,6 +14,8 @@ export interface OldCaClient {
   readonly group: string
   /** The name of its token, or else the fingerprint; null when it has no token. */
   readonly token: string | null
+  /** The name of its user; null when it is no user of the etcd API. */
+  readonly user: string | null
   /** `unknown`: an older client or an HTTP client, which does not report the CAs that it trusts. */
   readonly trusts: 'old' | 'unknown'
   readonly connected: boolean
@@ -32,10 +34,12 @@ export async function oldCaClients(
 ): Promise<{ readonly clients: readonly OldCaClient[]; readonly unchecked: readonly string[] }> {
   const servers = serversOf(state).filter(({ id }) => !without.includes(id))
   const { answers, failures } = await askServers<KnownClients>(servers, '/clients', await httpWayTo(settings))
-  const { tokenHash } = await import('@coppice/runtime')
-  const ownHash = tokenHash(settings.token ?? '')
+  const { identityOf } = await import('@coppice/runtime/server')
+  const own = identityOf({ token: settings.token ?? '' })
+  const isOwn = ({ kind, name, fingerprint }: KnownClient['actor']): boolean =>
+    kind === own.kind && (fingerprint === undefined ? name === own.name : own.hash?.startsWith(fingerprint) === true)
   const isOwnRequest = ({ actor, trusts, isConnected }: KnownClient): boolean =>
-    !isConnected && trusts === null && actor.fingerprint !== undefined && ownHash.startsWith(actor.fingerprint)
+    !isConnected && trusts === null && isOwn(actor)
   const found = answers.flatMap(({ id, value }) =>
     value.clients
       .filter((client) => client.trusts?.includes(newCa) !== true && !isOwnRequest(client))
@@ -48,6 +52,7 @@ export async function oldCaClients(
     address: actor.address,
     group,
     token: names.get(`${group} ${actor.fingerprint}`) ?? actor.fingerprint ?? null,
+    user: actor.kind === 'user' ? actor.name! : null,
     trusts: trusts === null ? ('unknown' as const) : ('old' as const),
     connected: isConnected,
     lastSeen: new Date(lastSeenMs).toISOString(),
@@ -56,9 +61,9 @@ export async function oldCaClients(
 }
 
 export function oldCaTable(clients: readonly OldCaClient[]): string {
-  const rows = clients.map(({ address, token, group, server, trusts, connected, lastSeen }) => [
+  const rows = clients.map(({ address, token, user, group, server, trusts, connected, lastSeen }) => [
     address,
-    token ?? '-',
+    user === null ? (token ?? '-') : `user ${JSON.stringify(user)}`,
     group,
     server,
     trusts === 'old' ? 'only the old CA' : 'unknown',

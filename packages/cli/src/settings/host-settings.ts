@@ -40,7 +40,8 @@ export async function hostSettingsOf(command: Command, given: Settings, known?: 
   const flags = settingFlagsOf(command)
   await check(given, flags)
   const stored = known === undefined ? {} : { ...readFlags(given.data), ...flagsIn(known) }
-  for (const name of command.opts<{ unset?: SettingName[] }>().unset ?? []) delete stored[name]
+  const { unset = [] } = command.opts<{ unset?: SettingName[] }>()
+  for (const name of unset) delete stored[name]
   // A new host stores its zone and its clock error from any source.
   if (known === undefined) Object.assign(stored, flagsIn({ zone: given.zone, clockErrorMs: given.clockError }))
   for (const { name } of STORED) {
@@ -57,10 +58,20 @@ export async function hostSettingsOf(command: Command, given: Settings, known?: 
     configFlags: argumentsOf(flags, 'config'),
     replicaFlags: argumentsOf(flags, 'replica'),
   }
+  // The cluster keeps what these two flags have given when a flag is merely missing, so --unset has to withdraw it.
+  const isWithdrawn = (name: SettingName): boolean => unset.includes(name) && settings[name] === undefined
+  const withdrawn = {
+    ...(isWithdrawn('etcdClientCa') && { cas: '' }),
+    ...(isWithdrawn('etcdClientCertAuth') && { requiresCertificate: false }),
+  }
+  const authority = Object.keys(withdrawn).length === 0 ? undefined : await import('@coppice/authority')
   return {
     settings,
     runOptions: { commandFile: COMMAND_FILE, servers },
-    save: (host) => save(given.data, host, stored),
+    save: (host) => {
+      authority?.followFlags(join(given.data, host.replica.id), withdrawn)
+      return save(given.data, host, stored)
+    },
   }
 }
 

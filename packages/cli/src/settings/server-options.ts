@@ -25,6 +25,7 @@ export async function replicaOptionsOf(
     etcdMetrics: settings.etcdMetrics,
     etcdVersion: settings.etcdVersion,
     etcdClientCa: settings.etcdClientCa === undefined ? undefined : await readClientCa(settings.etcdClientCa),
+    etcdClientCertAuth: settings.etcdClientCertAuth,
     mergeables:
       mergeables === undefined
         ? undefined

@@ -135,6 +135,13 @@ const TABLE = {
     isStored: true,
     page: 'etcd-users.md#client-certificates',
   },
+  etcdClientCertAuth: {
+    schema: booleanSchema,
+    help: "accept a user's password only together with a client certificate, in the whole cluster",
+    only: 'replica',
+    isStored: true,
+    page: 'etcd-users.md#require-a-certificate',
+  },
   mergeables: {
     value: 'file',
     schema: textSchema,

@@ -26,7 +26,7 @@ const refresh = poller(byId('key-list-problem'), 1_000, async (current) => {
   const page: KeyAnswers['list'] =
     refusal === undefined
       ? await current(ask('list', { key: prefix, start: starts.at(-1) ?? '' }))
-      : { entries: may('read') ? coveredWithin(prefix).map((key) => ({ key, isFolder: true })) : [] }
+      : { entries: may('read') || may('view') ? coveredWithin(prefix).map((key) => ({ key, isFolder: true })) : [] }
   const folder = folderOf(prefix)
   nextStart = page.next
   next.disabled = nextStart === undefined

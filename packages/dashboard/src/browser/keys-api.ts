@@ -1,6 +1,6 @@
 // The messages between the key browser and a replica. Keys and values are in hexadecimal, because they can be any bytes.
 
-/** @internal The rights of a token. Without prefixes, they cover all keys. */
+/** @internal The rights of a viewer. Without prefixes, they cover all keys. A user may have `view`: `read` without locks. */
 export interface Rights {
   readonly scopes: readonly string[]
   readonly prefixes: readonly string[]

@@ -17,7 +17,7 @@ export async function loadRights(): Promise<'store' | 'machine'> {
   }
 }
 
-export const may = (scope: 'read' | 'write' | 'lock'): boolean => rights.scopes.includes(scope)
+export const may = (scope: 'read' | 'write' | 'lock' | 'view'): boolean => rights.scopes.includes(scope)
 
 /** Whether the token covers this name, and thus all names that begin with it. */
 export function covers(hex: string): boolean {
@@ -33,7 +33,8 @@ export function coveredWithin(hex: string): string[] {
 
 /** Why the viewer may not read this key or prefix; undefined if it may. */
 export function whyUnreadable(hex: string): string | undefined {
-  if (!may('read')) return 'Your token lacks the scope read.'
+  if (!may('read') && !may('view'))
+    return 'Your token lacks the scope read. A user needs a role that may read a prefix.'
   if (covers(hex)) return undefined
-  return `Your token covers only names that begin with ${names(rights.prefixes.map((each) => JSON.stringify(each)))}.`
+  return `${may('view') ? 'Your roles cover' : 'Your token covers'} only names that begin with ${names(rights.prefixes.map((each) => JSON.stringify(each)))}.`
 }

@@ -1,10 +1,13 @@
 // etcd's login. The password is that of a user, or an access token under any user name.
-import { EMPTY_BYTES, MAX_USER_NAME_CHARS } from '@coppice/protocol'
+import { MAX_USER_NAME_CHARS } from '@coppice/protocol'
 import { isCertificateToken, loginToken, monotonicMs } from '@coppice/runtime'
 import { noteWait } from '@coppice/runtime/server'
-import { Code, EtcdError, loginFailed } from '../errors.js'
+import { Code, EtcdError, loginFailed, needsCertificate } from '../errors.js'
 import { authenticate } from '../services/admission.js'
 import type { Call } from '../services/method.js'
+
+/** Makes a token that names a user in the audit log, and is valid nowhere. */
+const NO_KEY = new Uint8Array(32)
 
 /** Returns the token for the caller's further calls. */
 export async function logIn(call: Call, name: string, password: string): Promise<string> {
@@ -22,6 +25,7 @@ export async function logIn(call: Call, name: string, password: string): Promise
       reason = error.details
     }
   }
+  if (access.authMode() === 'closed' && !call.admitsPassword()) throw needsCertificate()
   const stored =
     name.length > MAX_USER_NAME_CHARS ? null : ((await users.ask({ kind: 'password', name })).password ?? null)
   const since = monotonicMs()
@@ -35,7 +39,7 @@ export async function logIn(call: Call, name: string, password: string): Promise
   // Until authentication is enforced, no client is refused.
   if (access.authMode() === 'both' && password !== '' && !isCertificateToken(password)) return password
   // An unknown name is not recorded, because it may be a password in the wrong field.
-  const claimed = stored === null ? '' : loginToken(name, EMPTY_BYTES)
+  const claimed = stored === null ? '' : loginToken(name, NO_KEY)
   access.audit({ secure: true, token: claimed, group: access.group }, call.from, 'login', 'denied')
   throw Object.assign(loginFailed(reason), { isAudited: true })
 }

@@ -12,9 +12,8 @@ const SCRYPT_COST = { N: 2 ** 14, r: 8, p: 1 }
 const KEY_BYTES = 32
 /** A login with such a password still fits into the request of a caller without a token. */
 const MAX_PASSWORD_BYTES = 1_024
-/** A login fails after it has waited this long for its turn. */
-const MAX_WAIT_MS = 10_000
-const MAX_WAITING_IN_QUEUE = 4_096
+/** The logins of one user from one host that may wait. More are told to try again. */
+const MAX_WAITING = 4_096
 const MAX_REMEMBERED = 10_000
 /** Stands in for a user who does not exist, so that such a login takes as long as any other. */
 const NO_PASSWORD = { salt: '', hash: '' }
@@ -41,65 +40,106 @@ function deriveToken(user: string, password: string, salt: string): Promise<stri
 }
 
 /**
- * Hashes one password at a time, for at most half of the time. Each pair of a host and a user has a queue, and the queues
- * take turns, so a client that repeats a wrong password delays others by only one hash.
+ * Hashes one password at a time. A login waits for as long as its caller does, and passes these queues:
+ *
+ * 1. That of its user and host. At its head, a password that has been hashed before is answered.
+ * 2. If the last password in queue 1 was wrong, the queue of all such logins, which hashes for at most half of the time.
+ * 3. That of its user, so that users take turns however many hosts each has.
+ * 4. That of the hash function.
+ *
+ * Failing clients together thus delay the others by one hash at a time.
  */
 export class Passwords {
-  readonly #queues = new Map<string, (() => Promise<void>)[]>()
-  /** The tokens of recent logins, by a keyed hash of salt and password. A fleet that shares a user then costs one hash. */
-  readonly #remembered = new Map<string, string>()
+  readonly #queues = new Queues()
+  /** The tokens that passwords have yielded, by a keyed hash of the password. Wrong ones never displace right ones. */
+  readonly #right = new Map<string, string>()
+  readonly #wrong = new Map<string, string>()
+  /** The queues of users and hosts whose last new password was wrong. */
+  readonly #failing = new Map<string, true>()
   readonly #secret = randomBytes(KEY_BYTES)
-  #nextHashAt = 0
 
   hash(caller: Caller, user: string, password: string): Promise<PasswordHash> {
-    return this.#inTurn(caller, 'administrators', Infinity, () => this.#paced(() => hashPassword(user, password)))
+    return this.#forAdministrator(caller, () => hashPassword(user, password))
+  }
+
+  /** Like `verify`, for an administrator, whose wrong passwords are no guesses. */
+  async isCurrent(caller: Caller, user: string, password: string, { salt, hash }: PasswordHash): Promise<boolean> {
+    return tokenHash(await this.#forAdministrator(caller, () => deriveToken(user, password, salt))) === hash
   }
 
   /** Returns the user's login token, or undefined if the password is wrong. */
-  verify(caller: Caller, user: string, password: string, stored: PasswordHash | null): Promise<string | undefined> {
+  async verify(
+    caller: Caller,
+    user: string,
+    password: string,
+    stored: PasswordHash | null,
+  ): Promise<string | undefined> {
     const { salt, hash } = stored ?? NO_PASSWORD
-    // A remembered password waits for its turn too. Otherwise a quick answer would confirm a guess without any limit.
-    return this.#inTurn(caller, `${caller.from.replace(/:\d+$/, '')} ${salt}`, MAX_WAIT_MS, async () => {
-      const key = createHmac('sha256', this.#secret).update(`${salt} ${password}`).digest('base64')
-      const token = this.#remembered.get(key) ?? (await this.#paced(() => deriveToken(user, password, salt)))
-      if (tokenHash(token) !== hash) return undefined
-      if (this.#remembered.size >= MAX_REMEMBERED) this.#remembered.delete(this.#remembered.keys().next().value!)
-      this.#remembered.set(key, token)
+    const own = `host ${caller.from.replace(/:\d+$/, '')} ${salt}`
+    if (this.#queues.lengthOf(own) >= MAX_WAITING) throw tooManyRequests('too many passwords are waiting to be checked')
+    const key = createHmac('sha256', this.#secret)
+      .update(JSON.stringify([user, salt, password]))
+      .digest('base64')
+    const known = (): string | undefined => this.#right.get(key) ?? this.#wrong.get(key)
+    const derive = async (): Promise<string> => {
+      const token = await deriveToken(user, password, salt)
+      const isRight = tokenHash(token) === hash
+      remember(isRight ? this.#right : this.#wrong, key, token)
+      if (isRight) this.#failing.delete(own)
+      else remember(this.#failing, own, true)
+      return token
+    }
+    // The hash is computed even if the caller has left by then. Otherwise the lack of a quick answer would refute a guess
+    // for free, and a caller with a short deadline would never get its turn.
+    const token = await this.#queues.run(own, async () => {
+      if (caller.isCanceled) throw CANCELED
+      const inTurn = (work: () => Promise<string>): Promise<string> =>
+        this.#queues.run(`user ${salt}`, async () => known() ?? this.#queues.run('hash', work))
+      return known() ?? (this.#failing.has(own) ? this.#paced(inTurn, derive) : inTurn(derive))
+    })
+    return tokenHash(token) === hash ? token : undefined
+  }
+
+  /** Runs `hash` through `inTurn`, and then keeps the other failing logins waiting for as long as the hash has taken. */
+  #paced(inTurn: (work: () => Promise<string>) => Promise<string>, hash: () => Promise<string>): Promise<string> {
+    return this.#queues.run('failing', async () => {
+      let startedAt = Infinity
+      const token = await inTurn(() => {
+        startedAt = monotonicMs()
+        return hash()
+      })
+      await pause(Math.max(0, monotonicMs() - startedAt))
       return token
     })
   }
 
-  async #paced<T>(hash: () => Promise<T>): Promise<T> {
-    await pause(Math.max(0, this.#nextHashAt - monotonicMs()))
-    const startedAt = monotonicMs()
-    const result = await hash()
-    this.#nextHashAt = monotonicMs() + (monotonicMs() - startedAt)
+  #forAdministrator<T>(caller: Caller, hash: () => Promise<T>): Promise<T> {
+    return this.#queues.run('administrators', () =>
+      caller.isCanceled ? Promise.reject(CANCELED) : this.#queues.run('hash', hash),
+    )
+  }
+}
+
+/** Named queues, each of which runs one task at a time, in order. */
+class Queues {
+  readonly #queues = new Map<string, { last: Promise<unknown>; length: number }>()
+
+  lengthOf(name: string): number {
+    return this.#queues.get(name)?.length ?? 0
+  }
+
+  run<T>(name: string, task: () => Promise<T>): Promise<T> {
+    const queue = this.#queues.get(name) ?? { last: Promise.resolve(), length: 0 }
+    this.#queues.set(name, queue)
+    queue.length++
+    const result = queue.last.then(task)
+    const leave = (): void => void (--queue.length === 0 && this.#queues.delete(name))
+    queue.last = result.then(leave, leave)
     return result
   }
+}
 
-  #inTurn<T>(caller: Caller, name: string, maxWaitMs: number, work: () => Promise<T>): Promise<T> {
-    const busy = (): Error => tooManyRequests('too many passwords are waiting to be checked')
-    const deadline = monotonicMs() + maxWaitMs
-    return new Promise((resolve, reject) => {
-      const isIdle = this.#queues.size === 0
-      const queue = this.#queues.get(name) ?? []
-      if (queue.length >= MAX_WAITING_IN_QUEUE) throw busy()
-      queue.push(async () => {
-        if (caller.isCanceled) reject(CANCELED)
-        else if (monotonicMs() > deadline) reject(busy())
-        else await work().then(resolve, reject)
-      })
-      this.#queues.set(name, queue)
-      if (isIdle) void this.#serveQueues()
-    })
-  }
-
-  async #serveQueues(): Promise<void> {
-    // The loop also visits the queues that are added meanwhile, or moved to the end.
-    for (const [name, queue] of this.#queues) {
-      await queue.shift()!()
-      this.#queues.delete(name)
-      if (queue.length > 0) this.#queues.set(name, queue)
-    }
-  }
+function remember<T>(map: Map<string, T>, key: string, value: T): void {
+  if (map.size >= MAX_REMEMBERED) map.delete(map.keys().next().value!)
+  map.set(key, value)
 }

@@ -3,7 +3,6 @@
 import { connectAdmin } from '@coppice/clerk'
 import { CoppiceError, type UsersAnswer, type UsersRequest } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { tokenHash } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import { decodeEtcdReply, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError, permissionDenied, toEtcdError } from '../errors.js'
@@ -29,11 +28,6 @@ export class Users {
   async localRevision(): Promise<Revision> {
     const answer = await this.#readLocal(this.#server, STATUS_QUERY)
     return 'status' in answer ? 0 : decodeEtcdReply(answer).revision
-  }
-
-  /** Returns this replica's backup file if the user of this token has the role root. Every member can check that. */
-  backupFor(token: string): ReturnType<GroupAccess['backup']> {
-    return this.ask({ kind: 'status', onBehalfOf: tokenHash(token) }).then(() => this.#access.backup(this.#server))
   }
 
   /** The request has the rights of this server, unless it has `onBehalfOf`. Rejects with one of etcd's errors. */

@@ -7,6 +7,7 @@ import { tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
 import { admit, auditRefusal, maxRequestBytes, whileLeaderExists } from '../services/admission.js'
+import { LOGIN_METHOD } from '../services/auth.js'
 import { startDeadline } from '../services/deadline.js'
 import type { Call, Gateway, Method, StreamingMethod, UnaryMethod } from '../services/method.js'
 import { GETS, LISTS, poolFor, SMALL_RESPONSE_BYTES } from '../services/slots.js'
@@ -15,6 +16,7 @@ import { whenReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
 import { runDirectly, type Response } from './direct.js'
 import { encodeFrame, encodeFrameInParts, FrameReader, type ReceivedMessage } from './frames.js'
+import { asRetried } from './retries.js'
 import { errorBlock, OK_TRAILERS, RESPONSE_HEADERS } from './status.js'
 
 /** A partly received message occupies memory, so it must be completed or grow by PROGRESS_BYTES in this time, in ms. */
@@ -32,6 +34,7 @@ export interface CallOwner {
   readonly isDraining: boolean
   flushSoon(): void
   onAuthenticated(): void
+  admitsPassword(): boolean
   /** Called exactly once for each started call, when its method has ended or will never run. */
   onMethodEnded(): void
 }
@@ -120,6 +123,14 @@ export class GrpcCall implements Call {
 
   onAuthenticated(): void {
     this.#owner.onAuthenticated()
+  }
+
+  admitsPassword(): boolean {
+    return this.#owner.admitsPassword()
+  }
+
+  get isLoggingIn(): boolean {
+    return this.#phase === 'running' && this.#method.name === LOGIN_METHOD
   }
 
   start(): void {
@@ -351,7 +362,7 @@ export class GrpcCall implements Call {
   }
 
   readonly #fail = (error: unknown): void => {
-    const failure = toEtcdError(error)
+    const failure = asRetried(toEtcdError(error), this.#method)
     auditRefusal(this, failure)
     this.#finish(errorBlock(failure, !this.#hasResponded), failure.code)
   }

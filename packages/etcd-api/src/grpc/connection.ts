@@ -1,5 +1,6 @@
 // The gRPC calls of one HTTP/2 connection. Each call is admitted or refused by itself, because a proxy carries many
 // callers on one connection.
+import { admitsPassword } from '@coppice/runtime'
 import { AUTHENTICATED, type Http2Connection, type RequestHead, type ServerConnection } from '@coppice/runtime/server'
 import { tokenOfConnection } from '../credentials.js'
 import { Code, EtcdError, toEtcdError, tooManyRequests } from '../errors.js'
@@ -8,6 +9,7 @@ import type { Gateway } from '../services/method.js'
 import { ConnectionSlots } from '../services/slots.js'
 import { unsupported } from '../services/unsupported.js'
 import { GrpcCall, type CallOwner } from './call.js'
+import { asRetried } from './retries.js'
 import { errorBlock } from './status.js'
 
 const BY_NAME = new Map(METHODS.map((method) => [method.name, method]))
@@ -30,7 +32,7 @@ export class GrpcConnection implements CallOwner {
     this.gateway = gateway
     this.http2 = accepted.core
     this.address = `${socket.remoteAddress}:${socket.remotePort}`
-    this.certificateToken = tokenOfConnection(gateway.access, socket, accepted.peer)
+    this.certificateToken = tokenOfConnection(gateway.access, socket)
     this.slots = ConnectionSlots.of(socket)
     this.#accepted = accepted
     this.closed = new Promise((resolve) => socket.once('close', () => resolve()))
@@ -45,6 +47,10 @@ export class GrpcConnection implements CallOwner {
 
   onAuthenticated(): void {
     this.#accepted.authenticated()
+  }
+
+  admitsPassword(): boolean {
+    return admitsPassword(this.#accepted.socket)
   }
 
   onMethodEnded(): void {
@@ -62,10 +68,10 @@ export class GrpcConnection implements CallOwner {
   }
 
   #onCall(id: number, head: RequestHead): GrpcCall | undefined {
+    const method = BY_NAME.get(head.path)
     try {
       const refusal = this.#accepted.refusal()
       if (refusal !== undefined) throw new EtcdError(Code.UNAUTHENTICATED, refusal)
-      const method = BY_NAME.get(head.path)
       if (method === undefined) throw unsupported(head.path)
       if (this.#running >= AUTHENTICATED.maxStreams)
         throw tooManyRequests(`this connection already has ${this.#running} calls running, which is the limit`)
@@ -74,7 +80,7 @@ export class GrpcConnection implements CallOwner {
       call.start()
       return call
     } catch (error) {
-      this.http2.finish(id, errorBlock(toEtcdError(error), true))
+      this.http2.finish(id, errorBlock(asRetried(toEtcdError(error), method), true))
       return undefined
     }
   }

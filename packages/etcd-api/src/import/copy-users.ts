@@ -32,7 +32,7 @@ export async function prepareUsers(
     // An operator who supplies passwords relies on the users.
     if (given.size > 0) throw invalidArgument(`the users cannot be copied, so nothing was: ${whyNotCopied}`)
     const notCopied = names ?? { users: null, roles: null }
-    return async () => ({ ...NONE, withoutPassword: [], notCopied, whyNotCopied })
+    return async () => ({ ...NONE, withoutPassword: [], withOtherPassword: [], notCopied, whyNotCopied })
   }
   if (names === undefined) return skip('log in to etcd as a user with the role root')
   const unknown = [...given.keys()].filter((name) => !names.users.includes(name))
@@ -44,17 +44,18 @@ export async function prepareUsers(
   const refusal = await refusalOf(target)
   if (refusal !== undefined) return skip(refusal)
   const passwords = new Map(login === undefined ? given : [[login.name, login.password], ...given])
+  const withOtherPassword = await refusedBy(source, given)
   const requests: string[] = []
   for await (const change of changesOf(source, names, passwords)) requests.push(encodeRequest(requestFor(change)))
   return async () => {
     for (const [i, request] of requests.entries()) {
       const result = await target.tokens.askUsers(request)
-      // The group cannot switch to the data format that users need.
+      // The group has failed to switch to the data format that users need.
       if (i === 0 && result.users === undefined) return skip(result.message)()
       decodeAnswer(result, TOLERATED)
     }
     const withoutPassword = names.users.filter((name) => !passwords.has(name))
-    return { ...names, withoutPassword, notCopied: NONE, whyNotCopied: null }
+    return { ...names, withoutPassword, withOtherPassword, notCopied: NONE, whyNotCopied: null }
   }
 }
 
@@ -70,10 +71,25 @@ async function namesIn(source: SourceClient): Promise<Names | undefined> {
   }
 }
 
+/** Returns the users whose passwords etcd refuses. An etcd with authentication disabled checks none. */
+async function refusedBy(source: SourceClient, passwords: ReadonlyMap<string, string>): Promise<string[]> {
+  const refused: string[] = []
+  for (const [name, password] of passwords) {
+    try {
+      await source.logIn({ name, password })
+    } catch (error) {
+      if (hasCode(error, Code.FAILED_PRECONDITION)) return []
+      // The code is UNKNOWN for a user who has no password.
+      if (!hasCode(error, Code.INVALID_ARGUMENT) && !hasCode(error, Code.UNKNOWN)) throw error
+      refused.push(name)
+    }
+  }
+  return refused
+}
+
 async function refusalOf({ tokens }: UsersTarget): Promise<string | undefined> {
   try {
-    await tokens.askUsers(encodeRequest({ kind: 'status' }))
-    return undefined
+    return decodeAnswer(await tokens.askUsers(encodeRequest({ kind: 'status' }))).cannotStore
   } catch (error) {
     if (error instanceof CoppiceError && error.code === 'PROTOCOL_VERSION') return 'upgrade every replica first'
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') throw error

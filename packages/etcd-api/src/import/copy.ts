@@ -57,6 +57,7 @@ async function copy(source: SourceClient, store: Store, from: EtcdSource, target
   const sourceRevision = page.header!.revision
   await checkKeys(source, sourceRevision)
   const copyUsers = await prepareUsers(source, target, from.user)
+  const sourceRequiresCertificate = await source.requiresCertificate()
   await untilReady(store, true)
   await store.write({ kind: OP_ETCD_BEGIN_IMPORT, revision: sourceRevision + REVISION_GAP })
   // The users follow the check that the group is empty, so that an import into the wrong cluster grants no access.
@@ -89,7 +90,7 @@ async function copy(source: SourceClient, store: Store, from: EtcdSource, target
   const { revision } = await store.status()
   await store.write({ kind: OP_ETCD_COMPACT, revision }, EtcdStatus.COMPACTED)
   const laterRevisions = (await range({ key: ALL, limit: 1 })).header!.revision - sourceRevision
-  return { keys, leases: leases.count, sourceRevision, laterRevisions, revision, ...users }
+  return { keys, leases: leases.count, sourceRevision, laterRevisions, revision, sourceRequiresCertificate, ...users }
 }
 
 /** Checks, before anything is copied, that no key of the source is too long for the group. Throws if one is. */

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from 'node:http2'
 import { CoppiceError } from '@coppice/protocol'
-import { Code, EtcdError } from '../errors.js'
+import { Code, EtcdError, hasCode } from '../errors.js'
 import { encodeFrame, FrameReader } from '../grpc/frames.js'
 import { AuthenticateRequest, AuthenticateResponse } from '../schema/auth.js'
 import { decodeResponse, type Message } from '../schema/message.js'
@@ -11,13 +11,19 @@ import type { EtcdSource } from './types.js'
 const CONNECT_TIMEOUT_MS = 5_000
 /** A call fails after this many ms without a byte from etcd. */
 const CALL_TIMEOUT_MS = 60_000
+/** The most logins for one call. */
+const MAX_LOGINS = 3
 
 export class SourceClient {
   readonly #session: ClientHttp2Session
-  #token: string | undefined
+  readonly #source: EtcdSource
+  /** The token of the newest login. */
+  #token: Promise<string> | undefined
 
-  private constructor(session: ClientHttp2Session) {
+  /** `source` has the one endpoint of `session`. */
+  private constructor(session: ClientHttp2Session, source: EtcdSource) {
     this.#session = session
+    this.#source = source
   }
 
   static async connect({ endpoints, tls, user }: EtcdSource): Promise<SourceClient> {
@@ -32,11 +38,8 @@ export class SourceClient {
       session.on('error', () => undefined)
       try {
         await once(session, 'remoteSettings', { signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) })
-        const client = new SourceClient(session)
-        if (user !== undefined)
-          client.#token = (
-            await client.call('Auth/Authenticate', AuthenticateRequest, AuthenticateResponse, user)
-          ).token
+        const client = new SourceClient(session, { endpoints: [endpoint], tls, user })
+        if (user !== undefined) await (client.#token = client.logIn(user))
         return client
       } catch (error) {
         session.destroy()
@@ -48,12 +51,45 @@ export class SourceClient {
     throw new CoppiceError(message, { code: 'UNAVAILABLE', outcome: 'not-applied' })
   }
 
-  /** Makes a unary call of a method in the package etcdserverpb. */
+  /** Returns the user's token. */
+  async logIn(user: { readonly name: string; readonly password: string }): Promise<string> {
+    return (await this.#send('Auth/Authenticate', AuthenticateRequest, AuthenticateResponse, user)).token
+  }
+
+  /** Whether etcd refuses a connection without the client certificate of this one. */
+  async requiresCertificate(): Promise<boolean> {
+    const { endpoints, tls } = this.#source
+    if (tls?.cert === undefined) return false
+    const without = await SourceClient.connect({ endpoints, tls: { ca: tls.ca } }).catch(() => undefined)
+    without?.close()
+    return without === undefined
+  }
+
+  /** Makes a unary call of a method in the package etcdserverpb. Logs in again if the token has expired. */
   async call<Out, In>(
     method: string,
     request: Message<unknown, Out>,
     response: Message<In, never>,
     fields: Out,
+  ): Promise<In> {
+    const { user } = this.#source
+    for (let logins = 0; ; logins++) {
+      const used = this.#token
+      try {
+        return await this.#send(method, request, response, fields, await used)
+      } catch (error) {
+        if (user === undefined || logins === MAX_LOGINS || !needsNewToken(error)) throw error
+        if (this.#token === used) this.#token = this.logIn(user)
+      }
+    }
+  }
+
+  async #send<Out, In>(
+    method: string,
+    request: Message<unknown, Out>,
+    response: Message<In, never>,
+    fields: Out,
+    token?: string,
   ): Promise<In> {
     const headers = {
       ':method': 'POST',
@@ -61,7 +97,7 @@ export class SourceClient {
       'content-type': 'application/grpc',
       te: 'trailers',
     }
-    const stream = this.#session.request({ ...headers, token: this.#token })
+    const stream = this.#session.request({ ...headers, token })
     stream.setTimeout(CALL_TIMEOUT_MS, () => stream.destroy(new Error(`etcd has stopped answering ${method}`)))
     const status: IncomingHttpHeaders = {}
     for (const event of ['response', 'trailers']) stream.on(event, (received) => Object.assign(status, received))
@@ -77,4 +113,9 @@ export class SourceClient {
   close(): void {
     this.#session.destroy()
   }
+}
+
+/** A JWT also becomes invalid when any user or role changes. etcd reports that with a message, and no code of its own. */
+function needsNewToken(error: unknown): boolean {
+  return hasCode(error, Code.UNAUTHENTICATED) || /revision (of auth store|in header) is old/.test(String(error))
 }

@@ -29,6 +29,8 @@ export interface EtcdImport extends ImportedUsers {
    * The number of revisions that the source has written after the copied revision. These later writes were not copied.
    */
   readonly laterRevisions: number
+  /** Whether the source refuses clients without a certificate. */
+  readonly sourceRequiresCertificate: boolean
   /** The revision of the group after the import. */
   readonly revision: number
 }
@@ -45,6 +47,8 @@ export interface ImportedUsers {
   readonly roles: readonly string[]
   /** The copied users whose passwords were not supplied. */
   readonly withoutPassword: readonly string[]
+  /** The copied users whose supplied passwords etcd has refused. They have those passwords in the group. */
+  readonly withOtherPassword: readonly string[]
   /** What it takes to copy the users and roles in `notCopied`. */
   readonly whyNotCopied: string | null
   /** The users and roles of the source that were not copied. Null if etcd refused to list them. */

@@ -1,8 +1,8 @@
 // Serves a method with JSON, as etcd's gateway does. A stream is one JSON object per line.
 import { once } from 'node:events'
 import { STATUS_CODES } from 'node:http'
-import type { Call as HttpCall } from '@coppice/lookout'
-import { clearTimeout } from '@coppice/runtime'
+import { addressOf, type Call as HttpCall } from '@coppice/lookout'
+import { admitsPassword, clearTimeout } from '@coppice/runtime'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
@@ -61,7 +61,7 @@ class JsonCall implements Call {
   constructor(gateway: Gateway, http: HttpCall) {
     const { headers, socket } = http.request
     this.gateway = gateway
-    const ofCertificate = tokenOfConnection(gateway.access, socket, http.who.peer)
+    const ofCertificate = tokenOfConnection(gateway.access, socket)
     this.token = tokenOfHeader(headers.authorization) || ofCertificate
     this.requiresLeader = headers['grpc-metadata-hasleader'] === 'true'
     this.#http = http
@@ -79,8 +79,11 @@ class JsonCall implements Call {
   }
 
   get from(): string {
-    const { remoteAddress, remotePort } = this.#http.request.socket
-    return `${remoteAddress}:${remotePort}`
+    return addressOf(this.#http.request)
+  }
+
+  admitsPassword(): boolean {
+    return admitsPassword(this.#http.request.socket)
   }
 
   get isCanceled(): boolean {
@@ -157,8 +160,7 @@ export class JsonServer {
       await running
     } catch (error) {
       const failure = toEtcdError(error)
-      const { remoteAddress, remotePort } = request.socket
-      auditRefusal(call ?? { gateway: this.#gateway, token: '', from: `${remoteAddress}:${remotePort}` }, failure)
+      auditRefusal(call ?? { gateway: this.#gateway, token: '', from: addressOf(request) }, failure)
       if (error === SERVED_ELSEWHERE) return
       code = request.socket.destroyed ? Code.CANCELED : failure.code
       sendError(response, failure)

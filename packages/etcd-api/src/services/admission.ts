@@ -1,7 +1,8 @@
 // The checks before a request is read, over both protocols: the caller's token and, if the caller asks for that,
 // whether the group can be reached. The replica checks the token's scopes again for each operation.
+import { isLoginToken } from '@coppice/runtime'
 import { certifiedUserOf } from '../credentials.js'
-import { Code, hasCode, noLeader, noToken, permissionDenied, type EtcdError } from '../errors.js'
+import { Code, hasCode, needsCertificate, noLeader, noToken, permissionDenied, type EtcdError } from '../errors.js'
 import { MAX_REQUEST_BYTES } from '../request-budget.js'
 import type { Call, Method } from './method.js'
 
@@ -15,6 +16,8 @@ export function maxRequestBytes({ token = 'required' }: Method): number {
 /** Returns undefined if the call is admitted at once. Otherwise the promise rejects if the call is refused. */
 export function admit(call: Call, { token: need = 'required' }: Method): Promise<void> | undefined {
   const { access, connections, leader } = call.gateway
+  if (need !== 'ignored' && isLoginToken(call.token) && !call.admitsPassword())
+    return Promise.reject(needsCertificate())
   // A client may have a certificate only for TLS, and be about to log in with a password.
   const mayLogIn = need === 'optional' && (call.token === '' || certifiedUserOf(call.token) !== undefined)
   const isExempt = access.authMode() !== 'closed' || need === 'ignored' || mayLogIn

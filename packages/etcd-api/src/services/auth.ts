@@ -18,11 +18,12 @@ import type { Message } from '../schema/message.js'
 import { authenticate } from './admission.js'
 import { method, type Call, type Method } from './method.js'
 
+export const LOGIN_METHOD = '/etcdserverpb.Auth/Authenticate'
 const ALL_KEYS: Permission = { key: '', rangeEnd: '00', access: 'readwrite' }
 
 export const authMethods: readonly Method[] = [
   method({
-    name: '/etcdserverpb.Auth/Authenticate',
+    name: LOGIN_METHOD,
     paths: ['/auth/authenticate'],
     token: 'ignored',
     request: pb.AuthenticateRequest,
@@ -46,8 +47,7 @@ export const authMethods: readonly Method[] = [
       return { header: await headerOf(call), enabled, authRevision: Math.max(1, revision) }
     },
   }),
-  // As in etcd, enabling authentication again succeeds.
-  authMethod('AuthEnable', 'enable', Empty, HeaderOnly, (call) => requireAdmin(call).then(() => ({}))),
+  authMethod('AuthEnable', 'enable', Empty, HeaderOnly, enable),
   authMethod('AuthDisable', 'disable', Empty, HeaderOnly, async (call) => {
     if (call.gateway.access.authMode() !== 'closed') return {}
     return audited(call, 'auth.disable', {}, async () => {
@@ -131,6 +131,17 @@ async function ask(call: Call, request: UsersRequest): Promise<UsersAnswer> {
   })
 }
 
+/**
+ * Authentication is on already. In etcd, the user root has the role root from this moment on, because etcdctl grants it
+ * when etcd asks for that, and etcd's guide relies on it.
+ */
+async function enable(call: Call): Promise<object> {
+  if (!(await namesOf(call, { kind: 'users' })).includes(ROOT)) return {}
+  if ((await namesOf(call, { kind: 'user', name: ROOT })).includes(ROOT)) return {}
+  if (!(await namesOf(call, { kind: 'roles' })).includes(ROOT)) await change(call, { kind: 'role.add', role: ROOT })
+  return change(call, { kind: 'user.grant-role', user: ROOT, role: ROOT })
+}
+
 async function requireAdmin(call: Call): Promise<void> {
   await ask(call, { kind: 'status' })
 }
@@ -155,7 +166,11 @@ function change(call: Call, wanted: UserChange, password?: string): Promise<obje
   return audited(call, wanted.kind, auditDetailsOf(wanted), async () => {
     await requireAdmin(call)
     if (password === undefined || !('password' in wanted)) return ask(call, requestFor(wanted))
-    const hashed = await call.gateway.passwords.hash(call, wanted.user, password)
+    const { passwords, users } = call.gateway
+    // A new salt would end the user's logins and watches, although nothing has changed.
+    const stored = wanted.kind === 'user.passwd' && (await users.ask({ kind: 'password', name: wanted.user })).password
+    if (stored && (await passwords.isCurrent(call, wanted.user, password, stored))) return {}
+    const hashed = await passwords.hash(call, wanted.user, password)
     return ask(call, requestFor({ ...wanted, password: hashed }))
   })
 }

@@ -2,7 +2,6 @@
 import { createHash } from 'node:crypto'
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { userOfToken } from '@coppice/runtime'
 import { decodeEtcdReply, readStoreStatus } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { Code, EtcdError, noLeader, noToken, permissionDenied } from '../errors.js'
@@ -151,10 +150,9 @@ async function statusWithoutLeader({ gateway, token }: Call): Promise<Encodable<
 type SendPart = Send<Encodable<typeof pb.SnapshotResponse>>
 
 /** Streams the backup file of this replica, which `coppice restore` reads. */
-async function sendBackup({ gateway: { access, users }, token, from }: Call, send: SendPart): Promise<void> {
-  const who = { secure: true, token, group: access.group }
-  const isUser = access.authMode() === 'closed' && userOfToken(token) !== undefined
-  const backup = await (isUser ? users.backupFor(token) : access.backup(who))
+async function sendBackup({ gateway: { access }, token, from }: Call, send: SendPart): Promise<void> {
+  const who = callerOf(access, token)
+  const backup = await access.backup(who)
   if ('status' in backup && backup.status === 503) throw new EtcdError(Code.UNAVAILABLE, backup.words)
   let outcome: 'ok' | 'denied' | 'failed' = 'status' in backup ? 'denied' : 'failed'
   try {

@@ -5,6 +5,7 @@ import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@co
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
 import * as pb from '../schema/kv.js'
+import { renewForeign } from '../store/foreign-leases.js'
 import { NotEnabled, type Store } from '../store/store.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
@@ -96,12 +97,18 @@ function keepAlive(
   if (!store.enabled) throw new NotEnabled()
   const { keepAlives } = call.gateway
   const renewer = keepAlives.renewerOf(call)
+  const renewing = (id: bigint): Pick<Store, 'write'> => ({
+    write: async (...request) => {
+      const reply = await store.write(...request)
+      return reply.status === EtcdStatus.OK ? reply : ((await renewForeign(call, store, id)) ?? reply)
+    },
+  })
   return new Promise((resolve, reject) => {
     const renewAll = async (): Promise<void> => {
       let sent = Promise.resolve()
       let count = 0
       for await (const { id } of requests) {
-        sent = Promise.all([keepAlives.renew(store, renewer, id), sent]).then(([{ revision, ttlMs }]) =>
+        sent = Promise.all([keepAlives.renew(renewing(id), renewer, id), sent]).then(([{ revision, ttlMs }]) =>
           send({ header: call.gateway.header(store, revision), id, ttl: ttlMs / 1_000 }),
         )
         // A failure must end the stream at once, even while the client sends nothing.

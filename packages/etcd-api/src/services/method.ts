@@ -54,6 +54,8 @@ export interface Call {
   readonly isCanceled: boolean
   /** Called when the caller has shown a valid token, or needs none. */
   onAuthenticated(): void
+  /** Whether the caller's connection may be used by a user who logs in with a password. */
+  admitsPassword(): boolean
   /** Calls `release` when the response is complete or the call has failed. */
   atEnd(release: () => void): void
   /** Runs `work` with the caller's connection to the group, once the group can serve etcd requests. */

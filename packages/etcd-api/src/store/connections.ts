@@ -10,6 +10,8 @@ import { LocalReads } from './local-reads.js'
 import { NotEnabled, pause, Store } from './store.js'
 import type { Tokens } from './tokens.js'
 
+/** The key of this server's own connection. No header can carry it, and no certificate stands for it. */
+const SERVER = 'certificate:server'
 const IDLE_TIMEOUT_MS = 60_000
 /** While this many connections are open, idle ones are closed sooner. That time still exceeds a request's timeout. */
 const CROWDED = { connections: 256, idleTimeoutMs: 15_000 }
@@ -59,6 +61,11 @@ export class Connections {
     } finally {
       connection.users--
     }
+  }
+
+  /** Like `use`, with the rights of this server. The gateway must have authorized its caller itself. */
+  useAsServer<T>(work: (store: Store) => Promise<T>): Promise<T> {
+    return this.use(SERVER, (store) => whenReady(store, work))
   }
 
   /** Whether the group has served this token, and has not refused it since. */
@@ -112,13 +119,14 @@ export class Connections {
     return connection
   }
 
-  async #connect(token: string): Promise<Store> {
+  async #connect(key: string): Promise<Store> {
+    const token = key === SERVER ? '' : key
     const { group, configServers, dial, dialAsServer } = this.#access
     // The group accepts a token that stands for a client certificate only from a server that has verified the
     // certificate. For such a token, connect with this server's identity.
-    const way = isCertificateToken(token) ? dialAsServer : dial
+    const way = isCertificateToken(key) ? dialAsServer : dial
     const store = new Store(await connectClerk(configServers(), { group, token, signal: this.#closing.signal }, way))
-    store.local = new LocalReads(this.#access, callerOf(this.#access, token), store.direct.observed!)
+    store.local = new LocalReads(this.#access, { ...callerOf(this.#access, key), token }, store.direct.observed!)
     return store
   }
 
@@ -129,8 +137,8 @@ export class Connections {
   async #explain(error: unknown, token: string): Promise<EtcdError> {
     if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED') return toEtcdError(error)
     if (token === '') return noToken()
-    const invalid = await this.#tokens.verify(token).then(() => undefined, toEtcdError)
-    return invalid?.lacksToken === true ? invalid : toEtcdError(error)
+    // If the check fails for a passing reason, that is reported, because a denial is final for a client.
+    return this.#tokens.verify(token).then(() => toEtcdError(error), toEtcdError)
   }
 
   #close(token: string, connection: Connection): void {

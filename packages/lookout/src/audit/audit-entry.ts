@@ -1,17 +1,9 @@
 // The entries of the audit log. They contain no keys, values or secrets.
-import { isCertificateToken, tokenHash, userOfToken } from '@coppice/runtime'
-import type { CallerCredentials } from '@coppice/runtime/server'
+import { identityOf, type CallerCredentials, type Identity } from '@coppice/runtime/server'
 
-/** @internal The identity of a caller. */
-export interface Actor {
-  /**
-   * The kind of caller. `server` means that the caller presented a server's certificate, which an operator on that
-   * server's host also uses.
-   */
-  readonly kind: 'server' | 'token' | 'user' | 'anonymous'
-  /** The calling server's id, the name that a user has given, or the token's name if the recording server knows it. */
-  readonly name?: string | undefined
-  /** Identifies the secret of a token: the first 16 hex digits of its SHA-256. */
+/** @internal The identity of a caller, and its address. */
+export interface Actor extends Pick<Identity, 'kind' | 'name'> {
+  /** Identifies the secret of a token: the first 16 hex digits of its SHA-256. Malformed tokens have none. */
   readonly fingerprint?: string | undefined
   /** The caller's network address. */
   readonly address: string
@@ -43,17 +35,17 @@ export function fingerprintOf(hash: string): string {
 }
 
 /** @internal */
-export function actorOf({ peer, token }: Pick<CallerCredentials, 'peer' | 'token'>, address: string): Actor {
-  // A server that presents the token of a client certificate acts for that client.
-  if (peer !== undefined && peer.role !== 'client' && !isCertificateToken(token))
-    return { kind: 'server', name: peer.id, address }
-  if (token === '') return { kind: 'anonymous', address }
-  const user = userOfToken(token)
-  if (user !== undefined) return { kind: 'user', name: user, address }
-  return { kind: 'token', fingerprint: fingerprintOf(tokenHash(token)), address }
+export function actorOf(who: Pick<CallerCredentials, 'peer' | 'token'>, address: string): Actor {
+  const { hash, ...identity } = identityOf(who)
+  return hash === undefined ? { ...identity, address } : { ...identity, fingerprint: fingerprintOf(hash), address }
+}
+
+/** The same text for all connections of one caller from one host. */
+export function keyOfActor(actor: Actor): string {
+  return JSON.stringify([actor.kind, actor.fingerprint ?? actor.name, hostOf(actor)])
 }
 
 /** The address without its port, which changes with every connection. */
-export function hostOf({ address }: Pick<Actor, 'address'>): string {
+function hostOf({ address }: Pick<Actor, 'address'>): string {
   return address.replace(/:\d+$/, '')
 }

@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
-import { hostOf, type AuditEntry } from './audit-entry.js'
+import { keyOfActor, type AuditEntry } from './audit-entry.js'
 
 /** A file is rotated at this size, and one older file is kept. */
 const MAX_FILE_BYTES = 8 * 1024 * 1024
@@ -71,7 +71,7 @@ export class AuditLog {
       this.#windowEndsAt = now + WINDOW_MS
       this.#refusals.clear()
     }
-    const key = [hostOf(actor), actor.fingerprint, group, action, outcome, details?.['reason']].join(' ')
+    const key = [keyOfActor(actor), group, action, outcome, details?.['reason']].join(' ')
     if (this.#refusals.has(key) || this.#refusals.size >= MAX_REFUSALS) {
       this.#suppressed++
       return false

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import { replaceFile } from '@coppice/runtime/server'
-import { hostOf, type Actor } from './audit-entry.js'
+import { keyOfActor, type Actor } from './audit-entry.js'
 
 const FILE = 'token-uses.json'
 /** Token uses are saved at most this often, and at shutdown. */
@@ -42,7 +42,7 @@ export class ClientRegistry {
   readonly #path: string | undefined
   readonly #warn: (message: string) => void
   readonly #connected = new Set<Client>()
-  /** The most recent past connection of each combination of group, token and host. */
+  /** The most recent past connection of each combination of group, caller and host. */
   readonly #past = new Map<string, KnownClient>()
   /** The time of each token's last use. The map is loaded from its file when it is first needed. */
   #uses: Map<string, number> | undefined
@@ -118,7 +118,7 @@ export class ClientRegistry {
 }
 
 function keyOf({ group, actor }: Client): string {
-  return `${group} ${actor.fingerprint ?? actor.kind} ${hostOf(actor)}`
+  return `${group} ${keyOfActor(actor)}`
 }
 
 function remember<T>(map: Map<string, T>, key: string, value: T): void {

@@ -6,7 +6,7 @@ import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { refusalOf } from '../http/callers.js'
 
 /** The viewer's token is verified again after this many updates. */
-const ASK_AGAIN = 30
+const ASK_AGAIN = 2
 
 export function streamRoute(server: ObservedServer, views: Views): Route {
   return {

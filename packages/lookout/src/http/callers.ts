@@ -1,8 +1,10 @@
-// Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, a person or an application by a
-// token.
+// Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, and a person or an application by a token, a
+// password or a client certificate.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
+import { admitsPassword, isCertificateToken, isLoginToken, isRandomToken, proofOf } from '@coppice/runtime'
+import { isServer, presentedIn, showsServerCertificate } from '@coppice/runtime/server'
 import type { Asker, CallerCredentials } from '@coppice/runtime/server'
-import type { ObservedServer } from '../observed-server.js'
+import { itself, type ObservedServer } from '../observed-server.js'
 import type { IncomingMessage } from './node-types.js'
 
 /** @internal The HTTP status and the message of a refusal. */
@@ -17,29 +19,51 @@ export interface HttpRefusal {
  */
 const FOR = 'coppice-for'
 
-/** The credentials of a request. The token is a bearer token, or the password of basic authentication. */
-export function shownBy({ headers }: IncomingMessage, { peer, secure }: Asker, group: GroupName): CallerCredentials {
+/** The header in which a server passes on the address of the caller for whom it logs in. */
+export const FROM = 'coppice-from'
+
+/** @internal Why a password is not enough. */
+export const NEEDS_CERTIFICATE = 'this cluster accepts the password of a user only together with a client certificate'
+
+/** The credentials of a request. A token or a password in its headers takes precedence over a client certificate. */
+export function shownBy(
+  { headers, socket }: IncomingMessage,
+  { peer, secure }: Asker,
+  server: ObservedServer,
+  group: GroupName,
+): CallerCredentials {
   const other = headers[FOR]
-  if (typeof other === 'string') return { peer: undefined, secure, group, token: other }
-  const [kind = '', secret = ''] = (headers.authorization ?? '').split(/ +/)
-  return { peer, secure, group, token: tokenIn(kind.toLowerCase(), secret) }
+  // The token of a client certificate counts only together with the name of the server that has verified it.
+  if (typeof other === 'string')
+    return { peer: isCertificateToken(other) ? peer : undefined, secure, group, token: other }
+  const { scheme, secret } = presentedIn(headers.authorization)
+  const token = scheme === 'bearer' || scheme === 'basic' ? secret.trim() : ''
+  const certified = token === '' ? proofOf(socket)?.token : undefined
+  return certified === undefined ? { peer, secure, group, token } : { ...itself(server), group, token: certified }
 }
 
-/** The headers with which a server forwards a caller's request to another server. */
-export function askingFor({ peer, token }: CallerCredentials): Record<string, string> {
-  return peer !== undefined && peer.role !== 'client' ? {} : { [FOR]: token }
+/** Returns the user's name and password, unless the request has a token in place of a password. */
+export function passwordIn({ headers }: IncomingMessage): { name: string; password: string } | undefined {
+  const { name, secret } = presentedIn(headers.authorization)
+  const isToken = isRandomToken(secret.trim()) || isLoginToken(secret.trim())
+  return name === '' || secret === '' || isToken || FOR in headers ? undefined : { name, password: secret }
 }
 
-function tokenIn(kind: string, secret: string): string {
-  if (kind === 'bearer') return secret
-  if (kind !== 'basic') return ''
-  const pair = Buffer.from(secret, 'base64').toString()
-  return pair.slice(pair.indexOf(':') + 1).trim()
+/** @internal The caller's host and port. */
+export function addressOf({ headers, socket }: IncomingMessage): string {
+  const passed = headers[FROM]
+  if (typeof passed === 'string' && showsServerCertificate({ peer: proofOf(socket)?.name })) return passed
+  return `${socket.remoteAddress}:${socket.remotePort}`
 }
 
-/** @internal Whether the caller is a server of the cluster, or an operator on its host. */
-export function isServer({ peer }: CallerCredentials): boolean {
-  return peer !== undefined && peer.role !== 'client'
+/** Whether the request relies on a password on a connection that needs a client certificate for that. */
+export function lacksCertificate(request: IncomingMessage, { token }: CallerCredentials): boolean {
+  return (isLoginToken(token) || passwordIn(request) !== undefined) && !admitsPassword(request.socket)
+}
+
+/** @internal The headers with which a server forwards a caller's request to another server. */
+export function askingFor(who: CallerCredentials): Record<string, string> {
+  return isServer(who) ? {} : { [FOR]: who.token }
 }
 
 /** Why the caller may not read this server's status; undefined when it may. */

@@ -1,10 +1,11 @@
 // /audit, /clients and /tokens: the audit log, the clients of this process, and the fingerprints of a group's tokens.
+import { identityOf, isServer } from '@coppice/runtime/server'
 import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'
 import { sendJson, sendText, type Route } from '../http/route.js'
 import type { ObservedServer } from '../observed-server.js'
-import { isServer } from '../http/callers.js'
+import type { Users } from '../http/users.js'
 
 const DEFAULT_LIMIT = 1_000
 
@@ -17,7 +18,7 @@ export interface TokenFingerprints {
 
 /**
  * Serves the audit log, with the query `?since=MS&limit=N`. In a secured cluster, the route requires a server's
- * certificate and accepts no token. The reason is that only the primary can verify that a token has the scope `admin`.
+ * certificate and accepts no token.
  */
 export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   return {
@@ -34,8 +35,15 @@ export function auditRoute(server: ObservedServer, log: AuditLog): Route {
   }
 }
 
-export function clientsRoute(registry: ClientRegistry): Route {
-  return { for: 'readers', answer: ({ response }) => sendJson(response, registry.known) }
+/** The list names users, which only the role root may do. Every token has been allowed to read it since its release. */
+export function clientsRoute(server: ObservedServer, registry: ClientRegistry, users: Users): Route {
+  return {
+    for: 'readers',
+    answer: async ({ response, who }) => {
+      if (server.door() === 'closed' && identityOf(who).kind === 'user') await users.requireRoot(who)
+      sendJson(response, registry.known)
+    },
+  }
 }
 
 /**

@@ -74,6 +74,8 @@ export interface UsersAnswer {
   readonly failure?: UsersFailure
   /** The index of the newest entry that changed a user or a role, or 0. */
   readonly revision?: number
+  /** For `status`: why a change would fail, because the group cannot switch to the data format that users need. */
+  readonly cannotStore?: string | undefined
   /** All users, all roles, or the roles of one user. */
   readonly names?: readonly string[]
   readonly permissions?: readonly Permission[]

@@ -108,7 +108,7 @@ export interface GroupAccess {
   readonly whyNotReady: () => Promise<string | undefined>
   /** Returns this replica's backup file, or why the caller may not have it. */
   readonly backup: (who: CallerCredentials) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
-  /** Returns the scopes and prefixes of the caller's token, for display only. Undefined if no known token limits it. */
+  /** Returns the scopes and prefixes of the caller. Undefined if it needs no token, or this replica does not know it. */
   readonly rightsOf: (who: CallerCredentials) => Rights | undefined
   /** Adds to the number of watchers that the replica reports. */
   readonly countWatchers: (change: number) => void

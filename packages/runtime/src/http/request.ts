@@ -55,8 +55,6 @@ export interface Http2Connection {
   /** The listener destroys the socket when the listener is closed. */
   readonly socket: Socket
   readonly core: ServerConnection
-  /** The name in the client's certificate, if the cluster's CA has signed it. */
-  readonly peer: CertificateName | undefined
   /**
    * Returns the reason why requests on this connection must be rejected, or undefined. The result can change, so call
    * this for every request.
@@ -77,6 +75,8 @@ export type OnGrpcCall = (id: number, head: RequestHead) => StreamHandler | unde
 
 /** Receives the events of one HTTP/2 stream (see `StreamEvent`). */
 export interface StreamHandler {
+  /** Whether the caller waits for the check of its password, and so cannot have shown a valid token yet. */
+  readonly isLoggingIn?: boolean
   onData(bytes: Uint8Array): void
   onEnd(): void
   onDrain(): void

@@ -14,7 +14,7 @@ const MAX_JSON_BYTES = 100_000
 const MAX_ANONYMOUS_JSON_BYTES = 16_000
 const MAX_JSON_SHAPE = { depth: 32, tokens: 10_000 }
 /** Makes a browser ask for a password, and ask again after a wrong one. */
-const CHALLENGE = 'Basic realm="Coppice: the password is a token"'
+const CHALLENGE = 'Basic realm="Coppice: a user and its password, or any name and a token"'
 
 /** @internal An error that rejects an HTTP request with a status and a message. */
 export class HttpError extends Error {
@@ -109,19 +109,23 @@ export function statusOf(error: unknown): number {
 
 /**
  * Creates an endpoint that takes JSON by POST and responds with JSON. Errors are sent as `{ "error": message }`.
+ * `maxBytes` limits the requests of servers.
  * @internal
  */
-export function jsonEndpoint(answer: (body: unknown, peer: CertificateName | undefined) => Promise<object>): Endpoint {
+export function jsonEndpoint(
+  answer: (body: unknown, peer: CertificateName | undefined) => Promise<object>,
+  maxBytes = MAX_JSON_BYTES,
+): Endpoint {
   return {
     methods: ['POST'],
     handle: async ({ request, response, asker }) =>
-      sendJson(response, await answer(await jsonOf(request, asker), asker.peer)),
+      sendJson(response, await answer(await jsonOf(request, asker, maxBytes), asker.peer)),
     sendError: (response, error, status) => sendJson(response, { error }, status),
   }
 }
 
-async function jsonOf(request: IncomingMessage, { peer }: Asker): Promise<unknown> {
-  const maxBytes = peer === undefined || peer.role === 'client' ? MAX_ANONYMOUS_JSON_BYTES : MAX_JSON_BYTES
+async function jsonOf(request: IncomingMessage, { peer }: Asker, maxOfServer: number): Promise<unknown> {
+  const maxBytes = peer === undefined || peer.role === 'client' ? MAX_ANONYMOUS_JSON_BYTES : maxOfServer
   const text = await readBody(request, maxBytes)
   if (text === undefined) throw new HttpError(413, `the request exceeds the limit of ${maxBytes} bytes`)
   const problem = jsonShapeProblem(text, MAX_JSON_SHAPE)

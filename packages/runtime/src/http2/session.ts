@@ -10,8 +10,6 @@ import type { IncomingMessage, ServerResponse, Socket } from '../process/node-ty
 import { PacedReads } from '../time/paced-reads.js'
 import { clearInterval, monotonicMs, setInterval, type Timer } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
-import type { CertificateName } from '../tls/certificate-name.js'
-import { proofOf } from '../tls/proof.js'
 import { shareBuffer } from '../websocket/socket-reads.js'
 import { unauthenticated } from '../websocket/unauthenticated.js'
 import { isValidInHttp1, StreamExchange } from './exchange.js'
@@ -53,7 +51,6 @@ export interface SessionOwner {
 
 export class Http2Session implements Http2Connection {
   readonly socket: Socket
-  readonly peer: CertificateName | undefined
   readonly core: ServerConnection
   readonly #owner: SessionOwner
   readonly #streams = new Map<number, StreamHandler>()
@@ -72,7 +69,6 @@ export class Http2Session implements Http2Connection {
   constructor(socket: Socket, owner: SessionOwner) {
     const now = monotonicMs()
     this.socket = socket
-    this.peer = proofOf(socket)?.name
     this.core = new ServerConnection(now, !owner.needsToken)
     this.#owner = owner
     socket.allowHalfOpen = false
@@ -135,16 +131,21 @@ export class Http2Session implements Http2Connection {
     if (this.#endedAt !== undefined && now - this.#endedAt >= LINGER_MS) this.socket.destroy()
     const anonymousMs = now - (this.#anonymousSince ?? now)
     const reason = 'this connection has shown no valid token'
-    if (anonymousMs >= ANONYMOUS_MS + ANONYMOUS_GRACE_MS && !this.#hasRunningRoute) this.#close(reason)
+    if (anonymousMs >= ANONYMOUS_MS + ANONYMOUS_GRACE_MS && !this.#isCallerWaiting) this.#close(reason)
     else if (anonymousMs >= ANONYMOUS_MS) this.core.shutDown(now, reason)
     this.#wasFull = this.socket.writableNeedDrain
     this.core.tick(now)
     if (this.core.hasOutput || this.core.isClosed) this.flushSoon()
   }
 
-  /** A route may take any time, as over HTTP/1.1. A relay, for example, never learns whether its caller has a token. */
-  get #hasRunningRoute(): boolean {
-    return [...this.#streams.values()].some((each) => each instanceof StreamExchange && !each.response.writableEnded)
+  /**
+   * A login may take any time, and so may a route, as over HTTP/1.1. A relay, for example, never learns whether its
+   * caller has a token.
+   */
+  get #isCallerWaiting(): boolean {
+    return [...this.#streams.values()].some((each) =>
+      each instanceof StreamExchange ? !each.response.writableEnded : each.isLoggingIn === true,
+    )
   }
 
   /** Returns the number of bytes that are left for a later turn. */

@@ -26,8 +26,21 @@ export function loginToken(user: string, key: Uint8Array): string {
   return `user.${Buffer.from(user).toString('base64url')}.${Buffer.from(key).toString('base64url')}`
 }
 
+/** @internal Whether the text has the form of a `loginToken`. */
+export function isLoginToken(token: string): boolean {
+  return token.startsWith('user.') && userOfToken(token) !== undefined
+}
+
 /** @internal Returns the user whom one of those two tokens names. It does not check that the token is valid. */
 export function userOfToken(token: string): string | undefined {
-  const name = /^(?:certificate:)?user\.([\w-]{1,1024})(?:\.|$)/.exec(token)?.[1]
-  return name && Buffer.from(name, 'base64url').toString()
+  const found = /^(?:certificate:user\.([\w-]{1,1024})|user\.([\w-]{1,1024})\.[\w-]{43})$/.exec(token)
+  return found === null ? undefined : Buffer.from(found[1] ?? found[2]!, 'base64url').toString()
+}
+
+/**
+ * @internal Whether the text has the form of a generated secret, or stands for a public key. Any other text may be a
+ * password, which a hash without a salt would give away.
+ */
+export function isRandomToken(token: string): boolean {
+  return /^(?:(?:cop_|join-)[\w-]{43,}|certificate:[0-9a-f]{64})$/.test(token)
 }

@@ -115,7 +115,7 @@ function put(path: string, text: string): void {
   if (readSecret(path) !== text) replaceSecret(path, text)
 }
 
-function isSame(a: CredentialTexts, b: CredentialTexts): boolean {
+export function isSame(a: CredentialTexts, b: CredentialTexts): boolean {
   return a.key === b.key && a.chain === b.chain && a.roots === b.roots && a.authMode === b.authMode
 }
 

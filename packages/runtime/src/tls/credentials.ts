@@ -1,10 +1,10 @@
 // A server's key, certificate, trusted CAs and authentication mode. All listeners and dialers of a process share one
-// Credentials object. The object reloads its files when they change, without affecting open connections.
+// Credentials object. The object reloads its files when they change.
 import { createSecureContext } from 'node:tls'
 import type { SecureContext, SecureContextOptions, X509Certificate } from '../process/node-types.js'
 import { StartupError } from '../process/startup-error.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
-import { CredentialFiles, filesBelow, type CredentialPaths, type CredentialTexts } from './credential-files.js'
+import { CredentialFiles, filesBelow, isSame, type CredentialPaths, type CredentialTexts } from './credential-files.js'
 import { certificatesIn, completeChain, fingerprintOf, keyFor, trustAnchors } from './pem.js'
 import { certificateProblem, contextProblem, keyProblem, orderProblem } from './pem-problems.js'
 
@@ -186,6 +186,21 @@ export class Credentials {
     return () => {
       this.#listeners.delete(run)
       if (this.#listeners.size === 0) this.#files.unwatch()
+    }
+  }
+
+  /**
+   * @internal Rereads the files, unless they are watched. A command that borrows a server's credentials calls this
+   * before it connects, because the server may have replaced them since.
+   */
+  refresh(): void {
+    if (this.#listeners.size > 0) return
+    try {
+      const texts = this.#files.read()
+      if (texts !== undefined && !isSame(texts, this.#loaded.texts)) this.#use(texts)
+    } catch (error) {
+      if (!(error instanceof StartupError)) throw error
+      this.#problem = error.message
     }
   }
 

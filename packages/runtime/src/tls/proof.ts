@@ -3,13 +3,19 @@
 import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { wallMs } from '../time/timers.js'
 import { nameIn, type CertificateName } from './certificate-name.js'
+import { certificateToken, userCertificateToken } from './certificate-token.js'
 import { fingerprintOf } from './pem.js'
 import { commonNameOf, issuerOf, type TrustedCas } from './user-cas.js'
 
+/** @internal */
 export interface Proof {
   readonly name: CertificateName | undefined
   /** The Common Name of a certificate from a CA for users. Such a certificate never gives a `name`. */
   readonly user?: string | undefined
+  /** The access token that the certificate of a client or of a user stands for. */
+  readonly token?: string | undefined
+  /** See `admitsPassword`. It is set if a client has presented no certificate. */
+  readonly admitPassword?: (() => boolean) | undefined
 }
 
 /** The other end of a dialed connection has failed verification. */
@@ -17,13 +23,17 @@ export class NotProved extends Error {}
 
 const proofs = new WeakMap<Socket, Proof>()
 
+/** @internal */
 export function proofOf(socket: Socket): Proof | undefined {
   return proofs.get(socket)
 }
 
-/** @internal Returns the user whom the client's certificate identifies. */
-export function certifiedUser(socket: Socket): string | undefined {
-  return proofs.get(socket)?.user
+/**
+ * @internal Whether a user may log in with a password on this connection, or use such a login. If so, the connection is
+ * closed as soon as that no longer holds.
+ */
+export function admitsPassword(socket: Socket): boolean {
+  return proofs.get(socket)?.admitPassword?.() ?? true
 }
 
 /** Gives a resumed TLS session, or a stream of a connection, the identity that the full handshake has proved. */
@@ -66,18 +76,24 @@ export function prove(socket: TLSSocket, who: string, cluster?: string): string 
   if (name === undefined) return `the certificate of ${who} has no name coppice://CLUSTER/ROLE/ID`
   if (cluster !== undefined && name.cluster !== cluster)
     return `${titled} has a certificate of cluster ${name.cluster}, not of ${cluster}`
-  proofs.set(socket, { name })
+  proofs.set(socket, name.role === 'client' ? { name, token: certificateToken(leaf.publicKey) } : { name })
   return undefined
 }
 
 /** Like `prove`, but for a client, which need not present a certificate. `cas` is needed if users have CAs. */
-export function proveClient(socket: TLSSocket, who: string, cluster: string, cas?: TrustedCas): string | undefined {
+export function proveClient(
+  socket: TLSSocket,
+  who: string,
+  cluster: string,
+  cas?: TrustedCas,
+  admitPassword?: () => boolean,
+): string | undefined {
   const leaf = certificateFrom(socket)
-  if (leaf !== undefined) {
-    const issuer = cas !== undefined && socket.authorized ? issuerOf(leaf, cas) : 'cluster'
-    if (issuer === 'cluster') return prove(socket, who, cluster)
-    if (issuer === undefined) return `the certificate of ${who} is from a CA that is not trusted here`
-  }
-  proofs.set(socket, { name: undefined, user: leaf && commonNameOf(leaf) })
+  if (leaf === undefined) return void proofs.set(socket, { name: undefined, admitPassword })
+  const issuer = cas !== undefined && socket.authorized ? issuerOf(leaf, cas) : 'cluster'
+  if (issuer === 'cluster') return prove(socket, who, cluster)
+  if (issuer === undefined) return `the certificate of ${who} is from a CA that is not trusted here`
+  const user = commonNameOf(leaf)
+  proofs.set(socket, { name: undefined, user, token: user && userCertificateToken(user) })
   return undefined
 }

@@ -50,6 +50,23 @@ export interface ListenOptions {
   readonly tlsMinVersion?: TlsVersion | undefined
   /** The CAs, as PEM, whose client certificates identify users of the etcd API. */
   readonly userCas?: string | undefined
+  /** @internal Takes the place of `userCas`, and can change while the server runs. */
+  readonly clientTrust?: ChangingClientTrust | undefined
+}
+
+/** @internal What a cluster requires of the certificates of its users. */
+export interface ClientTrust {
+  /** The CAs, as PEM, whose client certificates identify users. */
+  readonly cas: string
+  /** Whether a user's password counts only on a connection with a client certificate. */
+  readonly requiresCertificate: boolean
+}
+
+/** @internal */
+export interface ChangingClientTrust {
+  readonly current: ClientTrust
+  /** Calls `run` after each change. Returns a function that unsubscribes. */
+  onChange(run: () => void): () => void
 }
 
 /**

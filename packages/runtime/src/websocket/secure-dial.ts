@@ -8,6 +8,7 @@ import { dialWs } from './ws-channel.js'
 import type { Credentials } from '../tls/credentials.js'
 import { MAX_TRUSTED_CAS } from '../link/hello.js'
 import { certificatesIn, fingerprintOf, trustAnchors } from '../tls/pem.js'
+import { OpenConnections } from '../tls/open-connections.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
 import { limitHandshake } from '../tls/handshake-limit.js'
 import { HandshakeSlot } from '../tls/handshakes.js'
@@ -31,6 +32,8 @@ interface Belief {
   readonly cluster?: string
   /** Whether servers without TLS are accepted too. */
   readonly alsoPlain?: boolean
+  /** Where a server keeps its connections. */
+  readonly open?: OpenConnections
   /**
    * Extracts pinned CA certificates from a connection that failed verification. Returns whether another connection
    * attempt may now succeed.
@@ -120,7 +123,7 @@ async function secureSocket(
   const at = endpointOf(address)
   if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
-    const { context, cluster, alsoPlain, learn } = belief()
+    const { context, cluster, alsoPlain, learn, open } = belief()
     const session = resumes ? sessionFor(context, address) : undefined
     const socket = await shakeHands(at, context, session?.ticket, signal)
     if (socket === undefined) {
@@ -137,6 +140,12 @@ async function secureSocket(
     }
     const problem = prove(socket, address, cluster) ?? posing(socket, address)
     if (problem === undefined) {
+      // The CA may have been dropped during the handshake.
+      if (open !== undefined && belief().context !== context) {
+        socket.destroy()
+        continue
+      }
+      open?.add(socket)
       if (resumes) rememberSession(context, address, socket)
       return socket
     }
@@ -194,7 +203,10 @@ function shakeHands(
 function beliefIn(trust: Trust): () => Belief {
   if ('credentials' in trust) {
     const { credentials } = trust
-    return () => beliefOf(credentials)
+    return () => {
+      credentials.refresh()
+      return beliefOf(credentials)
+    }
   }
   if (typeof trust.ca === 'string') {
     const context = createSecureContext({ ca: trustAnchors(certificatesIn(trust.ca)), minVersion: 'TLSv1.3' })
@@ -208,6 +220,7 @@ function beliefIn(trust: Trust): () => Belief {
   }
 }
 
-function beliefOf({ context, name, authMode }: Credentials): Belief {
-  return { context, cluster: name.cluster, alsoPlain: authMode !== 'closed' }
+function beliefOf(credentials: Credentials): Belief {
+  const { context, name, authMode } = credentials
+  return { context, cluster: name.cluster, alsoPlain: authMode !== 'closed', open: OpenConnections.of(credentials) }
 }

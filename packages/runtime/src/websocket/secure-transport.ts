@@ -1,15 +1,16 @@
 // Links between servers with mTLS (TLS 1.3). One port serves both TLS and plain connections, and distinguishes them by
 // their first byte.
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
-import { createServer as createTlsServer } from 'node:tls'
+import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
 import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
-import { listenOn, type Entrance, type ListenOptions } from './listener.js'
+import { listenOn, type ClientTrust, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
 import type { Credentials } from '../tls/credentials.js'
 import { acceptingOptions, handshakeFailure, isBrowserHello } from '../tls/client-handshakes.js'
-import { certificatesIn } from '../tls/pem.js'
+import { certificatesIn, fingerprintOf } from '../tls/pem.js'
+import { OpenConnections } from '../tls/open-connections.js'
 import type { TrustedCas } from '../tls/user-cas.js'
 import { rateLimited } from './refusal-log.js'
 import { paceHandshake } from '../tls/handshakes.js'
@@ -47,16 +48,26 @@ const TLS_ONLY = 'this cluster is secured and accepts TLS only: connect with its
 
 function entranceTo(http: Server, credentials: Credentials, options: ListenOptions, onRefused: OnRefused): Entrance {
   const minVersion = options.tlsMinVersion ?? '1.3'
-  const users = certificatesIn(options.userCas ?? '')
-  let cas: TrustedCas | undefined
+  const open = OpenConnections.of(credentials)
+  const trust = (): ClientTrust =>
+    options.clientTrust?.current ?? { cas: options.userCas ?? '', requiresCertificate: false }
+  const requiresCertificate = (): boolean => trust().requiresCertificate && credentials.authMode === 'closed'
+  let cas: TrustedCas = { cluster: [], users: [] }
+  /** The sockets whose handshake has begun since a CA was last dropped. The others use a context that still trusts it. */
+  let current = new WeakSet<Socket>()
   /** The sockets whose certificate was rejected, with the reason. */
   const problems = new WeakMap<Socket, string>()
   const browsers = new WeakSet<Socket>()
   // A client that offers both protocols gets HTTP/2, because it may be a proxy that carries gRPC.
   const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2', 'http/1.1'] })
   const useNewest = (): void => {
-    tls.setSecureContext(acceptingOptions(credentials.contextOptions, minVersion, users))
-    if (users.length > 0) cas = { cluster: certificatesIn(credentials.roots), users }
+    const before = cas
+    cas = { cluster: certificatesIn(credentials.roots), users: certificatesIn(trust().cas) }
+    tls.setSecureContext(acceptingOptions(credentials.contextOptions, minVersion, cas.users))
+    if (requiresCertificate()) open.closeWithPassword()
+    if (!hasDropped(before.cluster, cas.cluster) && !hasDropped(before.users, cas.users)) return
+    current = new WeakSet()
+    open.closeUntrusted(cas)
   }
   useNewest()
   tls.on('tlsClientError', (error: NodeJS.ErrnoException, socket: Socket & { _parent?: Socket }) => {
@@ -68,10 +79,23 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
     if (failure?.code === 'TLS_CERTIFICATE' && browsers.has(socket._parent ?? socket)) return
     if (failure !== undefined) onRefused(`${remoteAddress}:${remotePort}`, failure.reason, failure.code)
   })
-  tls.on('secureConnection', (socket) => {
+  tls.on('secureConnection', (socket: TLSSocket & { _parent?: Socket }) => {
+    if (!current.has(socket._parent!)) return void socket.destroy()
     const from = `${socket.remoteAddress}`
-    const problem = proveClient(socket, from, credentials.name.cluster, cas)
-    if (problem !== undefined) problems.set(socket, problem)
+    const admitPassword = (): boolean => {
+      if (requiresCertificate()) return false
+      open.addWithPassword(socket)
+      return true
+    }
+    const problem = proveClient(
+      socket,
+      from,
+      credentials.name.cluster,
+      cas.users.length > 0 ? cas : undefined,
+      admitPassword,
+    )
+    if (problem === undefined) open.add(socket)
+    else problems.set(socket, problem)
     // Also log any known problem with this server's own certificate. A client that rejects the certificate disconnects
     // without giving a reason.
     const reason = problem ?? ownProblem(credentials)
@@ -84,10 +108,15 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
     onFirstBytes(socket, (first) => {
       if (isBrowserHello(first)) browsers.add(socket)
       if (first[0] !== TLS_HANDSHAKE) http.emit('connection', socket)
-      else paceHandshake(() => void (socket.destroyed || tls.emit('connection', socket)))
+      else
+        paceHandshake(() => {
+          current.add(socket)
+          if (!socket.destroyed) tls.emit('connection', socket)
+        })
     })
   })
   server.once('close', credentials.onChange(useNewest))
+  if (options.clientTrust !== undefined) server.once('close', options.clientTrust.onChange(useNewest))
   return {
     server,
     needsToken: () => credentials.authMode === 'closed',
@@ -99,6 +128,11 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
       return TLS_ONLY
     },
   }
+}
+
+function hasDropped(before: TrustedCas['users'], after: TrustedCas['users']): boolean {
+  const kept = new Set(after.map(fingerprintOf))
+  return before.some((ca) => !kept.has(fingerprintOf(ca)))
 }
 
 function ownProblem({ name, notAfterMs }: Credentials): string | undefined {

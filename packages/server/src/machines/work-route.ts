@@ -1,9 +1,10 @@
 // The HTTP routes of a replica that hosts a user-defined machine, through which the dashboard lists, cancels and retries
 // pending work. A caller can do here what its token lets it do with the library.
 import type { Clerk } from '@coppice/clerk'
-import { isServer, sendJson, sendText, ViewerClients, type Route } from '@coppice/lookout'
+import { sendJson, sendText, ViewerClients, type Route } from '@coppice/lookout'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
+import { showsServerCertificate } from '@coppice/runtime/server'
 
 /** The maximum number of entries in a response, which is meant for people to read. */
 const MAX_ENTRIES = 100
@@ -54,7 +55,8 @@ function changeRoute(
       const change = action === 'cancel' ? machine.cancelWork : machine.retryWork
       const options = { group, token: who.token, timeout: CHANGE_TIMEOUT_MS }
       try {
-        const connect = (): Clerk => openClerk(configServers(), options, isServer(who) ? dialAsServer : dial)
+        const connect = (): Clerk =>
+          openClerk(configServers(), options, showsServerCertificate(who) ? dialAsServer : dial)
         const changed = await clients.use(who, connect, (clerk) => change({ clerk }, [id]))
         if (changed === 0) return sendText(response, `${id} has finished in the meantime`, 409)
         sendText(response, `${id} was ${action === 'cancel' ? 'cancelled' : 'retried'}`, 200)

@@ -18,6 +18,7 @@ const ROUTINE: ReadonlyMap<string, string> = new Map([
   ['/join', 'host.join'],
   ['/renew', 'certificate.renew'],
   ['/certificate-names', 'certificate.names'],
+  ['/client-trust', 'client-ca.replicate'],
   ['/authority', 'ca.replicate'],
 ])
 

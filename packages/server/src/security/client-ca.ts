@@ -10,12 +10,12 @@ export function checkClientCa(pem: string, name: string): void {
 }
 
 /** Throws if the servers would take each other for users, and so could not form a cluster. */
-export function checkServerIsNoUser({ chain, roots }: Credentials, clientCa: string): void {
+export function checkServerIsNoUser({ chain, roots }: Credentials, clientCa: string, flag = '--etcd-client-ca'): void {
   const cas = { cluster: certificatesIn(roots), users: certificatesIn(clientCa) }
   if (issuerOfChain(certificatesIn(chain), cas) !== 'users') return
   throw new ExitError(
     EXIT.usage,
-    "a CA in --etcd-client-ca has issued this server's certificate, so other servers would take it for a user's: use a separate CA for users, or add that CA to the CA file of the servers on every host",
+    `a CA in ${flag} has issued this server's certificate, so other servers would take it for a user's: use a separate CA for users, or add that CA to the CA file of the servers on every host`,
   )
 }
 

@@ -19,6 +19,9 @@ export const securityAnswerSchema = z.object({
 /** A server's authentication mode and trusted CAs. */
 export type SecurityAnswer = z.infer<typeof securityAnswerSchema>
 
+/** /client-ca returns what a server requires of the certificates of users. Its TLS handshake names those CAs too. */
+export const clientTrustSchema = z.object({ cas: z.string(), requiresCertificate: z.boolean() })
+
 const AUTH_MODES = { open: 'disabled', both: 'permissive', closed: 'strict' } as const
 /** An authentication mode, as the field `authMode` names it. */
 export type AuthModeName = (typeof AUTH_MODES)[SecurityAnswer['door']]

@@ -2,7 +2,7 @@
 // authentication mode at run time.
 import { finished } from 'node:stream/promises'
 import { describeFinding, isReachable, openTo } from '@coppice/lookout/diagnostics'
-import type { KeptCertificates } from '@coppice/authority'
+import type { KeptCertificates, SharedClientTrust } from '@coppice/authority'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort } from '@coppice/protocol'
 import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
@@ -13,6 +13,7 @@ import {
   router,
   secureTransport,
   sendJson,
+  type ClientTrust,
   type Endpoint,
   type ListenOptions,
   type Logger,
@@ -37,6 +38,7 @@ export interface ServerSecurityOptions extends Pick<
   readonly configServers: readonly { readonly address: string }[]
   readonly logger: Logger
   readonly etcdClientCa?: string | undefined
+  readonly etcdClientCertAuth?: boolean | undefined
 }
 /** The parts of a running server that this class uses. */
 interface Running {
@@ -54,6 +56,7 @@ export class ServerSecurity {
   /** The certificate request of a server that has no certificate yet. */
   #pending: Promise<PendingRequest> | undefined
   #kept: KeptCertificates | undefined
+  #trust: SharedClientTrust | undefined
   /** The server's client of its own cluster, which authenticates with the server's certificate. */
   #cluster: AdminClient | undefined
   #running: Running | undefined
@@ -95,33 +98,43 @@ export class ServerSecurity {
     recordExternalCertificates(this.#options.dataDir, this.#options.certificates)
     this.#running = running
     this.#host = parseHostPort(running.advertised ?? '')?.host
-    this.#kept?.check()
+    this.#startSharing()
     void running.stopped.then(() => this.#close())
     if (this.#credentials === undefined && isReachable(running.address))
       this.#options.logger.warn(describeFinding(openTo([running.address])))
     return running
   }
 
+  #startSharing(): void {
+    this.#kept?.check()
+    this.#trust?.start()
+  }
+
   #close(): void {
+    this.#trust?.close()
     this.#transport.close()
     this.#kept?.close()
     this.#cluster?.close()
   }
 
   async #use(credentials: Credentials): Promise<void> {
-    if (this.#options.certificates === undefined) await this.#keep(credentials)
+    await this.#keep(credentials)
     await this.#transport.become(secureTransport(credentials, this.#listenOptions))
     this.#credentials = credentials
   }
 
   async #keep(credentials: Credentials): Promise<void> {
-    const { keepCertificates } = await import('@coppice/authority')
+    const { keepCertificates, SharedClientTrust } = await import('@coppice/authority')
     const { connectAdmin } = await import('@coppice/clerk')
-    const { dataDir, logger } = this.#options
+    const { dataDir, logger, certificates, etcdClientCa, etcdClientCertAuth } = this.#options
+    const log = (message: string): void => logger.warn(message)
     const given = this.#options.configServers.map(({ address }) => address)
     const configServers = (): readonly string[] => this.#running?.configServers?.() ?? given
     const cluster = connectAdmin(given, {}, Object.assign(secureDial({ credentials }), { servers: { configServers } }))
     this.#cluster = cluster
+    const flags = { cas: etcdClientCa, requiresCertificate: etcdClientCertAuth }
+    this.#trust = new SharedClientTrust({ dataDir, credentials, cluster, configServers, flags, log })
+    if (certificates !== undefined) return
     this.#kept = await keepCertificates({
       dataDir,
       credentials,
@@ -129,13 +142,13 @@ export class ServerSecurity {
       configServers,
       addNames: this.#options.tlsSan,
       host: () => this.#host,
-      log: (message) => logger.warn(message),
+      log,
     })
   }
 
   get #listenOptions(): ListenOptions {
-    const { allowOrigins, tlsMinVersion, etcdClientCa } = this.#options
-    return { requests: this.#answer, allowOrigins, tlsMinVersion, userCas: etcdClientCa }
+    const { allowOrigins, tlsMinVersion } = this.#options
+    return { requests: this.#answer, allowOrigins, tlsMinVersion, clientTrust: this.#trust }
   }
 
   readonly #answer: OnRequest = (request, response, asker) => {
@@ -155,8 +168,10 @@ export class ServerSecurity {
         return validating(closeSchema, async (_, peer) => this.#enforce(peer))
       case DIAL_BACK_PATH:
         return this.#dialBackEndpoint()
+      case '/client-ca':
+        return { methods: ['GET'], handle: ({ response }) => sendJson(response, this.#clientTrust) }
       default:
-        return undefined
+        return this.#trust?.endpointOf(path)
     }
   })
 
@@ -190,7 +205,7 @@ export class ServerSecurity {
         await finished(exchange.response).catch(() => undefined)
         // A failure to switch the listener can no longer be reported to the client. It is left unhandled, so that it
         // ends the process.
-        if (installed !== undefined) void this.#use(installed).then(() => this.#kept?.check())
+        if (installed !== undefined) void this.#use(installed).then(() => this.#startSharing())
       },
     }
   }
@@ -200,6 +215,10 @@ export class ServerSecurity {
       throw new HttpError(403, 'this request requires the certificate of a server of this cluster')
     this.#credentials?.setAuthMode('closed')
     return this.#state
+  }
+
+  get #clientTrust(): ClientTrust {
+    return this.#trust?.current ?? { cas: '', requiresCertificate: false }
   }
 
   get #state(): SecurityAnswer & { readonly authMode: AuthModeName } {

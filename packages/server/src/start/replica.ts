@@ -31,8 +31,13 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly holdVersion?: Release | undefined
   /** The etcd release that the etcd API reports. Default: 3.5.33. */
   readonly etcdVersion?: string | undefined
-  /** The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. */
+  /**
+   * The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. The
+   * cluster stores them. A CA that was given at an earlier start, and is now missing from the text, is removed.
+   */
   readonly etcdClientCa?: string | undefined
+  /** Whether a user's password counts only together with a client certificate. The cluster stores this. */
+  readonly etcdClientCertAuth?: boolean | undefined
   /** Whether `/metrics` also has the metrics that etcd's standard alerts use. Default: false. */
   readonly etcdMetrics?: boolean | undefined
   /** User-defined types and rules for mergeable values. */

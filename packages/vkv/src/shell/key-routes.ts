@@ -1,7 +1,6 @@
 // The HTTP routes of the dashboard's key browser. Every query and change runs with the caller's token, so a caller can do
 // here exactly what it can do with the library.
 import {
-  isServer,
   readPageRequest,
   sendJson,
   sendText,
@@ -13,7 +12,7 @@ import {
 } from '@coppice/lookout'
 import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { HttpError } from '@coppice/runtime/server'
+import { HttpError, isServer, showsServerCertificate } from '@coppice/runtime/server'
 import type { Db } from '../client/db.js'
 import { earlier, head, history, list, mayExpire, valueOf, type Read } from './key-queries.js'
 
@@ -40,7 +39,7 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
     const key = bytesIn(given, 'key')
     switch (given['query']) {
       case 'rights':
-        return access.rightsOf(call.who) ?? { scopes: ['read', 'write', 'lock'], prefixes: [] }
+        return rightsOf(call, access)
       case 'list':
         return list(read, key, bytesIn(given, 'start'))
       case 'head':
@@ -66,6 +65,13 @@ export function keyRoutes(readAs: ReadAs, access: GroupAccess): ReadonlyMap<stri
     ['/keys', { for: 'readers', answer: async (call) => sendJson(call.response, await query(call)) }],
     ['/keys/change', { for: 'readers', method: 'POST', isPageAction: true, audit: 'key.change', answer: answerChange }],
   ])
+}
+
+function rightsOf({ who }: Call, access: GroupAccess): KeyAnswers['rights'] {
+  if (access.authMode() !== 'closed' || isServer(who)) return { scopes: ['read', 'write', 'lock'], prefixes: [] }
+  const rights = access.rightsOf(who)
+  if (rights === undefined) throw new HttpError(503, `${access.id} does not have the tokens of the group`)
+  return rights
 }
 
 async function change(db: Db, read: Read, key: Uint8Array, given: Record<string, unknown>): Promise<string> {
@@ -106,7 +112,8 @@ async function withDb<T>(
   const { open } = await import('../index.js')
   try {
     const options = { group: access.group, token: who.token, timeout: TIMEOUT_MS }
-    const connect = (): Db => open(access.configServers(), options, isServer(who) ? access.dialAsServer : access.dial)
+    const connect = (): Db =>
+      open(access.configServers(), options, showsServerCertificate(who) ? access.dialAsServer : access.dial)
     return await clients.use(who, connect, work)
   } catch (error) {
     if (!(error instanceof CoppiceError)) throw error

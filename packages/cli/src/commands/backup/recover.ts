@@ -240,7 +240,8 @@ async function createCa(
     if (existsSync(current) && !existsSync(kept)) renameSync(current, kept)
     rmSync(current, { recursive: true, force: true })
   }
-  const { currentNames, readNames } = await import('@coppice/authority')
+  const { currentNames, readClientTrust, readNames, storeClientTrust } = await import('@coppice/authority')
+  for (const dir of [configDir, replicaDir]) storeClientTrust(dir, readClientTrust(join(replicaDir, oldDataDir)))
   const hosts = [parseHostPort(configServer.address)!.host]
   await certify(
     [

@@ -6,7 +6,10 @@ import { ExitError, EXIT, shellWord } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
+import type { Settings } from '../../base/settings.js'
 import { readKeyFile, readText } from '../../base/text-file.js'
+import { warn } from '../../base/warnings.js'
+import { fetchClientTrust } from '../../security/client-ca.js'
 
 const TIMEOUT_MS = 60_000
 const SOURCE_URL = /^(etcds?):\/\/(?:([^:@/]+):([^/]*)@)?([^@/?#]+)\/?$/
@@ -54,6 +57,7 @@ For an etcd on this host, without TLS: coppice import --from etcd://127.0.0.1:23
           `imported ${keys} keys and ${leases} leases as of revision ${sourceRevision}; the revision is now ${revision}`,
         )
       noteUsers(done)
+      if (done.sourceRequiresCertificate) await noteCertificates(settings)
       if (laterRevisions === 0) return
       note(`etcd wrote ${laterRevisions} more revisions during the import, which the copy does not have`)
       process.exitCode = EXIT.incomplete
@@ -78,11 +82,15 @@ function quoted(names: readonly string[]): string {
   return names.map((name) => JSON.stringify(name)).join(', ')
 }
 
-function noteUsers({ users, roles, withoutPassword, notCopied, whyNotCopied }: EtcdImport): void {
+function noteUsers({ users, roles, withoutPassword, withOtherPassword, notCopied, whyNotCopied }: EtcdImport): void {
   if (users.length + roles.length > 0) note(`imported ${users.length} users and ${roles.length} roles`)
   if (withoutPassword.length > 0) {
     note(`No password was supplied for ${quoted(withoutPassword)}.`)
     note('Such a user needs a client certificate, or a password from "etcdctl user passwd NAME".')
+  }
+  if (withOtherPassword.length > 0) {
+    warn(`etcd refuses the supplied password of ${quoted(withOtherPassword)}.`)
+    note('Such a user now has the supplied password. If it is wrong, correct it with "etcdctl user passwd NAME".')
   }
   const parts = Object.entries(notCopied).flatMap(([kind, names]) => {
     if (names === null) return `the ${kind}, which only etcd's role root may list`
@@ -91,6 +99,18 @@ function noteUsers({ users, roles, withoutPassword, notCopied, whyNotCopied }: E
   if (parts.length === 0) return
   note(`Not copied: ${parts.join('; ')}.`)
   if (whyNotCopied !== null) note(`To copy them: ${whyNotCopied}.`)
+}
+
+/** For an etcd that refuses clients without a certificate. */
+async function noteCertificates(settings: Settings): Promise<void> {
+  const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
+  const trust = await fetchClientTrust(
+    settings,
+    state.servers.map(({ address }) => address),
+  )
+  if (typeof trust === 'object' && trust.requiresCertificate && trust.cas !== '') return
+  warn('etcd requires a client certificate, and this cluster does not. To require one, secure the cluster and run:')
+  note("  coppice certs client-ca --add FILE --require    with the file of etcd's --trusted-ca-file")
 }
 
 /** etcd's files have a private format, so only etcd can read them. */

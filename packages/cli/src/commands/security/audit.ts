@@ -56,7 +56,8 @@ Examples:
 }
 
 function rowOf({ time, server, group, actor, action, outcome, details = {}, suppressed }: AuditEntry): string[] {
-  const who = actor.kind === 'anonymous' ? 'anonymous' : `${actor.kind} ${actor.name ?? actor.fingerprint}`
+  const who =
+    actor.kind === 'anonymous' ? 'anonymous' : `${actor.kind} ${actor.name ?? actor.fingerprint ?? '(malformed)'}`
   const fields = Object.entries({ ...details, suppressed }).filter(([, value]) => value !== undefined && value !== null)
   const text = fields
     .map(([name, value]) => `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`)

@@ -11,6 +11,7 @@ import type { Settings } from '../../base/settings.js'
 import { urlOf } from '../../security/join-line.js'
 import { oldCaClients, oldCaTable } from '../../security/old-ca-clients.js'
 import { trustOf } from '../../security/trust.js'
+import { addClientCa } from './client-ca.js'
 import { credentialsIn } from '../../host/own-credentials.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
@@ -59,6 +60,7 @@ Example:
   coppice certs names --data /var/lib/coppice --add coppice.example.com`,
     )
     .action(async (flags: NamesFlags, command: Command) => changeOrListNames(settingsFor(command), flags))
+  addClientCa(certs, ownCredentials)
   certs
     .command('rotate-ca')
     .description("replace the cluster's CA while the cluster keeps serving")

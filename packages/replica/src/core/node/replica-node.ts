@@ -9,6 +9,7 @@ import type { ReplicaEffect, ReplicaInput, ReplicaOptions } from '../io.js'
 import { createParts, type Parts } from '../parts/parts.js'
 import { createServices, type Recovered, type Services } from '../services/services.js'
 import type { StateMachine } from '../state/state-machine.js'
+import type { Asker } from '../state/state-machine.js'
 import type { Token } from '../state/tokens/token.js'
 import { statsOf } from './stats.js'
 import { viewOf, type ReplicaView } from './view.js'
@@ -70,6 +71,12 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   /** @deprecated Use `stats`. */
   get figures(): ReplicaStats {
     return this.stats
+  }
+
+  /** Returns the rights of the user whose token has this hash, for the dashboard. */
+  rightsOfUser(hash: string): Asker | undefined {
+    const { users } = this.#s.state.tokens
+    return users.rightsOf(users.withHash(hash)?.serial ?? 0)
   }
 
   /** The group's tokens, for the audit log and the dashboard. */

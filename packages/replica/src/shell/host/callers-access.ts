@@ -3,6 +3,7 @@
 import type { Metric, Rights } from '@coppice/lookout'
 import { clearTimeout, monotonicMs, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
+import type { KeyInterval } from '../../core/state/state-machine.js'
 import type { HostedCore } from '../groups/core-thread.js'
 import { DRAIN_TIMEOUT_MS, type GroupAccess, type HostReplicaOptions } from '../options.js'
 import { ClientCertificates } from './client-certificates.js'
@@ -75,14 +76,23 @@ export class CallersAccess {
   }
 }
 
-/** Finds the caller's token. The result authorizes nothing: the core decides that for each request. */
-export function rightsAmong(
-  tokens: HostedCore['tokens'],
-  who: CallerCredentials,
-  authMode: AuthMode,
-): Rights | undefined {
+/** Finds the caller's token or user. The result authorizes nothing: the core decides that for each request. */
+export function rightsAt(core: HostedCore | undefined, who: CallerCredentials, authMode: AuthMode): Rights | undefined {
   const caller = callerWho(who, authMode)
-  if (caller.kind !== 'token') return undefined
-  const token = [...tokens].find(({ hashes }) => hashes.includes(caller.hash))
-  return token && { scopes: token.scopes, prefixes: token.prefixes }
+  if (caller.kind !== 'token' || core === undefined) return undefined
+  const token = [...core.tokens].find(({ hashes }) => hashes.includes(caller.hash))
+  if (token !== undefined) return { scopes: token.scopes, prefixes: token.prefixes }
+  const user = core.rightsOfUser?.(caller.hash)
+  if (user === undefined || user.scopes.length > 0) return user && { scopes: user.scopes, prefixes: [] }
+  // Without the role root, a user can only view keys, and the dashboard can only browse prefixes.
+  const prefixes = user.ranges!.read.flatMap((interval) => prefixOf(interval) ?? [])
+  return { scopes: prefixes.length > 0 ? ['view'] : [], prefixes: prefixes.includes('') ? [] : prefixes }
+}
+
+/** Returns the prefix with which exactly the keys of the interval begin, if there is one. */
+function prefixOf({ start, end }: KeyInterval): string | undefined {
+  if (end.length === 0) return start.length <= 1 && !start[0] ? '' : undefined
+  const prefix = Buffer.from(start).toString()
+  const behind = Buffer.from(prefix).map((byte, i, all) => (i === all.length - 1 ? byte + 1 : byte))
+  return Buffer.compare(behind, end) === 0 ? prefix : undefined
 }

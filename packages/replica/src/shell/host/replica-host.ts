@@ -40,7 +40,7 @@ import { backupOf } from '../backup/backup-of.js'
 import { machineCodeRoute } from '../backup/machine-code.js'
 import { refusalOfAll } from '../backup/authorization.js'
 import { BulkReads } from '../store/bulk-reads.js'
-import { CallersAccess, rightsAmong } from './callers-access.js'
+import { CallersAccess, rightsAt } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
 import { CoreThread, type HostedCore } from '../groups/core-thread.js'
 import { isCutOffBy } from './cut-off.js'
@@ -138,7 +138,7 @@ export class ReplicaHost implements LivingServer {
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
     const audit: GroupAccess['audit'] = (...entry) => this.#lookout.recordCall(...entry)
     const visit: GroupAccess['visit'] = (who, onAnswer) => this.#wire.visit(who, onAnswer)
-    const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAmong(this.#core?.tokens ?? [], who, this.#wire.authMode)
+    const rightsOf: GroupAccess['rightsOf'] = (who) => rightsAt(this.#core, who, this.#wire.authMode)
     const isMemberInContact = (): boolean => this.#core?.isMemberInContact === true
     const isCutOff = (): boolean => isCutOffBy(this.#wire.links)
     const state = {

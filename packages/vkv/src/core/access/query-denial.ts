@@ -1,7 +1,7 @@
 // Authorizes queries and watches (PROTOCOL 10). The token must cover every key and lock in the request, and the whole
 // of any range. The `read` scope is enough to inspect locks and sessions, because observing a leader should not require
 // the right to become the leader.
-import type { Allowed, NotAllowed } from '@coppice/replica'
+import type { Allowed, NotAllowed, UserRanges } from '@coppice/replica'
 import { ID_BYTES } from '../table/expiry-index.js'
 import { STREAM_CACHES, STREAM_KEYS, STREAM_LOCKS, STREAM_SESSIONS } from '../wire/changes.js'
 import { decodeEventFilter } from '../wire/etcd/events.js'
@@ -27,6 +27,7 @@ import { guardsDenial } from './operation-denial.js'
 
 /** Returns why the token may not run the valid query in [start, end), or undefined if it may. */
 export function queryDenial(b: Uint8Array, start: number, end: number, allowed: Allowed): NotAllowed | undefined {
+  if (allowed.ranges !== undefined) return userDenial(b, start, end, allowed.ranges)
   switch (b[start]) {
     case QUERY_GET:
     case QUERY_MERGEABLE:
@@ -53,6 +54,21 @@ export function queryDenial(b: Uint8Array, start: number, end: number, allowed: 
     default:
       return unknown(`query ${b[start]}`)
   }
+}
+
+/** Besides the requests of the etcd API, a user may make the queries of the dashboard's key browser. */
+function userDenial(b: Uint8Array, start: number, end: number, ranges: UserRanges): NotAllowed | undefined {
+  if (b[start] === QUERY_ENTRY || b[start] === QUERY_VERSIONS) {
+    const key = b.subarray(start + (b[start] === QUERY_ENTRY ? 4 : 11), end)
+    return roleDenial(ranges, 'get', { start: key, end: key, single: true }, 'read')
+  }
+  if (b[start] !== QUERY_RANGE || b[start + 1] !== TABLE_KEYS)
+    return { why: 'scope', message: 'this request needs the role root, or a token with the scope read' }
+  const fromEnd = start + 9 + readU16(b, start + 7)
+  // The smallest key is a zero byte, at which etcd's permission for all keys begins.
+  const from = fromEnd === start + 9 ? Uint8Array.of(0) : b.subarray(start + 9, fromEnd)
+  const to = b.subarray(fromEnd + 2, fromEnd + 2 + readU16(b, fromEnd))
+  return roleDenial(ranges, 'a range', { start: from, end: to, single: false }, 'read')
 }
 
 function manyDenial(b: Uint8Array, start: number, allowed: Allowed): NotAllowed | undefined {

@@ -99,7 +99,10 @@ export class TokenRequests implements Task {
     this.#questions.whenSure(authorize, (permit) => {
       if (permit === undefined) step.reply(connection, notLeading(requestId))
       else if (permit.refusal !== undefined) step.reply(connection, { kind: 'denied', requestId, ...permit.refusal })
-      else step.reply(connection, this.#answer(requestId, { problem: '', users: users.answer(query) }))
+      else {
+        const cannotStore = query.kind === 'status' ? this.#whyNoUsers() : undefined
+        step.reply(connection, this.#answer(requestId, { problem: '', users: { ...users.answer(query), cannotStore } }))
+      }
     })
   }
 
@@ -118,14 +121,19 @@ export class TokenRequests implements Task {
     return access.permitFor(hash, isOwn ? null : 'admin')
   }
 
+  /** Returns why the group will not switch to a version of its state machine that stores users. */
+  #whyNoUsers(): string | undefined {
+    const version = this.#s.rules.versionWithUsers?.()
+    return version === undefined ? KV_ONLY : this.#s.versions.heldBack([version])
+  }
+
   /** Asks for the formats that an authorized change needs. The change is appended as soon as the group has them. */
   #hold(connection: ConnectionId, requestId: number, change: AccessChange): void {
     const s = this.#s
     if (needsUsersVersion(change) && !this.#canStore(change)) {
-      const version = s.rules.versionWithUsers?.()
-      const problem = version === undefined ? KV_ONLY : s.versions.heldBack([version])
+      const problem = this.#whyNoUsers()
       if (problem !== undefined) return this.#proposer.answerWhenSure(connection, this.#answer(requestId, { problem }))
-      s.versions.needMachine([version!])
+      s.versions.needMachine([s.rules.versionWithUsers!()!])
       this.#switch.need(ASKERS_LOG_FORMAT)
     }
     this.#held.push({ connection, requestId, change, until: s.step.now + ACCESS.switchTimeoutMs })

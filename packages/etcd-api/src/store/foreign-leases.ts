@@ -1,0 +1,66 @@
+// Renews a lease for a token that does not own it, but may write all of its keys (PROTOCOL 10). A proxy renews the leases
+// of its clients in that way. The state machine lets a token renew only its own leases, so the gateway checks the token
+// and renews the lease as a server, which works with every version of the state machine.
+import { askingFor, type Rights } from '@coppice/lookout'
+import { askHttp, pathOfGroup } from '@coppice/runtime'
+import { identityOf } from '@coppice/runtime/server'
+import { EtcdStatus, OP_ETCD_KEEP_ALIVE, QUERY_ETCD_LEASE, readLeaseInfo, type EtcdReply } from '@coppice/vkv/etcd'
+import { callerOf } from '../credentials.js'
+import { timedOut } from '../errors.js'
+import { asBuffer } from '../schema/fields.js'
+import type { Call } from '../services/method.js'
+import type { Store } from './store.js'
+
+const ASK_TIMEOUT_MS = 10_000
+
+/** The rights of the token of each connection. Those of a token never change. */
+const knownRights = new WeakMap<Store, Promise<Rights>>()
+
+/**
+ * Returns undefined if the caller may not renew the lease. The group must just have accepted the caller's token on
+ * `store`, in a keep-alive that has found no lease.
+ */
+export async function renewForeign(call: Call, store: Store, id: bigint): Promise<EtcdReply | undefined> {
+  const { access, connections } = call.gateway
+  if (access.authMode() !== 'closed' || identityOf(call).kind !== 'token') return undefined
+  const asking = knownRights.get(store) ?? rightsOf(call)
+  knownRights.set(store, asking)
+  const rights = await asking.catch((error: unknown) => {
+    knownRights.delete(store)
+    throw error
+  })
+  if (!rights.scopes.includes('write')) return undefined
+  return connections.useAsServer(async (server) => {
+    if (rights.prefixes.length > 0 && !(await hasOnlyKeysBelow(rights.prefixes, server, id))) return undefined
+    return server.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
+  })
+}
+
+/** A lease without keys does not count, because it may belong to anybody. */
+async function hasOnlyKeysBelow(prefixes: readonly string[], server: Store, id: bigint): Promise<boolean> {
+  const { status, body } = await server.read({ kind: QUERY_ETCD_LEASE, id, withKeys: true }, EtcdStatus.LEASE_NOT_FOUND)
+  if (status !== EtcdStatus.OK) return false
+  const { keys } = readLeaseInfo(body)
+  const starts = prefixes.map((prefix) => Buffer.from(prefix))
+  const isCovered = (key: Uint8Array): boolean =>
+    starts.some((start) => asBuffer(key).subarray(0, start.length).equals(start))
+  return keys.length > 0 && keys.every(isCovered)
+}
+
+/** A spare stores no tokens, so it asks a member. */
+async function rightsOf({ gateway: { access }, token }: Call): Promise<Rights> {
+  const who = callerOf(access, token)
+  const local = access.rightsOf(who)
+  if (local !== undefined) return local
+  const { members = [], servers = [] } = (await access.configuration()) ?? {}
+  const path = pathOfGroup('/keys?query=rights&key=', access.group)
+  const ask = async ({ address }: { address: string }): Promise<Rights> => {
+    const asked = { headers: askingFor(who), withinMs: ASK_TIMEOUT_MS }
+    const { status, body } = await askHttp(address, path, access.connect, asked)
+    if (status !== 200) throw new Error(body)
+    return JSON.parse(body) as Rights
+  }
+  return Promise.any(servers.filter(({ id }) => members.includes(id)).map(ask)).catch(() => {
+    throw timedOut('no member has reported the rights of the token')
+  })
+}

@@ -1,0 +1,71 @@
+// Asks a member of the group about a user who calls the HTTP routes, because config servers and spares store no users.
+import type { GroupName } from '@coppice/protocol'
+import { askHttp, pathOfGroup, type HttpAnswer } from '@coppice/runtime'
+import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
+import { itself, type ObservedServer } from '../observed-server.js'
+import { askingFor, FROM } from './callers.js'
+
+/** After a restart, a login may wait for those of a whole fleet. */
+const TIMEOUT_MS = 60_000
+/** Callers who have shown nothing yet cause these requests, each of which takes a connection. */
+const MAX_ASKING = 256
+/** A group that hosts another state machine than the key-value store has no such path, and no users. */
+const NO_SUCH_PATH = 426
+
+/** The member has recorded the failed login, with the caller's address. */
+export class LoginFailed extends HttpError {
+  constructor() {
+    super(401, 'the user name or the password is wrong')
+  }
+}
+
+export class Users {
+  readonly #server: ObservedServer
+  #asking = 0
+
+  constructor(server: ObservedServer) {
+    this.#server = server
+  }
+
+  /** Returns the user's token. `from` is the caller's address. */
+  async logIn(group: GroupName, login: { name: string; password: string }, from: string): Promise<string> {
+    const { status, body } = await this.#ask(group, '/v3/auth/authenticate', { [FROM]: from }, login)
+    if (status === NO_SUCH_PATH) throw new HttpError(401, `group ${group} has no users: give a token as the password`)
+    if (status !== 200) throw new LoginFailed()
+    return (JSON.parse(body) as { token: string }).token
+  }
+
+  /** Rejects unless the user has the role root. */
+  async requireRoot(who: CallerCredentials): Promise<void> {
+    const { status, body } = await this.#ask(who.group, '/tokens', askingFor(who))
+    if (status !== 200) throw new HttpError(403, body.trim())
+  }
+
+  async #ask(group: GroupName, path: string, headers: Record<string, string>, question?: object): Promise<HttpAnswer> {
+    if (this.#asking >= MAX_ASKING) throw new HttpError(503, 'too many users are waiting to be checked; try again')
+    this.#asking++
+    return this.#askInTurn(group, path, headers, question).finally(() => this.#asking--)
+  }
+
+  async #askInTurn(group: GroupName, path: string, headers: Record<string, string>, question?: object) {
+    const server = this.#server
+    const { connect } = server
+    const known = await server.ask(itself(server), { kind: 'getConfig', requestId: 1, group })
+    const { members = [], servers = [] } = (known.kind === 'config' ? known.configuration : null) ?? {}
+    // A member asks itself first.
+    const order = [...new Set([...members.filter((id) => id === server.id), ...members])]
+    let problem = `no member of group ${group} is known`
+    for (const { id, address } of connect === undefined
+      ? []
+      : order.flatMap((id) => servers.filter((each) => each.id === id))) {
+      const asked = { headers, question, withinMs: TIMEOUT_MS }
+      const answer = await askHttp(address, pathOfGroup(path, group), connect!, asked).catch(({ message }: Error) => ({
+        status: 503,
+        body: message,
+      }))
+      if (answer.status < 500 && answer.status !== 429) return answer
+      problem = `${id} cannot check the user now: ${answer.body.trim()}`
+    }
+    throw new HttpError(503, problem)
+  }
+}

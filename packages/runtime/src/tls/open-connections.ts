@@ -1,0 +1,68 @@
+// Closes the open connections of a server that its trust no longer covers (PROTOCOL 10). TLS checks a certificate only
+// in the handshake, but a connection can last for months.
+import type { TLSSocket } from '../process/node-types.js'
+import { clearTimeout, setTimeout, wallMs, type Timer } from '../time/timers.js'
+import type { Credentials } from './credentials.js'
+import { certificateFrom, proofOf } from './proof.js'
+import { issuerOf, type TrustedCas } from './user-cas.js'
+
+/** A longer timer would miss a change of the wall clock, in ms. */
+const MAX_TIMER_MS = 3_600_000
+
+const byCredentials = new WeakMap<Credentials, OpenConnections>()
+
+/** The connections that one server has accepted or dialed. */
+export class OpenConnections {
+  readonly #certified = new Set<TLSSocket>()
+  /** The connections without a certificate on which a user has relied on a password. */
+  readonly #withPassword = new Set<TLSSocket>()
+
+  static of(credentials: Credentials): OpenConnections {
+    const connections = byCredentials.get(credentials) ?? new OpenConnections()
+    byCredentials.set(credentials, connections)
+    return connections
+  }
+
+  /**
+   * Adds a connection whose other end has been verified. It ends with a client's certificate. That of a server is
+   * renewed while its connections stay open.
+   */
+  add(socket: TLSSocket): void {
+    const certificate = certificateFrom(socket)
+    if (certificate === undefined) return
+    keepWhileOpen(this.#certified, socket)
+    if (proofOf(socket)?.token !== undefined) closeAt(socket, Date.parse(certificate.validTo))
+  }
+
+  addWithPassword(socket: TLSSocket): void {
+    keepWhileOpen(this.#withPassword, socket)
+  }
+
+  /** Closes the connections whose certificate is from none of these CAs, or no longer from the same list. */
+  closeUntrusted(cas: TrustedCas): void {
+    for (const socket of this.#certified) {
+      const issuer = proofOf(socket)?.name === undefined ? 'users' : 'cluster'
+      if (issuerOf(certificateFrom(socket)!, cas) !== issuer) socket.destroy()
+    }
+  }
+
+  closeWithPassword(): void {
+    for (const socket of this.#withPassword) socket.destroy()
+  }
+}
+
+function keepWhileOpen(sockets: Set<TLSSocket>, socket: TLSSocket): void {
+  if (!sockets.has(socket) && !socket.destroyed) sockets.add(socket.once('close', () => sockets.delete(socket)))
+}
+
+function closeAt(socket: TLSSocket, endMs: number): void {
+  let timer: Timer | undefined
+  const check = (): void => {
+    // OpenSSL accepts a certificate throughout its last second.
+    const leftMs = endMs + 1_000 - wallMs()
+    if (leftMs <= 0) socket.destroy()
+    else timer = setTimeout(check, Math.min(leftMs, MAX_TIMER_MS)).unref()
+  }
+  socket.once('close', () => clearTimeout(timer))
+  check()
+}
