@@ -18,6 +18,11 @@ const duration = z
     'must be a positive number of ms, or a string such as "10s"',
   )
 
+// zod's `record` would add 2.5 KB to the client's bundle.
+const isAddressMap = (map: unknown): boolean =>
+  Object.prototype.toString.call(map) === '[object Object]' &&
+  Object.values(map as object).every((address) => typeof address === 'string')
+
 const optionsSchema = z.strictObject({
   group: z.string().refine(isName, 'must be 1–64 characters from a–z 0–9 . _ -').optional(),
   awaitGroup: z.boolean().optional(),
@@ -35,7 +40,7 @@ const optionsSchema = z.strictObject({
       'must be a fingerprint (sha256:…) or a CA certificate in PEM format',
     )
     .optional(),
-  addressMap: z.record(z.string(), z.string()).optional(),
+  addressMap: z.custom(isAddressMap, 'must be an object that maps addresses to addresses').optional(),
   proxy: z.boolean().optional(),
   signal: z.custom<AbortSignalLike>(isSignal, 'must be an AbortSignal').optional(),
 })

@@ -3,7 +3,8 @@ import * as z from 'zod'
 import { configurationSchema, nodeIdSchema, serverSchema } from '../cluster/config-state.js'
 import { MAX_PROBED } from '../cluster/limits.js'
 import { askAccess } from './access.js'
-import { group, index, lineage, nobodyOrNode, tag, text } from './fields.js'
+import { group, index, nobodyOrNode, tag, text } from './fields.js'
+import { lineage } from './lineage.js'
 
 /** If present, the group rejects writes that need free space, for this reason. Since protocol 6. */
 const noSpace = text.optional()

@@ -10,11 +10,6 @@ export const group = nodeIdSchema
 export const nobodyOrNode = z.union([nodeIdSchema, z.literal('')])
 /** The state machine and log versions that a program supports, oldest first. */
 export const versions = z.array(tag).max(256)
-/**
- * The schema of a lineage: a list of (epoch, start index) pairs. The list has one pair for each epoch that has ever
- * written entries in the group.
- */
-export const lineage = z.array(z.tuple([index, index])).max(100_000)
 /** A server's memory limit and its free memory, in bytes. */
 export const memory = z.strictObject({ freeBytes: index, limitBytes: index })
 /** @internal A server's memory limit and its free memory, in bytes. */

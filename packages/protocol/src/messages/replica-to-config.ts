@@ -3,7 +3,8 @@ import * as z from 'zod'
 import { nodeIdSchema, serverSchema } from '../cluster/config-state.js'
 import { MAX_MEMBERS, MAX_PROBED, MAX_ZONE_CHARS } from '../cluster/limits.js'
 import { access } from './access.js'
-import { group, index, lineage, memory, tag, text, versions } from './fields.js'
+import { group, index, memory, tag, text, versions } from './fields.js'
+import { lineage } from './lineage.js'
 
 /** The reason why a member asks the config service to replace either this member or another member. */
 const trouble = z.strictObject({

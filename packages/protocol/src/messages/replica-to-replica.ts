@@ -3,7 +3,8 @@
 import * as z from 'zod'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../cluster/limits.js'
 import { access, askAccess } from './access.js'
-import { deployedCode, group, index, lineage, tag, versions } from './fields.js'
+import { deployedCode, group, index, tag, versions } from './fields.js'
+import { lineage } from './lineage.js'
 
 const fetchLog = z.strictObject({
   kind: z.literal('fetchLog'),

@@ -53,7 +53,7 @@ import {
 } from './hello.js'
 import { joined } from '../process/concat-bytes.js'
 import { nodeText } from '../node-bytes.js'
-import { unverifiedUploads, Uploads, verifiedUploads } from './receive-budget.js'
+import type { UploadPorts, Uploads } from './receive-budget.js'
 import type { SendBudget } from './send-budget.js'
 import { SendQueue } from './send-queue.js'
 import type { CertificateName } from '../tls/certificate-name.js'
@@ -171,10 +171,10 @@ export class Link {
   }
 
   /** Makes a client's link count against the budgets of this process. `budget` is the one for its send queue. */
-  shareBudget(budget: SendBudget): void {
+  shareBudget(budget: SendBudget, newUploads: (ports: UploadPorts) => Uploads): void {
     this.#queue.budget = budget
     if (this.isLocal) return
-    this.#uploads = new Uploads(unverifiedUploads, {
+    this.#uploads = newUploads({
       setBlocked: (isBlocked) => this.#channel.setBlocked?.(isBlocked),
       replay: (frame) => this.#onFrame(frame, true),
       close: (reason) => this.close(reason, CLOSE_TOO_SLOW),
@@ -211,7 +211,7 @@ export class Link {
    */
   admit(): void {
     this.#channel.admit?.()
-    this.#uploads?.use(verifiedUploads)
+    this.#uploads?.onVerified()
     if (this.theirs?.role !== 'client') this.#channel.prioritize?.()
   }
 

@@ -25,9 +25,9 @@ export class ReceiveBudget {
 }
 
 /** The budget of all clients that have shown a valid token, or need none. */
-export const verifiedUploads = new ReceiveBudget(4 * MAX_MESSAGE_BYTES)
+const verifiedUploads = new ReceiveBudget(4 * MAX_MESSAGE_BYTES)
 /** The budget of all other clients, which is separate, so that they cannot make verified clients wait. */
-export const unverifiedUploads = new ReceiveBudget(MAX_MESSAGE_BYTES)
+const unverifiedUploads = new ReceiveBudget(MAX_MESSAGE_BYTES)
 
 export interface UploadPorts {
   /** Stops or resumes reading from the connection. */
@@ -36,6 +36,9 @@ export interface UploadPorts {
   replay(frame: Uint8Array): void
   close(reason: string): void
 }
+
+/** Servers pass this to their links, so that a client's bundle needs nothing of this file. */
+export const newUploads = (ports: UploadPorts): Uploads => new Uploads(unverifiedUploads, ports)
 
 /** The reservations of one connection. */
 export class Uploads {
@@ -58,7 +61,8 @@ export class Uploads {
   }
 
   /** Changes the budget for messages that have no reservation yet. */
-  use(budget: ReceiveBudget): void {
+  onVerified(): void {
+    const budget = verifiedUploads
     const before = this.#budget
     this.#budget = budget
     if (!before.waiting.delete(this)) return

@@ -11,6 +11,7 @@ import {
   type ConnectionId,
   type Message,
 } from '@coppice/protocol'
+import { newUploads } from '../link/receive-budget.js'
 import { isAdminRequest, isAuditedOutcome, type ClientObserver } from './client-observer.js'
 import { callerWho, type CallerCredentials } from './caller.js'
 import { CLOSE_POLICY } from '../link/close-codes.js'
@@ -68,7 +69,7 @@ export class ServerClients<R extends ServerRole> {
     this.#links.set(connection, link)
     const { token } = link.theirs!
     const share = token === '' || this.#authMode === 'open' ? undefined : tokenHash(token)
-    link.shareBudget(share === undefined ? clientBudget : this.#shares.enter(share))
+    link.shareBudget(share === undefined ? clientBudget : this.#shares.enter(share), newUploads)
     const caller = callerWho(shownOn(link), this.#authMode)
     const observer = handlers.observe?.({ shown: shownOn(link), address, trusts: link.theirs!.trusts })
     if (observer !== undefined) this.#observers.set(connection, observer)
