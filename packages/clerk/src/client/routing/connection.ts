@@ -5,7 +5,8 @@
 //   moving → home            the home or the next member answers, whichever is first
 //   home, moving → home      the home fails or sends the clerk away
 //   home, moving → all       the clerk is busy or stalls, a reply is too late, or every member has been tried
-import type { Clock, Configuration, Millis, NodeId, Random, ReplicaToClient } from '@coppice/protocol'
+import type { Configuration, Millis, NodeId, ReplicaToClient } from '@coppice/protocol'
+import type { ClerkPorts } from '../api.js'
 import type { Members, ReplicaLink } from './members.js'
 import type { Pace } from './pace.js'
 import { TIMINGS } from './timings.js'
@@ -30,21 +31,22 @@ interface Home {
   primaryUntil?: Millis | undefined
 }
 
-interface ConnectionPorts {
-  readonly clock: Clock
-  readonly random: Random
+/** What the connection needs from its clerk. */
+export interface ClerkView extends Pick<ClerkPorts, 'clock' | 'random' | 'onlyAt' | 'isCrowded'> {
   /** The clerk's zone; '' for none. */
   readonly zone: string
   readonly pace: Pace
+  /** Whether no call, request or watch waits for a server. */
+  readonly isIdle: () => boolean
+  /** The member that serves the watches, if there are any. */
+  readonly watchedAt: () => NodeId | undefined
+}
+
+interface ConnectionPorts extends ClerkView {
   readonly members: Members
-  /** The address of a replica in this process, which is the clerk's home from the start. */
-  readonly onlyAt?: string | undefined
   /** A replica's own clerk calls for many clients, so it has no home unless it has `onlyAt`. */
   readonly isServer: boolean
-  readonly isCrowded?: (() => boolean) | undefined
   readonly configuration: () => Configuration | undefined
-  readonly isIdle: () => boolean
-  readonly watchedAt: () => NodeId | undefined
   /** Called when the result of `select` has changed. New connections wait for `delayMs`. */
   readonly onChange: (delayMs?: Millis) => void
 }

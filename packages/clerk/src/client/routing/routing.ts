@@ -2,28 +2,21 @@
 // again. A wrong guess is harmless, because other members reject the request and the group deduplicates retries.
 import { backoffMs, FORWARDING_PROTOCOL } from '@coppice/protocol'
 import type {
-  Clock,
-  ClientToConfig,
-  ClientToReplica,
   Configuration,
-  ConfigToClient,
   CoppiceError,
-  Dialer,
   Epoch,
   ErrorCode,
   GroupName,
   Millis,
   NodeId,
-  Random,
   ReplicaToClient,
   ServerEntry,
-  ServerList,
 } from '@coppice/protocol'
+import type { ClerkPorts } from '../api.js'
 import { refusedCall } from '../calls/failures.js'
 import { ConfigurationFinder } from './configuration.js'
-import { Connection } from './connection.js'
+import { type ClerkView, Connection } from './connection.js'
 import { type Member, Members } from './members.js'
-import type { Pace } from './pace.js'
 import { codeOfRefusal } from './refusal.js'
 import { TIMINGS } from './timings.js'
 
@@ -34,26 +27,11 @@ const SHUT_OUT: { readonly [Code in ErrorCode]?: string } = {
 }
 const NOT_ADMITTED = 'all servers now refuse this client'
 
-export interface RoutingPorts {
-  readonly clock: Clock
-  readonly random: Random
-  readonly pace: Pace
-  readonly configDialer: Dialer<ClientToConfig, ConfigToClient>
-  readonly replicaDialer: Dialer<ClientToReplica, ReplicaToClient>
-  /** Set for a clerk inside a server. */
-  readonly servers?: ServerList | undefined
-  readonly onlyAt?: string | undefined
-  readonly isCrowded?: (() => boolean) | undefined
-  readonly onMemberLost?: (() => void) | undefined
-  /** Whether no call, request or watch waits for a server. */
-  readonly isIdle: () => boolean
-  /** The member that serves the watches, if there are any. */
-  readonly watchedAt: () => NodeId | undefined
+export interface RoutingPorts
+  extends ClerkView, Pick<ClerkPorts, 'configDialer' | 'replicaDialer' | 'servers' | 'onMemberLost'> {
   readonly group: GroupName
   /** Whether to wait for a group that the config servers do not know, because it may be about to be formed. */
   readonly awaitGroup: boolean
-  /** The clerk's zone; '' for none. */
-  readonly zone: string
   readonly onMessage: (member: Member, message: ReplicaToClient) => void
   /**
    * Called when links or the roles of members have changed. Queued requests may now be sendable, and requests that were
