@@ -5,8 +5,12 @@ import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-sn
 const clock = vi.hoisted(() => ({ now: 0 }))
 vi.mock('@coppice/runtime', () => ({
   monotonicMs: () => clock.now,
-  setTimeout: (run: () => void, ms: number) => setTimeout(run, ms),
-  clearTimeout: (timer: NodeJS.Timeout) => clearTimeout(timer),
+  holdingTimers: {
+    after(ms: number, run: () => void) {
+      const timer = setTimeout(run, ms)
+      return () => clearTimeout(timer)
+    },
+  },
 }))
 afterEach(() => void vi.useRealTimers())
 
