@@ -17,7 +17,7 @@ The cluster keeps serving. It grows as far as its hosts allow, and further when 
 that are down lose their votes first, then those in the zone with the most votes, then those with the highest addresses.
 They remain spares. If the command is interrupted or times out (default 2m), run it again.
 
-A group that was created with --members, or placed with "coppice reconfigure" or "coppice replica", keeps its members.
+A group keeps the members that "coppice group create --members", "coppice reconfigure" or "coppice replica" gave it.
 Name it with --group to make it follow the size again. The first group always follows a size that you set.
 
 Examples:
