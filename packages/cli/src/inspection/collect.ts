@@ -64,11 +64,12 @@ export async function inspectFully(settings: Settings): Promise<Collected> {
   const first = await collect(settings, await ServerQueries.begin(settings, 'full'))
   const { state, liveness, servers, otherGroups = [] } = first
   const isLate = servers.some(({ diagnosis }) => diagnosis?.name === 'stands-still' || diagnosis?.name === 'blocked')
+  const hasLeaderResigned = state !== undefined && servers.some(({ status }) => status?.role === 'leader')
   const isOutdated = ({ group, members }: ConfigState): boolean =>
     liveness?.groups[group]?.members.join() !== members.join()
   const isDoubtful =
     state === undefined || liveness === undefined
-      ? isLate
+      ? isLate || hasLeaderResigned
       : [state, ...otherGroups.map((each) => each.state)].some(isOutdated) || disagrees(liveness, servers, state.group)
   if (!isDoubtful) return first
   return collect(settings, await ServerQueries.begin(settings, 'full', { timeFactor: isLate ? SECOND_TRY_FACTOR : 1 }))
