@@ -28,7 +28,7 @@ export async function serverOptions(role: 'config' | 'replica', id: string, { ke
 function recordingLogger(log: (line: string) => void): Logger {
   const record = (...entry: unknown[]) => log(JSON.stringify(entry))
   const silent = createLogger({ id: 'r0', role: 'replica', level: 'silent' })
-  return { ...silent, event: record, debug: record, info: record, warn: record, error: record }
+  return { ...silent, event: record, debug: record, warn: record, error: record }
 }
 
 /** `oldCa` is trusted like the cluster's own CA until `dropOldCa`. With `log`, the servers pass it all their log lines. */

@@ -101,14 +101,14 @@ const STREAMS: Record<string, (address: string, caller: Caller, key: string, lea
     call.on('data', ({ TTL }) => (state.hasAnswered ||= TTL > 0)).on('error', () => (state.hasEnded = true))
     return stream
   },
-  'native watch': (address, { token, credentials }, key) => {
+  'native watch': (_, { token, credentials }, key) => {
     const db = credentials
       ? open([cluster.configAddress], {}, secureDial({ credentials }))
       : open(cluster.url, { token })
     const seen: unknown[] = []
     let hasEnded = false
     const follow = async () => {
-      for await (const change of db.kv.watch({ key })) seen.push(change)
+      for await (const change of db.kv.watch(key)) seen.push(change)
     }
     follow().catch(() => (hasEnded = true))
     return {
