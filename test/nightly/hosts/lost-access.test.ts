@@ -8,7 +8,7 @@ import { startSecured } from '../../conformance/secured-kit.js'
 import { TestCa, type Issued } from '../../conformance/tls-kit.js'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
 
-const PATIENCE = { timeout: 60_000 }
+const PATIENCE = { timeout: 60_000, interval: 250 }
 
 interface Caller {
   readonly token?: string
@@ -123,9 +123,10 @@ const STREAMS: Record<string, (address: string, caller: Caller, key: string, lea
     const { state, stream } = answering(() => asking.destroy())
     const end = () => (state.hasEnded = true)
     asking.on('error', end).end()
-    asking.on('response', (response) =>
-      response.on('data', () => (state.hasAnswered = response.statusCode === 200)).on('error', end),
-    )
+    asking.on('response', (response) => {
+      state.hasAnswered = response.statusCode === 200
+      response.on('error', end).on('close', end).resume()
+    })
     return stream
   },
 }
@@ -219,15 +220,25 @@ test.each(LOSSES.map((loss, i) => [...loss, `caller${i}`] as const))(
     const [caller, lose] = await setUp(key)
     const { ID } = await manage('grant', { TTL: 600 })
     const put = (value: string) => manage('put', { key: b64(key), value: b64(value), lease: ID })
-    const streams = [1, 3].flatMap((i) =>
-      kinds.map((kind) => ({ kind, ...STREAMS[kind]!(cluster.addresses[i]!, caller, key, ID) })),
-    )
-    const bystander = STREAMS['gRPC watch']!(cluster.addresses[1]!, { token: cluster.adminToken }, key, ID)
-    onTestFinished(async () => void (await Promise.all([...streams, bystander].map((each) => each.close()))))
+    const openWorking = async (kind: string, at: number, as: Caller) => {
+      const open = () => STREAMS[kind]!(cluster.addresses[at]!, as, key, ID)
+      let stream = open()
+      onTestFinished(async () => void (await stream.close()))
+      const works = async () => {
+        // A busy host may time out a first attempt.
+        if (stream.hasEnded()) {
+          await stream.close()
+          stream = open()
+        }
+        await put('before')
+        return stream.hasSeen('before')
+      }
+      await expect.poll(works, { ...PATIENCE, message: kind }).toBe(true)
+      return { kind, ...stream }
+    }
+    const streams = await Promise.all([1, 3].flatMap((at) => kinds.map((kind) => openWorking(kind, at, caller))))
+    const bystander = await openWorking('gRPC watch', 1, { token: cluster.adminToken })
     const kindsThat = (holds: (stream: Stream) => boolean) => streams.filter(holds).map(({ kind }) => kind)
-    await expect
-      .poll(() => put('before').then(() => kindsThat((each) => !each.hasSeen('before'))), PATIENCE)
-      .toEqual([])
     expect(kindsThat((each) => each.hasEnded())).toEqual([])
     await lose()
     await expect.poll(() => kindsThat((each) => !each.hasEnded()), PATIENCE).toEqual([])

@@ -7,6 +7,8 @@ import { refusalOf } from '../http/callers.js'
 
 /** The viewer's token is verified again after this many updates. */
 const ASK_AGAIN = 2
+/** The stream outlasts a failover. It ends when the token could not be verified for this many updates. */
+const MAX_UNVERIFIED = 30
 
 export function streamRoute(server: ObservedServer, views: Views): Route {
   return {
@@ -18,11 +20,17 @@ export function streamRoute(server: ObservedServer, views: Views): Route {
       const from = { id: server.id, canBreak: carryOut !== undefined }
       let position = 0
       let looks = 0
+      let verifiedAt = 0
       const send = (look: ClusterLook): void => {
-        if (++looks % ASK_AGAIN === 0)
+        if (++looks - verifiedAt > MAX_UNVERIFIED) return void response.destroy()
+        if (looks % ASK_AGAIN === 0)
           refusalOf(who, server).then(
-            (refusal) => refusal !== undefined && response.destroy(),
-            () => response.destroy(),
+            (refusal) => {
+              if (refusal === undefined) verifiedAt = looks
+              else if (refusal.status !== 503) response.destroy()
+            },
+            // The server has not answered in time, so the token stays unverified.
+            () => undefined,
           )
         // A slow viewer skips updates, and gets the newest one when it has caught up.
         if (response.writableNeedDrain) return
