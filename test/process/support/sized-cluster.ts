@@ -62,5 +62,7 @@ export async function untilLayout(host: Host, expected: Record<string, unknown>)
     expect(await layoutOf(host)).toMatchObject(expected)
     return true
   }
-  await until(`the layout ${JSON.stringify(expected)}`, matches, STEP_MS)
+  await until(`the layout ${JSON.stringify(expected)}`, matches, STEP_MS).catch(async (cause: unknown) => {
+    throw new Error(`doctor says: ${(await host.coppice(['doctor'])).out}`, { cause })
+  })
 }

@@ -28,6 +28,9 @@ export async function readSize(settings: Settings): Promise<Registers> {
     withAdmin({ ...settings, group }, ASK_MS, (admin) => admin.getGroup())
   const view = await viewOf(DEFAULT_GROUP)
   const { here } = await groupsEver({ ...settings, group: DEFAULT_GROUP }, view)
+  // A server that has stopped leading lists no groups.
+  if (!here.has(DEFAULT_GROUP))
+    throw new ExitError(EXIT.noQuorum, 'cannot list the groups, because the config leader has just changed; try again')
   const groups = [view.state]
   for (const name of here.keys()) if (name !== DEFAULT_GROUP) groups.push((await viewOf(name)).state)
   return { main: view.state, groups }
