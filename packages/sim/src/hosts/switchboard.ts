@@ -26,6 +26,8 @@ export class Switchboard implements Router {
   toDial: (known: readonly string[]) => readonly string[] = (known) => known
   /** The addresses at which a connection times out instead of being refused. */
   readonly silent = new Set<string>()
+  /** Whether a firewall drops new connections from `from` to this address. Open links are not affected. */
+  isFiltered: (from: Host, address: string) => boolean = () => false
   /** Called when a guard has stopped its process. */
   onStopped: (host: Host, mayRestart: boolean) => void = () => undefined
   readonly #around: Pick<Surroundings, 'kernel' | 'network' | 'onEvent'>
@@ -81,7 +83,7 @@ export class Switchboard implements Router {
   #dial(from: Running, id: NodeId, address: string): boolean {
     this.onDialed(from.host, address)
     const host = this.at(address)
-    if (host?.id !== id || !this.#canTalk(from.host, host)) return false
+    if (host?.id !== id || !this.#canTalk(from.host, host) || this.isFiltered(from.host, address)) return false
     const to = this.#running.get(host)!
     if (to.guard?.isWaiting === true) {
       to.guard.onCalled(from.process())
@@ -140,6 +142,7 @@ export class Switchboard implements Router {
     this.onDialed(from, address)
     const host = this.at(address)
     if (host === undefined ? this.silent.has(address) : !this.#canTalk(from, host)) return from.later(DEAD_MS, done)
+    if (this.isFiltered(from, address)) return from.later(DEAD_MS, done)
     const to = host && this.#running.get(host)
     const answer = to && { from: to.process(), testimony: to.guard?.testify(inquiry) }
     from.later(4 * this.#around.network.latency(), () => done(answer))

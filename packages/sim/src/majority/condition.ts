@@ -17,7 +17,7 @@ export class Condition {
   }
 
   get holds(): boolean {
-    const intact = this.#intact(this.#fleet.running)
+    const intact = this.#intact(this.#fleet.running).filter(({ isClosed }) => !isClosed)
     return intact.some((anchor) => anchor.isVoter && this.#isMajority(this.#knowing(anchor, intact)))
   }
 
@@ -29,9 +29,9 @@ export class Condition {
     return !this.holds || !this.#isMajority(awake)
   }
 
-  /** The running hosts that know the address of a config server which a quorum knows too, or whose own that quorum knows. */
+  /** The running hosts with open ports that know the address of a config server which a quorum knows too, or whose own that quorum knows. */
   get connected(): SupervisedHost[] {
-    const { running } = this.#fleet
+    const running = this.#fleet.running.filter(({ isClosed }) => !isClosed)
     const circles = running.filter(({ isVoter }) => isVoter).map((anchor) => this.#knowing(anchor, running))
     const quorums = circles.filter((hosts) => this.isQuorum(hosts))
     const isCalled = (host: SupervisedHost): boolean =>
@@ -60,7 +60,7 @@ export class Condition {
     const { hosts } = this.#fleet
     if (!this.isQuorum(hosts.filter(({ state }) => state !== 'down'))) return
     for (const host of hosts)
-      if (host.state !== 'running' || host.isFull || host.servers.some(({ paused }) => paused))
+      if (host.state !== 'running' || host.isFull || host.isClosed || host.servers.some(({ paused }) => paused))
         this.#members.delete(host)
   }
 

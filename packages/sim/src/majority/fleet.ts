@@ -1,6 +1,6 @@
 // The hosts of one sequence and their network. They form their cluster in the steps of `init` and `join`.
 import { AdminClient } from '@coppice/clerk/core'
-import { DEFAULT_GROUP, needsConfigServer, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
+import { DEFAULT_GROUP, hostOfAddress, needsConfigServer, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { KvMachine } from '@coppice/vkv/core'
 import type { SimPorts } from '../cluster.js'
@@ -52,6 +52,7 @@ export class Fleet {
     }
     const board = (this.board = new Switchboard({ kernel, network, onEvent }))
     board.toDial = dialInTurn(board, kernel)
+    board.isFiltered = (from, address) => this.#closedAt(address, this.hostOf(from.id))
     board.onStopped = (server, mayRestart) => this.hostOf(server.id).onGuardStopped(mayRestart)
     this.around = {
       ...{ kernel, network, board, onEvent, trace: steps, random: random.fork() },
@@ -95,7 +96,7 @@ export class Fleet {
   newClient(group: string): ClientHost {
     const { network, trace } = this.around
     return new ClientHost('client', this.newClock(), this.random.fork(), NEWEST_PROTOCOL, network, trace, (address) => {
-      const server = this.board.at(address)
+      const server = this.#closedAt(address) ? undefined : this.board.at(address)
       return server?.role === 'replica' ? this.hostOf(server.id).replica(group) : server
     })
   }
@@ -161,6 +162,10 @@ export class Fleet {
     const running = this.groups.filter((group) => this.chosen(group) !== undefined)
     await this.#reach(`${size} members`, () => running.every((group) => this.chosen(group)?.wanted === size))
     for (const host of this.hosts) host.reconcile()
+  }
+
+  #closedAt(address: string, caller?: SupervisedHost): boolean {
+    return this.running.some((host) => host.isClosed && host !== caller && host.ip === hostOfAddress(address))
   }
 
   async #reach(what: string, condition: () => boolean): Promise<void> {

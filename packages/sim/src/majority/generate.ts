@@ -26,7 +26,11 @@ function* continuations(prefix: string, depth: number, down: number[], hosts: nu
   }
 }
 
-/** @internal A longer sequence, which may have five hosts, spares, several groups, evictions, full disks, procedures and overlapping events. */
+/**
+ * A longer sequence, which may have five hosts, spares, several groups, evictions, full disks, closed ports,
+ * procedures and overlapping events.
+ * @internal
+ */
 export function randomSequence(seed: number): string {
   const random = new Prng(seed)
   const hosts = random.pick([3, 3, 4, 5, 5])
@@ -37,7 +41,9 @@ export function randomSequence(seed: number): string {
   // Rule 1 demands little after many moves and rollbacks, so most sequences leave out one of them.
   const starts = ['start', ...[...WHILE_DOWN, 'reuse'].filter((kind) => kind === 'start' || random.chance(0.5))]
   const fillsDisks = !starts.includes('rollback') && random.chance(0.4)
-  const sizes = starts.includes('rollback') || fillsDisks ? [] : [3, 5].filter((size) => size <= hosts)
+  const closesPorts = !starts.includes('rollback') && !fillsDisks && random.chance(0.5)
+  const firewalled = 1 + random.int(hosts)
+  const sizes = starts.includes('rollback') || fillsDisks || closesPorts ? [] : [3, 5].filter((size) => size <= hosts)
   const procedures = [
     ...PROCEDURES.filter((name) => fillsDisks || !/^(fill|free)/.test(name)),
     ...sizes.map((size) => `size${size}`),
@@ -48,6 +54,7 @@ export function randomSequence(seed: number): string {
     const host = 1 + random.int(hosts)
     if (down.size === 0 && !words.at(-1)!.includes('+') && random.chance(0.3)) words.push(random.pick(procedures))
     if (fillsDisks && random.chance(0.3)) words.push(`${random.pick(['fill', 'free'])}${1 + random.int(hosts)}`)
+    if (closesPorts && random.chance(0.3)) words.push(`${random.pick(['close', 'close', 'open'])}${firewalled}`)
     const kind = random.pick<string>(down.has(host) ? starts : WHILE_UP)
     if (kind !== 'stall' && !down.delete(host)) down.add(host)
     // The longest delays let the groups quiesce.

@@ -129,7 +129,7 @@ export class Judge {
       return roomy.length > 0 ? roomy : connected.filter(({ isVoter }) => isVoter)
     }
     const isWhole = (writes: Writes, hosts: readonly SupervisedHost[]): boolean => {
-      const members = condition.connected.filter((host) => this.#isCurrentMember(host, writes))
+      const members = fleet.running.filter((host) => this.#isCurrentMember(host, writes))
       const hasVoters = hosts.every((host) => !host.isVoter || host.isFull || members.includes(host))
       return hasVoters && members.length >= Math.min(hosts.length, fleet.voters.length)
     }

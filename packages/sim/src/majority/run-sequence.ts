@@ -197,6 +197,10 @@ class Player {
         return this.#move(host, this.#unusedIp(host))
       case 'fill':
         return host.setFreeBytes(random.pick(FULL_PARTS) * FREE_DISK_WATERMARK_BYTES)
+      case 'close':
+      case 'open':
+        host.isClosed = event.kind === 'close'
+        return
       case 'free':
         return host.setFreeBytes()
       case 'rollback':

@@ -8,8 +8,8 @@ export const WHILE_UP = ['stop', 'crash', 'stall'] as const
 export const WHILE_DOWN = ['start', 'move', 'rollback'] as const
 /** A start at an address that another host has had. */
 const REUSE = 'reuse'
-/** These change the free space of a host's disk. */
-const AT_ANY_TIME = ['fill', 'free'] as const
+/** These change the free space of a host's disk, and whether its firewall admits connections. */
+const AT_ANY_TIME = ['fill', 'free', 'close', 'open'] as const
 /** Whole procedures, which begin and end with all hosts running. */
 export const PROCEDURES = ['restartAll', 'renumberAll', 'rebootAll', 'fillAll', 'freeAll'] as const
 

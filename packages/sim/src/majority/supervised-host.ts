@@ -8,6 +8,7 @@ import {
   type NodeId,
   type ServerAddress,
 } from '@coppice/protocol'
+import { DIAL_AGAIN_MS, DIAL_CHECK_MS, DIAL_TIMEOUT_MS } from '@coppice/protocol'
 import { ConfigHost } from '../hosts/config-host.js'
 import type { Host, Surroundings } from '../hosts/host.js'
 import type { HostObserver } from '../hosts/observer.js'
@@ -50,6 +51,8 @@ export class SupervisedHost {
   /** The number of changes of address, which identifies the current one. */
   moves = 0
   ip: string
+  /** Whether the host's firewall drops inbound connections. */
+  isClosed = false
   /** The free space of the disk, whichever directory it holds. */
   #freeBytes = FREE_BYTES
   /** May be replaced while the host is down. */
@@ -145,6 +148,7 @@ export class SupervisedHost {
     this.#after(this.#fleet.random.between(0, SPAWN_MS), () => {
       this.#startReplicas(listed)
       reconcile()
+      this.#checkDials(false)
     })
   }
 
@@ -230,6 +234,21 @@ export class SupervisedHost {
     if (board.silent.has(address)) return
     for (const { config } of voters.filter((voter) => voter.config.alive))
       kernel.after(CLOSE_MS, () => server.alive || config.onEnd({ id, storeId }))
+  }
+
+  /** `DialChecks` of the replica's shell. The leader ignores hosts that are down, so those are left out. */
+  #checkDials(hasReported: boolean): void {
+    const { running, voters, around } = this.#fleet
+    const closed = running.filter((host) => host.isClosed && host !== this)
+    const ids = closed.flatMap((host) => [...(host.isVoter ? [host.config.id] : []), host.replica(DEFAULT_GROUP).id])
+    const hasFailed = ids.length > 0
+    this.#after(hasFailed ? DIAL_TIMEOUT_MS : 0, () => {
+      const replica = this.replica(DEFAULT_GROUP)
+      if ((hasFailed || hasReported) && !replica.paused)
+        for (const { config } of voters.filter((voter) => this.#fleet.board.isLinked(replica, voter.config)))
+          around.network.send(replica, config.id, { kind: 'dialFailures', group: DEFAULT_GROUP, ids })
+      this.#after(hasFailed ? DIAL_AGAIN_MS : DIAL_CHECK_MS, () => this.#checkDials(hasFailed))
+    })
   }
 
   #startConfigServer(): void {

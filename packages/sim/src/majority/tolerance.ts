@@ -7,6 +7,7 @@ import type { SupervisedHost } from './supervised-host.js'
 
 /** The time in which the config leader has noticed every earlier failure, in ms. */
 const NOTICE_MS = 5_000
+const NOTICE_CLOSED_MS = 20_000
 /** The time in which a group must accept a write after the failures, in ms. */
 const BOUND_MS = 20_000
 
@@ -20,7 +21,7 @@ export async function loseHosts(
   trial: number,
   crash: (host: SupervisedHost) => void,
 ): Promise<number> {
-  await fleet.sleep(NOTICE_MS)
+  await fleet.sleep(fleet.hosts.some(({ isClosed }) => isClosed) ? NOTICE_CLOSED_MS : NOTICE_MS)
   const liveness = fleet.hosts.map(({ config }) => config.liveness).find((each) => each !== undefined)
   const stated = fleet.groups.map((group) => (liveness && failureTolerance(liveness, group)?.hosts) ?? 0)
   const promised = (fleet.voters.length - 1) / 2

@@ -5,7 +5,7 @@ import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { machineMismatch } from '../liveness/detector.js'
 import { hasFreeSpace } from './cures.js'
 import { NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { healthyServers, unable } from './triggers.js'
+import { dialable, healthyServers, unable } from './triggers.js'
 
 /** Plans to grow or shrink the group to the size, or to move members back to the hosts that vote. */
 export function followSize({ chosen, size, detector, now, probation }: Situation): Planned {
@@ -15,7 +15,7 @@ export function followSize({ chosen, size, detector, now, probation }: Situation
   if (wanted > size && configServers.length > size) return NOTHING
   if (members.some((id) => unable(detector, now, id) !== undefined)) return NOTHING
   // A spare needs more free space than a member keeps, or the two would take turns.
-  const spares = healthyServers(chosen, detector, now).filter(
+  const spares = dialable(detector, healthyServers(chosen, detector, now)).filter(
     (id) => !members.includes(id) && hasFreeSpace(detector, id) && machineMismatch(detector, members, id) === undefined,
   )
   const candidates = votingHostsFirst(chosen, [...members, ...spares.filter((id) => now >= probation.until(id))])
