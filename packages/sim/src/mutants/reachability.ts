@@ -17,9 +17,9 @@ export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
     'a failover chooses a primary that cannot be dialed',
     'S8',
     SCENARIO,
-    `${CORE}/group/planner.js`,
-    'dialable(detector, next).length > 0',
-    'false',
+    `${CORE}/attempt/reconfigure.js`,
+    '!env.detector.judge.isUndialable(id)',
+    'true',
   ),
   mutant(
     'one witness moves the primary',

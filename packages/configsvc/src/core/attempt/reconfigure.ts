@@ -169,19 +169,25 @@ function* sealPrevious(
   const targets = plan.cause === 'failover' && present.length >= plan.least ? present : able
   // A server that has lost its store or its data needs a copy of the state, which this plan does not allow for.
   if (targets.length < plan.least) return abandoned(`${unfit.join(', ')} has lost data`, unfit)
-  const next = plan.cause === 'failover' ? failoverOrder(prev, targets, sealed.fit) : targets
+  const next = plan.cause === 'failover' ? failoverOrder(env, prev, targets, sealed.fit) : targets
   const { answer, shippers, time } = sealed
   return { start: answer.nextIndex, lineage: answer.lineage, digest: answer.digest, shippers, next, time }
 }
 
 /**
  * Orders the members of a failover, primary first. The old primary stays the primary if it answered; otherwise the
- * member with the longest log takes over. The other members that answered come next, and the rest come last.
+ * member with the longest log takes over. One that cannot be dialed is the last resort (S8). The other members that
+ * answered come next, and the rest come last.
  */
-function failoverOrder(prev: ConfigState, targets: readonly NodeId[], fit: readonly NodeId[]): NodeId[] {
+function failoverOrder(
+  env: AttemptEnv,
+  prev: ConfigState,
+  targets: readonly NodeId[],
+  fit: readonly NodeId[],
+): NodeId[] {
   const old = prev.members[0]!
-  const primary =
-    targets.includes(old) && fit.includes(old) ? old : (fit.find((id) => targets.includes(id)) ?? targets[0]!)
+  const heirs = [old, ...fit].filter((id) => targets.includes(id) && fit.includes(id))
+  const primary = heirs.find((id) => !env.detector.judge.isUndialable(id)) ?? heirs[0] ?? targets[0]!
   const answered = prev.members.filter((id) => targets.includes(id) && fit.includes(id) && id !== primary)
   return [primary, ...answered, ...targets.filter((id) => id !== primary && !answered.includes(id))]
 }

@@ -235,8 +235,7 @@ function failover(at: Situation, trigger: Trigger): Planned {
   if (waitUntil !== undefined && now < waitUntil && next.length < chosen.members.length)
     return { ...NOTHING, waitUntil }
   // The old primary stays if it can. Otherwise the member with the longest log becomes the primary.
-  const heirs = dialable(detector, next).length > 0 ? dialable(detector, next) : next
-  const primary = heirs.includes(chosen.members[0]!) ? chosen.members[0]! : mostAdvanced(heirs, detector)
+  const primary = next.includes(chosen.members[0]!) ? chosen.members[0]! : mostAdvanced(next, detector)
   const order = [primary, ...next.filter((id) => id !== primary)]
   const { detail, removes, byTimeout } = trigger
   const { wanted } = chosen
