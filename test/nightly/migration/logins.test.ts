@@ -45,8 +45,9 @@ async function replicasOf(host: Host, count: number): Promise<string[]> {
     (JSON.parse((await host.coppice(['status', '-o', 'json'])).out || '{}').processes ?? [])
       .filter(({ role }: { role: string }) => role === 'primary' || role === 'backup')
       .map(({ address }: { address: string }) => address)
-  await until(`${count} members`, async () => (await members()).length === count, PATIENCE_MS)
-  return members()
+  let found: string[] = []
+  await until(`${count} members`, async () => (found = await members()).length === count, PATIENCE_MS)
+  return found
 }
 
 async function certificateOf(ca: TestCa, name: string): Promise<[cert: string, key: string]> {
@@ -72,8 +73,9 @@ async function startStrictEtcd(ca: TestCa) {
 describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users on hosts", () => {
   test("the commands of etcd's guide to authentication set up root and a user", async () => {
     const host = await startHost(['init'])
-    const as = (user: string) => async (line: string, input?: string) =>
-      etcdctlAt(await replicasOf(host, 1), `--cacert=${ca}`, `--user=${user}`)(line.split(' '), input)
+    const addresses = await replicasOf(host, 1)
+    const as = (user: string) => (line: string, input?: string) =>
+      etcdctlAt(addresses, `--cacert=${ca}`, `--user=${user}`)(line.split(' '), input)
     const ca = fileWith(await succeed(host, 'certs', 'ca'))
     const admin = as(`any:${host.token}`)
     await admin('user add root --interactive=false', 'top\n')
