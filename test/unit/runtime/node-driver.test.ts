@@ -420,3 +420,31 @@ test('an idle core that is woken only by its inputs gets a health check about on
   expect(core.inputs.filter((input) => input.endsWith('health'))).toEqual(['300 health', '1500 health', '2700 health'])
   driver.stop()
 })
+
+test.each([
+  { wakeAt: Infinity, first: 'look', stalls: [] },
+  { wakeAt: 60_000, first: 'look', stalls: [] },
+  { wakeAt: 30_000, first: 'timer', stalls: [] },
+  { wakeAt: 20_000, first: 'look', stalls: [10_000] },
+  { wakeAt: 20_000, first: 'timer', stalls: [10_000] },
+  { wakeAt: 20_000, first: 'input', stalls: [10_000] },
+])(
+  'a quiescent core that is due at $wakeAt ms and gets a $first at 30000 ms has stalled for $stalls ms',
+  ({ wakeAt, first, stalls }) => {
+    const { clock, core, driver } = setUp({ health: true, pulsed: true })
+    Object.assign(core, { resting: true, wakeAt })
+    driver.input(gone(1))
+    clock.endTurn()
+    const seen: number[] = []
+    core.answer = (input) => {
+      if (input.kind === 'health' && input.sleptMs > 0) seen.push(input.sleptMs)
+      return []
+    }
+    clock.time = 30_000
+    if (first === 'look') driver.lookNow()
+    else if (first === 'timer') clock.advance(0)
+    else driver.input(gone(1))
+    driver.stop()
+    expect(seen).toEqual(stalls)
+  },
+)

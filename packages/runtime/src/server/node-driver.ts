@@ -164,9 +164,7 @@ export class NodeDriver<I, E> {
   input(input: I): void {
     if (this.#stopped || this.#core === undefined) return
     this.#inputsThisTurn++
-    // No health checks run while the core is quiescent. Reset their schedule, so that the gap is not mistaken for a
-    // stall.
-    if (this.#resting) this.#healthAt = this.#clock.now() + HEALTH_EVERY_MS
+    if (this.#resting) this.#healthAt = Math.min(this.#healthAt, this.#clock.now() + HEALTH_EVERY_MS)
     if (this.#stepping || this.#suspended) {
       this.#queue.push(input)
       return
@@ -296,6 +294,8 @@ export class NodeDriver<I, E> {
     if (this.#options.pulsed === true && (core.resting === true) !== this.#resting) this.#restOrNot()
     if ((core.idle === true) !== this.#idle && this.#options.pulsed !== true) this.#toggleIdle()
     const { wakeAt } = core
+    // No health checks run while the core is quiescent, so only a missed wake-up shows a stall.
+    if (this.#resting) this.#healthAt = Math.max(this.#clock.now(), wakeAt)
     if (this.#idle) this.#armIdleWake(wakeAt)
     else if (wakeAt < this.#wakeSetFor) this.#armWake(wakeAt)
     if (mayWantTurn && !this.#turnEndSet && (core.wantsFlush === true || core.wantsCapture === true))
