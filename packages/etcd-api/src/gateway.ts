@@ -16,7 +16,7 @@ export interface Servers {
   grpc(connection: Http2Connection): void
   metrics(): Promise<Metric[]>
   /** Turns clients away gracefully. Resolves when the accepted calls have been answered. */
-  drain(): Promise<void>
+  drain(requestTime?: (ms: number) => number): Promise<void>
 }
 
 export function createServers(access: GroupAccess, readLocal: ReadAs, version: string, countsCalls: boolean): Servers {
@@ -33,6 +33,6 @@ export function createServers(access: GroupAccess, readLocal: ReadAs, version: s
     },
     grpc: (connection) => grpc.accept(connection),
     metrics: async () => [...(await serverMetrics(gateway)), ...(gateway.calls?.metrics ?? [])],
-    drain: async () => void (await Promise.all([grpc.drain(), json.drain()])),
+    drain: async (requestTime) => void (await Promise.all([grpc.drain(requestTime), json.drain()])),
   }
 }

@@ -39,7 +39,7 @@ export function etcdRoutes(
     (loading ??= import('./gateway.js').then(({ createServers }) =>
       createServers(access, readLocal, etcdVersion, etcdMetrics),
     ))
-  access.beforeStop(async () => (await loading)?.drain())
+  access.beforeStop(async (requestTime) => (await loading)?.drain(requestTime))
   if (etcdMetrics) access.exportMetrics(async () => (await servers()).metrics())
   const routes = new Map<string, Route>()
   for (const path of [...JSON_PATHS, ...UNSUPPORTED_PATHS]) {

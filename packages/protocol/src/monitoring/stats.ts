@@ -41,6 +41,8 @@ export interface ReplicaStats {
   readonly calls: Readonly<Record<CallKind, Readonly<Partial<Record<CallOutcome, number>>>>>
   /** The number of the state machine's timer commands that failed while this replica was the primary. */
   readonly failedTimers: number
+  /** 1 if the group's version lets trouble postpone the expiry of leases and locks. */
+  readonly postponesExpiry?: 0 | 1
   /** The leases and locks that were kept past their TTL while this replica was the primary, by the kind of trouble. */
   readonly postponedExpiries?: Readonly<Record<TroubleCause, number>>
   /** The number of accepted operations and queries, keyed by the name that the state machine gives to each kind. */

@@ -34,6 +34,7 @@ export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts
     refusesForRoom: s.space.ofGroup === undefined ? 0 : 1,
     calls: counts.calls,
     failedTimers: counts.failedTimers,
+    postponesExpiry: s.state.holders === undefined ? 0 : 1,
     postponedExpiries: counts.postponedExpiries,
     operations: { ...byName(counts.operations, operations), ...byName(counts.queries, queries) },
     writes: counts.writes.counted,
