@@ -538,6 +538,19 @@ test.each<[string, AnySchema, object, object]>([
   expect(await world.run(kv.json().get('k'))).toEqual(next)
 })
 
+test('a comparison with the value that was read is refused if it could never hold', async () => {
+  const { world, kv } = setUp()
+  const status = z.enum(['open', 'closed', 'all']).default('open')
+  const typed = kv.typed<unknown>(z.object({ status: status.transform((each) => (each === 'all' ? undefined : each)) }))
+  await world.run(kv.json().put('k', { status: 'all' }))
+  const [value, next] = [await world.run(typed.get('k')), { status: 'closed' }]
+  const swaps = [() => typed.condPut('k', value, next), () => typed.txn().if('k', { value }).put('k', next).commit()]
+  for (const swap of swaps)
+    await expect(world.run<unknown>(swap())).rejects.toMatchObject({ code: 'INVALID_VALUE', path: ['status'] })
+  expect(await world.run(typed.condPut('k', { status: 'open' }, next))).toMatchObject({ ok: false })
+  expect(await world.run(kv.json().get('k'))).toEqual({ status: 'all' })
+})
+
 test('null that a schema reads as undefined does not turn into the default', async () => {
   const { world, kv } = setUp()
   const days = z

@@ -28,6 +28,8 @@ export interface Exchange {
   readonly from: Uint8Array | undefined
   readonly to: Uint8Array | undefined
   readonly exact: boolean
+  /** The caller's value that `from` encodes. */
+  readonly expected: unknown
 }
 
 /** Errors: those of any write. */
@@ -63,7 +65,7 @@ export async function exchange<K, V>(
     throw error
   }
   while (reply.kind === 'mismatch' && reply.current !== undefined && from !== undefined && !exact) {
-    if (!view.means(reply.current.value, from)) break
+    if (!view.matches(key, reply.current.value, from, wanted.expected)) break
     reply = await swap(reply.current.version)
   }
   return { reply, written: to }

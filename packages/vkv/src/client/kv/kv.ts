@@ -406,7 +406,7 @@ export class Kv<K = string, V = string, W = never> {
     const bytes = this.#view.key(key)
     const from = expected === undefined ? undefined : this.#view.value(bytes, expected, 'expected value')
     const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
-    const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array }
+    const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
     const { reply, written } = await this.#call('condPut', key, () =>
       exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
     )

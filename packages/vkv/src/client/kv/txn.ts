@@ -361,7 +361,7 @@ function placeOf({ version }: { readonly version: Index }): { readonly version: 
 /** Returns undefined if the store's byte comparison is sufficient. */
 function equivalenceOf<K, V>(view: View<K, V>, comparison: Comparison, given: unknown): Equivalence | undefined {
   if (!('value' in comparison) || !view.isWeighed || given instanceof Uint8Array) return undefined
-  return (stored) => view.means(stored, comparison.value)
+  return (stored) => view.matches(comparison.key, stored, comparison.value, given)
 }
 
 function tooLarge(message: string, tried: Tried): CoppiceError {

@@ -26,6 +26,8 @@ export interface Comparing {
    * `encode` produces the same bytes for both.
    */
   readonly means?: (stored: Uint8Array, given: Uint8Array) => boolean
+  /** Throws if `stored` decodes to `value`. It is called when `means` has found that the encoding of `value` differs. */
+  checkMismatch?(stored: Uint8Array, value: unknown): void
   /** Set if values with different bytes are never equal, so that comparing the bytes is sufficient. */
   readonly plain?: true
   /** Returns whether these bytes are a value of the codec's type. Other bytes are taken as the stored form. */

@@ -116,6 +116,11 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
     recentReads: () => recentReadsOf(schema),
     decode,
     means: (stored, given) => differenceOf(decode(stored), decode(given)) === undefined,
+    checkMismatch: (stored, value) => {
+      const current = unlessRejected(() => ({ value: decode(stored) }))
+      if (current !== undefined && differenceOf(current.value, value) === undefined)
+        throw new ValueProblem(NO_ROUND_TRIP, roundTrip(value).differences[0] ?? [], undefined)
+    },
     encodesBytes: (value) => inputOf(schema, value).input !== value,
   }
 }

@@ -103,10 +103,22 @@ export class View<K, V> {
   }
 
   /**
-   * Whether the stored bytes and the given bytes, which differ, decode to equal values. Returns false if either cannot
-   * be decoded.
+   * Whether the stored bytes equal a compared value, whose encoding `given` differs from them. Throws INVALID_VALUE if
+   * they decode to that very value and the encoding does not, because a retry of the comparison would fail for ever.
    */
-  means(stored: Uint8Array, given: Uint8Array): boolean {
+  matches(key: Uint8Array, stored: Uint8Array, given: Uint8Array, value: unknown): boolean {
+    if (this.#means(stored, given)) return true
+    const codec = this.values as Comparing
+    try {
+      codec.checkMismatch?.(stored, value)
+    } catch (error) {
+      throw this.unfit('compared value', key, error, 'not-applied')
+    }
+    return false
+  }
+
+  /** Whether two encodings decode to equal values. Returns false if either cannot be decoded. */
+  #means(stored: Uint8Array, given: Uint8Array): boolean {
     const { means } = this.values as Comparing
     try {
       if (means !== undefined) return means(stored, given)
