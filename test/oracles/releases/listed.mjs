@@ -20,11 +20,16 @@ function isParsedOnce({ library, schema, input }, { value }) {
 const isRefused = ({ value }) => value.write?.error === 'INVALID_VALUE'
 const isAccepted = ({ value: { write = {} } }) => 'result' in write && write.result !== false
 
-/** Whether a typed write reads back as it was given, or as a parse of that in which no fallback has replaced content. */
+/** Whether a value reads back as it was given, except for nulls and empty texts, which have no content. */
+const keepsContent = (given, read) =>
+  isRecord(given) || Array.isArray(given)
+    ? Object.keys(given).every((name) => keepsContent(given[name], read?.[name]))
+    : given === null || given === '' || isDeepStrictEqual(given, read)
+
+/** Whether a typed write reads back with its content, or as a parse of that in which no fallback has replaced content. */
 function readsBack({ library, schema }, { value: { read }, note: { given } }) {
-  return [{ value: given }, parseOnce(library, withoutFallbacks(schema), given)].some(
-    (each) => each && isDeepStrictEqual(read, { result: each.value }),
-  )
+  const parsed = parseOnce(library, keepsContent(given, read.result) ? schema : withoutFallbacks(schema), given)
+  return [{ value: given }, parsed].some((each) => each && isDeepStrictEqual(read, { result: each.value }))
 }
 
 /** Whether a write passed on a part of the value as it was read, and that part now reads differently. */
@@ -42,6 +47,10 @@ const ignoresEdit = ({ schema, edit }, { value: { read }, note: { given } }) =>
   edit > 0 &&
   !isDeepStrictEqual(read.result, given) &&
   /\.(hide|hideUnless|rename|summarize|flatten)\(/.test(schemaText(schema))
+
+/** Whether a schema would convert or reject a value that was read, if it were stored as it is. */
+const changesAgain = ({ library, schema }, value) =>
+  value === undefined || !isDeepStrictEqual(parseOnce(library, schema, JSON.parse(JSON.stringify(value))), { value })
 
 const acceptsWithoutLoss = ({ step, older, newer }) =>
   isRefused(older) &&
@@ -72,11 +81,14 @@ export const LISTED = [
     kind: 'typed',
     isIn: upTo('0.4.0'),
     reason: 'A typed view stored a value that its schema would convert again, or reject, at the next update.',
-    matches: ({ step: { library, schema }, older, newer }) => {
-      const { result } = older.value.read ?? {}
-      if (!isAccepted(older) || !isRefused(newer) || isDeepStrictEqual(result, older.note.given)) return false
-      const again = result === undefined ? undefined : parseOnce(library, schema, JSON.parse(JSON.stringify(result)))
-      return !isDeepStrictEqual(again, { value: result })
+    matches: ({ step, older, newer }) => {
+      if (!isAccepted(older) || !isRefused(newer)) return false
+      const { result } = older.value.read
+      const compares = step.action === 'condPut' || step.action === 'txnIfValue'
+      return (
+        (!isDeepStrictEqual(result, older.note.given) && changesAgain(step, result)) ||
+        (compares && changesAgain(step, older.note.before.result))
+      )
     },
   },
   {
@@ -159,9 +171,7 @@ export const LISTED = [
     matches: ({ step, older, newer }) =>
       isAccepted(older) &&
       (changesUneditedPart(older) || ignoresEdit(step, older)) &&
-      (isRefused(newer) ||
-        newer.value.write.result === false ||
-        (isAccepted(newer) && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
+      (isRefused(newer) || (isAccepted(newer) && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
   },
   {
     name: 'comparisons that never hold',
