@@ -44,7 +44,7 @@ export class StepList {
     return this.#written.size > 0
   }
 
-  /** `conditions` are those that hold when the step is applied. */
+  /** @internal `conditions` are those that hold when the step is applied. */
   put<K, V>(
     view: View<K, V>,
     key: K | KeyLike,
