@@ -244,6 +244,30 @@ test.each<[string, AnySchema, unknown, unknown]>([
     { a: '5', id: 7 },
     { a: 5 },
   ],
+  [
+    'a field that normalizes to the fallback of another',
+    z.object({ a: z.string().transform((a) => a.slice(0, 2)), b: z.enum(['en', 'de']).catch('en') }),
+    { a: 'en-US', b: 'de' },
+    { a: 'en', b: 'de' },
+  ],
+  [
+    'a computed field that equals the fallback of another',
+    order.extend({ limit: z.number().max(3).catch(10) }).transform(withTotal),
+    { n: 2, limit: 1, total: 5 },
+    { n: 2, limit: 1, total: 10 },
+  ],
+  [
+    'an alias that a preprocessor turns into the default',
+    z.object({ a: z.preprocess((a) => (a === 'off' ? false : a), z.boolean().default(false)) }),
+    { a: 'off' },
+    { a: false },
+  ],
+  [
+    'a number that a parse function rounds to its default',
+    { parse: (all: Fields) => ({ a: Math.round(all['a'] ?? 0) }) },
+    { a: 0.2 },
+    { a: 0 },
+  ],
   ['unrounded cents', cents, 0.1 + 0.2, 0.3],
   ['cents that round to their default', z.object({ a: cents.default(0) }), { a: 0.001 }, { a: 0 }],
   ['a text that is trimmed to its fallback', z.object({ a: z.string().trim().catch('') }), { a: ' ' }, { a: '' }],
@@ -322,6 +346,40 @@ test.each<[string, AnySchema, unknown]>([
     path: ['a'],
     message: expect.stringContaining("the schema's default"),
   })
+})
+
+test.each<[string, object, unknown[]]>([
+  ['an array', { list: ['ten'] }, ['list', 0]],
+  ['a record', { all: { k: 'ten' } }, ['all', 'k']],
+  ['a union', { either: 'ten' }, ['either']],
+  ['the undeclared fields', { other: 'ten' }, ['other']],
+])('the fallback of a field is also found where %s shares it', async (_name, value, path) => {
+  const { world, kv } = setUp()
+  const a = z.number().catch(1)
+  const fields = { a, list: z.array(a), all: z.record(z.string(), a), either: z.union([z.null(), a]) }
+  const typed = kv.typed<unknown>(z.object(fields).partial().catchall(a))
+  await expect(world.run(typed.put('k', value))).rejects.toMatchObject({ code: 'INVALID_VALUE', path })
+})
+
+test('a stale computed field is accepted unless the stored value has an input that the schema drops', async () => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(order.transform(({ n, discount }) => ({ n, total: n * (5 - (discount ?? 0)) })))
+  const next = (old: { n: number; total: number } | undefined) => ({ ...old!, n: 2 })
+  const writes: ((key: string) => Promise<unknown>)[] = [
+    (key) => typed.update(key, next),
+    async (key) => typed.put(key, next(await typed.get(key))),
+    async (key) => typed.put(key, next((await typed.getMany([key]))[0])),
+    (key) => typed.get(key).then((old) => typed.condPut(key, old, next(old))),
+    (key) => typed.getEntry(key).then((old) => typed.put(key, next(old!.value), { ifVersion: old!.version })),
+  ]
+  for (const [i, write] of writes.entries()) {
+    await world.run(kv.json().put(`plain${i}`, { n: 0 }))
+    await world.run(write(`plain${i}`))
+    expect(await world.run(typed.get(`plain${i}`))).toEqual({ n: 2, total: 10 })
+    await world.run(kv.json().put(`reduced${i}`, { n: 0, discount: 1 }))
+    await expect(world.run(write(`reduced${i}`))).rejects.toMatchObject({ code: 'INVALID_VALUE', path: ['total'] })
+  }
+  await expect(world.run(typed.put('plain0', { n: 2, total: 7 }))).rejects.toMatchObject({ path: ['total'] })
 })
 
 test('a default is found behind elements that are only normalized', async () => {

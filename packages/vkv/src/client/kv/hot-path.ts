@@ -31,7 +31,7 @@ import {
   WRITE_OK,
   WRITE_OK_BYTES,
 } from '../../core/wire/replies.js'
-import { asBytes, bytesCodec, checkValue, nameText, placeCodec, valueBytes, type PlaceCodec } from '../values/codecs.js'
+import { bytesCodec, checkValue, nameText, placeCodec, valueBytes, type HotCodec } from '../values/codecs.js'
 import type { KeyLike } from './kv-types.js'
 import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
@@ -66,8 +66,8 @@ export class HotPath<K, V> {
   readonly #view: View<K, V>
   readonly #text: TextPort
   readonly #prefix: string
-  readonly #keys: PlaceCodec<K>
-  readonly #values: PlaceCodec<V>
+  readonly #keys: HotCodec<K>
+  readonly #values: HotCodec<V>
   /**
    * Whether keys are strings. If so, an ASCII key can be returned to the caller as it is, without decoding its bytes.
    */
@@ -158,7 +158,7 @@ export class HotPath<K, V> {
     const end = valueAt + valuePart.length
     const written: Written<K, V> = {
       key: isText ? (key as K) : this.#keys.decodeAt(space.buffer, keyAt, valueAt),
-      value: value instanceof Uint8Array ? this.#values.decode(value) : value,
+      value: value instanceof Uint8Array ? this.#view.values.decode(value) : value,
       version: 0,
       next: 0,
     }
@@ -184,7 +184,7 @@ export class HotPath<K, V> {
   #valuePart(key: K | KeyLike, value: V): string | Uint8Array {
     try {
       // Copy the bytes, because the codec can reuse its buffer for the next value.
-      if (this.#values.toText === undefined) return copyOf(asBytes(this.#values.encode(value)))
+      if (this.#values.toText === undefined) return copyOf(this.#view.value(this.#view.key(key), value, 'value'))
       const text = this.#values.toText(value)
       return text.length > SHORT_TEXT ? valueBytes(text, this.#text) : text
     } catch (error) {

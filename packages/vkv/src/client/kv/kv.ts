@@ -167,7 +167,7 @@ export class Kv<K = string, V = string, W = never> {
     const bytes = this.#view.key(key)
     return this.#call('get', key, async () => {
       const found = decodeGetReply(await this.#clerk.read(encodeGet(bytes), options))
-      return found === undefined ? undefined : this.#view.decode(bytes, found.value)
+      return found === undefined ? undefined : this.#view.read(bytes, found)
     })
   }
 
@@ -209,7 +209,7 @@ export class Kv<K = string, V = string, W = never> {
   ): Promise<(V | undefined)[]> {
     const values: (V | undefined)[] = []
     await this.#readMany(keys, options, false, (key, found) =>
-      values.push(found && unlessInvalid(() => this.#view.decode(key, found.value), options)),
+      values.push(found && unlessInvalid(() => this.#view.read(key, found), options)),
     )
     return values
   }

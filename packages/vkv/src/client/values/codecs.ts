@@ -32,8 +32,8 @@ export interface Comparing {
   readonly plain?: true
   /** Returns whether these bytes are a value of the codec's type. Other bytes are taken as the stored form. */
   readonly encodesBytes?: (value: Uint8Array) => boolean
-  /** Replaces `encode` for a value that an update has derived from the `stored` bytes. */
-  encodeUpdate?(value: unknown, stored: Uint8Array): Uint8Array
+  /** Replaces `encode` for a key that was last read as `lastRead`. `stored` is set if the write replaces just those bytes. */
+  encodeUpdate?(value: unknown, stored: Uint8Array | undefined, lastRead: Uint8Array): Uint8Array
   /** Where a view keeps the entries that it reads, if `encodeUpdate` can learn from them. */
   recentReads?(): RecentReads | undefined
 }
@@ -45,6 +45,9 @@ export interface PlaceCodec<T> extends Codec<T>, Comparing {
   /** Returns the string whose UTF-8 form is the result of `encode`. It is undefined for a binary codec. */
   readonly toText?: (value: T) => string
 }
+
+/** What the hot path needs of a codec. It leaves the rest to its view. */
+export type HotCodec<T> = Pick<PlaceCodec<T>, 'decodeAt' | 'toText'>
 
 export function textCodec(text: TextPort): PlaceCodec<string> {
   const toText = (value: string): string => {
@@ -93,8 +96,7 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
     decode: (bytes) => JSON.parse(text.decode(bytes)) as T,
     decodeAt: (buffer, start, end) => JSON.parse(text.decode(buffer.subarray(start, end))) as T,
     toText: jsonText,
-    means: (stored, given) =>
-      differenceOf(JSON.parse(text.decode(stored)), JSON.parse(text.decode(given))) === undefined,
+    means: (stored, given) => !differenceOf(JSON.parse(text.decode(stored)), JSON.parse(text.decode(given))),
   }
 }
 
@@ -102,19 +104,22 @@ export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
  * Returns a built-in codec unchanged, and wraps a user's codec. The wrapper passes the codec a copy of the bytes to
  * decode, because the codec may keep a reference to those bytes.
  */
-export function placeCodec<T>(codec: Codec<T>): PlaceCodec<T> {
+export function placeCodec<T>(codec: Codec<T>): HotCodec<T> {
   if ('decodeAt' in codec) return codec as PlaceCodec<T>
   return {
-    encode: (value) => codec.encode(value),
-    decode: (bytes) => codec.decode(bytes),
     decodeAt: (buffer, start, end) => codec.decode(buffer.slice(start, end)),
   }
 }
 
 /** Encodes a value with the codec, unless it is given in its stored form. */
-export function encodeWith<T>(codec: Codec<T> & Comparing, value: T | Uint8Array, updated?: Uint8Array): Uint8Array {
+export function encodeWith<T>(
+  codec: Codec<T> & Comparing,
+  value: T | Uint8Array,
+  updated?: Uint8Array,
+  lastRead?: Uint8Array,
+): Uint8Array {
   if (value instanceof Uint8Array && codec.encodesBytes?.(value) !== true) return value
-  return asBytes((updated && codec.encodeUpdate?.(value, updated)) ?? codec.encode(value as T))
+  return asBytes((lastRead && codec.encodeUpdate?.(value, updated, lastRead)) ?? codec.encode(value as T))
 }
 
 /**

@@ -5,7 +5,8 @@
 // - Any other field may be computed again or not be declared. It is lost if the schema has an input that its output does
 //   not carry, because the field may have been derived from that input.
 //
-// The schema is given only the caller's own content, at most with fields left out.
+// The schema is given only the caller's own content, at most with fields left out. There is one exception: before a write
+// is refused for a fallback that the schema does not declare, an empty object in the field's place must confirm it.
 import type { ValuePath } from './invalid-value.js'
 import { differenceOf } from './same-value.js'
 import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
@@ -13,50 +14,61 @@ import { hiddenInputs, inputsOf } from './schema-inputs.js'
 import { outputOf, type SchemaParts } from './schema-parts.js'
 import { groupsOf, hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
 
-export type Loss =
-  | { readonly cause: 'json' | 'fallback'; readonly path: ValuePath }
-  | { readonly cause: 'derived'; readonly path: ValuePath; readonly input: ValuePath }
+export interface Loss {
+  readonly path: ValuePath
+  /** Set if JSON cannot hold the field. Otherwise it reads back as a default. */
+  readonly isJson?: true
+  /** The missing input from which the field may have been derived. */
+  readonly input?: ValuePath
+}
 
-/** `written` is stored as `json`, which parses as `read` and differs at the paths `changed`. */
+/**
+ * `written` is stored as `json`, which parses as `read` and differs at the paths `changed`. `lastJson` is the stored form
+ * from the key's last read.
+ */
 export function lostContent(
   parse: Parse<unknown>,
-  parts: SchemaParts,
+  { fallbacks, normalizers, isOpaque, movable, pipes }: SchemaParts,
   written: unknown,
   { json, read, changed }: { readonly json: string; readonly read: unknown; readonly changed: readonly ValuePath[] },
+  lastJson: string | undefined,
 ): Loss | undefined {
-  const stored: unknown = JSON.parse(json)
   const suspects = changed.filter((path) => hasContent(partAt(written, path), partAt(read, path)))
   if (suspects.length === 0) return undefined
+  const stored: unknown = JSON.parse(json)
   const inputs = once(() => inputsOf(parse, json))
   const named = once(() => new Set(inputs().map(patternOf)))
   const isNamed = (path: ValuePath): boolean => named().has(patternOf(path))
-  const ignored = once(() => ignoredAmong(suspects, parse, json, read))
-  const isIgnored = (path: ValuePath): boolean => ignored()(path)
+  const isIgnored = unchangedBy(undefined, suspects, parse, json, read)
+  const readsLikeInvalid = unchangedBy({}, suspects, parse, json, read)
 
   const gives = (schema: Schema<unknown>, path: ValuePath): boolean => {
     const output = outputOf(schema, partAt(stored, path))
-    return output !== undefined && differenceOf(output.value, partAt(read, path)) === undefined
+    return output !== undefined && !differenceOf(output.value, partAt(read, path))
   }
   const fallsBack = atOrAbove((path) =>
-    parts.fallbacks.some(
-      ({ schemas, rejects }) => schemas.some((each) => gives(each, path)) && rejects(partAt(stored, path)),
+    fallbacks.some(
+      ({ within, schemas, rejects }) =>
+        ['', ...path].some((step) => within.has(step)) &&
+        schemas.some((each) => gives(each, path)) &&
+        rejects(partAt(stored, path)),
     ),
   )
-  const isNormalized = atOrAbove((path) => parts.normalizers.some((each) => gives(each, path)))
+  const isNormalized = atOrAbove((path) => normalizers.some((each) => gives(each, path)))
 
   /** The output does not show what has become of this input. */
   const isRejectedInput = (path: ValuePath): boolean =>
     !hasPart(read, path) &&
-    parts.fallbacks.some(({ names, rejects }) => names.has(String(path.at(-1))) && rejects(partAt(stored, path))) &&
+    fallbacks.some(({ names, rejects }) => names.has(String(path.at(-1))) && rejects(partAt(stored, path))) &&
     isNamed(path)
 
   const replaced = suspects.find(
     (path) =>
-      (parts.fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+      (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
       isRejectedInput(path) ||
-      (parts.isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path)),
+      (isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path) && readsLikeInvalid(path)),
   )
-  if (replaced !== undefined) return { cause: 'fallback', path: replaced }
+  if (replaced !== undefined) return { path: replaced }
 
   const emptied = suspects.find(
     (path) =>
@@ -64,17 +76,21 @@ export function lostContent(
       isEmptiedByJson(partAt(written, path), partAt(stored, path)) &&
       (isNamed(path) || !isIgnored(path)),
   )
-  if (emptied !== undefined) return { cause: 'json', path: emptied }
+  if (emptied !== undefined) return { path: emptied, isJson: true }
 
-  const { movable } = parts
   if (movable !== 'all' && movable.size === 0) return undefined
   const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
-  const hidden = hiddenInputs(parse, parts.pipes, json, candidates)
-  for (const path of hidden.length === 0 ? [] : suspects) {
+  const hidden = hiddenInputs(parse, pipes, json, candidates)
+  if (hidden.length === 0) return undefined
+  // What was read without any hidden input has been computed from the other fields.
+  const last: unknown = lastJson && JSON.parse(lastJson)
+  const computed = last && !hidden.some((path) => hasPart(last, path)) && unlessRejected(() => parseData(parse, last))
+  for (const path of suspects) {
     const isShown = hasPart(read, path)
+    if (!differenceOf(partAt(written, path), partAt(computed, path))) continue
     if (!isIgnored(path) || (isNamed(path) && (!isShown || isNormalized(path)))) continue
     const input = hidden.find((each) => isInLine(each, path)) ?? (isShown ? hidden[0] : undefined)
-    if (input !== undefined) return { cause: 'derived', path, input }
+    if (input !== undefined) return { path, input }
   }
   return undefined
 }
@@ -86,18 +102,18 @@ function hasContent(written: unknown, read: unknown): boolean {
   return Number(written) !== read && ![String(read).toLowerCase(), ''].includes(written.trim().toLowerCase())
 }
 
-/** Returns a test for whether one of these fields reads back as if it had not been written. Similar fields share a parse. */
-function ignoredAmong(paths: readonly ValuePath[], parse: Parse<unknown>, json: string, read: unknown) {
+/** Returns a test for whether one of these fields reads back the same with `part` in its place. Similar fields share a parse. */
+function unchangedBy(part: unknown, paths: readonly ValuePath[], parse: Parse<unknown>, json: string, read: unknown) {
   const outputs = new Map(
     groupsOf(paths).flatMap((group) => {
       const without = once(
-        () => unlessRejected(() => [parseData(parse, withParts(JSON.parse(json), group, undefined))]) ?? [],
+        () => unlessRejected(() => [parseData(parse, withParts(JSON.parse(json), group, part))]) ?? [],
       )
       return group.map((path) => [path, without] as const)
     }),
   )
   return (path: ValuePath): boolean =>
-    outputs.get(path)!().some((output) => differenceOf(partAt(read, path), partAt(output, path)) === undefined)
+    outputs.get(path)!().some((output) => !differenceOf(partAt(read, path), partAt(output, path)))
 }
 
 /** Returns a test for whether `holds` is true of a field or of an object around it. Each object is examined once. */

@@ -51,7 +51,7 @@ function discards(pipe: Pipe, input: unknown, output: unknown, path: ValuePath):
     get: (target, each) => ((isRead ||= each === name), Reflect.get(target, each)),
   })
   const result = outputOf(pipe.out, watched)
-  return result !== undefined && !isRead && differenceOf(result.value, partAt(output, parent)) === undefined
+  return result !== undefined && !isRead && !differenceOf(result.value, partAt(output, parent))
 }
 
 function observed(value: unknown, path: ValuePath, paths: ValuePath[]): unknown {

@@ -9,6 +9,8 @@ export interface Fallback {
   readonly schemas: Schema<unknown>[]
   /** The names of the fields that it validates. */
   readonly names: Set<string>
+  /** The names of the nearest fields that contain it, and '' if it lies outside all fields. */
+  readonly within: Set<string | number>
 }
 
 /** A transform of an object, whose two stages can run one at a time. */
@@ -34,14 +36,6 @@ export interface SchemaParts {
 // oxlint-disable-next-line typescript/no-explicit-any
 type Part = Record<string, any>
 
-const OPAQUE: SchemaParts = {
-  isOpaque: true,
-  transforms: true,
-  movable: 'all',
-  normalizers: [],
-  fallbacks: [],
-  pipes: [],
-}
 const HAS_FIELDS = /object|lazy/i
 const CONTAINER = /object|lazy|record|array|tuple|map/i
 const UNTYPED = /^(zod)?(any|unknown|custom)$/i
@@ -57,16 +51,23 @@ export function partsOf(schema: object): SchemaParts {
 }
 
 function inspect(schema: Part): SchemaParts {
-  if (!isSchema(schema)) return OPAQUE
-  const all = descendantsOf(schema)
-  if (all.length >= MAX_PARTS) return OPAQUE
-  const fallbacks = new Map(all.flatMap((part) => fallbackOf(part).map((fallback) => [part, fallback] as const)))
-  const [pipes, normalizers, names] = [[] as Pipe[], [] as Schema<unknown>[], new Set<string>()]
-  const hasUnseenParts = all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
-  let [isOpaque, transforms, movesAll] = [hasUnseenParts, hasUnseenParts, hasUnseenParts]
+  const all = isSchema(schema) ? descendantsOf(schema) : []
+  if (all.length >= MAX_PARTS) all.length = 0
+  const fallbacks = new Map<Part, Fallback>()
   for (const part of all) {
-    for (const [name, field] of Object.entries(fieldsOf(part) ?? {}))
-      for (const each of layersOf(field)) fallbacks.get(each)?.names.add(name)
+    const rejects = rejectionOf(part)
+    if (rejects)
+      fallbacks.set(part, { rejects, schemas: [part as Schema<unknown>], names: new Set(), within: new Set() })
+  }
+  const [pipes, normalizers, names] = [[] as Pipe[], [] as Schema<unknown>[], new Set<string>()]
+  const hasUnseenParts =
+    all.length === 0 || all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
+  let [isOpaque, transforms, movesAll] = [hasUnseenParts, hasUnseenParts, hasUnseenParts]
+  for (const [name, field] of fallbacks.size === 0 ? [] : [['', schema] as const, ...all.flatMap(fieldsOf)]) {
+    for (const each of layersOf(field)) fallbacks.get(each)?.names.add(name)
+    for (const each of descendantsOf(field, false)) fallbacks.get(each)?.within.add(name)
+  }
+  for (const part of all) {
     const stages = stagesOf(part)
     if (stages === undefined) continue
     transforms = true
@@ -80,7 +81,7 @@ function inspect(schema: Part): SchemaParts {
     for (const each of contains(CONTAINER) ? layersOf(part) : inside)
       fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
     if (stages.first === undefined || !contains(HAS_FIELDS)) continue
-    for (const each of inside) for (const name of Object.keys(fieldsOf(each) ?? {})) names.add(name)
+    for (const [name] of inside.flatMap(fieldsOf)) names.add(name)
     pipes.push({ in: stages.first as Schema<unknown>, out: stages.rest, isUnion: /union/i.test(typeOf(stages.first)) })
   }
   return {
@@ -101,9 +102,9 @@ const definitionOf = (part: Part): Part => part['_zod']?.def ?? part['_def'] ?? 
 const typeOf = (part: Part): string => String(definitionOf(part)['typeName'] ?? definitionOf(part)['type'])
 
 /** Returns the part and all parts within it. */
-function descendantsOf(root: Part): Part[] {
+function descendantsOf(root: Part, withFields = true): Part[] {
   const all = new Set([root])
-  for (const part of all) if (all.size < MAX_PARTS) for (const child of childrenOf(part)) all.add(child)
+  for (const part of all) if (all.size < MAX_PARTS) for (const child of childrenOf(part, withFields)) all.add(child)
   return [...all]
 }
 
@@ -113,9 +114,10 @@ const CHILDREN =
     ' ',
   )
 
-function childrenOf(part: Part): Part[] {
+function childrenOf(part: Part, withFields = true): Part[] {
   if (typeOf(part) === 'lazy' && '_zod' in part) return [part['_zod'].innerType]
-  const held = [...CHILDREN.flatMap((name) => definitionOf(part)[name]), ...Object.values(fieldsOf(part) ?? {})]
+  const held = CHILDREN.flatMap((name) => definitionOf(part)[name])
+  if (withFields) for (const [, field] of fieldsOf(part)) held.push(field)
   return held.filter((child): child is Part => isObject(child) && isSchema(child))
 }
 
@@ -127,10 +129,12 @@ function layersOf(part: Part): Part[] {
   return isObject(inner) ? [part, ...layersOf(inner)] : [part]
 }
 
-/** Returns the schemas of an object's fields, by name. */
-function fieldsOf(part: Part): Part | undefined {
+/** Returns the names and schemas of an object's fields. */
+function fieldsOf(part: Part): [string, Part][] {
   const { shape, entries } = definitionOf(part)
-  return !/object/i.test(typeOf(part)) ? undefined : typeof shape === 'function' ? shape() : (shape ?? entries)
+  return /object/i.test(typeOf(part))
+    ? Object.entries(typeof shape === 'function' ? shape() : (shape ?? entries ?? {}))
+    : []
 }
 
 /** Splits a one-way transform into the schema before it, which a preprocessor lacks, and the rest. */
@@ -152,15 +156,13 @@ function stagesOf(
   return { first: pipe[0], rest: { parse } }
 }
 
-function fallbackOf(part: Part): Fallback[] {
+/** If the part has a fallback, returns a test for whether it replaces a content. */
+function rejectionOf(part: Part): Fallback['rejects'] | undefined {
   const definition = definitionOf(part)
-  const [schemas, names] = [[part as Schema<unknown>], new Set<string>()]
-  if ('catchValue' in definition)
-    return [{ schemas, names, rejects: (content) => outputOf(definition['innerType'], content) === undefined }]
-  if (!('fallback' in definition)) return []
-  const marker = {}
-  const marked = { ...part, fallback: marker }
-  return [{ schemas, names, rejects: (value) => part['~run'].call(marked, { value }, {}).value === marker }]
+  if ('catchValue' in definition) return (content) => outputOf(definition['innerType'], content) === undefined
+  if (!('fallback' in definition)) return undefined
+  const fallback = {}
+  return (value) => part['~run'].call({ ...part, fallback }, { value }, {}).value === fallback
 }
 
 /** Returns undefined if the schema rejects the content, or throws because the content is meant for another part. */

@@ -16,11 +16,11 @@ const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
 const NO_ROUND_TRIP = `it would read back as a different value; ${ADVICE}`
 
-function reasonOf(loss: Loss): string {
-  if (loss.cause === 'derived')
-    return `it would read back as the schema's default, because the value lacks the schema's input ${JSON.stringify(loss.input.join('.'))}; ${ADVICE}`
-  const reason = loss.cause === 'json' ? 'JSON cannot hold it' : "it would read back as the schema's default"
-  return `${reason}; correct the value, ${ADVICE}`
+function reasonOf({ isJson, input }: Loss): string {
+  const reason = isJson ? 'JSON cannot hold it' : "it would read back as the schema's default"
+  return input
+    ? `${reason}, because the value lacks the schema's input ${JSON.stringify(input.join('.'))}; ${ADVICE}`
+    : `${reason}; correct the value, ${ADVICE}`
 }
 
 interface RoundTrip<T> {
@@ -100,25 +100,25 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
     )
   }
 
-  const encode = (value: T, stored?: Uint8Array): Uint8Array => {
+  const encode = (value: T, stored?: Uint8Array, lastRead?: Uint8Array): Uint8Array => {
     const trip = roundTrip(value)
     if (trip.differences.length === 0) return text.encode(trip.json)
     const altered = unstableField(trip) ?? (stored && damagedField(value, trip, stored))
     if (altered !== undefined) throw new ValueProblem(NO_ROUND_TRIP, altered, undefined)
-    const loss = trip.changed.length === 0 ? undefined : lostContent(parse, partsOf(schema), value, trip)
+    const loss = lostContent(parse, partsOf(schema), value, trip, lastRead && text.decode(lastRead))
     if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
     return text.encode(trip.json)
   }
 
   return {
-    encode: (value) => encode(value),
+    encode,
     encodeUpdate: encode,
     recentReads: () => recentReadsOf(schema),
     decode,
-    means: (stored, given) => differenceOf(decode(stored), decode(given)) === undefined,
+    means: (stored, given) => !differenceOf(decode(stored), decode(given)),
     checkMismatch: (stored, value) => {
       const current = unlessRejected(() => ({ value: decode(stored) }))
-      if (current !== undefined && differenceOf(current.value, value) === undefined)
+      if (current !== undefined && !differenceOf(current.value, value))
         throw new ValueProblem(NO_ROUND_TRIP, roundTrip(value).differences[0] ?? [], undefined)
     },
     encodesBytes: (value) => inputOf(schema, value).input !== value,

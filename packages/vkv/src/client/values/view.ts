@@ -83,7 +83,7 @@ export class View<K, V> {
   value(key: Uint8Array, value: V | Uint8Array, what: string, updated?: Uint8Array): Uint8Array {
     let bytes: Uint8Array
     try {
-      bytes = encodeWith(this.values, value, updated)
+      bytes = encodeWith(this.values, value, updated, updated ?? this.replaced(key, () => true))
     } catch (error) {
       throw this.unfit(what, key, error, 'not-applied')
     }
@@ -94,7 +94,7 @@ export class View<K, V> {
   /** Returns the stored value from the key's last read, if the codec has kept it and a write requires its version. */
   replaced(key: Uint8Array, isRequired: (version: Index) => boolean): Uint8Array | undefined {
     const read = (this.values as Comparing).recentReads?.()?.get(key)
-    return read !== undefined && isRequired(read.version) ? read.value : undefined
+    return read && isRequired(read.version) ? read.value : undefined
   }
 
   /** Whether different bytes may be the same value. */
@@ -150,10 +150,16 @@ export class View<K, V> {
     }
   }
 
-  entry(key: Uint8Array, found: Found, outcome?: Outcome): KvEntry<K, V> {
-    const entry = { key: this.userKey(key), value: this.decode(key, found.value, outcome), version: found.version }
+  /** Like `decode`, and lets the codec keep the stored form for a later write. */
+  read(key: Uint8Array, { value, version }: Found, outcome?: Outcome): V {
+    const decoded = this.decode(key, value, outcome)
     const codec = this.values as Comparing
-    codec.recentReads?.()?.add(key, found.version, found.value)
+    codec.recentReads?.()?.add(key, version, value)
+    return decoded
+  }
+
+  entry(key: Uint8Array, found: Found, outcome?: Outcome): KvEntry<K, V> {
+    const entry = { key: this.userKey(key), value: this.read(key, found, outcome), version: found.version }
     return found.ttlMs === undefined ? entry : { ...entry, ttlMs: found.ttlMs }
   }
 
