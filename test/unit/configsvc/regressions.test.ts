@@ -61,6 +61,7 @@ describe('operators', () => {
     const answers: unknown[] = []
     const host = {
       id: 'c1',
+      votersBefore: () => [],
       get chosen() {
         return chosen
       },

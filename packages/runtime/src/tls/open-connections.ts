@@ -7,7 +7,7 @@ import { certificateFrom, proofOf } from './proof.js'
 import { issuerOf, type TrustedCas } from './user-cas.js'
 
 /** A longer timer would miss a change of the wall clock, in ms. */
-const MAX_TIMER_MS = 3_600_000
+const RECHECK_MS = 3_600_000
 
 const byCredentials = new WeakMap<Credentials, OpenConnections>()
 
@@ -61,7 +61,7 @@ function closeAt(socket: TLSSocket, endMs: number): void {
     // OpenSSL accepts a certificate throughout its last second.
     const leftMs = endMs + 1_000 - wallMs()
     if (leftMs <= 0) socket.destroy()
-    else timer = setTimeout(check, Math.min(leftMs, MAX_TIMER_MS)).unref()
+    else timer = setTimeout(check, Math.min(leftMs, RECHECK_MS)).unref()
   }
   socket.once('close', () => clearTimeout(timer))
   check()
