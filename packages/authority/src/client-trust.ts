@@ -18,8 +18,13 @@ export type TrustItems = Names
 
 const itemSchema = z.string().refine((item) => item === REQUIRED || isCertificate(item))
 export const trustItemsSchema = z.array(z.tuple([itemSchema, z.int().positive()]))
-/** `fromFlags` has the items that this server's flags gave at its earlier starts. */
-const fileSchema = z.object({ items: trustItemsSchema, fromFlags: z.array(itemSchema) })
+const fileSchema = z.object({
+  items: trustItemsSchema,
+  /** The items that this server's flags gave at its earlier starts. */
+  fromFlags: z.array(itemSchema),
+  /** Whether those flags have ever given a CA. */
+  hasGivenCas: z.boolean().default(false),
+})
 
 /** @internal A part of the trust. */
 export interface TrustPart {
@@ -62,10 +67,10 @@ function withItems(items: TrustItems, some: readonly string[], parity: 0 | 1): T
 
 const fileBelow = (dataDir: string): string => join(dataDir, 'tls', 'client-trust.json')
 
-function readFile(dataDir: string): { items: TrustItems; fromFlags: readonly string[] } {
+function readFile(dataDir: string): { items: TrustItems; fromFlags: readonly string[]; hasGivenCas: boolean } {
   const text = readSecret(fileBelow(dataDir))
   try {
-    return text === undefined ? { items: [], fromFlags: [] } : fileSchema.parse(JSON.parse(text))
+    return fileSchema.parse(text === undefined ? { items: [], fromFlags: [] } : JSON.parse(text))
   } catch {
     throw new StartupError(
       'CREDENTIALS_UNUSABLE',
@@ -93,6 +98,12 @@ export function readClientTrust(dataDir: string): TrustItems {
   return readFile(dataDir).items
 }
 
+/** Whether a CA that this server's flag gave at an earlier start is still trusted. */
+export function trustsCaOfFlag(dataDir: string): boolean {
+  const { items, fromFlags } = readFile(dataDir)
+  return currentNames(items).some((item) => item !== REQUIRED && fromFlags.includes(item))
+}
+
 /** @internal Merges `items` into a server's copy, and returns the result. */
 export function storeClientTrust(dataDir: string, items: TrustItems): TrustItems {
   return update(dataDir, (file) => ({ ...file, items: mergedNames(file.items, items) }))
@@ -104,13 +115,13 @@ export function storeClientTrust(dataDir: string, items: TrustItems): TrustItems
  * @internal
  */
 export function followFlags(dataDir: string, flags: TrustPart): TrustItems {
-  return update(dataDir, ({ items, fromFlags }) => {
+  return update(dataDir, ({ items, fromFlags, hasGivenCas }) => {
     const isGiven = (item: string): boolean => (item === REQUIRED ? flags.requiresCertificate : flags.cas) !== undefined
     const given = itemsOf(flags)
     const added = given.filter((item) => !fromFlags.includes(item))
     const removed = fromFlags.filter((item) => isGiven(item) && !given.includes(item))
     // The first file of a host may be older than the cluster's copy. A later change of it is the operator's decision.
-    const isDecision = (item: string): boolean => item === REQUIRED || fromFlags.some((each) => each !== REQUIRED)
+    const isDecision = (item: string): boolean => item === REQUIRED || hasGivenCas
     const known = mergedNames(
       items,
       added.map((item) => [item, 1]),
@@ -118,6 +129,7 @@ export function followFlags(dataDir: string, flags: TrustPart): TrustItems {
     return {
       items: withItems(withItems(known, added.filter(isDecision), 1), removed, 0),
       fromFlags: [...fromFlags.filter((item) => !removed.includes(item)), ...added],
+      hasGivenCas: hasGivenCas || given.some((item) => item !== REQUIRED),
     }
   })
 }

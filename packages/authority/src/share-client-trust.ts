@@ -7,7 +7,14 @@ import { HttpError, jsonEndpoint, showsServerCertificate } from '@coppice/runtim
 import type { ChangingClientTrust, ClientTrust, Endpoint } from '@coppice/runtime/server'
 import { z } from 'zod'
 import { askServer } from './ask.js'
-import { changedTrust, currentTrust, followFlags, storeClientTrust, trustItemsSchema } from './client-trust.js'
+import {
+  changedTrust,
+  currentTrust,
+  followFlags,
+  storeClientTrust,
+  trustItemsSchema,
+  trustsCaOfFlag,
+} from './client-trust.js'
 import type { TrustItems, TrustPart } from './client-trust.js'
 import { answering } from './http-answers.js'
 import { mergedNames } from './names.js'
@@ -91,6 +98,10 @@ export class SharedClientTrust implements ChangingClientTrust {
     if (JSON.stringify(changedTrust(this.#items, options.flags)) !== JSON.stringify(this.#items))
       options.log(
         'a part of --etcd-client-ca or --etcd-client-cert-auth is ignored, because it has been removed from the cluster: see "coppice certs client-ca"',
+      )
+    if (options.flags.cas === undefined && trustsCaOfFlag(options.dataDir))
+      options.log(
+        '--etcd-client-ca is no longer set, but the cluster still trusts its CAs: to end that, run "coppice certs client-ca --remove FILE"',
       )
   }
 
