@@ -48,6 +48,8 @@ interface Running {
   readonly stopped: Promise<unknown>
 }
 
+const NO_CLIENT_TRUST: ClientTrust = { cas: '', requiresCertificate: false }
+
 export class ServerSecurity {
   readonly #options: ServerSecurityOptions
   readonly #transport: ChangingTransport
@@ -65,7 +67,13 @@ export class ServerSecurity {
 
   private constructor(options: ServerSecurityOptions) {
     this.#options = options
-    this.#audit = certificateAudit(options.id, options.dataDir, options.logger, () => this.#state.ca)
+    this.#audit = certificateAudit(
+      options.id,
+      options.dataDir,
+      options.logger,
+      () => this.#state.ca,
+      () => this.#clientTrust,
+    )
     this.#transport = new ChangingTransport(plainTransport(this.#listenOptions))
   }
 
@@ -218,7 +226,7 @@ export class ServerSecurity {
   }
 
   get #clientTrust(): ClientTrust {
-    return this.#trust?.current ?? { cas: '', requiresCertificate: false }
+    return this.#trust?.current ?? NO_CLIENT_TRUST
   }
 
   get #state(): SecurityAnswer & { readonly authMode: AuthModeName } {
