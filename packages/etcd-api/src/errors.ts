@@ -83,6 +83,9 @@ export const noLeader = (): EtcdError =>
 export const SERVER_STOPPED = new EtcdError(Code.UNAVAILABLE, 'etcdserver: server stopped')
 export const CANCELED = new EtcdError(Code.CANCELED, 'context canceled')
 
+/** Unlike overload, this limit does not pass by itself. */
+export const TOO_MANY_LEASES = tooManyRequests('the maximum number of leases has been reached')
+
 export function hasCode(error: unknown, code: number): error is EtcdError {
   return error instanceof EtcdError && error.code === code
 }

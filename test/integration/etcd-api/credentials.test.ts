@@ -7,6 +7,7 @@ import {
   readClientTrust,
   storeClientTrust,
 } from '../../../packages/authority/src/client-trust.js'
+import { SharedClientTrust, type ClientTrustOptions } from '../../../packages/authority/src/share-client-trust.js'
 import { hashPassword, Passwords } from '../../../packages/etcd-api/src/auth/passwords.js'
 import {
   Code,
@@ -14,6 +15,7 @@ import {
   noLeader,
   SERVER_STOPPED,
   timedOut,
+  TOO_MANY_LEASES,
   tooManyRequests,
 } from '../../../packages/etcd-api/src/errors.js'
 import { asRetried } from '../../../packages/etcd-api/src/grpc/retries.js'
@@ -93,6 +95,13 @@ test.each([
   ['Watch/Watch', tooManyRequests(''), true],
   ['Lease/LeaseKeepAlive', tooManyRequests(''), true],
   ['KV/Range', tooManyRequests(''), true],
+  ['Lease/LeaseGrant', tooManyRequests(''), true],
+  ['Lease/LeaseGrant', TOO_MANY_LEASES, false],
+  ['Lease/LeaseTimeToLive', tooManyRequests(''), true],
+  ['Maintenance/Status', tooManyRequests(''), true],
+  ['Auth/UserGet', tooManyRequests(''), true],
+  ['Auth/UserAdd', tooManyRequests(''), false],
+  ['KV/Txn', tooManyRequests(''), false],
   ['KV/Put', tooManyRequests(''), false],
 ])("the status of %s after %s is one after which etcd's Go client goes on: %s", (name, error, goesOn) => {
   const sent = asRetried(
@@ -117,6 +126,24 @@ test('a flag changes the CAs of users when its file changes, and an old file nev
   for (let i = 0; i < 2; i++) expect(start(second, a + b)).toEqual(['CN=b'])
   expect(start(first, a + b)).toEqual(['CN=a', 'CN=b'])
   expect(start(first, '')).toEqual([])
+  expect(start(first, a)).toEqual(['CN=a'])
+})
+
+test('a server warns if it still trusts the CAs of a flag that is now missing', async () => {
+  const [dataDir, { pem }] = [newDataDir(), await TestCa.create('a')]
+  const warningsWith = (cas?: string) => {
+    const lines: string[] = []
+    const options = { dataDir, flags: { cas }, log: (line: string) => void lines.push(line) }
+    new SharedClientTrust(options as ClientTrustOptions).close()
+    return lines
+  }
+  expect([undefined, pem, undefined, '', undefined].map((cas) => warningsWith(cas))).toEqual([
+    [],
+    [],
+    [expect.stringContaining('coppice certs client-ca --remove')],
+    [],
+    [],
+  ])
 })
 
 test("the nearest CA decides whether a certificate is a user's, and the name only if the CA is in both lists", async () => {

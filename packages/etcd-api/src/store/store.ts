@@ -6,7 +6,16 @@ import { monotonicMs, setTimeout } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { EventHub, FeedMemory, QUERY_ETCD_EVENTS, readEventsPage, type KeyRange } from '@coppice/vkv/etcd'
 import { OP_ETCD_KEEP_ALIVE, readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
-import { CANCELED, Code, CompactedRevision, EtcdError, keyNotFound, permissionDenied, timedOut } from '../errors.js'
+import {
+  CANCELED,
+  Code,
+  CompactedRevision,
+  EtcdError,
+  keyNotFound,
+  permissionDenied,
+  timedOut,
+  TOO_MANY_LEASES,
+} from '../errors.js'
 import type { LocalReads } from './local-reads.js'
 import { SharedReads } from './shared-reads.js'
 
@@ -205,11 +214,7 @@ function errorOf({ status, body }: EtcdReply): EtcdError {
     case EtcdStatus.LEASE_EXISTS:
       return new EtcdError(Code.FAILED_PRECONDITION, 'etcdserver: lease already exists')
     case EtcdStatus.TOO_MANY_LEASES:
-      return new EtcdError(
-        Code.RESOURCE_EXHAUSTED,
-        'etcdserver: too many requests',
-        'the maximum number of leases has been reached',
-      )
+      return TOO_MANY_LEASES
     case EtcdStatus.COMPACTED:
       return new CompactedRevision(body.at < body.end ? body.u53() : 0)
     case EtcdStatus.FUTURE_REVISION:
