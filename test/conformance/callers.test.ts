@@ -179,6 +179,38 @@ test("a token renews another's lease at every replica if it may write all of its
   }
 })
 
+test('a token without the scope lock renews only leases that have keys, all of which it may write', async () => {
+  const user = await logIn('root', 'top')
+  const [empty, used] = [await call('grant', { TTL: 600 }, user), await call('grant', { TTL: 600 }, user)]
+  await call('put', { key: b64('jobs/c'), lease: used.ID }, user)
+  const denied = { error: { code: 7 } }
+  const cases = [
+    { scopes: ['write'], prefixes: [], outcome: { TTL: '600' } },
+    { scopes: ['write'], prefixes: ['jobs/'], outcome: { TTL: '600' } },
+    { scopes: ['write'], prefixes: ['secret/'], outcome: denied },
+    { scopes: ['read'], prefixes: [], outcome: denied },
+  ] as const
+  for (const { outcome, ...rights } of cases) {
+    const { secret, token } = await cluster.admin.tokens.create(rights)
+    expect(await call('keepAlive', { ID: used.ID }, secret)).toMatchObject(outcome)
+    for (const ID of [empty.ID, '77']) expect(await call('keepAlive', { ID }, secret)).toMatchObject(denied)
+    await cluster.admin.tokens.revoke(token.id)
+    expect(await call('keepAlive', { ID: used.ID }, secret)).toMatchObject({ error: { code: 16 } })
+  }
+})
+
+test("a change of the users' CAs is in the audit log, and an exchange that changes nothing is not", async () => {
+  const ca = await TestCa.create('audited')
+  const { state } = await cluster.admin.getGroup()
+  const changes = () => lines.filter((line) => line.includes('"client-ca.change"') && line.includes(ca.fingerprint))
+  const add = () => changeClientTrust(cluster.credentials, state, () => ({ add: { cas: ca.pem }, remove: {} }))
+  await add()
+  await expect.poll(() => changes().length, PATIENCE).toBeGreaterThan(0)
+  const count = changes().length
+  await add()
+  expect(changes()).toHaveLength(count)
+})
+
 test('when a certificate is required, a password or a login alone opens nothing, and tokens still work', async () => {
   const token = await logIn('root', 'top')
   const { state } = await cluster.admin.getGroup()

@@ -5,7 +5,7 @@ import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@co
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
 import * as pb from '../schema/kv.js'
-import { renewForeign } from '../store/foreign-leases.js'
+import { renewLease } from '../store/foreign-leases.js'
 import { NotEnabled, type Store } from '../store/store.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
@@ -97,12 +97,7 @@ function keepAlive(
   if (!store.enabled) throw new NotEnabled()
   const { keepAlives } = call.gateway
   const renewer = keepAlives.renewerOf(call)
-  const renewing = (id: bigint): Pick<Store, 'write'> => ({
-    write: async (...request) => {
-      const reply = await store.write(...request)
-      return reply.status === EtcdStatus.OK ? reply : ((await renewForeign(call, store, id)) ?? reply)
-    },
-  })
+  const renewing = (id: bigint): Pick<Store, 'write'> => ({ write: () => renewLease(call, store, id) })
   return new Promise((resolve, reject) => {
     const renewAll = async (): Promise<void> => {
       let sent = Promise.resolve()

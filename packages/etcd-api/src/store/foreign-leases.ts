@@ -2,6 +2,7 @@
 // of its clients in that way. The state machine lets a token renew only its own leases, so the gateway checks the token
 // and renews the lease as a server, which works with every version of the state machine.
 import { askingFor, type Rights } from '@coppice/lookout'
+import { CoppiceError } from '@coppice/protocol'
 import { askHttp, pathOfGroup } from '@coppice/runtime'
 import { identityOf } from '@coppice/runtime/server'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, QUERY_ETCD_LEASE, readLeaseInfo, type EtcdReply } from '@coppice/vkv/etcd'
@@ -16,11 +17,25 @@ const ASK_TIMEOUT_MS = 10_000
 /** The rights of the token of each connection. Those of a token never change. */
 const knownRights = new WeakMap<Store, Promise<Rights>>()
 
-/**
- * Returns undefined if the caller may not renew the lease. The group must just have accepted the caller's token on
- * `store`, in a keep-alive that has found no lease.
- */
-export async function renewForeign(call: Call, store: Store, id: bigint): Promise<EtcdReply | undefined> {
+/** Renews a lease as the caller of `store`, or else as a server if the caller may write all of its keys. */
+export async function renewLease(call: Call, store: Store, id: bigint): Promise<EtcdReply> {
+  let reply: EtcdReply
+  try {
+    reply = await store.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
+  } catch (error) {
+    if (!(error instanceof CoppiceError) || error.code !== 'UNAUTHORIZED' || identityOf(call).kind !== 'token')
+      throw error
+    // The token lacks the scope lock, or is no longer valid.
+    await call.gateway.tokens.verify(call.token)
+    const renewed = await renewForeign(call, store, id)
+    if (renewed?.status !== EtcdStatus.OK) throw error
+    return renewed
+  }
+  return reply.status === EtcdStatus.OK ? reply : ((await renewForeign(call, store, id)) ?? reply)
+}
+
+/** Returns undefined if the caller may not renew the lease. The group must just have accepted the caller's token. */
+async function renewForeign(call: Call, store: Store, id: bigint): Promise<EtcdReply | undefined> {
   const { access, connections } = call.gateway
   if (access.authMode() !== 'closed' || identityOf(call).kind !== 'token') return undefined
   const asking = knownRights.get(store) ?? rightsOf(call)
@@ -31,19 +46,20 @@ export async function renewForeign(call: Call, store: Store, id: bigint): Promis
   })
   if (!rights.scopes.includes('write')) return undefined
   return connections.useAsServer(async (server) => {
-    if (rights.prefixes.length > 0 && !(await hasOnlyKeysBelow(rights.prefixes, server, id))) return undefined
+    const isLimited = rights.prefixes.length > 0 || !rights.scopes.includes('lock')
+    if (isLimited && !(await hasOnlyKeysBelow(rights.prefixes, server, id))) return undefined
     return server.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
   })
 }
 
-/** A lease without keys does not count, because it may belong to anybody. */
+/** No prefixes cover all keys. A lease without keys does not count, because it may belong to anybody. */
 async function hasOnlyKeysBelow(prefixes: readonly string[], server: Store, id: bigint): Promise<boolean> {
   const { status, body } = await server.read({ kind: QUERY_ETCD_LEASE, id, withKeys: true }, EtcdStatus.LEASE_NOT_FOUND)
   if (status !== EtcdStatus.OK) return false
   const { keys } = readLeaseInfo(body)
   const starts = prefixes.map((prefix) => Buffer.from(prefix))
   const isCovered = (key: Uint8Array): boolean =>
-    starts.some((start) => asBuffer(key).subarray(0, start.length).equals(start))
+    starts.length === 0 || starts.some((start) => asBuffer(key).subarray(0, start.length).equals(start))
   return keys.length > 0 && keys.every(isCovered)
 }
 
