@@ -135,14 +135,9 @@ test('the side keys of an earlier release read the same before, during and after
 
 test('native writes count as versions once the etcd state is enabled, and cost no memory before', () => {
   const [plain, older] = [new DrivenMachine([]), new DrivenMachine()]
-  // An empty store of vkv/10 already has one row.
-  const [plainCost, olderCost] = [plain, older].map((each) => {
-    const before = each.machine.size
+  for (const each of [plain, older])
     for (let i = 0; i < 100; i++) each.apply(encodePut(bytes(`k${i % 10}`), bytes('v')))
-    const after = each.machine.size
-    return { bytes: after.bytes - before.bytes, spareBytes: after.spareBytes - before.spareBytes }
-  })
-  expect(plainCost).toEqual(olderCost)
+  expect(plain.machine.size).toEqual(older.machine.size)
 
   const driven = new DrivenMachine([])
   apply(driven, operation(put('a', '1')))

@@ -133,8 +133,8 @@ export class WitnessedMachine implements StateMachine {
   get dueAt(): Millis {
     return this.#machine.dueAt
   }
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void {
-    finish(this.#tick(index, elapsedMs, changes))
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void {
+    finish(this.#tick(index, elapsedMs, changes, stalledAt))
   }
   apply(...args: Parameters<Slicing['apply']>): void {
     finish(this.#apply(...args))

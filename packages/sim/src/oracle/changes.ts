@@ -98,9 +98,9 @@ class ListeningMachine implements StateMachine {
     this.#index = index
     this.#machine.apply(index, elapsedMs, buffer, start, end, out, this.#sink, asker)
   }
-  tick(index: Index, elapsedMs: Millis): void {
+  tick(index: Index, elapsedMs: Millis, _changes: ChangeSink, stalledAt?: Millis): void {
     this.#index = index
-    this.#machine.tick(index, elapsedMs, this.#sink)
+    this.#machine.tick(index, elapsedMs, this.#sink, stalledAt)
   }
   read(buffer: Uint8Array, start: number, end: number, out: Writer): Index {
     return this.#machine.read(buffer, start, end, out)

@@ -170,7 +170,7 @@ export class KvMachine implements StateMachine {
     this.#store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
     if (this.#registry.has(SINCE_GRACE)) {
       this.#store.vkv9Grace.disableAt(index)
-      this.#store.grace.enableAt(index, this.elapsedMs)
+      this.#store.grace.enableAt(index, this.elapsedMs, this.#store.locks.table.count > 0)
     } else if (this.#registry.has(SINCE_LEASE_GRACE)) this.#store.vkv9Grace.enableAt(index, this.elapsedMs)
   }
 
@@ -409,8 +409,8 @@ export class KvMachine implements StateMachine {
     return this.#store.locks.abandoned.areTooMany && this.#registry.has(SINCE_FORGOTTEN_LOCKS)
   }
 
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void {
-    finish(this.#tick(index, elapsedMs, changes))
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void {
+    finish(this.#tick(index, elapsedMs, changes, stalledAt))
   }
 
   *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job {
@@ -598,7 +598,8 @@ export class KvMachine implements StateMachine {
     this.#import = undefined
     this.#store = store
     store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
-    store.vkv9Grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE) && !this.#registry.has(SINCE_GRACE)
+    store.grace.isEnabled = this.#registry.has(SINCE_GRACE)
+    store.vkv9Grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE) && !store.grace.isEnabled
     this.#merges = new Merges(store, this.#registry, this.#bytes)
     const loaded = (marks: MachineMarks, lastChange: Index): void => {
       this.#lastIndex = marks.lastIndex

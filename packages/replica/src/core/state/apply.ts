@@ -269,7 +269,7 @@ export class Applier {
   /** Applies a tick entry, which tells the state machine the log's time. */
   *tick(index: Index, elapsedMs: Millis, stalledAt?: Millis): Job {
     this.#changes.index = index
-    if (this.#slicing === undefined) this.#machine.tick?.(index, elapsedMs, this.#changes)
+    if (this.#slicing === undefined) this.#machine.tick?.(index, elapsedMs, this.#changes, stalledAt)
     else yield* this.#slicing.tick(index, elapsedMs, this.#changes, stalledAt)
   }
 

@@ -93,9 +93,9 @@ export interface TimeCapability {
   readonly postponedHolders?: number
   /**
    * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
-   * work, and must leave `dueAt` in the past if work remains.
+   * work, and must leave `dueAt` in the past if work remains. Only the key-value store receives `stalledAt`.
    */
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink): void
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void
   /**
    * Whether this valid operation depends on the log's time. If it does, its log entry gets a time no earlier than the
    * operation's arrival. Entries are written in batches (records) that share the time at which the batch was started,

@@ -16,7 +16,7 @@ const OUTAGE_FROM_MS = 3_000
 const LEASE_RESTART_MS = 30_000
 
 type Times = [
-  /** The switch to vkv/10. */
+  /** The switch to vkv/10, or 0 if there were no locks then. */
   enabledAt: Millis,
   /** The last trouble that the primary has logged, or 0. */
   loggedAt: Millis,
@@ -41,18 +41,15 @@ export interface Holder {
 export class Grace {
   /** How often this process has kept a holder past its own deadline. */
   postponed = 0
+  isEnabled = false
   readonly expiries: ExpiryIndex
   readonly #table: Table
-  /** A copy of the TROUBLE row. Undefined before vkv/10. */
+  /** A copy of the TROUBLE row. Undefined until the store needs it. */
   #times: Times | undefined
 
   constructor(table: Table, expiries: ExpiryIndex) {
     this.#table = table
     this.expiries = expiries
-  }
-
-  get isEnabled(): boolean {
-    return this.#times !== undefined
   }
 
   /** Must be called after the tables have been loaded from a snapshot. */
@@ -61,13 +58,14 @@ export class Grace {
     this.#times = handle === 0 ? undefined : (decode(this.#table.valueOf(handle)) as Times)
   }
 
-  enableAt(index: Index, now: Millis): void {
-    if (!this.isEnabled) this.#save(index, [now, 0, 0, 0, 0])
+  enableAt(index: Index, now: Millis, hasLocks: boolean): void {
+    if (!this.isEnabled && hasLocks) this.#save(index, [now, 0, 0, 0, 0])
+    this.isEnabled = true
   }
 
   /** Records trouble that lasts until `now`. The group has served nobody since `stalledAt`. */
   onTrouble(index: Index, now: Millis, stalledAt: Millis): void {
-    const [enabledAt, , , outageAt, outageMs] = this.#times!
+    const [enabledAt, , , outageAt, outageMs] = this.#times ?? [0, 0, 0, 0, 0]
     const addedMs = now - Math.max(stalledAt + OUTAGE_FROM_MS, outageAt)
     this.#save(index, [enabledAt, now, now, addedMs < 0 ? outageAt : now, outageMs + Math.max(0, addedMs)])
   }
