@@ -63,6 +63,8 @@ test('every setting is passed on to the servers that use it', async () => {
     await optionsOf(
       new Proxy({ backupTo: dir }, { get: (values, name) => read.add(name) && Reflect.get(values, name) }),
     )
+    // This field is no setting. It names the durations that were given without a unit.
+    read.delete('unitless')
     expect(read).toEqual(new Set(SERVER_SETTINGS.filter(({ only = role }) => only === role).map(({ name }) => name)))
   }
 })

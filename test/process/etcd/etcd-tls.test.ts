@@ -110,7 +110,7 @@ function dial(options: object = {}) {
   return { session, call }
 }
 
-test('every method refuses a wrong token, and only connections without a valid one are closed', async () => {
+test('every method refuses a wrong token, and only connections that have called without a valid one are closed', async () => {
   const { token } = await createToken('--scope', 'read,write')
   const { certFile, keyFile } = cluster.certificate
   const [loggedIn, certified] = [dial(), dial({ cert: readFileSync(certFile), key: readFileSync(keyFile) })]
@@ -120,10 +120,12 @@ test('every method refuses a wrong token, and only connections without a valid o
   // Behind a proxy, the next call on the same connection is another caller's.
   expect(await loggedIn.call('/etcdserverpb.KV/Range', 'wrong')).toBe(16)
   const [wrong, idle] = [dial(), dial()]
-  const closed = [wrong, idle].map(({ session }) => once(session, 'close'))
+  const closed = once(wrong.session, 'close')
   const names = METHODS.map(({ name }) => name).filter((name) => !/Health|Authenticate/.test(name))
   expect(await Promise.all(names.map((name) => wrong.call(name, 'wrong')))).toEqual(names.map(() => 16))
-  await Promise.all(closed)
+  await closed
+  // A gRPC client keeps an unused connection to each endpoint, and would dial it again.
+  expect(await idle.call('/etcdserverpb.Maintenance/Status', token)).toBe(0)
   expect(await loggedIn.call('/etcdserverpb.Maintenance/Status', token)).toBe(0)
   expect(await certified.call('/etcdserverpb.Cluster/MemberList', '')).toBe(0)
 })

@@ -1,7 +1,7 @@
 // The number of hosts that may fail, for layouts whose answer is known, and against an enumeration of all failures.
 import { failureTolerance, type GroupLiveness, type Liveness } from '@coppice/protocol'
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import fc from '../seeded-fast-check.js'
 
 interface Layout extends Partial<Pick<GroupLiveness, 'wanted' | 'minReplicas' | 'full'>> {
   readonly voters: number
