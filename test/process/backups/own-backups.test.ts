@@ -47,9 +47,10 @@ test('replicas take backups, report the age of the newest one, and remove the ol
   expect(backupsOf('r1').length).toBeLessThanOrEqual(KEPT + 1)
 })
 
-test('an interval without a unit gets a warning, and doctor reports it', async () => {
+test('an interval without a unit gets a warning, and advice from doctor', async () => {
   expect(dev.out).toContain('warning: COPPICE_BACKUP_EVERY 10000 has no unit')
-  const { code, out } = await dev.coppice(['doctor'])
-  expect(out).toContain('the backup interval of r1 is 10000 without a unit')
-  expect(code).toBe(4)
+  const { out } = await dev.coppice(['doctor', '-o', 'json'])
+  expect(JSON.parse(out).findings).toContainEqual(
+    expect.objectContaining({ cause: expect.stringContaining('of r1 is 10000 without a unit'), isAdvice: true }),
+  )
 })

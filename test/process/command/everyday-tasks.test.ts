@@ -139,7 +139,15 @@ test('locks lists the holders of a semaphore, and unlock releases one at a time'
   const pool = db.semaphore('pool', { limit: 3 })
   await pool.acquire({ owner: 'ada', weight: 2 })
   const second = await pool.acquire({ owner: 'bob' })
-  expect(await guess('locks po')).toMatch(/ pool, ada \(semaphore: weight 2, 3 of 3 in use\)\n.* pool, bob \(.*\)\n$/)
+  // As in earlier releases, each permit is listed under the name of its lock.
+  expect((await guess('locks po')).split('\n').slice(1, -1)).toEqual([
+    expect.stringMatching(/ pool\/permit\/1-of-3-\w+, bob \(semaphore pool: weight 1, 3 of 3 in use, 0 waiting\)$/),
+    expect.stringMatching(/ pool\/permit\/2-of-3-\w+, ada \(semaphore pool: weight 2, 3 of 3 in use, 0 waiting\)$/),
+  ])
+  expect(await shell('coppice unlock pool -o json')).toMatchObject({
+    code: 4,
+    out: '{"name":"pool","released":false}\n',
+  })
   const refused = await shell('coppice unlock pool')
   expect(refused.code).toBe(4)
   expect((await shell(/^ +(coppice unlock .*)$/m.exec(refused.err)![1]!)).code).toBe(0)
@@ -159,7 +167,8 @@ test('a duration without a unit keeps its meaning, and gets a warning from any s
   const dir = mkdtempSync(join(cwd, 'settings-'))
   writeFileSync(join(dir, 'coppice.json'), '{"backupEvery":3600}')
   writeFileSync(join(dir, 'txn.json'), '{"then":[{"put":"brief","value":"y","ttl":60}]}')
-  const txn = await shell('cd "$DIR" && coppice txn txn.json', { DIR: dir })
+  const txn = await shell('cd "$DIR" && coppice txn txn.json', { DIR: dir, COPPICE_REPLAY_TIME_LIMIT: '30' })
+  expect(txn.err).toContain('COPPICE_REPLAY_TIME_LIMIT 30 has no unit')
   expect(txn.err).toContain('coppice.json: backupEvery 3600 has no unit')
   expect(txn.err).toContain('"ttl" 60 has no unit')
 })

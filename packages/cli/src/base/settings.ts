@@ -119,6 +119,8 @@ export function settingsOf(flags: Readonly<Record<string, unknown>>, env = proce
   // The convention of the command line warns of flags.
   for (const field of unitless.filter((each) => !(each in named)))
     warnIfUnitless(field in fromEnv ? variableOf(field) : `./${SETTINGS_FILE}: ${field}`, typed[field])
+  // The watchdog of user-defined machines reads this variable itself.
+  warnIfUnitless('COPPICE_REPLAY_TIME_LIMIT', env['COPPICE_REPLAY_TIME_LIMIT'])
   const merged = Object.assign({}, ...sources) as (typeof sources)[number]
   return {
     ...Object.fromEntries(SERVER_SETTINGS.map(({ name }) => [name, merged[name]])),

@@ -19,8 +19,8 @@ export function addLocks(program: Command): void {
     .addHelpText(
       'after',
       `
-Token 0 marks a free lock that has waiters, or whose last holder did not release it. A semaphore has a line for each
-holder. In JSON, "locks" has all locks, including those of which semaphores consist, and "semaphores" sums those up.
+Token 0 marks a free lock that has waiters, or whose last holder did not release it. A semaphore consists of the locks
+NAME/queue and NAME/permit/…, and the line of each held permit ends with the semaphore's use. JSON has it in "semaphores".
 
 Examples:
   coppice locks
@@ -33,18 +33,17 @@ Examples:
     })
 }
 
+/** Scripts read this table, so it has one line for each lock, also for those of which a semaphore consists. */
 async function asTable(db: Db, prefix: string): Promise<void> {
   print(`${'token'.padStart(12)} ${'waiters'.padStart(8)} name, owner`)
-  for await (const lock of db.locks({ prefix, semaphores: true })) {
-    const { name, waiters, semaphore } = lock
-    const printHolder = ({ token, owner }: LockInfo, remark = ''): void => {
-      const text = onOneLine(owner === '' ? name : `${name}, ${owner}`)
-      print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${text}${remark}`)
-    }
-    if (semaphore === undefined) printHolder(lock)
-    else
-      for (const holder of semaphore.holders)
-        printHolder(holder, ` (semaphore: weight ${holder.weight}, ${semaphore.weight} of ${semaphore.limit} in use)`)
+  const remarks = new Map<string, string>()
+  for await (const { name, waiters, limit, weight, holders } of semaphoresOf(db, prefix)) {
+    const use = `${weight} of ${limit} in use, ${waiters} waiting`
+    for (const holder of holders) remarks.set(holder.name, ` (semaphore ${name}: weight ${holder.weight}, ${use})`)
+  }
+  for await (const { name, token, waiters, owner } of db.locks({ prefix })) {
+    const text = `${name}${owner === '' ? '' : `, ${owner}`}${remarks.get(name) ?? ''}`
+    print(`${String(token).padStart(12)} ${String(waiters).padStart(8)} ${onOneLine(text)}`)
   }
 }
 
@@ -52,12 +51,14 @@ async function asJson(db: Db, prefix: string): Promise<void> {
   const locks: object[] = []
   const semaphores: object[] = []
   for await (const { name, token, waiters, owner } of db.locks({ prefix })) locks.push({ name, token, waiters, owner })
-  for await (const { name, waiters, semaphore } of db.locks({ prefix, semaphores: true })) {
-    if (semaphore === undefined) continue
-    const holders = semaphore.holders.map(({ token, owner, weight }) => ({ token, owner, weight }))
-    semaphores.push({ name, limit: semaphore.limit, weight: semaphore.weight, waiters, holders })
-  }
+  for await (const { holders, ...use } of semaphoresOf(db, prefix))
+    semaphores.push({ ...use, holders: holders.map(({ token, owner, weight }) => ({ token, owner, weight })) })
   printJson(semaphores.length === 0 ? { locks } : { locks, semaphores })
+}
+
+async function* semaphoresOf(db: Db, prefix: string) {
+  for await (const { name, waiters, semaphore } of db.locks({ prefix, semaphores: true }))
+    if (semaphore !== undefined) yield { name, waiters, ...semaphore }
 }
 
 export function addUnlock(program: Command): void {
@@ -89,6 +90,7 @@ Example:
         if (await db.releaseLock(name, { token })) return true
         const permits = (await permitsOf(db, name)).filter((permit) => token === undefined || permit.token === token)
         if (token === undefined && permits.length > 1) {
+          if (settings.output === 'json') printJson({ name, released: false })
           const lines = permits
             .slice(0, NAMED_HOLDERS)
             .map((permit) => commandLike(command, `unlock ${shellWord(name)} --token ${permit.token}`, settings.group))
@@ -108,7 +110,6 @@ Example:
 
 /** The held permits of the semaphore with this name, or none if there is no such semaphore. */
 async function permitsOf(db: Db, name: string): Promise<readonly LockInfo[]> {
-  for await (const lock of db.locks({ prefix: name, semaphores: true }))
-    if (lock.name === name && lock.semaphore !== undefined) return lock.semaphore.holders
+  for await (const semaphore of semaphoresOf(db, name)) if (semaphore.name === name) return semaphore.holders
   return []
 }

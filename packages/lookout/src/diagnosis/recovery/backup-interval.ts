@@ -14,6 +14,8 @@ export function backupIntervalFindings({ servers }: Pick<InspectedCluster, 'serv
       cause: `the backup interval of ${id} is ${everyMs} without a unit, which means every ${everyMs} milliseconds`,
       effect: 'Only the newest files are kept, so they reach back a thousandth as far as they would with seconds',
       next: `Set --backup-every or COPPICE_BACKUP_EVERY to ${everyMs}s, or to ${everyMs}ms if you mean that, and restart ${id}`,
+      // The number may be meant, and a health check of a working cluster must not fail after an upgrade.
+      isAdvice: true,
     }
   })
 }
