@@ -25,7 +25,8 @@ export {
   type HttpAnswer,
   type HttpQuestion,
 } from './http/client.js'
-export { endpointOf, reachLocally } from './dns/own-addresses.js'
+export { endpointOf, localHostOf, reachLocally } from './dns/own-addresses.js'
+export { probePort } from './websocket/probe-port.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type {

@@ -1,5 +1,6 @@
 // A host's addresses: it reaches its own servers whatever it advertises, and joins only if the cluster can dial it.
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
 import { createServer, type AddressInfo } from 'node:net'
 import { connect } from 'node:tls'
 import { askServer } from '@coppice/authority'
@@ -59,4 +60,16 @@ onLinux('a host that cannot be dialed is told the remedy, and its join line stay
   await first.stop()
   await first.start(['run', '--listen', `${BOUND}:${port}`])
   expect(await second.start(args, `${line}\n`)).toContain('joined as r2')
+})
+
+onLinux.each([
+  ['nothing listens at the bound address, as in another container', '{"bind":"127.0.81.9"}', /^$/],
+  ['the stored settings are damaged', '{', /warning: .*settings\.json/],
+])('a command uses the advertised addresses if %s', async (_, stored, warning) => {
+  writeFileSync(`${first.dataDir}/settings.json`, stored)
+  expect(await first.coppice(['kv', 'get', 'a'])).toMatchObject({
+    code: 0,
+    out: 'b',
+    err: expect.stringMatching(warning),
+  })
 })

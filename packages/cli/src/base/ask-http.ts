@@ -41,7 +41,7 @@ interface Asked {
 export async function httpWayTo(settings: Settings): Promise<HttpWay> {
   const { trustOf } = await import('../security/trust.js')
   const { reachOwnServers } = await import('../host/own-servers.js')
-  reachOwnServers(settings)
+  await reachOwnServers(settings)
   return { trust: trustOf(settings), reach: settings, token: settings.token, group: settings.group }
 }
 

@@ -50,7 +50,7 @@ export async function wayTo(settings: Settings): Promise<Way> {
   if (proxy === true) return { options: { group, token, ca, addressMap, proxy }, dial: undefined }
   const { credentialsIn } = await import('../host/own-credentials.js')
   const { reachOwnServers } = await import('../host/own-servers.js')
-  reachOwnServers(settings)
+  await reachOwnServers(settings)
   const credentials = settings.config === undefined || settings.dataGiven ? credentialsIn(settings.data) : undefined
   const options = { group, token, ca: ca ?? credentials?.roots, addressMap }
   if (credentials === undefined || token !== undefined) return { options, dial: undefined }

@@ -13,9 +13,14 @@ let own = process.env[VARIABLE]?.split(' ') ?? []
  * @internal
  */
 export function reachLocally(advertised: readonly string[], bind: string): Readonly<Record<string, string>> {
-  // A socket that is bound to :: accepts IPv4 too, and not every host has ::1.
-  own = [isEveryInterface(bind) ? '127.0.0.1' : bind, ...advertised]
+  own = [localHostOf(bind), ...advertised]
   return { [VARIABLE]: own.join(' ') }
+}
+
+/** @internal The host at which a local process reaches a server that binds `bind`. */
+export function localHostOf(bind: string): string {
+  // A socket that is bound to :: accepts IPv4 too, and not every host has ::1.
+  return isEveryInterface(bind) ? '127.0.0.1' : bind
 }
 
 /** @internal The host and the port at which to connect to `address`, or undefined if that is not HOST:PORT. */

@@ -9,7 +9,7 @@ const TIMEOUT_MS = 200
 /** @internal `silent`: the connection was neither accepted nor refused within the timeout. */
 export type PortState = 'open' | 'refused' | 'silent'
 
-/** Connects over TCP without sending anything. */
+/** @internal Connects over TCP without sending anything. */
 export function probePort(address: string, timeoutMs = TIMEOUT_MS): Promise<PortState> {
   const at = endpointOf(address)
   if (at === undefined) return Promise.resolve('silent')
