@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { COMMAND, type Ran, runNode, supervise, withoutSettings } from '../../kit/command.mjs'
+import { COMMAND, type Ran, runNode, type RunOptions, supervise, withoutSettings } from '../../kit/command.mjs'
 import { within } from '../../kit/index.mjs'
 
 export const KILL_AT = fileURLToPath(new URL('kill-at.cjs', import.meta.url))
@@ -45,8 +45,8 @@ export class Host {
   }
 
   /** Runs the coppice command on this host, with its data directory. */
-  coppice(args: readonly string[]): Promise<Ran> {
-    return runNode([this.command, ...args, '--data', this.dataDir], {}, this.#before)
+  coppice(args: readonly string[], options: RunOptions = {}): Promise<Ran> {
+    return runNode([this.command, ...args, '--data', this.dataDir], options, this.#before)
   }
 
   /**

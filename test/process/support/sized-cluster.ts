@@ -41,8 +41,10 @@ export function startWriter(url: string, token: string, before: readonly string[
 
 /** Runs a command that must succeed, and returns its output. The timeout is long, because five hosts share few CPUs. */
 export async function succeeds(host: Host, ...args: string[]): Promise<string> {
-  const { code, out, err } = await host.coppice([...args, '--timeout', `${STEP_MS}ms`])
-  expect(code, `coppice ${args.join(' ')}: ${out}${err}`).toBe(0)
+  // The command must reach its own timeout first, because it then says what it was waiting for.
+  const { code, out, err } = await host.coppice([...args, '--timeout', `${STEP_MS}ms`], { timeoutMs: 2 * STEP_MS })
+  const diagnosis = code === 0 ? '' : `doctor says: ${(await host.coppice(['doctor'])).out}`
+  expect(code, `coppice ${args.join(' ')}: ${out}${err}${diagnosis}`).toBe(0)
   return out
 }
 
