@@ -43,11 +43,9 @@ const RULES: readonly Rule[] = [
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: /coppice restart/, where: 'dev', lifetime: 'continues' },
-  // The development cluster has too few config servers for that size, so the command keeps waiting.
   {
     match: /coppice size \d/,
     where: 'dev',
-    lifetime: 'continues',
     before: 'coppice group ls | grep orders || coppice group create orders',
   },
   { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },

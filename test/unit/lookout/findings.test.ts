@@ -436,3 +436,13 @@ test.each([
     commands.map((command) => ({ name: 'failure-tolerance', isAdvice: true, commands: [command] })),
   )
 })
+
+test('individual servers on the ports of hosts are not told to grow for their spares', () => {
+  const at = (letter: string, count: number, port: number) =>
+    Array.from({ length: count }, (_, i) => ({ ...entry(`${letter}${i + 1}`), address: `h${i}:${port}` }))
+  const state = { ...STATE, configServers: at('c', 3, 7101), servers: at('r', 5, 7111) }
+  const servers = [...state.configServers, ...state.servers].map(({ id }) =>
+    server(id, { vitals: { startedBy: 'server' } }),
+  )
+  expect(findingsOf(withLeaderView({ state, servers }), 'server')).toEqual([])
+})

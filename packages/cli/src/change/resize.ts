@@ -3,9 +3,12 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient, GroupView } from '@coppice/clerk'
+import type { Vitals } from '@coppice/lookout/diagnostics'
 import { CoppiceError, DEFAULT_GROUP, sharesHost, SIZE_PROTOCOL, sizeFor } from '@coppice/protocol'
 import type { AdminResult, ClusterSize, ConfigState, Liveness, NodeId } from '@coppice/protocol'
 import { askNamedServer, ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { httpWayTo } from '../base/ask-http.js'
+import { askServers } from '../base/ask-servers.js'
 import { withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsEver } from '../groups/ask-groups.js'
@@ -43,6 +46,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
   return withAdmin(ofMain, ASK_MS, async (admin) => {
     const before = await readSize(settings)
     await refuseOlderVoters(admin, before.main)
+    const areHosts = await areVotersHosts(ofMain, before.main)
     const asked = groupsToAsk(before, settings.group)
     for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
@@ -59,7 +63,8 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
       if (main.size !== size) return `the cluster reports the size ${main.size ?? 'none'}`
       if (liveness === undefined || up.length + down.length !== main.configServers.length)
         return 'the config leader has just changed'
-      if (main.configServers.length <= size) return pendingStep(main, liveness, following, size) ?? readSize(settings)
+      if (main.configServers.length <= size)
+        return pendingStep(main, liveness, following, size, areHosts) ?? readSize(settings)
       const { id, address } = surplusVoter(main, down)
       await change((adminId) => admin.putOnStandby(id, adminId))
       onStep(`${id} at ${address} no longer votes`)
@@ -71,7 +76,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
         isPassing(error) ? messageOf(error) : Promise.reject(error),
       )
       if (typeof result !== 'string') {
-        if (result.main.configServers.length < size) onStep(shortfallOf(result.main, size))
+        if (result.main.configServers.length < size) onStep(shortfallOf(result.main, size, areHosts))
         return result
       }
       if (performance.now() > deadline)
@@ -114,6 +119,13 @@ async function refuseOlderVoters(admin: AdminClient, { configServers }: ConfigSt
   )
 }
 
+/** Only the hosts of `init` and `join` have config servers on standby. Other servers may use the same ports. */
+async function areVotersHosts(settings: Settings, { configServers }: ConfigState): Promise<boolean> {
+  const { answers, failures } = await askServers<Vitals>(configServers, '/process', await httpWayTo(settings))
+  if (answers.length === 0) throw failures[0]!.error
+  return answers.some(({ value }) => value.startedBy === 'run')
+}
+
 async function change(ask: (adminId: string) => Promise<AdminResult>): Promise<void> {
   const { ok, message } = await ask(randomBytes(16).toString('hex')).catch(advising(REPEAT))
   if (!ok) throw new ExitError(EXIT.conditionNotMet, message)
@@ -125,11 +137,11 @@ function pendingStep(
   { groups }: Liveness,
   following: readonly string[],
   size: ClusterSize,
+  areHosts: boolean,
 ): string | undefined {
   const running = servers.filter(({ id }) => groups[DEFAULT_GROUP]?.down.includes(id) !== true)
   const voting = running.filter((replica) => voters.some((voter) => sharesHost(voter, replica))).map(({ id }) => id)
-  // Only the hosts of `init` and `join` have config servers on standby.
-  const standby = voting.length === 0 ? 0 : running.length - voting.length
+  const standby = areHosts ? running.length - voting.length : 0
   const reachable = Math.min(size, sizeFor(voters.length + standby))
   if (voters.length < reachable) return `only ${voters.length} of ${reachable} hosts vote`
   for (const name of following) {
@@ -145,8 +157,7 @@ function pendingStep(
   return undefined
 }
 
-function shortfallOf({ configServers, servers }: ConfigState, size: ClusterSize): string {
-  const areHosts = configServers.some((voter) => servers.some((replica) => sharesHost(voter, replica)))
+function shortfallOf({ configServers }: ConfigState, size: ClusterSize, areHosts: boolean): string {
   const remedy = areHosts
     ? `when ${size} hosts run; "coppice invite" prints the line for "coppice join"`
     : 'when you add config servers with "coppice configsvc add"'

@@ -73,7 +73,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...versionFindings(looked),
     ...mergedAcrossGroups(groups.flatMap((health) => singleCopyFindings(health, context))),
     ...(looked.state === undefined ? [] : configRedundancyFindings(configServers, replicasUp, context)),
-    ...toleranceFindings(assessment),
+    ...toleranceFindings(assessment, looked),
   ]
   const isCovered = found.some(({ name }) => COVER_LEADER_NOTE.has(name))
   return [

@@ -27,6 +27,7 @@ export function processRoute(server: ObservedServer): Route {
         connections: acceptedConnections(),
         links: server.links(),
         boundAddress: server.boundAddress?.(),
+        startedBy: supervisorOf(server)?.by ?? 'server',
         ...(unfenced.length === 0 ? {} : { unfenced }),
         ...(stranded.length === 0 ? {} : { stranded }),
         ...(copies.length === 0 ? {} : { copies }),

@@ -12,6 +12,7 @@ import {
 import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
 import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'
+import type { InspectedCluster } from '../view/inspection.js'
 
 const NAME = 'failure-tolerance'
 /** The loss of a zone can be survived only with this many zones. */
@@ -41,11 +42,13 @@ export function isLessThanPromised({ servers, promised }: FailureTolerance): boo
 }
 
 /** The findings are advice, because nothing has failed. The findings about failed servers state their own effect. */
-export function toleranceFindings(assessment: Assessment): Finding[] {
+export function toleranceFindings(assessment: Assessment, { servers }: InspectedCluster): Finding[] {
   const { liveness } = assessment
   if (liveness === undefined) return []
+  // Individual servers may use the same ports as hosts do.
+  const mayBeHosts = servers.every(({ kind, vitals }) => kind !== 'config' || (vitals?.startedBy ?? 'run') === 'run')
   const found = tolerancesOf(liveness).flatMap((tolerance) => {
-    const finding = tooFewVoters(tolerance, assessment) ?? badPlacement(tolerance, liveness)
+    const finding = tooFewVoters(tolerance, assessment, mayBeHosts) ?? badPlacement(tolerance, liveness)
     return finding === undefined ? [] : { name: NAME, ...finding, groups: [tolerance.group], isAdvice: true as const }
   })
   return mergedAcrossGroups(found)
@@ -53,10 +56,14 @@ export function toleranceFindings(assessment: Assessment): Finding[] {
 
 type Text = Pick<Finding, 'cause' | 'effect'> & Remedy
 
-function tooFewVoters({ group, hosts, promised }: GroupTolerance, { state, context }: Assessment): Text | undefined {
+function tooFewVoters(
+  { group, hosts, promised }: GroupTolerance,
+  { state, context }: Assessment,
+  mayBeHosts: boolean,
+): Text | undefined {
   const { size, configServers, servers } = state!
   const voters = configServers.length
-  const isOfHosts = configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
+  const isOfHosts = mayBeHosts && configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
   // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
   const isUnsized = isOfHosts && size === undefined && 2 * promised + 1 <= voters
   const needed = isUnsized ? sizeFor(servers.length) : 2 * promised + 1

@@ -14,6 +14,7 @@ import type {
 import type { PeerLink } from '@coppice/runtime/server'
 import type { LoggedEvent } from '../../events/event-messages.js'
 import type { BackupStatus, ServerStats } from '../../metrics/stats.js'
+import type { StartedBy } from './server-summary.js'
 
 /** A problem that occurred within the last LATELY_MS milliseconds is assumed to persist. */
 export const LATELY_MS = 60_000
@@ -32,6 +33,8 @@ export interface Vitals {
   readonly links: readonly PeerLink[]
   /** The HOST:PORT on which the server listens. Since 0.7.0. */
   readonly boundAddress?: string | undefined
+  /** The command that started the server. Since 0.7.0. */
+  readonly startedBy?: StartedBy | undefined
   /** The fenced replicas of a replaced cluster that hold writes which this cluster lacks; absent if there are none. */
   readonly stranded?: readonly StrandedReport[]
   /** The addresses at which a replaced cluster keeps running; absent if there are none. */
