@@ -27,6 +27,7 @@ export {
 } from './http/client.js'
 export { endpointOf, localHostOf, reachLocally } from './dns/own-addresses.js'
 export { probePort } from './websocket/probe-port.js'
+export { addressesOf } from './dns/lookup.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type {
@@ -46,7 +47,7 @@ export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
 export { Credentials, type AuthMode, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
-export { admitsPassword, certificateFrom, proofOf } from './tls/proof.js'
+export { admitsPassword, certificateFrom, certifiedUser, proofOf } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'
 export {

@@ -1,12 +1,11 @@
 // Proves, before a host joins, that the cluster can dial it. A host that can only dial out would look healthy, but no
 // client could use it.
-import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinLine } from '@coppice/authority'
 import { hostOfAddress, isLoopback, parseHostPort } from '@coppice/protocol'
-import { randomId } from '@coppice/runtime'
+import { addressesOf, randomId } from '@coppice/runtime'
 import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
 import type { Place } from './place.js'
 
@@ -101,7 +100,7 @@ export class AddressProof {
 /** Explains why other hosts cannot reach servers that advertise `host`, if they would listen on loopback only. */
 export async function loopbackProblem(host: string, bind: string | undefined): Promise<string | undefined> {
   if (isLoopback(host)) return undefined
-  const { address } = await lookup(bind ?? host)
+  const { address } = (await addressesOf(bind ?? host))[0]!
   if (!isLoopback(address)) return undefined
   const cause =
     bind === undefined

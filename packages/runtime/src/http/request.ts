@@ -55,6 +55,8 @@ export interface Http2Connection {
   /** The listener destroys the socket when the listener is closed. */
   readonly socket: Socket
   readonly core: ServerConnection
+  /** The name in the client's certificate, if the cluster's CA has signed it. */
+  readonly peer: CertificateName | undefined
   /**
    * Returns the reason why requests on this connection must be rejected, or undefined. The result can change, so call
    * this for every request.

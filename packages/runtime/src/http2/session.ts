@@ -10,6 +10,8 @@ import type { IncomingMessage, ServerResponse, Socket } from '../process/node-ty
 import { PacedReads } from '../time/paced-reads.js'
 import { clearInterval, monotonicMs, setInterval, type Timer } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
+import type { CertificateName } from '../tls/certificate-name.js'
+import { proofOf } from '../tls/proof.js'
 import { shareBuffer } from '../websocket/socket-reads.js'
 import { unauthenticated } from '../websocket/unauthenticated.js'
 import { isValidInHttp1, StreamExchange } from './exchange.js'
@@ -51,6 +53,7 @@ export interface SessionOwner {
 
 export class Http2Session implements Http2Connection {
   readonly socket: Socket
+  readonly peer: CertificateName | undefined
   readonly core: ServerConnection
   readonly #owner: SessionOwner
   readonly #streams = new Map<number, StreamHandler>()
@@ -69,6 +72,7 @@ export class Http2Session implements Http2Connection {
   constructor(socket: Socket, owner: SessionOwner) {
     const now = monotonicMs()
     this.socket = socket
+    this.peer = proofOf(socket)?.name
     this.core = new ServerConnection(now, !owner.needsToken)
     this.#owner = owner
     socket.allowHalfOpen = false
