@@ -23,7 +23,7 @@ onLinux('a host serves although its advertised address does not lead back to it'
   expect(await first.coppice(['kv', 'put', 'a', 'b'])).toMatchObject({ code: 0 })
   expect(await first.coppice(['doctor'])).toMatchObject({
     code: 0,
-    out: expect.stringMatching(/failure tolerance: 0 hosts;.*\n2 of 2 servers answered/),
+    out: expect.stringMatching(/failure tolerance: 0 hosts, but the size promises 1;.*\n2 of 2 servers answered/),
   })
   line = (await first.coppice(['invite', '--machines', '1'])).out.trim().replace(ADVERTISED, BOUND)
 })
