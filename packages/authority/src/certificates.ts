@@ -2,7 +2,7 @@
 // has its identity in one URI name (PROTOCOL 10).
 import { randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
-import { certificatesIn } from '@coppice/runtime'
+import { certificatesIn, parseCertificateName } from '@coppice/runtime'
 import { ALGORITHM } from './keys.js'
 import type { webcrypto, X509Certificate as ReadCertificate } from './node-types.js'
 import type { JsonGeneralName, X509Certificate } from './x509.js'
@@ -49,10 +49,9 @@ export async function leafCertificate(
   nowMs: number,
 ): Promise<X509Certificate> {
   const x509 = await import('./x509.js')
-  const names: JsonGeneralName[] = [
-    { type: 'url', value: name },
-    ...[...new Set(hosts), ...LOCAL_HOSTS].map(nameOfHost),
-  ]
+  // The holder of a client's certificate must not pass as a server on any host.
+  const local = parseCertificateName(name)?.role === 'client' ? [] : LOCAL_HOSTS
+  const names: JsonGeneralName[] = [{ type: 'url', value: name }, ...[...new Set(hosts), ...local].map(nameOfHost)]
   return x509.X509CertificateGenerator.create({
     ...(await common(`CN=${name.slice(name.lastIndexOf('/') + 1)}`, publicKey, by, nowMs, LEAF_DAYS)),
     extensions: [
@@ -114,7 +113,7 @@ export function certificateOf(pem: string): ReadCertificate | undefined {
   }
 }
 
-/** The host names and IP addresses in a certificate, without the local ones that every certificate gets. */
+/** The host names and IP addresses in a certificate, without the local ones that every server gets. */
 export function hostsIn({ subjectAltName = '' }: ReadCertificate): string[] {
   const hosts = [...subjectAltName.matchAll(/(?:DNS|IP Address):([^,"]+)/g)].map(([, host]) => host!)
   const own = hosts.slice(0, -LOCAL_HOSTS.length)
