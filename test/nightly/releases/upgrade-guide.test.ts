@@ -69,14 +69,14 @@ test.each(RELEASES.slice(-3))(
     }
     const status = (flags = '') => run(hosts[0]!, `coppice status --data "$ROOT/var/lib/coppice" ${flags}`)
     /** The release of each voter and member, by the program that its process runs. */
-  async function versions(): Promise<string[]> {
-    const { processes } = JSON.parse(await status('-o json')) as { processes: { role: string; pid: number }[] }
-    const serving = processes.filter(({ role }) => /^(leader|configsvc|primary|backup)$/.test(role))
-    const programs = await Promise.all(serving.map(({ pid }) => run(hosts[0]!, `ps -ww -o args= -p ${pid}`)))
-    return programs.map((program) => (program.includes(join(dir, 'released')) ? release : THIS_RELEASE))
-  }
+    async function versions(): Promise<string[]> {
+      const { processes } = JSON.parse(await status('-o json')) as { processes: { role: string; pid: number }[] }
+      const serving = processes.filter(({ role }) => /^(leader|configsvc|primary|backup)$/.test(role))
+      const programs = await Promise.all(serving.map(({ pid }) => run(hosts[0]!, `ps -ww -o args= -p ${pid}`)))
+      return programs.map((program) => (program.includes(join(dir, 'released')) ? release : THIS_RELEASE))
+    }
 
-  let first: { url: string; token: string; join: string } | undefined
+    let first: { url: string; token: string; join: string } | undefined
     for (const host of hosts) {
       mkdirSync(join(dir, host, 'opt/coppice'), { recursive: true })
       writeFileSync(join(dir, host, `opt/coppice/coppice-${release}.tgz`), released)

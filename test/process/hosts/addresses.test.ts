@@ -25,7 +25,9 @@ onLinux('a host serves although its advertised address does not lead back to it'
     code: 0,
     out: expect.stringMatching(/failure tolerance: 0 hosts, but the size promises 1;.*\n2 of 2 servers answered/),
   })
-  line = (await first.coppice(['invite', '--machines', '1'])).out.trim().replace(ADVERTISED, BOUND)
+  const invited = await first.coppice(['invite', '--machines', '1'])
+  expect(invited).toMatchObject({ code: 0 })
+  line = invited.out.trim().replace(ADVERTISED, BOUND)
 })
 
 onLinux.each([undefined, 'localhost'])(

@@ -8,6 +8,7 @@ import { countOption, durationOption } from '../../base/options.js'
 import { print, printJson } from '../../base/output.js'
 import { newJoinLine, urlOf } from '../../security/join-line.js'
 import { credentialsIn } from '../../host/own-credentials.js'
+import { reachOwnServers } from '../../host/own-servers.js'
 
 interface InviteFlags {
   readonly machines?: number
@@ -32,6 +33,7 @@ export function addInvite(program: Command): void {
           EXIT.notFound,
           `${dataDir} is not the data directory of a host in a secured cluster; set --data to the directory that "coppice init" or "coppice join" created`,
         )
+      await reachOwnServers(settings)
       const admin = await adminOf(dataDir, machine)
       try {
         const { configServers } = (await admin.getGroup()).state
