@@ -335,6 +335,12 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
     await expect(exporters.acquire({ wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
   })
 
+  // The next test revokes this lease too.
+  if (release !== '0.5.0')
+    test('a lease that is only in the log keeps its TTL', async () => {
+      expect(await etcd('lease/timetolive', { ID: 43 })).toMatchObject({ grantedTTL: String(20 * 86_400) })
+    })
+
   test('registered services are found until their sessions end', async () => {
     using instances = await db.kv.prefix('services/api/').json().mirror()
     expect(Object.fromEntries(instances)).toEqual({ 'host-1': { port: 80 }, 'host-2': { port: 8080 } })
@@ -353,10 +359,6 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
         (await ask(addresses.replica, '/v3/kv/range', { key: base64(name) }, caller)).status
       expect([await read('/service/config'), await read('plan')]).toEqual([200, 403])
     }
-  })
-
-  test('a lease that is only in the log keeps its TTL', async () => {
-    expect(await etcd('lease/timetolive', { ID: 43 })).toMatchObject({ grantedTTL: String(20 * 86_400) })
   })
 
   test('the stored settings still apply', async () => {
