@@ -27,7 +27,6 @@ export {
 } from './http/client.js'
 export { endpointOf, localHostOf, reachLocally } from './dns/own-addresses.js'
 export { probePort } from './websocket/probe-port.js'
-export { addressesOf } from './dns/lookup.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type {

@@ -1,11 +1,12 @@
 // Proves, before a host joins, that the cluster can dial it. A host that can only dial out would look healthy, but no
 // client could use it.
+import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinLine } from '@coppice/authority'
 import { hostOfAddress, isLoopback, parseHostPort } from '@coppice/protocol'
-import { addressesOf, randomId } from '@coppice/runtime'
+import { randomId } from '@coppice/runtime'
 import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
 import type { Place } from './place.js'
 
@@ -100,7 +101,10 @@ export class AddressProof {
 /** Explains why other hosts cannot reach servers that advertise `host`, if they would listen on loopback only. */
 export async function loopbackProblem(host: string, bind: string | undefined): Promise<string | undefined> {
   if (isLoopback(host)) return undefined
-  const { address } = (await addressesOf(bind ?? host))[0]!
+  // A listener resolves its host with this function, which a preloaded module may have replaced.
+  const address = await new Promise<string>((resolve, reject) =>
+    dns.lookup(bind ?? host, (error, found) => (error === null ? resolve(found) : reject(error))),
+  )
   if (!isLoopback(address)) return undefined
   const cause =
     bind === undefined

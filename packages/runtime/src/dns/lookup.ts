@@ -45,7 +45,7 @@ export const lookup: LookupFunction = (name, { all, hints }, done) => {
   )
 }
 
-/** @internal Returns at least one address. Rejects only if the name has never been resolved. */
+/** Returns at least one address. Rejects only if the name has never been resolved. */
 export async function addressesOf(name: string, hints = DEFAULT_HINTS): Promise<LookupAddress[]> {
   if (name === UNKNOWN_HOST) throw new Error('the server has not reported since its cluster has moved')
   await (open.get(name) ?? begin(name, hints))
