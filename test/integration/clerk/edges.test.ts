@@ -6,8 +6,9 @@ import { connectClerk, durationMs, parseClusterUrl } from '@coppice/clerk'
 import { EMPTY_BYTES } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { type Call, newCall } from '../../../packages/clerk/src/client/calls/call.js'
-import { Deadlines } from '../../../packages/clerk/src/client/calls/deadlines.js'
+import { TimeoutQueue } from '../../../packages/clerk/src/client/calls/timeout-queue.js'
 import { targetOf } from '../../../packages/clerk/src/shell/target.js'
+import { seeded } from '../../kit/random.mjs'
 import { FakeTime } from '../../unit/clerk/support/fake-time.js'
 import { errorOf } from '../../unit/clerk/support/fake-cluster.js'
 
@@ -143,7 +144,7 @@ test('connectClerk names the address at which nobody listens', async () => {
 test('deadlines fire with their bucket and share one timer', async () => {
   const time = new FakeTime()
   const due: Call[] = []
-  const deadlines: Deadlines = new Deadlines(time.clock, (call) => {
+  const deadlines: TimeoutQueue = new TimeoutQueue(time.clock, (call) => {
     deadlines.remove(call)
     due.push(call)
   })
@@ -160,6 +161,36 @@ test('deadlines fire with their bucket and share one timer', async () => {
   expect(due.length).toBe(500)
   expect(deadlines.size).toBe(0)
   expect(time.now - began).toBe(515)
-  deadlines.maybeRest()
+  deadlines.endTurn(1_000)
   expect(time.pending).toBe(0)
+})
+
+test('among answered calls, each other call times out at its own time, and default timeouts keep their order', async () => {
+  const [time, random] = [new FakeTime(), seeded(1)]
+  const dueAt = new Map<Call, number>()
+  const defaults = new Set<Call>()
+  const end = (call: Call) => (queue.remove(call), dueAt.delete(call), defaults.delete(call))
+  const queue: TimeoutQueue = new TimeoutQueue(time.clock, (call) => {
+    expect(time.now).toBe(dueAt.get(call))
+    if (defaults.has(call)) expect([...defaults].indexOf(call)).toBe(0)
+    end(call)
+  })
+  const owner = { withdraw: () => 'unknown' as const, lastFailure: () => '' }
+  const below = (n: number) => Math.floor(random() * n)
+  for (let turn = 0; turn < 1_000; turn++) {
+    for (let n = below(4); n > 0; n--) {
+      const { call } = newCall(owner, EMPTY_BYTES)
+      const ms = below(2) * below(900)
+      if (ms > 0) queue.add(call, ms)
+      else queue.addToTurn(call)
+      if (ms === 0) defaults.add(call)
+      dueAt.set(call, ms > 0 ? Math.ceil((time.now + ms) / 10) * 10 : time.now + 300)
+      if (below(2) === 0) end([...dueAt.keys()][below(dueAt.size)]!)
+    }
+    queue.endTurn(300)
+    expect(queue.calls().length).toBe(dueAt.size)
+    await time.run(below(3))
+  }
+  await time.run(1_000)
+  expect([dueAt.size, queue.size, time.pending]).toEqual([0, 0, 0])
 })

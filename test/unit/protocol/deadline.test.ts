@@ -1,6 +1,6 @@
-// One function puts a deadline on the wait for a promise.
+// The deadline of a call, and the wait for a promise under a time limit.
 import { getEventListeners } from 'node:events'
-import { within } from '@coppice/protocol'
+import { Deadline, within } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { sourcesWith } from '../../kit/sources.mjs'
 
@@ -48,6 +48,18 @@ test('an unlimited wait starts no timer', () => {
   const timers = manualTimers()
   void within(timers, Infinity, never)
   expect(timers.pending.size).toBe(0)
+})
+
+test('a deadline shortens a longer wait, and has passed after it even if the timer was early', () => {
+  let now = 100
+  const after = (ms: number, run: () => void) => ((now += ms - 1), run(), () => undefined)
+  const deadline = new Deadline({ now: () => now, after }, 50)
+  const seen: unknown[] = []
+  for (const ms of [20, 1_000]) deadline.after(ms, () => seen.push([now, deadline.leftMs, deadline.hasPassed]))
+  expect(seen).toEqual([
+    [119, 31, false],
+    [149, 0, true],
+  ])
 })
 
 test('no package races a promise against a timer of its own, or has its own limit for timers', () => {

@@ -8,7 +8,7 @@ import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../error
 import { RequestBuffer } from '../request-budget.js'
 import { admit, auditRefusal, maxRequestBytes, whileLeaderExists } from '../services/admission.js'
 import { LOGIN_METHOD } from '../services/auth.js'
-import { startDeadline } from '../services/deadline.js'
+import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, StreamingMethod, UnaryMethod } from '../services/method.js'
 import { GETS, LISTS, poolFor, SMALL_RESPONSE_BYTES } from '../services/slots.js'
 import type { ConnectionSlots, Pool, Slots } from '../services/slots.js'
@@ -54,7 +54,7 @@ export class GrpcCall implements Call {
   readonly #id: number
   readonly #method: Method
   readonly #frames: FrameReader
-  readonly #deadline: Timer | undefined
+  readonly #cancelDeadline: (() => void) | undefined
   #phase: Phase = 'admitting'
   /** Received bytes that the method has not asked for. They are not released, so flow control bounds them. */
   #unread: RequestBuffer | undefined = undefined
@@ -89,7 +89,7 @@ export class GrpcCall implements Call {
     this.#method = method
     this.#frames = new FrameReader(maxRequestBytes(method), headerOf(head, 'grpc-encoding'))
     const timeout = headerOf(head, 'grpc-timeout')
-    this.#deadline = timeout === undefined ? undefined : startDeadline(timeout, (reason) => this.#expire(reason))
+    this.#cancelDeadline = timeout === undefined ? undefined : startDeadline(timeout, (reason) => this.#expire(reason))
   }
 
   get connection(): object {
@@ -373,7 +373,7 @@ export class GrpcCall implements Call {
     // Whatever the method has left running, such as the reader of a stream's requests, must end too.
     if (this.#abortController !== undefined) this.#abort(CANCELED)
     if (this.#messageTimer !== undefined) clearTimeout(this.#messageTimer)
-    if (this.#deadline !== undefined) clearTimeout(this.#deadline)
+    this.#cancelDeadline?.()
     if (this.#isClosed) this.#releaseSlot()
     this.#releases?.forEach((release) => release())
     this.#frames.release()

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { STATUS_CODES } from 'node:http'
 import { addressOf, type Call as HttpCall } from '@coppice/lookout'
-import { admitsPassword, clearTimeout } from '@coppice/runtime'
+import { admitsPassword } from '@coppice/runtime'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
@@ -10,7 +10,7 @@ import { hasPagedList } from '../schema/message.js'
 import { PagedList } from '../schema/paged-list.js'
 import { admit, auditRefusal, maxRequestBytes } from '../services/admission.js'
 import { whileLeaderExists } from '../services/admission.js'
-import { startDeadline } from '../services/deadline.js'
+import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, Write } from '../services/method.js'
 import { SERVED_ELSEWHERE, whenReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
@@ -66,12 +66,12 @@ class JsonCall implements Call {
     this.requiresLeader = headers['grpc-metadata-hasleader'] === 'true'
     this.#http = http
     if (headers['grpc-timeout'] === undefined) return
-    const deadline = startDeadline(String(headers['grpc-timeout']), (reason) => {
+    const cancel = startDeadline(String(headers['grpc-timeout']), (reason) => {
       this.abort(reason)
       // A method that waits for `signal` undoes its work before it fails. Any other is answered at once.
       if (this.#abortController === undefined) sendError(http.response, reason)
     })
-    this.atEnd(() => clearTimeout(deadline))
+    if (cancel !== undefined) this.atEnd(cancel)
   }
 
   get connection(): object {

@@ -1,4 +1,4 @@
-// Puts a deadline on the wait for a promise. The work itself continues, and its later result or failure is dropped.
+// The deadline of a call, and the wait for a promise under a time limit.
 import type { Millis } from '../cluster/ids.js'
 import type { AbortSignalLike, Clock } from '../contracts/ports.js'
 import { whenAborted } from './abort.js'
@@ -8,7 +8,7 @@ export const MAX_TIMER_MS = 2 ** 31 - 1
 
 /**
  * Settles as `work` does. If `ms` pass or the signal is aborted first, it settles with what `onLate` returns or throws.
- * No timer and no listener is left behind. `ms` may be Infinity.
+ * The work continues, and its result is dropped. No timer and no listener is left behind. `ms` may be Infinity.
  * @internal
  */
 export function within<T, Late = undefined>(
@@ -36,4 +36,36 @@ export function within<T, Late = undefined>(
     work.finally(end).then(resolve, reject)
     if (signal?.aborted === true) giveUp('abort')
   })
+}
+
+/** @internal The time at which a call ends, however many requests and pauses it takes. */
+export class Deadline {
+  readonly at: Millis
+  readonly #clock: Pick<Clock, 'now' | 'after'>
+  /** A timer may fire slightly before the clock reaches its time. The deadline has then passed nevertheless. */
+  #hasFired = false
+
+  /** `ms` may be Infinity. */
+  constructor(clock: Pick<Clock, 'now' | 'after'>, ms: Millis) {
+    this.#clock = clock
+    this.at = clock.now() + ms
+  }
+
+  /** The remaining time, which is 0 once the deadline has passed. */
+  get leftMs(): Millis {
+    return this.#hasFired ? 0 : Math.max(0, this.at - this.#clock.now())
+  }
+
+  get hasPassed(): boolean {
+    return this.leftMs === 0
+  }
+
+  /** Calls `run` after `ms` or at the deadline, whichever comes first. Returns a function that cancels the call. */
+  after(ms: Millis, run: () => void): () => void {
+    const { leftMs } = this
+    return this.#clock.after(Math.max(0, Math.min(ms, leftMs)), () => {
+      this.#hasFired ||= ms >= leftMs
+      run()
+    })
+  }
 }

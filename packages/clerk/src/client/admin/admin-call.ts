@@ -1,6 +1,6 @@
 // This file implements one call of the admin client. It tracks the call's deadline, abort signal and sent requests, and
 // builds the call's error.
-import { asKnownBy, CoppiceError, positiveDuration, whenAborted } from '@coppice/protocol'
+import { asKnownBy, CoppiceError, Deadline, positiveDuration, whenAborted } from '@coppice/protocol'
 import type {
   AbortSignalLike,
   ClientLink,
@@ -60,15 +60,11 @@ type AnswerOf<A> = Extract<A, { requestId: number }>
 export class AdminCall {
   readonly #host: AdminCallHost
   readonly #signal: AbortSignalLike | undefined
-  readonly #deadline: Millis
+  readonly #deadline: Deadline
   /** The number of requests that were sent on an open link. */
   #attempts = 0
   /** The number of sent requests that ask for a change. */
   #changes = 0
-  /**
-   * True once the timer for the deadline has fired. The timer may fire slightly before the clock reaches the deadline.
-   */
-  #late = false
   /** Interrupts the current wait of this call. */
   #wake: () => void = () => undefined
   readonly #stopListening: () => void
@@ -90,13 +86,8 @@ export class AdminCall {
       throw refusedCall('ABORTED', 'the call was aborted before it was sent', epoch, signal.reason)
     this.#host = host
     this.#signal = signal
-    this.#deadline = host.clock.now() + timeoutMsOf(timeout, host)
+    this.#deadline = new Deadline(host.clock, timeoutMsOf(timeout, host))
     this.#stopListening = whenAborted(signal, () => this.#wake())
-  }
-
-  /** The time until the deadline, in ms. May be negative. */
-  get leftMs(): Millis {
-    return this.#deadline - this.#host.clock.now()
   }
 
   /** The call was aborted or its client was closed. */
@@ -106,7 +97,7 @@ export class AdminCall {
 
   /** The call was abandoned or has timed out. */
   get over(): boolean {
-    return this.abandoned || this.#late || this.leftMs <= 0
+    return this.abandoned || this.#deadline.hasPassed
   }
 
   /** Removes the abort listener and interrupts the current wait. */
@@ -139,7 +130,7 @@ export class AdminCall {
           refused: undefined,
           owed: link.open,
         })
-      const cancel = this.#after(waitMs, giveUp)
+      const cancel = this.#deadline.after(waitMs, giveUp)
       this.#wake = giveUp
       link.onOpen = () => {
         if (asKnownBy(question, link.version) === undefined) return settle(TOO_OLD)
@@ -171,17 +162,8 @@ export class AdminCall {
         cancel()
         resolve()
       }
-      const cancel = this.#after(ms, settle)
+      const cancel = this.#deadline.after(ms, settle)
       this.#wake = settle
-    })
-  }
-
-  /** Runs `then` after `ms` or at the deadline, whichever comes first. */
-  #after(ms: Millis, then: () => void): () => void {
-    const { leftMs } = this
-    return this.#host.clock.after(Math.max(0, Math.min(ms, leftMs)), () => {
-      this.#late = ms >= leftMs
-      then()
     })
   }
 

@@ -3,7 +3,7 @@
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, Millis, Outcome, RequestId } from '@coppice/protocol'
 import type { Decode } from '../api.js'
-import type { DeadlineBucket } from './deadlines.js'
+import type { Bucket } from './timeout-queue.js'
 import { copyOut } from './run-builder.js'
 
 /** The component that processes a call: a session, the reads, or the request outcomes. */
@@ -72,10 +72,8 @@ export class Call {
   queue: CallQueue | undefined = undefined
   queueNext: Call | undefined = undefined
   queuePrevious: Call | undefined = undefined
-  /** The deadline, set at the end of the turn in which the call started (only for calls with the default timeout). */
-  due: Millis = Infinity
-  /** The deadline bucket of a call with a custom timeout. */
-  bucket: DeadlineBucket | undefined = undefined
+  /** The calls that time out together with this one. */
+  bucket: Bucket | undefined = undefined
   dueNext: Call | undefined = undefined
   duePrevious: Call | undefined = undefined
 

@@ -86,7 +86,7 @@ export class LoadShedder {
 }
 
 /** The fraction of its timeout that a call has used. It is not positive for a call that has no deadline. */
-function usedPart({ bucket, due, timeoutMs }: Call, now: Millis): number {
-  const leftMs = (bucket?.due ?? due) - now
+function usedPart({ bucket, timeoutMs }: Call, now: Millis): number {
+  const leftMs = (bucket?.due ?? Infinity) - now
   return leftMs === Infinity ? 0 : 1 - leftMs / timeoutMs
 }

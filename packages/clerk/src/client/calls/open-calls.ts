@@ -3,8 +3,7 @@
 import { whenAborted } from '@coppice/protocol'
 import type { AbortSignalLike, Clock } from '@coppice/protocol'
 import type { Call } from './call.js'
-import { Deadlines } from './deadlines.js'
-import { UsualDeadlines } from './usual-deadlines.js'
+import { TimeoutQueue } from './timeout-queue.js'
 
 interface SignalCalls {
   readonly calls: Set<Call>
@@ -24,18 +23,18 @@ export interface OpenCallsPorts {
 }
 
 export class OpenCalls {
-  /** The number of open calls. */
-  size = 0
   readonly #ports: OpenCallsPorts
-  readonly #usual: UsualDeadlines
-  readonly #deadlines: Deadlines
+  readonly #timeouts: TimeoutQueue
   readonly #bySignal = new Map<AbortSignalLike, SignalCalls>()
 
   constructor(ports: OpenCallsPorts) {
     this.#ports = ports
-    const onDue = (call: Call): void => ports.giveUp(call, 'timeout')
-    this.#usual = new UsualDeadlines(ports.clock, ports.timeoutMs, onDue)
-    this.#deadlines = new Deadlines(ports.clock, onDue)
+    this.#timeouts = new TimeoutQueue(ports.clock, (call) => ports.giveUp(call, 'timeout'))
+  }
+
+  /** The number of open calls. */
+  get size(): number {
+    return this.#timeouts.size
   }
 
   get signals(): number {
@@ -43,12 +42,11 @@ export class OpenCalls {
   }
 
   begin(call: Call, timeoutMs: number, signal: AbortSignalLike | undefined): void {
-    this.size++
     call.timeoutMs = timeoutMs
-    if (timeoutMs !== this.#ports.timeoutMs) this.#deadlines.add(call, timeoutMs)
+    if (timeoutMs !== this.#ports.timeoutMs) this.#timeouts.add(call, timeoutMs)
     else {
-      if (!this.#usual.undated) this.#ports.schedule()
-      this.#usual.add(call)
+      if (!this.#timeouts.awaitsEndOfTurn) this.#ports.schedule()
+      this.#timeouts.addToTurn(call)
     }
     if (signal !== undefined) this.#watch(call, signal)
   }
@@ -84,25 +82,21 @@ export class OpenCalls {
   }
 
   all(): Call[] {
-    return [...this.#usual.calls(), ...this.#deadlines.calls()]
+    return this.#timeouts.calls()
   }
 
-  /** Starts the deadlines of this turn's calls, and stops the timers if no call is open. */
+  /** Starts the deadlines of this turn's calls, and stops the timer if no call is open. */
   endTurn(): void {
-    this.#usual.endTurn()
-    if (this.size > 0) return
-    this.#usual.rest()
-    this.#deadlines.maybeRest()
+    this.#timeouts.endTurn(this.#ports.timeoutMs)
   }
 
   #end(call: Call): void {
     call.settled = true
     call.release()
-    if (call.bucket === undefined) this.#usual.remove(call)
-    else this.#deadlines.remove(call)
+    this.#timeouts.remove(call)
     if (call.signal !== undefined) this.#unwatch(call, call.signal)
     // Most callers call again in the same turn, so check for idleness only at the end of the turn.
-    if (--this.size === 0) this.#ports.schedule()
+    if (this.size === 0) this.#ports.schedule()
   }
 
   #watch(call: Call, signal: AbortSignalLike): void {

@@ -1,12 +1,12 @@
-// A budget is one deadline shared by several requests to the clerk and the pauses between those requests. It makes the
-// user's `timeout` cover the whole call.
+// A budget applies the deadline and the signal of one call to each of its requests to the clerk and to the pauses
+// between them, and builds the call's errors.
 import {
   within,
   CoppiceError,
+  Deadline,
   whenAborted,
   type AbortSignalLike,
   type Epoch,
-  type Millis,
   type Duration,
 } from '@coppice/protocol'
 import type { ClerkLike, SubmitOptions } from '@coppice/clerk/core'
@@ -31,7 +31,7 @@ export interface Tried {
 
 export class Budget {
   readonly signal: AbortSignalLike | undefined
-  readonly deadline: Millis
+  readonly deadline: Deadline
   /**
    * The `ordered` option that the caller gave for a write. It is undefined for a read, and for a write that uses the
    * connection's default.
@@ -51,7 +51,7 @@ export class Budget {
       throw invalid(`ordered must be true or false, not ${kindOf(ordered)}`)
     this.ordered = ordered
     const timeoutMs = options.timeout === undefined ? clerk.timeoutMs : durationMs(options.timeout, 'timeout')
-    this.deadline = clerk.clock.now() + timeoutMs + extraMs
+    this.deadline = new Deadline(clerk.clock, timeoutMs + extraMs)
   }
 
   /** Calls made so far. */
@@ -69,8 +69,8 @@ export class Budget {
    * error.
    */
   next(what: string): SubmitOptions {
-    const timeoutMs = this.deadline - this.#clerk.clock.now()
-    if (timeoutMs <= 0) throw this.timedOut(what)
+    const timeoutMs = this.deadline.leftMs
+    if (timeoutMs === 0) throw this.timedOut(what)
     this.#calls++
     return { signal: this.signal, timeoutMs, ordered: this.ordered }
   }
@@ -101,8 +101,8 @@ export class Budget {
 
   /** Waits for `ms`. Rejects early with ABORTED if the signal is aborted, or with TIMEOUT at the deadline. */
   pause(ms: number, what: string): Promise<void> {
-    const left = this.deadline - this.#clerk.clock.now()
-    return pause(this.#clerk, this.#hold, Math.min(ms, Math.max(left, 0)), this.signal, what, this.#calls).then(() => {
+    const left = this.deadline.leftMs
+    return pause(this.#clerk, this.#hold, Math.min(ms, left), this.signal, what, this.#calls).then(() => {
       if (ms >= left) throw this.timedOut(what)
     })
   }

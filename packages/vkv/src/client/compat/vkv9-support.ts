@@ -40,7 +40,7 @@ class Vkv9Support {
     budget: Budget,
     what: string,
     ask: () => Promise<T>,
-    deadline = budget.deadline,
+    deadline = budget.deadline.at,
   ): Promise<T | undefined> {
     const now = this.#clock.now()
     // Half of every call's time is left for the protocol of older stores.

@@ -34,7 +34,7 @@ export async function requestUpgrade(clerk: ClerkLike, { key, type }: MergeStep,
       // The cluster is held at an older release, or the merge itself is invalid and is about to be refused as well.
       if (error.unsupported !== true) return
       // If the timeout is short, stop waiting early, so that most of the time is left for the merge itself.
-      const isLate = budget.deadline - clerk.clock.now() < 2 * RETRY_MS * attempt
+      const isLate = budget.deadline.leftMs < 2 * RETRY_MS * attempt
       if (attempt >= ATTEMPTS || isLate) return void groups.set(clerk, 'waited')
       await budget.pause(RETRY_MS, 'merge')
     }

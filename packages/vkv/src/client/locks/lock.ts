@@ -199,7 +199,7 @@ class Attempt {
       case 'acquired':
         return this.#hold(reply.fence, reply.taken, sentAt)
       case 'queued': {
-        const until = Math.min(this.#waitUntil, this.#budget.deadline)
+        const until = Math.min(this.#waitUntil, this.#budget.deadline.at)
         const { signal, attempts } = this.#budget
         const patience = { until, signal, lapsed: this.#waiting.lapsed, attempts }
         const grant = await grantOf(this.#clerk, this.#ports, this.#holding, reply.index + 1, patience)

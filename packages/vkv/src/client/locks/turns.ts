@@ -37,7 +37,7 @@ export class Turn {
 
   /** The earliest deadline of this call and those that it holds up. */
   get deadline(): Millis {
-    return this.#line.reduce((earliest, turn) => Math.min(earliest, turn.#budget.deadline), Infinity)
+    return this.#line.reduce((earliest, turn) => Math.min(earliest, turn.#budget.deadline.at), Infinity)
   }
 
   /** Holds up the later calls until `pass`. */

@@ -42,7 +42,7 @@ export class PermitCall {
     this.turn = new Turn(clerk, name, this.budget)
     this.#limit = limit
     this.#weight = weight
-    this.#waitUntil = this.waitMs === undefined ? this.budget.deadline : clerk.clock.now() + this.waitMs
+    this.#waitUntil = this.waitMs === undefined ? this.budget.deadline.at : clerk.clock.now() + this.waitMs
   }
 
   /** The time for which the call may still wait for room. */
