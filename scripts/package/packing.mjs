@@ -1,7 +1,7 @@
 // Protects `dist` while npm packs it. npm reads the files after `prepare` has exited and released the build lock, and
 // another command in the clone could meanwhile replace the entry points with ones that work only in a clone. As the
 // `postpack` script, this file deletes a tarball that was read from a changing `dist`.
-// It uses only Node's built-in modules, because it is loaded before anything is installed.
+// This file uses only Node's built-in modules, because it is loaded before anything is installed.
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'

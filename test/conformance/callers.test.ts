@@ -1,4 +1,4 @@
-// Who a caller of a secured cluster is at each entrance, what it may do there, and what the servers record about it.
+// The identity, the rights and the log records of a caller at each API of a secured cluster.
 import { createHash } from 'node:crypto'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,4 +1,4 @@
-// What a cluster requires of the certificates of its users: their CAs, and whether a password needs a certificate too.
+// A cluster's requirements for the certificates of users: their CAs, and whether a password needs a certificate too.
 // Each server stores a copy in tls/client-trust.json. Like the additional names, copies merge in any order.
 import { X509Certificate } from 'node:crypto'
 import { dirname, join } from 'node:path'

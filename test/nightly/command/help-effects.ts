@@ -1,9 +1,9 @@
-// What each example of --help must bring about. An exit code does not show that: `A || B` hides the failure of A.
+// The required effect of each example of --help. An exit code does not show that: `A || B` hides the failure of A.
 
 export interface Effect {
   /** A command that brings about the state that the example presumes. */
   readonly given?: string
-  /** What the example prints. */
+  /** The output of the example. An example that keeps running is stopped once it has printed this. */
   readonly prints?: RegExp
   /** A command that shows the state afterwards, and what it prints. */
   readonly leaves?: readonly [probe: string, state: RegExp]

@@ -13,7 +13,7 @@ const PATIENCE = { timeout: 60_000, interval: 250 }
 interface Caller {
   readonly token?: string
   readonly certificate?: Issued
-  /** Those of a host, which only Coppice's own protocols accept. */
+  /** The credentials of a host, which only Coppice's own protocols accept. */
   readonly credentials?: Credentials
 }
 

@@ -1,5 +1,5 @@
 // The kinds of program. Each kind draws its programs as plain data, and runs them on the public API of a release.
-// It exports the release `since` which it can run, the `CALLS` that must succeed in CI, `draw` and `start`.
+// A kind's module exports its oldest release (`since`), the `CALLS` that must succeed in CI, `draw` and `start`.
 import { Draw } from './draw.mjs'
 import * as effects from './programs/effects.mjs'
 import * as inputs from './programs/inputs.mjs'

@@ -211,7 +211,7 @@ export function parseOnce(library, schema, input) {
   return issues === undefined ? { value } : undefined
 }
 
-/** What happens when a schema is given its own output, again and again. */
+/** Classifies a schema by the results of repeatedly parsing its own output. */
 function behaviourOf(library, schema, input) {
   const { validate } = buildSchema(library, schema)['~standard']
   let value = input

@@ -1,4 +1,4 @@
-// What the tests of a cluster's size share: a client that keeps writing, and questions to the hosts.
+// Helpers for the tests of a cluster's size: a client that keeps writing, and questions to the hosts.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'

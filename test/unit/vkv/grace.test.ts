@@ -1,4 +1,4 @@
-// What the cluster's own trouble does to leases, sessions, locks and keys with a ttl (rules G2 and G3).
+// The effect of the cluster's own trouble on leases, sessions, locks and keys with a ttl (rules G2 and G3).
 import { readU53 } from '@coppice/protocol'
 import { finish } from '@coppice/replica'
 import { encodePut } from '@coppice/vkv/core'

@@ -93,7 +93,7 @@ function isPassing(error: unknown): boolean {
 
 /**
  * The groups that are to follow the size. A cluster without a size has not recorded which groups an operator has placed.
- * Those with as many members as `main`, or as there are voters, count as not placed. `main` is asked last, so that a
+ * Groups with as many members as `main`, or as there are voters, count as not placed. `main` is asked last, so that a
  * command that was interrupted comes to the same result again.
  */
 function groupsToAsk({ main, groups }: Registers, named: string): string[] {

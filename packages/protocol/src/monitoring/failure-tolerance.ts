@@ -5,7 +5,7 @@ import { hostOfAddress } from '../parsing/address.js'
 import type { GroupLiveness, Liveness } from './stats.js'
 
 /**
- * What limits a group's failure tolerance.
+ * The factor that limits a group's failure tolerance.
  * - `voters`, `members`: the number of config servers, or of members and spares, that are up.
  * - `space`, `reachability`: servers that are up, but are nearly full or cannot be dialed.
  * - `shared-host`: servers that run on the same host.
@@ -17,7 +17,7 @@ export type ToleranceLimit = 'voters' | 'members' | 'space' | 'reachability' | '
 export interface FailureTolerance {
   /** Any this many hosts may fail. It is also 0 if the group accepts no writes now. */
   readonly hosts: number
-  /** What `hosts` would be if each server had a host of its own. */
+  /** The value of `hosts` if each server had a host of its own. */
   readonly servers: number
   /** Any this many zones may fail. Null unless the zone of every server is known. */
   readonly zones: number | null

@@ -31,7 +31,7 @@ interface Home {
   primaryUntil?: Millis | undefined
 }
 
-/** What the connection needs from its clerk. */
+/** The parts of a clerk that its connection uses. */
 export interface ClerkView extends Pick<ClerkPorts, 'clock' | 'random' | 'onlyAt' | 'isCrowded'> {
   /** The clerk's zone; '' for none. */
   readonly zone: string

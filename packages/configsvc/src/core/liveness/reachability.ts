@@ -5,7 +5,7 @@ import { DIAL_FAILURES_VALID_MS, type Millis, type NodeId } from '@coppice/proto
 /** The first failure may be from before the server started, or be caused by a stall of the witness. */
 const FAILURES_IN_A_ROW = 2
 
-/** What the config leader knows about the servers now. */
+/** The config leader's current view of the servers. */
 export interface Peers {
   isUp(id: NodeId): boolean
   /** The running replicas on other hosts that dial this server. */

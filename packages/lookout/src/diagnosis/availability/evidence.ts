@@ -1,4 +1,4 @@
-// What the silence of servers proves. A server that does not answer in time may be busy, or cut off from the inspecting
+// Conclusions from a server's silence. A server that does not answer in time may be busy, or cut off from the inspecting
 // host alone. Only a refused connection or a look at its process shows that it does not run.
 import { diagnosisOf } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'

@@ -39,7 +39,7 @@ export function withDefaults(schema: InputSchema | undefined, input: unknown): u
   return input
 }
 
-/** What a replica with this schema does with `input`, if a client sends it as its result. Throws unless it is data. */
+/** Predicts how a replica with this schema treats a client's parsed `input`. Throws unless the input is data. */
 export function treatmentOf(schema: InputSchema, input: unknown): 'rejects' | 'completes' | 'keeps' {
   const result = parseInput(schema, parsable(input))
   if ('problem' in result) return 'rejects'

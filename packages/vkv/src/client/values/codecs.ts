@@ -46,7 +46,7 @@ export interface PlaceCodec<T> extends Codec<T>, Comparing {
   readonly toText?: (value: T) => string
 }
 
-/** What the hot path needs of a codec. It leaves the rest to its view. */
+/** The methods of a codec that the hot path calls. The typed view calls the others. */
 export type HotCodec<T> = Pick<PlaceCodec<T>, 'decodeAt' | 'toText'>
 
 export function textCodec(text: TextPort): PlaceCodec<string> {

@@ -82,7 +82,7 @@ export function lostContent(
   const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
   const hidden = hiddenInputs(parse, pipes, json, candidates)
   if (hidden.length === 0) return undefined
-  // What was read without any hidden input has been computed from the other fields.
+  // A value that was read without any hidden input has been computed from the other fields.
   const last: unknown = lastJson && JSON.parse(lastJson)
   const computed = last && !hidden.some((path) => hasPart(last, path)) && unlessRejected(() => parseData(parse, last))
   for (const path of suspects) {
