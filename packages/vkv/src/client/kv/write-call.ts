@@ -3,6 +3,7 @@
 // During the retries, later ordered writes of the connection wait for this write.
 import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
+import { keysOfMerge, OP_MERGE } from '../../core/wire/merge-operations.js'
 import { ParsedWrite } from '../../core/wire/operations.js'
 import { WRITE_BLOCKED } from '../../core/wire/replies.js'
 import { encodeRevokeLeases, MAX_REVOKED_KEYS } from '../../core/wire/revoke-leases.js'
@@ -135,8 +136,9 @@ function keysOf(operations: readonly Uint8Array[]): Uint8Array[] {
   const keys: Uint8Array[] = []
   for (const operation of operations) {
     if (keys.length >= MAX_REVOKED_KEYS) break
-    if (parsed.parse(operation, 0, operation.length) !== undefined) continue
-    eachWrittenKey(parsed, operation, (start, end) => keys.push(operation.subarray(start, end)))
+    if (parsed.parse(operation, 0, operation.length) === undefined)
+      eachWrittenKey(parsed, operation, (start, end) => keys.push(operation.subarray(start, end)))
+    else if (parsed.kind === OP_MERGE) keys.push(...keysOfMerge(operation, parsed.onceEnd > 0 ? parsed.innerStart : 0))
   }
   return keys.slice(0, MAX_REVOKED_KEYS)
 }

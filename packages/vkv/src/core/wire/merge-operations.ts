@@ -72,6 +72,22 @@ export function encodeMerge(steps: readonly MergeStep[], guards: readonly Guard[
   return w.view()
 }
 
+/** Returns the keys of a result of `encodeMerge` that begins at `start`. It validates nothing, and so keeps a client small. */
+export function keysOfMerge(b: Uint8Array, start: number): Uint8Array[] {
+  let at = (guardsEnd(b, start + 2, b.length, b[start + 1]!, 'merge') as number) + 2
+  return Array.from({ length: readU16(b, at - 2) }, () => {
+    const flags = b[at]!
+    const key = b.subarray(at + 3, at + 3 + readU16(b, at + 1))
+    at += 3 + key.length + 4 // the flags, the key and the type's version
+    at += 2 + readU16(b, at) // the type
+    at += 1 + b[at]! // the rule
+    at += (flags & FLAG_IF_VERSION ? 8 : 0) + (flags & FLAG_STAMP ? 4 : 0)
+    at += flags & FLAG_LCA_VALUE ? 4 + readU32(b, at) : 8
+    at += 4 + readU32(b, at) // the incoming value
+    return key
+  })
+}
+
 /** A parsed edit, as positions in its buffer. */
 export interface ParsedEdit {
   keyStart: number

@@ -146,8 +146,8 @@ function encodeWrite(
 
 /**
  * A parsed operation, as positions in its buffer. Instances are reused, so that parsing allocates nothing. Fields that
- * do not belong to the operation's kind keep their previous values. This class parses only the writes of keys, so that
- * a client's bundle does not contain the other parsers.
+ * do not belong to the operation's kind keep their previous values. This class parses only the plain writes of keys, so
+ * that a client's bundle does not contain the other parsers.
  */
 export class ParsedWrite {
   kind = 0
@@ -195,8 +195,6 @@ export class ParsedWrite {
   innerEnd = 0
   /** The fields of a transaction. */
   readonly txn = new ParsedTxn()
-  /** The fields of a merge. */
-  readonly merge = new ParsedMerge()
 
   /** Parses [start, end). Returns a message if the operation is invalid. */
   parse(b: Uint8Array, start: number, end: number): string | undefined {
@@ -219,11 +217,6 @@ export class ParsedWrite {
       case OP_TXN_TIMED: {
         const problem = this.txn.parse(b, start, end)
         this.since = this.txn.since
-        return problem
-      }
-      case OP_MERGE: {
-        const problem = this.merge.parse(b, start, end)
-        this.since = this.merge.since
         return problem
       }
       case OP_INCREMENT:
@@ -322,6 +315,8 @@ export class ParsedWrite {
 
 /** A parsed operation of any kind. */
 export class ParsedOperation extends ParsedWrite {
+  /** The fields of a merge. */
+  readonly merge = new ParsedMerge()
   /** The fields of a range deletion. */
   readonly deleteRange = new ParsedDeleteRange()
   /** The decoded request of an etcd operation. */
@@ -336,6 +331,11 @@ export class ParsedOperation extends ParsedWrite {
       case OP_ACQUIRE_PERMIT:
         this.since = SINCE_PERMITS
         return this.#parseLock(b, start, end) ?? permitProblem(b.subarray(this.keyStart, this.keyEnd))
+      case OP_MERGE: {
+        const problem = this.merge.parse(b, start, end)
+        this.since = this.merge.since
+        return problem
+      }
       case OP_REVOKE_LEASES:
         this.since = SINCE_ETCD
         this.keyStart = start

@@ -1,7 +1,7 @@
 // Lists the keys that an operation may write. For a transaction, the keys of both branches are included.
 import { OP_INCREMENT } from './increment.js'
 import { OP_MERGE } from './merge-operations.js'
-import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedWrite } from './operations.js'
+import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation, type ParsedWrite } from './operations.js'
 import type { KeyVisitor } from './revoke-leases.js'
 import { STEP_GET } from './step-cursor.js'
 import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
@@ -10,7 +10,7 @@ import { OP_TXN, OP_TXN_TIMED } from './txn-operations.js'
  * Visits each key that the operation may write. `op` was parsed from `b`. A range deletion lists no individual keys, so
  * nothing is visited for it.
  */
-export function eachWrittenKey(op: ParsedWrite, b: Uint8Array, visit: KeyVisitor): void {
+export function eachWrittenKey(op: ParsedWrite | ParsedOperation, b: Uint8Array, visit: KeyVisitor): void {
   switch (op.kind) {
     case OP_PUT:
     case OP_DELETE:
@@ -25,6 +25,6 @@ export function eachWrittenKey(op: ParsedWrite, b: Uint8Array, visit: KeyVisitor
       }
       return
     case OP_MERGE:
-      for (const { keyStart, keyEnd } of op.merge.edits) visit(keyStart, keyEnd)
+      if ('merge' in op) for (const { keyStart, keyEnd } of op.merge.edits) visit(keyStart, keyEnd)
   }
 }
