@@ -1,6 +1,6 @@
 // Typed values: what is written does not drift or turn into a default, and one invalid value does not stop a reader.
 import * as v from 'valibot'
-import { expect, expectTypeOf, test } from 'vitest'
+import { expect, expectTypeOf, test, vi } from 'vitest'
 import * as z from 'zod'
 import * as mini from 'zod/mini'
 import * as z3 from 'zod/v3'
@@ -382,6 +382,63 @@ test('a stale computed field is accepted unless the stored value has an input th
   await expect(world.run(typed.put('plain0', { n: 2, total: 7 }))).rejects.toMatchObject({ path: ['total'] })
 })
 
+/** The schema itself, and two wrappers that conceal its parts. */
+const formsOf = (schema: StandardSchema<unknown> & Schema<unknown>): AnySchema[] => [
+  schema,
+  { '~standard': { validate: (value) => schema['~standard'].validate(value) } },
+  { parse: (value) => schema.parse(value) },
+]
+const ZODS = [z, z3 as unknown as typeof z]
+
+test('undeclared and stale computed fields are written beside an input that the schema hides', async () => {
+  const { world, kv } = setUp()
+  const hide = (all: { n: number; secret?: unknown }) => {
+    const { secret: _, ...rest } = all
+    return { ...rest, total: rest.n * 5 }
+  }
+  const schemas = ZODS.flatMap((zod) =>
+    formsOf(zod.object({ n: zod.number(), secret: zod.string().optional() }).transform(hide)),
+  )
+  for (const schema of schemas) {
+    const typed = kv.typed(schema)
+    await world.run(typed.put('k', { n: 2, total: 5, extra: 'x' }))
+    expect(await world.run(typed.get('k'))).toEqual({ n: 2, total: 10 })
+    await world.run(typed.put('k', { n: 1, secret: 's' }))
+    await world.run(typed.update('k', (old) => ({ ...(old as object), n: 0 })))
+    expect(await world.run(typed.get('k'))).toEqual({ n: 0, total: 0 })
+  }
+})
+
+test.each<[string, (zod: typeof z) => z.ZodType, unknown]>([
+  ['an optional number', (zod) => zod.number().max(9).catch(1).optional(), 10],
+  ['a number with another default', (zod) => zod.number().catch(1).default(3), 'ten'],
+  ['a flag', (zod) => zod.boolean().catch(true).nullish(), 'no'],
+  ['an object', (zod) => zod.object({ b: zod.number().optional() }).catch({ b: 1 }).optional(), 'ten'],
+  ['a part of a tuple', (zod) => zod.tuple([zod.string().trim(), zod.number().catch(1)]), [' a b ', 'ten']],
+])('the fallback of %s is found in every form of schema', async (_name, fieldOf, a) => {
+  const { world, kv } = setUp()
+  for (const schema of ZODS.flatMap((zod) => formsOf(zod.object({ a: fieldOf(zod) }))))
+    await expect(world.run(kv.typed(schema).put('k', { a }))).rejects.toThrow("the schema's default")
+})
+
+test('a fallback is found inside an input that a transform renames', async () => {
+  const { world, kv } = setUp()
+  const schema = z.object({ old: z.object({ a: z.number().catch(1) }), other: z.object({ a: z.string() }) })
+  const typed = kv.typed<unknown>(schema.transform(({ old, other }) => ({ all: [old, other] })))
+  await world.run(typed.put('k', { old: { a: 2 }, other: { a: 'ten' } }))
+  await expect(world.run(typed.put('k', { old: { a: 'ten' }, other: { a: '' } }))).rejects.toMatchObject({
+    path: ['old', 'a'],
+  })
+})
+
+test('a plain put does not convert again what it passes on from the last read', async () => {
+  const { world, kv } = setUp()
+  const typed = kv.typed(z.object({ timeout: z.number().transform((ms) => Math.floor(ms / 1_000)), n: z.number() }))
+  await world.run(kv.json().put('k', { timeout: 30_000, n: 0 }))
+  const old = await world.run(typed.get('k'))
+  await expect(world.run(typed.put('k', { ...old!, n: 1 }))).rejects.toMatchObject({ path: ['timeout'] })
+})
+
 test('a default is found behind elements that are only normalized', async () => {
   const { world, kv } = setUp()
   const put = kv.typed<unknown>(z.array(cents.catch(0))).put('k', [...Array(100).fill(1.234), 'ten'])
@@ -538,6 +595,34 @@ test.each(Object.entries(FLATTENINGS))(
     }
   },
 )
+
+test('a derived field is refused although the schema has never read one', async () => {
+  const { world, kv } = setUp()
+  const cases = Object.values(FLATTENINGS).flatMap((flatten) =>
+    [person.transform(flatten), person3.transform(flatten), { parse: flatten }].map((schema): [AnySchema, object] => [
+      schema,
+      flatten(STORED),
+    ]),
+  )
+  const tiers = z.object({ tier: z.enum(['gold', 'tin']).optional() })
+  cases.push([tiers.transform(({ tier }) => ({ plan: tier === 'gold' ? 'pro' : 'free' })), { plan: 'pro' }])
+  for (const schema of formsOf(renamed).slice(1)) cases.push([schema, { ms: 30_000 }])
+  for (const [schema, value] of cases)
+    await expect(world.run(kv.typed(schema).put('k', value)), JSON.stringify(value)).rejects.toThrow(
+      "lacks the schema's input",
+    )
+})
+
+test('a field that may be undeclared or derived causes one warning, and is refused once a read has shown its source', async () => {
+  await using cluster = await startEmbedded({ replicas: 1 })
+  const { kv } = await cluster.connect({ timeout: '60s' })
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  const typed = kv.typed(formsOf(person.transform(FLATTENINGS['a field that is left out']!))[2]!)
+  for (const key of ['a', 'b']) await typed.put(key, { name: 'a', city: 'Oslo' })
+  expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringMatching(/"city".*"address"/)])
+  await typed.put('c', STORED)
+  await expect(typed.put('copy', await typed.get('c'))).rejects.toMatchObject({ path: ['city'] })
+})
 
 test.each<[string, AnySchema, object]>([
   [

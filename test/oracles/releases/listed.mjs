@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isOlder } from './draw.mjs'
 import { RECOVERY_MS } from './faults.mjs'
-import { isRecord, parseOnce, schemaText, withoutFallbacks } from './schemas.mjs'
+import { fallsBack, isRecord, parseOnce, schemaText } from './schemas.mjs'
 
 const only = (release) => (version) => version === release
 const upTo = (release) => (version) => !isOlder(release, version)
@@ -28,7 +28,8 @@ const keepsContent = (given, read) =>
 
 /** Whether a typed write reads back with its content, or as a parse of that in which no fallback has replaced content. */
 function readsBack({ library, schema }, { value: { read }, note: { given } }) {
-  const parsed = parseOnce(library, keepsContent(given, read.result) ? schema : withoutFallbacks(schema), given)
+  const parsed =
+    (keepsContent(given, read.result) || !fallsBack(library, schema, given)) && parseOnce(library, schema, given)
   return [{ value: given }, parsed].some((each) => each && isDeepStrictEqual(read, { result: each.value }))
 }
 
@@ -39,7 +40,7 @@ function changesUneditedPart({ value: { read }, note: { before, given } }) {
     if (!isRecord(edited) && !Array.isArray(edited)) return false
     return Object.keys({ ...edited, ...now }).some((name) => changes(old?.[name], edited[name], now?.[name]))
   }
-  return before !== undefined && changes(before.result, given, read.result)
+  return before !== undefined && changes(...[before.result, given, read.result].map(withoutComputed))
 }
 
 /** Whether a value was edited and written back, and a transform has dropped the input from which the edited part came. */
@@ -51,6 +52,8 @@ const ignoresEdit = ({ schema, edit }, { value: { read }, note: { given } }) =>
 /** Whether a schema would convert or reject a value that was read, if it were stored as it is. */
 const changesAgain = ({ library, schema }, value) =>
   value === undefined || !isDeepStrictEqual(parseOnce(library, schema, JSON.parse(JSON.stringify(value))), { value })
+
+const withoutComputed = (value) => (isRecord(value) ? { ...value, computed: undefined } : value)
 
 const acceptsWithoutLoss = ({ step, older, newer }) =>
   isRefused(older) &&
@@ -98,11 +101,7 @@ export const LISTED = [
     isRare: true,
     reason: 'A typed view stored invalid content, which then read as the fallback of its schema.',
     matches: ({ step: { library, schema }, older, newer }) =>
-      isAccepted(older) &&
-      isRefused(newer) &&
-      !isDeepStrictEqual(
-        ...[schema, withoutFallbacks(schema)].map((each) => parseOnce(library, each, older.note.given)),
-      ),
+      isAccepted(older) && isRefused(newer) && fallsBack(library, schema, older.note.given),
   },
   {
     name: 'lost attempts count',
@@ -164,6 +163,22 @@ export const LISTED = [
     matches: acceptsWithoutLoss,
   },
   {
+    name: 'inputs under a concealed fallback',
+    kind: 'typed',
+    isIn: (version) => version === '0.5.0' || version === '0.6.0',
+    isRare: true,
+    reason:
+      'A typed view refused valid and invalid inputs of a renaming parse function alike. It now warns of a possible fallback.',
+    matches: ({ step: { library, schema, form }, older, newer }) =>
+      form !== 'declared' &&
+      isRefused(older) &&
+      older.note.message.includes('as a different value') &&
+      isAccepted(newer) &&
+      fallsBack(library, schema, newer.note.given) &&
+      /\.(hide\w*|rename|summarize|flatten)\(/.test(schemaText(schema)) &&
+      newer.note.warnings?.some((message) => message.includes('fallback')),
+  },
+  {
     name: 'lost fields',
     kind: 'typed',
     isIn: upTo('0.6.0'),
@@ -171,7 +186,25 @@ export const LISTED = [
     matches: ({ step, older, newer }) =>
       isAccepted(older) &&
       (changesUneditedPart(older) || ignoresEdit(step, older)) &&
-      (isRefused(newer) || (isAccepted(newer) && isDeepStrictEqual(newer.value.read.result, newer.note.given))),
+      (isRefused(newer) ||
+        (isAccepted(newer) && isDeepStrictEqual(...[newer.value.read.result, newer.note.given].map(withoutComputed)))),
+  },
+  {
+    name: 'lost fields of a new key',
+    kind: 'typed',
+    isIn: upTo('0.6.0'),
+    isRare: true,
+    reason: 'A value in the form of the output lost the fields that its schema derives from a hidden input.',
+    matches: ({ step, older, newer }) =>
+      isAccepted(older) &&
+      isRefused(newer) &&
+      /^(rename|summarize|flatten)$/.test(step.schema.transform?.name) &&
+      Object.entries(older.note.given).some(
+        ([name, part]) =>
+          name !== 'extra' &&
+          !(name in (step.schema.of.fields ?? {})) &&
+          !keepsContent(part, older.value.read.result[name]),
+      ),
   },
   {
     name: 'comparisons that never hold',

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import * as v from 'valibot'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 
 const STRINGS = ['a', 'b', 'Oslo', ' Padded ', '', 'x,y', '7']
 const NUMBERS = [0, 1, 5, 30, -2, 2.345, 1_500]
@@ -52,6 +53,8 @@ const typeOf = (value) =>
 
 function transformOf({ on, name, ...args }) {
   if (name === 'omit') return (value) => (value === args.value ? undefined : value)
+  if (name === 'hideAndCompute')
+    return (value) => ({ ...without(value, args.field), computed: `is ${value[args.other]}` })
   if (name === 'fill') return (value) => value ?? structuredClone(args.value)
   return (value) => (typeOf(value) === on ? TRANSFORMS[on][name](value, args) : value)
 }
@@ -168,7 +171,7 @@ const LIBRARIES = {
     nullable: ({ of }) => of.nullable(),
     optional: ({ of }) => of.optional(),
     default: ({ of, value }) => of.default(copier(value)),
-    catch: ({ of, value }) => of.catch(copier(value)),
+    catch: ({ of, value, onUse }) => of.catch(({ input }) => (onUse?.(input), structuredClone(value))),
     transform: ({ of, transform }) => of.transform(transformOf(transform)),
   },
   valibot: {
@@ -189,9 +192,31 @@ const LIBRARIES = {
     nullable: ({ of }) => v.nullable(of),
     optional: ({ of }) => v.optional(of),
     default: ({ of, value }) => v.optional(of, copier(value)),
-    catch: ({ of, value }) => v.fallback(of, copier(value)),
+    catch: ({ of, value, onUse }) => v.fallback(of, (dataset) => (onUse?.(dataset?.value), structuredClone(value))),
     transform: ({ of, transform }) => v.pipe(of, v.transform(transformOf(transform))),
   },
+}
+LIBRARIES.zod3 = {
+  ...LIBRARIES.zod,
+  string: () => z3.string(),
+  number: () => z3.number(),
+  boolean: () => z3.boolean(),
+  date: () => z3.date(),
+  unknown: () => z3.unknown(),
+  enum: () => z3.enum(CHOICES),
+  object: ({ fields, unknownFields }) =>
+    z3.object(fields)[{ strip: 'strip', keep: 'passthrough', reject: 'strict' }[unknownFields]](),
+  array: ({ of }) => z3.array(of),
+  record: ({ of }) => z3.record(of),
+  tuple: ({ members }) => z3.tuple(members),
+  union: ({ members }) => z3.union(members),
+}
+
+/** The forms in which a program can pass a schema. Only the first shows its parts. */
+export const FORMS = {
+  declared: (schema) => schema,
+  standard: (schema) => ({ '~standard': { validate: (value) => schema['~standard'].validate(value) } }),
+  function: (schema) => ({ parse: (value) => ('parse' in schema ? schema.parse(value) : v.parse(schema, value)) }),
 }
 
 const mapParts = (schema, change) => ({
@@ -238,9 +263,35 @@ export function drawCase(d, libraries, kindsOf) {
   }
 }
 
-/** Returns a schema that rejects what this one answers with a fallback. */
-export function withoutFallbacks(schema) {
-  return schema.type === 'catch' ? withoutFallbacks(schema.of) : mapParts(schema, withoutFallbacks)
+/**
+ * Draws a record with an optional field, which has a fallback or which a transform hides. Returns an `input`, and `values`
+ * that are more than a valid input: with an undeclared field, with invalid content, or an output with a new field.
+ */
+export function drawOptionalCase(d, libraries) {
+  const library = d.pick(libraries)
+  const [name, of] = [{ type: d.pick(['string', 'number', 'enum']) }, drawSchema(d, [], d.int(0, 1))]
+  const hasFallback = d.chance(0.4)
+  const home = { type: 'optional', of: hasFallback ? { type: 'catch', of, value: drawInput(d, of) } : of }
+  const record = { type: 'object', fields: { name, home }, unknownFields: 'strip' }
+  const hiding = d.pick(['hide', 'hideAndCompute', 'hideAndCompute', 'rename', 'summarize', 'flatten'])
+  const transform = { on: 'object', name: hiding, field: 'home', other: 'name' }
+  const schema = hasFallback ? record : { type: 'transform', of: record, transform }
+  const input = drawInput(d, schema)
+  const values = [
+    { name: input.name, extra: 1 },
+    { ...input, home: drawInput(d, of, 0.7) },
+    { ...parseOnce(library, schema, input)?.value, name: drawInput(d, name) },
+  ]
+  return { library, schema, input, values }
+}
+
+/** Whether a fallback replaces a part of the input. Null and an empty text have no content. */
+export function fallsBack(library, schema, input) {
+  let isUsed = false
+  const onUse = (content) => (isUsed ||= (content ?? '') !== '')
+  const observed = (part) => ({ ...mapParts(part, observed), onUse })
+  parseOnce(library, observed(schema), input)
+  return isUsed
 }
 
 /** A short text for reports, such as `{ size: number.default(30).scale() }`. */
@@ -252,6 +303,6 @@ export function schemaText({ type, of, members, fields, unknownFields, value, tr
   if (members !== undefined) return `${type}(${members.map(schemaText).join(', ')})`
   if (of === undefined) return type
   if (transform === undefined) return `${schemaText(of)}.${type}(${JSON.stringify(value) ?? ''})`
-  const args = [transform.field, transform.name === 'hideUnless' && transform.other, JSON.stringify(transform.value)]
+  const args = [transform.field, /^hide./.test(transform.name) && transform.other, JSON.stringify(transform.value)]
   return `${schemaText(of)}.${transform.name}(${args.filter(Boolean).join(', ')})`
 }

@@ -104,9 +104,13 @@ export async function start(run) {
       }
       const outcomes = (await Promise.all(serving)).map(({ value }) => value)
       const errors = outcomes.flatMap(({ error }) => error ?? [])
-      const times = outcomes.flatMap(({ result }) => result ?? [])
+      // A request that still waited when its client closed must not have been overtaken either.
+      const times = outcomes.flatMap(({ result, error }) => result ?? (error === 'CLOSED' ? Infinity : []))
       // Permits that are granted together may be reported in any order.
-      return { errors, isInCallOrder: times.every((ms, i) => i === 0 || ms > times[i - 1] - BURST_HOLD_MS / 2) }
+      return {
+        errors,
+        isInCallOrder: times.every((ms, i) => i === 0 || ms === Infinity || ms > times[i - 1] - BURST_HOLD_MS / 2),
+      }
     },
     async giveUp(_, step) {
       const hold = holds.get(step.hold)

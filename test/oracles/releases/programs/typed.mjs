@@ -1,18 +1,23 @@
 // Programs that write and read through typed views with drawn schemas. Each step has a key of its own. It writes an
 // input, perhaps over a stored value, or it reads a stored value, edits it and writes it back.
 import { outcomeOf } from '../outcome.mjs'
-import { buildSchema, drawCase, drawInput, isRecord } from '../schemas.mjs'
+import { buildSchema, drawCase, drawInput, drawOptionalCase, FORMS, isRecord } from '../schemas.mjs'
 
 export const since = '0.1.0'
 
-const REWRITES = ['update', 'condPut', 'putIfVersion', 'txnIfVersion', 'txnIfValue']
+const REWRITES = ['update', 'getPut', 'condPut', 'putIfVersion', 'txnIfVersion', 'txnIfValue']
 
 export function draw(d) {
-  const libraries = d.has('0.5.0') ? ['zod', 'zod', 'valibot'] : ['zod']
+  const libraries = d.has('0.5.0') ? ['zod', 'zod', 'zod3', 'valibot'] : ['zod', 'zod3']
+  const forms = ['declared', 'declared', 'function', ...(d.has('0.5.0') ? ['standard'] : [])]
   const kindsOf = (library) => (d.has('0.5.0') ? ['date', ...(library === 'zod' ? ['codec'] : [])] : [])
-  const cases = d.times(12, 12, () => drawCase(d, libraries, kindsOf))
+  const cases = [
+    ...d.times(10, 10, () => drawCase(d, libraries, kindsOf)),
+    ...d.times(6, 6, () => drawOptionalCase(d, libraries)),
+  ].map((each) => ({ ...each, form: d.pick(forms) }))
   const writes = ['put', 'put', 'txn', ...(d.has('0.2.0') ? ['putMany'] : []), ...(d.has('0.5.0') ? ['register'] : [])]
-  const stepsOf = ({ input, ...view }) => [
+  const stepsOf = ({ input, values = [], ...view }) => [
+    ...values.map((value) => ({ ...view, action: d.pick(writes), input: value })),
     { ...view, action: d.pick(writes), input: d.chance(0.7) ? input : drawInput(d, view.schema, 0.1) },
     { ...view, action: 'replace', stored: input, input: d.chance(0.5) ? input : drawInput(d, view.schema) },
     ...d.some(REWRITES, 0.5).map((action) => ({ ...view, action, stored: input, edit: d.int(0, 5) })),
@@ -42,6 +47,8 @@ const ACTIONS = {
   txn: async ({ view, given }, { key, input }) => (await view.txn().put(key, given(input)).commit()).ok,
   update: async ({ view, given }, { key, edit }) =>
     (await view.update(key, (value) => given(edited(value, edit))))?.value,
+  getPut: async ({ view, given }, { key, edit }) =>
+    (await view.put(key, given(edited(await view.get(key), edit)))).value,
   async condPut({ view, given }, { key, edit }) {
     const value = await view.get(key)
     return (await view.condPut(key, value, given(edited(value, edit)))).ok
@@ -76,9 +83,13 @@ export const CALLS = Object.keys(ACTIONS)
 export async function start(run) {
   await run.start()
   const { kv } = run.clients.get('app')
+  const warnings = []
+  const onWarning = ({ message }) => warnings.push(message)
+  process.on('warning', onWarning)
+  run.cleanups.push(() => process.off('warning', onWarning))
   const act = async (step) => {
     const key = `key ${step.id}`
-    const view = kv.typed(buildSchema(step.library, step.schema))
+    const view = kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)))
     const read = async () => (await outcomeOf(() => view.get(key))).value
     const note = {}
     if ('stored' in step) {
@@ -91,7 +102,7 @@ export async function start(run) {
     const write = await outcomeOf(() => ACTIONS[step.action]({ view, given }, { ...step, key }))
     const stored = await kv.get(key)
     const value = { write: write.value, read: await read(), stored: stored && JSON.parse(stored) }
-    run.observe(`step ${step.id}`, [key], { step: step.id, value, note: { ...note, message: write.note } })
+    run.observe(`step ${step.id}`, [key], { step: step.id, value, note: { ...note, message: write.note, warnings } })
   }
   return { act }
 }

@@ -135,7 +135,7 @@ export class Kv<K = string, V = string, W = never> {
     options: { readonly prefix?: string | undefined } = {},
   ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>> {
     warnOfOptions(this.#clerk, options, KNOWN.typed, 'typed')
-    return this.#viewed(this.#view.keys, schemaCodec(schema, this.#ports.text), options.prefix)
+    return this.#viewed(this.#view.keys, schemaCodec(schema, this.#ports.text, this.#clerk), options.prefix)
   }
   /** The same store, whose writes fail with FENCED once any of these locks has been lost. */
   guarded(guards: readonly Guard[]): Kv<K, V, W> {
@@ -404,7 +404,7 @@ export class Kv<K = string, V = string, W = never> {
   ): Promise<Conditional<K, V>> {
     checkOptions(options, KNOWN.update, 'condPut')
     const bytes = this.#view.key(key)
-    const from = expected === undefined ? undefined : this.#view.value(bytes, expected, 'expected value')
+    const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
     const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
     const { reply, written } = await this.#call('condPut', key, () =>

@@ -343,7 +343,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         return {
           key,
           relation: VALUE_RELATIONS[name],
-          value: copyOf(this.#view.value(key, given as V, 'compared value')),
+          value: copyOf(this.#view.compared(key, given as V, 'compared value')),
         }
       default:
         // A condition that is misspelt must not be dropped.

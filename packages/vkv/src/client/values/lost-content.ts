@@ -2,17 +2,19 @@
 // only part of its output:
 //
 // - An input may be normalized. It is lost if a fallback replaces it, or if JSON cannot hold it.
-// - Any other field may be computed again or not be declared. It is lost if the schema has an input that its output does
-//   not carry, because the field may have been derived from that input.
+// - Any other field may be computed again or not be declared. It is lost if it depends on an input that the value lacks
+//   and that the output does not carry.
 //
-// The schema is given only the caller's own content, at most with fields left out. There is one exception: before a write
-// is refused for a fallback that the schema does not declare, an empty object in the field's place must confirm it.
+// A write is refused only on evidence of a loss. If the schema does not show what has happened, the loss is uncertain.
+// No valid input is ever made up: the schema gets the caller's own content, values that it declares, and invalid ones.
+import { dependentFields, outputWith } from './dependent-fields.js'
 import type { ValuePath } from './invalid-value.js'
-import { differenceOf } from './same-value.js'
+import { placeholder } from './placeholder.js'
+import { differenceOf, differencesOf } from './same-value.js'
 import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
-import { outputOf, type SchemaParts } from './schema-parts.js'
-import { groupsOf, hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
+import { outputOf, type Pipe, type SchemaParts } from './schema-parts.js'
+import { groupsOf, hasPart, isObject, nameOf, partAt, pathsIn, patternOf } from './value-paths.js'
 
 export interface Loss {
   readonly path: ValuePath
@@ -20,27 +22,51 @@ export interface Loss {
   readonly isJson?: true
   /** The missing input from which the field may have been derived. */
   readonly input?: ValuePath
+  /** Set if the field may just as well be undeclared, hidden on purpose or computed from other fields. */
+  readonly isUncertain?: true
 }
 
-/**
- * `written` is stored as `json`, which parses as `read` and differs at the paths `changed`. `lastJson` is the stored form
- * from the key's last read.
- */
+/** A value is stored as `json`, which parses as `read` and differs from the value at the paths `changed`. */
+interface Trip {
+  readonly json: string
+  readonly read: unknown
+  readonly changed: readonly ValuePath[]
+}
+
+/** What earlier reads have shown. */
+interface Reads {
+  /** The stored form from the key's last read. */
+  readonly lastJson: string | undefined
+  /** Whether a field of this name, in any value that was read, would not have survived being written back. */
+  isDerived(name: string): boolean
+}
+
 export function lostContent(
   parse: Parse<unknown>,
   { fallbacks, normalizers, isOpaque, movable, pipes }: SchemaParts,
   written: unknown,
-  { json, read, changed }: { readonly json: string; readonly read: unknown; readonly changed: readonly ValuePath[] },
-  lastJson: string | undefined,
+  trip: Trip,
+  { lastJson, isDerived }: Reads,
 ): Loss | undefined {
+  const { json, read, changed } = trip
   const suspects = changed.filter((path) => hasContent(partAt(written, path), partAt(read, path)))
   if (suspects.length === 0) return undefined
   const stored: unknown = JSON.parse(json)
   const inputs = once(() => inputsOf(parse, json))
   const named = once(() => new Set(inputs().map(patternOf)))
   const isNamed = (path: ValuePath): boolean => named().has(patternOf(path))
-  const isIgnored = unchangedBy(undefined, suspects, parse, json, read)
-  const readsLikeInvalid = unchangedBy({}, suspects, parse, json, read)
+  const isIgnored = unchangedBy(() => undefined, suspects, parse, trip)
+  const readsLikeInvalid = unchangedBy(placeholder, suspects, parse, trip)
+  const readsLikeNaN = unchangedBy(() => NaN, suspects, parse, trip)
+
+  /** Whether code that cannot be inspected treats the content as it treats a placeholder. */
+  const isInvalid = (path: ValuePath): boolean => {
+    const [content, result] = [partAt(stored, path), partAt(read, path)]
+    if (isIgnored(path)) return isNamed(path) && readsLikeInvalid(path)
+    if (typeof content === 'number' && Math.round(content) === result) return false
+    // A coercion to boolean also turns the placeholder into true, but not NaN.
+    return readsLikeInvalid(path) && (result !== true || readsLikeNaN(path))
+  }
 
   const gives = (schema: Schema<unknown>, path: ValuePath): boolean => {
     const output = outputOf(schema, partAt(stored, path))
@@ -56,18 +82,21 @@ export function lostContent(
   )
   const isNormalized = atOrAbove((path) => normalizers.some((each) => gives(each, path)))
 
-  /** The output does not show what has become of this input. */
-  const isRejectedInput = (path: ValuePath): boolean =>
-    !hasPart(read, path) &&
-    fallbacks.some(({ names, rejects }) => names.has(String(path.at(-1))) && rejects(partAt(stored, path))) &&
-    isNamed(path)
+  /** The output does not show what has become of these inputs. */
+  const consumed = (isOpaque || fallbacks.length > 0 ? suspects : [])
+    .filter((path) => !hasPart(read, path))
+    .flatMap((path) => pathsIn(partAt(stored, path), path))
+    .filter((path) => hasContent(partAt(stored, path), undefined) && isNamed(path))
 
-  const replaced = suspects.find(
-    (path) =>
-      (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
-      isRejectedInput(path) ||
-      (isOpaque && hasPart(read, path) && isNamed(path) && isIgnored(path) && readsLikeInvalid(path)),
-  )
+  const replaced =
+    suspects.find(
+      (path) =>
+        (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
+        (isOpaque && hasPart(read, path) && isInvalid(path)),
+    ) ??
+    consumed.find((path) =>
+      fallbacks.some(({ validates, rejects }) => validates(path) && rejects(partAt(stored, path))),
+    )
   if (replaced !== undefined) return { path: replaced }
 
   const emptied = suspects.find(
@@ -78,21 +107,84 @@ export function lostContent(
   )
   if (emptied !== undefined) return { path: emptied, isJson: true }
 
-  if (movable !== 'all' && movable.size === 0) return undefined
+  const dropped = groupsOf(isOpaque ? consumed : []).find((group) => {
+    const output = outputWith(parse, json, group, placeholder)
+    return output !== undefined && !differenceOf(read, output.value)
+  })?.[0]
+  const doubt = dropped && ({ path: dropped, isUncertain: true } as const)
+  if (movable !== 'all' && movable.size === 0) return doubt
   const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
   const hidden = hiddenInputs(parse, pipes, json, candidates)
-  if (hidden.length === 0) return undefined
-  // A value that was read without any hidden input has been computed from the other fields.
+  if (hidden.length === 0) return doubt
+  // What was read without any hidden input has been computed from the other fields.
   const last: unknown = lastJson && JSON.parse(lastJson)
-  const computed = last && !hidden.some((path) => hasPart(last, path)) && unlessRejected(() => parseData(parse, last))
-  for (const path of suspects) {
-    const isShown = hasPart(read, path)
-    if (!differenceOf(partAt(written, path), partAt(computed, path))) continue
-    if (!isIgnored(path) || (isNamed(path) && (!isShown || isNormalized(path)))) continue
-    const input = hidden.find((each) => isInLine(each, path)) ?? (isShown ? hidden[0] : undefined)
-    if (input !== undefined) return { path, input }
+  const before = last && unlessRejected(() => parseData(parse, last))
+  const computed = !hidden.some((path) => hasPart(last, path)) && before
+  const ignored = suspects.filter(
+    (path) =>
+      differenceOf(partAt(written, path), partAt(computed, path)) &&
+      isIgnored(path) &&
+      !(isNamed(path) && (!hasPart(read, path) || isNormalized(path))),
+  )
+  if (ignored.length === 0) return doubt
+  const known = ignored.find((path) => isDerived(nameOf(path)))
+  if (known !== undefined) return { path: known, input: hidden.find((each) => isInLine(each, known)) ?? hidden[0]! }
+
+  const present = candidates.filter((path) => path.length > 0 && partAt(stored, path) !== undefined)
+  const followsOthers = once(() => overlaps(groupsOf(present).flatMap((group) => dependentFields(pipes, json, group))))
+  const isComputed = (path: ValuePath): boolean =>
+    !differenceOf(partAt(written, path), partAt(before, path)) || (hasPart(read, path) && followsOthers()(path))
+  return derivedField(parse, pipes, trip, ignored, hidden, isComputed) ?? doubt
+}
+
+/** Returns one of the `ignored` fields that depends on one of the `hidden` inputs, or else one that may do so. */
+function derivedField(
+  parse: Parse<unknown>,
+  pipes: readonly Pipe[],
+  { json, read }: Trip,
+  ignored: readonly ValuePath[],
+  hidden: readonly ValuePath[],
+  isComputed: (path: ValuePath) => boolean,
+): Loss | undefined {
+  // A transform that only renames a field accepts that field's content as its input.
+  const standIns = [
+    placeholder,
+    ...groupsOf(ignored).map(
+      ([path]) =>
+        () =>
+          partAt(JSON.parse(json), path!),
+    ),
+  ]
+  let doubt: Loss | undefined
+  for (const group of groupsOf(hidden)) {
+    const input = group[0]!
+    const outputs = standIns.flatMap((make) => outputWith(parse, json, group, make) ?? [])
+    if (outputs.some(({ value }) => partAt(value, input) !== undefined)) continue
+    const dependents = outputs
+      .flatMap(({ value }) => differencesOf(read, value))
+      .concat(dependentFields(pipes, json, group))
+    const derived = ignored.find(overlaps(dependents))
+    if (derived !== undefined) return { path: derived, input }
+    for (const path of ignored) {
+      const isShown = hasPart(read, path)
+      if (isComputed(path) || !(isShown || group.some((each) => isInLine(each, path)))) continue
+      // The input has no known use, and nothing has been computed in the field's place.
+      if (isShown && dependents.length === 0 && isEmpty(partAt(read, path))) return { path, input }
+      doubt ??= { path, input, isUncertain: true }
+    }
   }
-  return undefined
+  return doubt
+}
+
+const isEmpty = (value: unknown): boolean =>
+  !value || [[], {}, new Set(), new Map()].some((empty) => !differenceOf(value, empty))
+
+/** Returns a test for whether a path is one of these, lies within one or contains one. */
+function overlaps(paths: readonly ValuePath[]): (path: ValuePath) => boolean {
+  const patterns = new Set(paths.map(patternOf))
+  const around = new Set(paths.flatMap((path) => path.map((_, depth) => patternOf(path.slice(0, depth)))))
+  const isWithin = atOrAbove((path) => patterns.has(patternOf(path)))
+  return (path) => around.has(patternOf(path)) || isWithin(path)
 }
 
 /** Null, a blank text, and a text that only spells the value that it reads as, such as '0' for 0, lose nothing. */
@@ -102,18 +194,22 @@ function hasContent(written: unknown, read: unknown): boolean {
   return Number(written) !== read && ![String(read).toLowerCase(), ''].includes(written.trim().toLowerCase())
 }
 
-/** Returns a test for whether one of these fields reads back the same with `part` in its place. Similar fields share a parse. */
-function unchangedBy(part: unknown, paths: readonly ValuePath[], parse: Parse<unknown>, json: string, read: unknown) {
+/** Up to this many similar fields are examined one by one, because those of a tuple have different schemas. */
+const MAX_SINGLES = 4
+
+/** Returns a test for whether one of these fields reads back the same with another part in its place. Similar fields share a parse. */
+function unchangedBy(make: () => unknown, paths: readonly ValuePath[], parse: Parse<unknown>, { json, read }: Trip) {
   const outputs = new Map(
     groupsOf(paths).flatMap((group) => {
-      const without = once(
-        () => unlessRejected(() => [parseData(parse, withParts(JSON.parse(json), group, part))]) ?? [],
-      )
-      return group.map((path) => [path, without] as const)
+      const shared = once(() => [outputWith(parse, json, group, make)])
+      const isFew = group.length > 1 && group.length <= MAX_SINGLES
+      return group.map((path) => [path, () => shared()[0] ?? (isFew && outputWith(parse, json, [path], make))] as const)
     }),
   )
-  return (path: ValuePath): boolean =>
-    outputs.get(path)!().some((output) => !differenceOf(partAt(read, path), partAt(output, path)))
+  return (path: ValuePath): boolean => {
+    const output = outputs.get(path)!()
+    return !!output && !differenceOf(partAt(read, path), partAt(output.value, path))
+  }
 }
 
 /** Returns a test for whether `holds` is true of a field or of an object around it. Each object is examined once. */
@@ -130,8 +226,10 @@ function atOrAbove(holds: (path: ValuePath) => boolean): (path: ValuePath) => bo
 /** JSON turns NaN, Infinity and an invalid date into null, and a Map, a Set or an Error into an empty object. */
 function isEmptiedByJson(written: unknown, stored: unknown): boolean {
   if (stored === null) return true
-  const isEmpty = isObject(stored) && Object.keys(stored).length === 0
-  return isEmpty && (written as { readonly size?: number }).size !== 0 && differenceOf(written, stored) !== undefined
+  const hasNoFields = isObject(stored) && Object.keys(stored).length === 0
+  return (
+    hasNoFields && (written as { readonly size?: number }).size !== 0 && differenceOf(written, stored) !== undefined
+  )
 }
 
 /** Whether two fields are in the same object, or the object of one is within the object of the other. */

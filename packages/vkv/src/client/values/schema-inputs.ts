@@ -30,7 +30,7 @@ export function hiddenInputs(
   const absent = inputs.filter((path) => typeof path.at(-1) === 'string' && !hasPart(stored, path))
   if (absent.length === 0) return []
   // A schema carries an undefined field into its output as it would any other.
-  const spelledOut = (): unknown => withParts(JSON.parse(json), absent, undefined)
+  const spelledOut = (): unknown => withParts(JSON.parse(json), absent, () => undefined)
   const output = unlessRejected(() => parseData(parse, spelledOut()))
   const carried = new Set(absent.filter((path) => hasPart(output, path)).map(patternOf))
   const input = spelledOut()

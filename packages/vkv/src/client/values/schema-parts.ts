@@ -1,4 +1,5 @@
 // Reads what a schema of zod 3, zod 4 or valibot declares. Standard Schema describes no parts, so any other schema is opaque.
+import type { ValuePath } from './invalid-value.js'
 import { parserOf, type Schema } from './schema.js'
 import { isObject } from './value-paths.js'
 
@@ -7,8 +8,8 @@ export interface Fallback {
   rejects(content: unknown): boolean
   /** The schema itself, and the transforms that get its result. */
   readonly schemas: Schema<unknown>[]
-  /** The names of the fields that it validates. */
-  readonly names: Set<string>
+  /** Whether it gets the content at this path of the stored form. */
+  validates(path: ValuePath): boolean
   /** The names of the nearest fields that contain it, and '' if it lies outside all fields. */
   readonly within: Set<string | number>
 }
@@ -18,6 +19,8 @@ export interface Pipe {
   readonly in: Schema<unknown>
   readonly out: Schema<unknown>
   readonly isUnion: boolean
+  /** The fields within the object by name, each with the values that it declares, as an enum does. */
+  readonly fields: ReadonlyMap<string, readonly unknown[]>
 }
 
 export interface SchemaParts {
@@ -57,14 +60,18 @@ function inspect(schema: Part): SchemaParts {
   for (const part of all) {
     const rejects = rejectionOf(part)
     if (rejects)
-      fallbacks.set(part, { rejects, schemas: [part as Schema<unknown>], names: new Set(), within: new Set() })
+      fallbacks.set(part, {
+        rejects,
+        schemas: [part as Schema<unknown>],
+        validates: (path) => partsAt(schema, path).includes(part),
+        within: new Set(),
+      })
   }
   const [pipes, normalizers, names] = [[] as Pipe[], [] as Schema<unknown>[], new Set<string>()]
   const hasUnseenParts =
     all.length === 0 || all.some((part) => /lazy/i.test(typeOf(part)) && childrenOf(part).length === 0)
   let [isOpaque, transforms, movesAll] = [hasUnseenParts, hasUnseenParts, hasUnseenParts]
   for (const [name, field] of fallbacks.size === 0 ? [] : [['', schema] as const, ...all.flatMap(fieldsOf)]) {
-    for (const each of layersOf(field)) fallbacks.get(each)?.names.add(name)
     for (const each of descendantsOf(field, false)) fallbacks.get(each)?.within.add(name)
   }
   for (const part of all) {
@@ -81,8 +88,14 @@ function inspect(schema: Part): SchemaParts {
     for (const each of contains(CONTAINER) ? layersOf(part) : inside)
       fallbacks.get(each)?.schemas.push(part as Schema<unknown>)
     if (stages.first === undefined || !contains(HAS_FIELDS)) continue
-    for (const [name] of inside.flatMap(fieldsOf)) names.add(name)
-    pipes.push({ in: stages.first as Schema<unknown>, out: stages.rest, isUnion: /union/i.test(typeOf(stages.first)) })
+    const fields = new Map(inside.flatMap(fieldsOf).map(([name, field]) => [name, choicesOf(field)]))
+    for (const name of fields.keys()) names.add(name)
+    pipes.push({
+      in: { parse: parserOf(stages.first as Schema<unknown>) },
+      out: stages.rest,
+      isUnion: /union/i.test(typeOf(stages.first)),
+      fields,
+    })
   }
   return {
     isOpaque,
@@ -129,6 +142,23 @@ function layersOf(part: Part): Part[] {
   return isObject(inner) ? [part, ...layersOf(inner)] : [part]
 }
 
+/** Returns the parts that may get the content at `path`. */
+function partsAt(root: Part, path: ValuePath): Part[] {
+  const parts = layersOf(root).flatMap((part) =>
+    /union|variant|lazy|intersect/i.test(typeOf(part))
+      ? [part, ...childrenOf(part).flatMap((each) => partsAt(each, []))]
+      : [part],
+  )
+  const [step, ...rest] = path
+  if (step === undefined) return parts
+  return parts.flatMap((part) => {
+    const { element, item, items, type, value, valueType } = definitionOf(part)
+    const field = fieldsOf(part).find(([name]) => name === step)?.[1]
+    const inner: unknown = field ?? items?.[step] ?? element ?? item ?? valueType ?? value ?? type
+    return isObject(inner) && isSchema(inner) ? partsAt(inner, rest) : []
+  })
+}
+
 /** Returns the names and schemas of an object's fields. */
 function fieldsOf(part: Part): [string, Part][] {
   const { shape, entries } = definitionOf(part)
@@ -136,6 +166,11 @@ function fieldsOf(part: Part): [string, Part][] {
     ? Object.entries(typeof shape === 'function' ? shape() : (shape ?? entries ?? {}))
     : []
 }
+
+const choicesOf = (field: Part): unknown[] =>
+  layersOf(field).flatMap((part) =>
+    /boolean/i.test(typeOf(part)) ? [true, false] : /enum|picklist/i.test(typeOf(part)) ? (part['options'] ?? []) : [],
+  )
 
 /** Splits a one-way transform into the schema before it, which a preprocessor lacks, and the rest. */
 function stagesOf(

@@ -2,7 +2,9 @@
 // Every value is decoded again before it is written. The schema may change it, provided that the change would not
 // repeat at the next write and that no field's content is lost.
 import type { TextPort } from '@coppice/protocol'
+import type { ClerkLike } from '@coppice/clerk/core'
 import { jsonText, type Codec, type Comparing } from './codecs.js'
+import { DerivedFields } from './derived-fields.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { RecentReads } from './recent-reads.js'
@@ -10,17 +12,32 @@ import { differenceOf, differencesOf } from './same-value.js'
 import { parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from './schema.js'
 import { inputsOf } from './schema-inputs.js'
 import { partsOf } from './schema-parts.js'
-import { groupsOf, hasPart, partAt, patternOf, withPart, withParts } from './value-paths.js'
+import { groupsOf, hasPart, nameOf, partAt, patternOf, withPart, withParts } from './value-paths.js'
 
 const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
 const NO_ROUND_TRIP = `it would read back as a different value; ${ADVICE}`
+const MAX_WARNINGS = 100
 
 function reasonOf({ isJson, input }: Loss): string {
   const reason = isJson ? 'JSON cannot hold it' : "it would read back as the schema's default"
   return input
     ? `${reason}, because the value lacks the schema's input ${JSON.stringify(input.join('.'))}; ${ADVICE}`
     : `${reason}; correct the value, ${ADVICE}`
+}
+
+const warnings = new WeakMap<object, Set<string>>()
+
+/** Each connection warns once for each field name, because a program may create its schema anew for every write. */
+function warnOf(clerk: ClerkLike, { path, input }: Loss): void {
+  const cause = input
+    ? `derives it from the missing input ${JSON.stringify(nameOf(input))}`
+    : 'replaces it by a fallback'
+  const message = `typed: the field ${JSON.stringify(nameOf(path))} is stored, but does not read back; if the schema ${cause}, correct the value`
+  const given = warnings.get(clerk) ?? new Set()
+  if (given.has(message) || given.size >= MAX_WARNINGS) return
+  warnings.set(clerk, given.add(message))
+  clerk.diagnostics?.warn(message)
 }
 
 interface RoundTrip<T> {
@@ -34,9 +51,18 @@ interface RoundTrip<T> {
   readonly changed: readonly ValuePath[]
 }
 
-export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextPort): Codec<T> & Comparing {
+export function schemaCodec<T>(
+  schema: Schema<T> | StandardSchema<T>,
+  text: TextPort,
+  clerk: ClerkLike,
+): Codec<T> & Comparing {
   const parse = parserOf(schema)
-  const decode = (bytes: Uint8Array): T => parseData(parse, JSON.parse(text.decode(bytes)))
+  const decode = (bytes: Uint8Array): T => {
+    const json = text.decode(bytes)
+    const value = parseData(parse, JSON.parse(json))
+    memoryOf(schema)?.derived.noteRead(json)
+    return value
+  }
 
   const tripOf = (value: unknown, json: string): RoundTrip<T> => {
     const read = parseData(parse, JSON.parse(json))
@@ -63,7 +89,7 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
     const undefinedFields = trip.differences.filter((path) => hasPart(value, path) && partAt(value, path) === undefined)
     if (undefinedFields.length === 0 || !partsOf(schema).transforms) return trip
     for (const paths of groupsOf(undefinedFields)) {
-      const json = jsonText(withParts(JSON.parse(trip.json), paths, null))
+      const json = jsonText(withParts(JSON.parse(trip.json), paths, () => null))
       const other = unlessRejected(() => tripOf(value, json))
       if (other !== undefined && other.differences.length <= trip.differences.length - paths.length) trip = other
     }
@@ -74,46 +100,76 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   const unstableField = ({ read, changed }: RoundTrip<T>): ValuePath | undefined => {
     // The schema has only consumed or hidden fields, so it has converted none that it would convert again.
     if (!changed.some((path) => hasPart(read, path))) return undefined
+    return (rewriteOf(read)?.differences ?? changed)[0]
+  }
+
+  const rewriteOf = (read: unknown): RoundTrip<T> | undefined => {
     try {
-      return roundTrip(read).differences[0]
+      return roundTrip(read)
     } catch {
       // Either the schema rejects its own output, or that output has no JSON text, as a bigint has none.
-      return changed[0]
+      return undefined
     }
   }
 
+  const isDerived = (name: string): boolean =>
+    memoryOf(schema)!.derived.has(
+      name,
+      (json) => rewriteOf(unlessRejected(() => parseData(parse, JSON.parse(json))))?.changed.map(nameOf) ?? [],
+    )
+
   /** Returns a path that differs, and at which even writing back what was read would alter the stored value. */
-  const damagedField = (value: T, trip: RoundTrip<T>, stored: Uint8Array): ValuePath | undefined => {
+  const damagedField = (
+    value: T,
+    trip: RoundTrip<T>,
+    stored: Uint8Array,
+    isReplaced: boolean,
+  ): ValuePath | undefined => {
     const before = unlessRejected(() => decode(stored)) ?? null
-    const damaged = new Set(unlessRejected(() => roundTrip(before))?.differences.map(patternOf))
+    const damaged = new Set(rewriteOf(before)?.differences.map(patternOf))
     // A caller that leaves out a field of what it has read asks for the default.
     const isLeftOut = (path: ValuePath): boolean => partAt(before, path) !== undefined && !hasPart(value, path)
-    const path = trip.differences.find((each) => damaged.has(patternOf(each)) && !isLeftOut(each))
-    return path === undefined || isInputForm(trip, before) ? undefined : path
-  }
-
-  /** Whether the value has a field that the schema takes as input and leaves out of its output. No read returns that. */
-  const isInputForm = ({ json, read, changed }: RoundTrip<T>, before: unknown): boolean => {
-    const inputs = new Set(inputsOf(parse, json).map(patternOf))
-    return changed.some(
-      (path) => (partAt(read, path) ?? partAt(before, path)) === undefined && inputs.has(patternOf(path)),
+    // A write without a condition may have nothing to do with the read, so only what it passes on unchanged counts.
+    const isPassedOn = (path: ValuePath): boolean =>
+      hasPart(value, path) === hasPart(before, path) &&
+      (hasPart(value, path) ? !differenceOf(partAt(value, path), partAt(before, path)) : isPassedOn(path.slice(0, -1)))
+    const suspects = trip.differences.filter((path) => damaged.has(patternOf(path)))
+    if (suspects.length === 0) return undefined
+    const inputs = new Set(inputsOf(parse, trip.json).map(patternOf))
+    const data: unknown = JSON.parse(text.decode(stored))
+    // An input that was not stored has read as its default, which says nothing about a conversion.
+    const replacesDefault = (path: ValuePath): boolean =>
+      inputs.has(patternOf(path)) &&
+      partAt(value, path) !== undefined &&
+      partAt(trip.read, path) !== undefined &&
+      !hasPart(data, path)
+    const path = suspects.find((each) => isPassedOn(each) || (isReplaced && !isLeftOut(each) && !replacesDefault(each)))
+    // No read returns a field that the schema takes as input and leaves out of its output.
+    const isInputForm = trip.changed.some(
+      (each) =>
+        partAt(trip.read, each) === undefined && partAt(before, each) === undefined && inputs.has(patternOf(each)),
     )
+    return isInputForm ? undefined : path
   }
 
   const encode = (value: T, stored?: Uint8Array, lastRead?: Uint8Array): Uint8Array => {
     const trip = roundTrip(value)
     if (trip.differences.length === 0) return text.encode(trip.json)
-    const altered = unstableField(trip) ?? (stored && damagedField(value, trip, stored))
+    const altered = unstableField(trip) ?? (lastRead && damagedField(value, trip, lastRead, stored !== undefined))
     if (altered !== undefined) throw new ValueProblem(NO_ROUND_TRIP, altered, undefined)
-    const loss = lostContent(parse, partsOf(schema), value, trip, lastRead && text.decode(lastRead))
-    if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
+    const loss = lostContent(parse, partsOf(schema), value, trip, {
+      lastJson: lastRead && text.decode(lastRead),
+      isDerived,
+    })
+    if (loss?.isUncertain) warnOf(clerk, loss)
+    else if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
     return text.encode(trip.json)
   }
 
   return {
     encode,
     encodeUpdate: encode,
-    recentReads: () => recentReadsOf(schema),
+    recentReads: () => memoryOf(schema)?.recent,
     decode,
     means: (stored, given) => !differenceOf(decode(stored), decode(given)),
     checkMismatch: (stored, value) => {
@@ -125,12 +181,18 @@ export function schemaCodec<T>(schema: Schema<T> | StandardSchema<T>, text: Text
   }
 }
 
-const readsBySchema = new WeakMap<object, RecentReads>()
+interface Memory {
+  readonly recent: RecentReads
+  readonly derived: DerivedFields
+}
 
-/** All views with one schema share them. Without a transform, the stored form says no more than the value. */
-function recentReadsOf(schema: object): RecentReads | undefined {
-  if (partsOf(schema).transforms && !readsBySchema.has(schema)) readsBySchema.set(schema, new RecentReads())
-  return readsBySchema.get(schema)
+const memories = new WeakMap<object, Memory>()
+
+/** All views with one schema share this. Without a transform, the stored form says no more than the value. */
+function memoryOf(schema: object): Memory | undefined {
+  if (partsOf(schema).transforms && !memories.has(schema))
+    memories.set(schema, { recent: new RecentReads(), derived: new DerivedFields() })
+  return memories.get(schema)
 }
 
 /** Returns `value` with the fields that only `read` has. */

@@ -21,9 +21,10 @@ export function withPart(value: unknown, [step, ...rest]: ValuePath, part: unkno
   return Array.isArray(value) ? Object.assign([...value], changed) : { ...(value as object), ...changed }
 }
 
-/** Sets `part` at each of the paths of `data`, in place, and returns the data. */
-export function withParts(data: unknown, paths: readonly ValuePath[], part: unknown): unknown {
+/** Sets the result of `make` at each of the paths of `data`, in place, and returns the data. */
+export function withParts(data: unknown, paths: readonly ValuePath[], make: () => unknown): unknown {
   for (const path of paths) {
+    const part = make()
     if (path.length === 0) return part
     const parent = partAt(data, path.slice(0, -1))
     const property = { value: part, enumerable: true, writable: true, configurable: true }
@@ -35,6 +36,17 @@ export function withParts(data: unknown, paths: readonly ValuePath[], part: unkn
 /** Returns a text that is equal for paths that differ only in array indexes. */
 export const patternOf = (path: ValuePath): string =>
   JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))
+
+/** Returns `path`, at which `data` lies, and the paths of all parts within the data. */
+export const pathsIn = (data: unknown, path: ValuePath): ValuePath[] => [
+  path,
+  ...Object.entries(isObject(data) ? data : {}).flatMap(([name, part]) =>
+    pathsIn(part, [...path, Array.isArray(data) ? Number(name) : name]),
+  ),
+]
+
+/** Returns the name of the innermost field on the path. */
+export const nameOf = (path: ValuePath): string => path.findLast((step) => typeof step === 'string') ?? ''
 
 /** Each group costs its caller a parse of the whole value. */
 const MAX_GROUPS = 32

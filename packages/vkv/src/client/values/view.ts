@@ -81,9 +81,24 @@ export class View<K, V> {
    * an update has derived this one.
    */
   value(key: Uint8Array, value: V | Uint8Array, what: string, updated?: Uint8Array): Uint8Array {
+    return this.#encode(key, value, what, updated, updated ?? this.replaced(key, () => true))
+  }
+
+  /** Like `value`, for a value that is only compared and thus replaces nothing. */
+  compared(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
+    return this.#encode(key, value, what)
+  }
+
+  #encode(
+    key: Uint8Array,
+    value: V | Uint8Array,
+    what: string,
+    updated?: Uint8Array,
+    lastRead?: Uint8Array,
+  ): Uint8Array {
     let bytes: Uint8Array
     try {
-      bytes = encodeWith(this.values, value, updated, updated ?? this.replaced(key, () => true))
+      bytes = encodeWith(this.values, value, updated, lastRead)
     } catch (error) {
       throw this.unfit(what, key, error, 'not-applied')
     }
