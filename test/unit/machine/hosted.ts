@@ -1,6 +1,6 @@
 // One replica of a machine, whose log a test writes entry by entry.
 import type { AnyMachine } from '@coppice/machine'
-import { Writer } from '@coppice/protocol'
+import { CoppiceError, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect } from 'vitest'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock } from '../../../packages/machine/src/core/wire.js'
@@ -21,12 +21,14 @@ export function hosted(machine: AnyMachine, { from, index: last = 0, logFormat }
   if (logFormat !== undefined) live.supervision.enable(true, undefined, logFormat)
   let index = last
   let elapsedMs = 0
-  const apply = (operation: Uint8Array) => {
-    expect(live.validateOperation(operation, 0, operation.length)).toBeUndefined()
+  const submit = (operation: Uint8Array): Uint8Array => {
+    const problem = live.validateOperation(operation, 0, operation.length)
+    if (problem !== undefined) throw new CoppiceError(problem, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
     const out = new Writer()
     live.apply(++index, elapsedMs, operation, 0, operation.length, out, { change: () => undefined })
-    return decodeReply(out.take(), nodeBytes) as Any
+    return out.take()
   }
+  const apply = (operation: Uint8Array) => decodeReply(submit(operation), nodeBytes) as Any
   const capture = (): Uint8Array[] => {
     const pieces: Uint8Array[] = []
     const walk = live.getState()
@@ -42,6 +44,7 @@ export function hosted(machine: AnyMachine, { from, index: last = 0, logFormat }
   if (from === undefined) apply(encodeSetClock(1, 1))
   else load(from)
   return {
+    submit,
     do: (name: string, input: unknown) => apply(encodeCall(name, input, index, nodeBytes)),
     ask: (name: string, input: unknown) => {
       const query = encodeQuery(name, input, nodeBytes)

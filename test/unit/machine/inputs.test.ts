@@ -1,8 +1,10 @@
 // The inputs that commands get from timers, and from clients with an older version of the machine.
 import { command, defineMachine, query, type InputSchema } from '@coppice/machine'
+import { nodeBytes } from '@coppice/runtime'
 import * as v from 'valibot'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
+import { callsTo } from '../../../packages/machine/src/client/calls.js'
 import { requestFor } from '../../../packages/machine/src/client/request.js'
 import { hosted } from './hosted.js'
 
@@ -93,10 +95,8 @@ function received(own: InputSchema, deployed: InputSchema, input: () => unknown,
   const queries = { look: query(deployed, (_: object, each) => each) }
   const replica = hosted(defineMachine({ name: 'echo', version, initial: () => ({}), commands, queries }))
   const sender = command(own, () => undefined)
-  const replies = [
-    replica.do(...requestFor('echo', sender, input())),
-    replica.ask(...requestFor('look', sender, input())),
-  ]
+  const [echo, look] = [requestFor('echo', sender, input()), requestFor('look', sender, input())]
+  const replies = [replica.do(echo[0], echo[1]), replica.ask(look[0], look[1])]
   return replies.map((reply) => (reply.kind === 'done' ? reply.value : reply))
 }
 
@@ -144,6 +144,23 @@ test('input that is sent unparsed keeps a default that the client has drawn', ()
   const schema = upload.extend({ id: z.number().default(() => Math.random()) })
   const expected = { id: expect.any(Number) }
   expect(received(schema, schema, () => ({ keepDays: null }))).toEqual([expected, expected])
+})
+
+test('input that is sent unparsed leaves out the fields that the schema ignores', () => {
+  const socket: Record<string, unknown> = {}
+  socket['self'] = socket
+  const sender = command(z.object({ all: z.array(upload) }), () => undefined)
+  const [, sent] = requestFor('echo', sender, { all: [{ keepDays: null, password: 'secret' }], socket })
+  expect(sent).toEqual({ all: [{ keepDays: null }] })
+})
+
+test('a group below log format 5, which takes no unparsed input, gets the parsed one', async () => {
+  const commands = { echo: command(upload, (_: object, each) => each) }
+  const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
+  const replica = hosted(defineMachine(definition), { logFormat: 2 })
+  const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
+  const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
+  expect(await calls.echo({ keepDays: null })).toEqual({})
 })
 
 test('an older module gets the new defaults, but not in place of a value that its caller has given', () => {

@@ -6,7 +6,7 @@ import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../co
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
 import { CALL_OPTIONS, clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
-import { requestFor } from './request.js'
+import { refusesRawInput, requestFor, type Request } from './request.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
 type Args<Input> = undefined extends Input
@@ -78,24 +78,30 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
     }
   }
   for (const [name, command] of Object.entries(definition.commands))
-    define(name, (input, options) =>
-      submit(ports, ...withKey(requestFor(name, command, input), options, ports.bytes), options),
-    )
+    define(name, (input, options) => {
+      const [sent, value, fallback] = withKey(requestFor(name, command, input), options, ports.bytes)
+      return submit(ports, sent, value, options, fallback)
+    })
   // The time limit counts CPU time, and the reply to an aborted query waits for a new process.
   const patienceMs = 2 * timeLimitOf(definition) + RESTART_MS
   for (const [name, query] of Object.entries(definition.queries ?? {}))
-    define(name, (input, options) => ask(ports, ...requestFor(name, query, input), options, patienceMs))
+    define(name, (input, options) => {
+      const [sent, value, fallback] = requestFor(name, query, input)
+      const asking = ask(ports, sent, value, options, patienceMs)
+      if (fallback === undefined) return asking
+      return asking.catch((error: unknown) => {
+        if (!refusesRawInput(error)) throw error
+        return ask(ports, ...fallback, options, patienceMs)
+      })
+    })
   return Object.assign(calls, { watch }) as unknown as Calls<C, Q>
 }
 
 /** Wraps a call with the idempotency key of `options`, if there is one. */
-function withKey(
-  [name, input]: [string, unknown],
-  options: CallOptions | undefined,
-  port: BytesPort,
-): [string, unknown] {
+function withKey(request: Request, options: CallOptions | undefined, port: BytesPort): Request {
   const { idempotencyKey: key, idempotencyTtl: ttl = '24h' } = options ?? {}
-  if (key === undefined) return [name, input]
+  if (key === undefined) return request
+  const [name, input] = request
   const keyed = [key, positiveDuration(ttl), encodeCall(name, input, 0, port)]
   if (isKeyedCall(keyed) && problemOfText(key) === undefined) return [ONCE, keyed]
   const problem =
@@ -114,13 +120,15 @@ export async function submit(
   name: string,
   input: unknown,
   options?: CallOptions,
+  fallback?: Request[2],
 ): Promise<unknown> {
   // If the group's clock must be set first, the command is sent again as a new operation. Each send gets its own nonce.
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const call = clerkOptions(options)
   const slot = new WriteSlot(clerk, options?.ordered)
-  const send = (retries: number): Promise<Uint8Array> =>
-    slot.submit(encodeCall(name, input, nonce(), bytes), call, isNoClock).catch(async (error: unknown) => {
+  const send = (retries: number, form: [string, unknown] = [name, input]): Promise<Uint8Array> =>
+    slot.submit(encodeCall(...form, nonce(), bytes), call, isNoClock, refusesRawInput).catch(async (error: unknown) => {
+      if (fallback !== undefined && form !== fallback && refusesRawInput(error)) return send(retries, fallback)
       if (!(error instanceof CoppiceError) || error.unsupported !== true || retries === 0) throw error
       await new Promise<void>((resolve) => clerk.clock.after(SWITCH_RETRY_MS, resolve))
       return send(retries - 1)

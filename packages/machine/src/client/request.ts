@@ -3,15 +3,18 @@
 // that counts. Either way, the defaults of a newer schema are added.
 import { CoppiceError } from '@coppice/protocol'
 import { copyOf } from '../core/data/copy.js'
-import { isAtom, putOwn } from '../core/data/data.js'
+import { isAtom, isObject, isPlain, putOwn } from '../core/data/data.js'
 import { isDate } from '../core/data/dates.js'
 import { differenceIn } from '../core/data/difference.js'
 import { parseInput, type AnyCommand, type AnyQuery, type InputSchema } from '../core/definition.js'
 import { addMissing, hasErased, treatmentOf } from '../core/run/defaults.js'
 import { RAW_INPUT } from '../core/wire.js'
 
-/** Validates the input, and returns the name and the value to send. */
-export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): [string, unknown] {
+/** The name and the value to send, and the parsed form for a group that refuses the unparsed one. */
+export type Request = [name: string, input: unknown, fallback?: [name: string, input: unknown]]
+
+/** Validates the input, and returns what to send. */
+export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): Request {
   const result = parseInput(schema, input)
   if ('problem' in result)
     throw new CoppiceError(`${name}: ${result.problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
@@ -21,10 +24,22 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   if (treatment === 'rejects') return [RAW_INPUT + name, input]
   // A newer schema could have a default for an entry that this one has erased.
   if (treatment === 'keeps' && !hasErased(input, value)) return [name, value]
-  const raw = unlessThrown(() => rawFormOf(schema, input, value))
-  if (raw !== undefined) return [RAW_INPUT + name, raw.input]
-  return treatment === 'keeps' ? [name, value] : [RAW_INPUT + name, input]
+  // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
+  const raw =
+    unlessThrown(() => rawFormOf(schema, withFieldsOf(value, input), value)) ??
+    unlessThrown(() => rawFormOf(schema, input, value))
+  if (raw !== undefined) return [RAW_INPUT + name, raw.input, [name, value]]
+  return treatment === 'keeps' ? [name, value] : [RAW_INPUT + name, input, [name, value]]
 }
+
+/**
+ * Whether a group below log format 5 has refused unparsed input. Such a group adds no defaults, so the parsed form is right
+ * for it. Released servers give this refusal no code of its own.
+ */
+export const refusesRawInput = (error: unknown): boolean =>
+  error instanceof CoppiceError &&
+  error.code === 'INVALID_ARGUMENT' &&
+  /has no (command|query) "\$raw:|a schema that changes the type of its input needs every member/.test(error.message)
 
 /**
  * Returns data from which the schema produces `parsed`, if it finds any. A replica may neither read the time nor draw
@@ -39,6 +54,18 @@ function rawFormOf(schema: InputSchema, input: unknown, parsed: unknown): { read
     if ('value' in result && differenceIn(result.value, parsed, []) === undefined) return { input: copyOf(candidate) }
   }
   return undefined
+}
+
+/** Returns `input` with only those fields that `parsed` has too. */
+function withFieldsOf(parsed: unknown, input: unknown): unknown {
+  if (Array.isArray(input)) return Array.isArray(parsed) ? input.map((each, i) => withFieldsOf(parsed[i], each)) : input
+  if (input instanceof Map && parsed instanceof Map)
+    return new Map([...input].map(([key, each]) => [key, withFieldsOf(parsed.get(key), each)]))
+  if (!isObject(input) || !isObject(parsed) || !isPlain(parsed)) return input
+  const data = {}
+  for (const [name, each] of Object.entries(parsed))
+    if (name in input) putOwn(data, name, withFieldsOf(each, Reflect.get(input, name)))
+  return data
 }
 
 /** A schema may take an instance of a class, and ignore its functions. */

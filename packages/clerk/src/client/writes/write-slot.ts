@@ -33,17 +33,21 @@ export class WriteSlot {
 
   /**
    * Submits one request of the write. Pauses later writes if the servers do not support the operation yet, or if
-   * `isUnfinished` returns true for the reply.
+   * `isUnfinished` returns true for the reply or `isRetried` for the error.
    */
   submit(
     operation: Uint8Array,
     options: SubmitOptions,
     isUnfinished: (reply: Uint8Array) => boolean,
+    isRetried?: (error: CoppiceError) => boolean,
   ): Promise<Uint8Array> {
     const ordered = this.#pause === undefined ? this.#ordered : false
     const onSettled = (result: unknown): void => {
       if (result instanceof CoppiceError && result.outcome === 'unknown') this.#inDoubt = result
-      if (result instanceof CoppiceError ? result.unsupported : isUnfinished(result as Uint8Array)) this.hold()
+      if (
+        result instanceof CoppiceError ? result.unsupported || isRetried?.(result) : isUnfinished(result as Uint8Array)
+      )
+        this.hold()
     }
     return this.#clerk.submit(operation, { ...options, ordered, onSettled })
   }
