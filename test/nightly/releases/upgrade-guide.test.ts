@@ -70,8 +70,14 @@ test.each(RELEASES.slice(-3))(
     const status = (flags = '') => run(hosts[0]!, `coppice status --data "$ROOT/var/lib/coppice" ${flags}`)
     /** The release of each voter and member, by the program that its process runs. */
     async function versions(): Promise<string[]> {
-      const { processes } = JSON.parse(await status('-o json')) as { processes: { role: string; pid: number }[] }
-      const serving = processes.filter(({ role }) => /^(leader|configsvc|primary|backup)$/.test(role))
+      let serving: { role: string; pid: number }[] = []
+      // One status may lack the servers that a busy host keeps from answering.
+      const hasAll = async (): Promise<boolean> => {
+        const { processes } = JSON.parse(await status('-o json')) as { processes: typeof serving }
+        serving = processes.filter(({ role }) => /^(leader|configsvc|primary|backup)$/.test(role))
+        return serving.length === 6
+      }
+      await until('three voters and three members', hasAll, 120_000)
       const programs = await Promise.all(serving.map(({ pid }) => run(hosts[0]!, `ps -ww -o args= -p ${pid}`)))
       return programs.map((program) => (program.includes(join(dir, 'released')) ? release : THIS_RELEASE))
     }
@@ -87,7 +93,7 @@ test.each(RELEASES.slice(-3))(
       await until(`the output of ${host}`, () => read(host, 'out').trim().endsWith('}'), 120_000)
       first ??= JSON.parse(read(host, 'out'))
     }
-    await until('three hosts', async () => (await versions()).length === 6, 120_000)
+    expect(await versions()).toEqual(Array(6).fill(release))
     const url = first!.url.replace(`${hosts[0]}:7101`, hosts.map((host) => `${host}:7101`).join())
     await using db = await connect(url, { token: first!.token, timeout: '120s' })
     const load = new Load(db, 'load', 1, [db])
