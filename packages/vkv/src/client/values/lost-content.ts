@@ -116,7 +116,7 @@ export function lostContent(
   const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
   const hidden = hiddenInputs(parse, pipes, json, candidates)
   if (hidden.length === 0) return doubt
-  // What was read without any hidden input has been computed from the other fields.
+  // A value that was read without any hidden input has been computed from the other fields.
   const last: unknown = lastJson && JSON.parse(lastJson)
   const before = last && unlessRejected(() => parseData(parse, last))
   const computed = !hidden.some((path) => hasPart(last, path)) && before
