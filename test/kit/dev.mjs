@@ -29,8 +29,9 @@ export class Dev {
    * Resolves when the cluster is ready.
    * @param {readonly string[]} [args]
    * @param {Readonly<Record<string, string>>} [settings] Environment variables for the command and its servers.
+   * @param {number} [timeoutMs]
    */
-  async start(args = [], settings = {}) {
+  async start(args = [], settings = {}, timeoutMs) {
     const from = this.out.length
     const child = spawn(process.execPath, [this.#command, 'dev', '--data', this.dataDir, '--port', '0', ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -42,7 +43,11 @@ export class Dev {
     this.#ended = supervise(child)
     let ending
     void this.#ended.then((how) => (ending = how))
-    const outcome = await until('ready cluster', () => ending ?? this.out.slice(from).includes('ready: coppice://'))
+    const outcome = await until(
+      'ready cluster',
+      () => ending ?? this.out.slice(from).includes('ready: coppice://'),
+      timeoutMs,
+    )
     if (outcome !== true) throw new Error(`coppice dev ended with ${outcome.signal ?? outcome.code}: ${this.out}`)
   }
 

@@ -46,7 +46,7 @@ async function untilHealthy(addresses, ca) {
 /**
  * Starts an etcd cluster on loopback. `addresses` are those of its client ports. With `tls`, those ports serve TLS with a
  * self-signed certificate.
- * @param {{ tls?: boolean } & import('./cluster.mjs').Placement} [options]
+ * @param {{ tls?: boolean, flags?: object } & import('./cluster.mjs').Placement} [options]
  */
 export async function startEtcd(members = 1, options = {}) {
   const { tls = false, parent = tmpdir(), forward, detached = false } = options
@@ -55,7 +55,7 @@ export async function startEtcd(members = 1, options = {}) {
   for (let i = 0; i < members; i++)
     all.push({ name: `e${i}`, client: await freeAddress(), peer: await freeAddress(), health: await freeAddress() })
   for (const member of all) member.inner = forward ? await freeAddress() : member.peer
-  const start = ({ name, client, peer, inner, health }) => {
+  const start = ({ name, client, peer, inner, health }, more = {}) => {
     const flags = {
       name,
       'data-dir': join(dir, name),
@@ -69,12 +69,12 @@ export async function startEtcd(members = 1, options = {}) {
       'initial-advertise-peer-urls': `http://${peer}`,
       'initial-cluster': all.map((each) => `${each.name}=http://${each.peer}`).join(),
     }
-    const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)
+    const args = Object.entries({ ...flags, ...options.flags, ...more }).map(([flag, value]) => `--${flag}=${value}`)
     const child = spawn('etcd', args, { stdio: 'ignore', detached })
     void supervise(child)
     return child
   }
-  const children = all.map(start)
+  const children = all.map((member) => start(member))
   const close = async () => {
     await Promise.all(children.map((child) => stop(child, 'SIGKILL')))
     rmSync(dir, { recursive: true, force: true })
@@ -85,6 +85,9 @@ export async function startEtcd(members = 1, options = {}) {
     addresses: all.map(({ client }) => client),
     pids: () => children.map(({ pid }) => pid),
     metrics: async (member) => (await fetch(`http://${all[member].health}/metrics`)).text(),
+    dir,
+    kill: (member) => stop(children[member], 'SIGKILL'),
+    start: (member, flags) => void (children[member] = start(all[member], flags)),
     async restart(member, signal) {
       await stop(children[member], signal)
       children[member] = start(all[member])
@@ -123,8 +126,9 @@ export async function startCoppice({ tls = false, port = 0, bin } = {}) {
     rmSync(dir, { recursive: true })
   }
   const command = (...args) => dev.succeed('--timeout', '60s', ...args)
+  const start = (ms) => dev.start(['--port', String(port), '--spares', '0', '--restart-after', '1s'], {}, ms)
   return closingOnError(close, async () => {
-    await dev.start(['--port', String(port), '--spares', '0', '--restart-after', '1s'])
+    await start()
     let certificate
     if (tls) {
       await command('secure')
@@ -139,7 +143,7 @@ export async function startCoppice({ tls = false, port = 0, bin } = {}) {
       await command('chaos', 'kill', 'primary')
     }
     const pids = () => dev.servers.map(({ pid }) => pid)
-    return { dev, dir, addresses, pids, certificate, command, killPrimary, close }
+    return { dev, dir, addresses, pids, certificate, command, killPrimary, start, close }
   })
 }
 

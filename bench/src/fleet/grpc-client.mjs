@@ -90,11 +90,12 @@ export function endOf(prefix) {
   return `${prefix.slice(0, -1)}0`
 }
 
-/** `fields` has numbers, strings, messages and lists of messages by their field numbers in etcd's rpc.proto. */
+/** `fields` has numbers, strings, buffers, messages and lists of messages by their field numbers in etcd's rpc.proto. */
 function encode(fields, w) {
   for (const [number, value] of Object.entries(fields)) {
     if (typeof value === 'number') w.uint32(8 * number).uint64(value)
     else if (typeof value === 'string') w.uint32(8 * number + 2).string(value)
+    else if (Buffer.isBuffer(value)) w.uint32(8 * number + 2).bytes(value)
     else for (const each of [value].flat()) encode(each, w.uint32(8 * number + 2).fork()).ldelim()
   }
   return w

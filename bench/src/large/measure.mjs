@@ -1,0 +1,94 @@
+// The steps of one run with a large store.
+import { randomBytes } from 'node:crypto'
+import { readFileSync, rmSync, statSync } from 'node:fs'
+import { connect } from 'node:http2'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { run } from '../../../test/kit/servers.mjs'
+import { frame, messagesTo } from '../fleet/grpc-client.mjs'
+import { eventually } from './systems.mjs'
+
+const CALLERS = 24
+const TXN = { bytes: 32_000, puts: 100 }
+const CALL_TIMEOUT_MS = 20_000
+const PUT_PAUSE_MS = 20
+const keyOf = (n) => `/registry/pods/ns-${n % 100}/pod-${n}`
+
+/** Yields the name and the figure of each row. */
+export async function* measure(system, { keys, bytes, dir }) {
+  const clients = system.addresses.map(clientOf)
+  const valueOf = () =>
+    Buffer.alloc(bytes, '"imagePullPolicy":"IfNotPresent",').fill(randomBytes(Math.ceil(bytes / 2)), bytes >> 1)
+  const write = (count, stride) => {
+    let next = 0
+    const caller = async (_, id) => {
+      while (next < count) {
+        const length = Math.min(TXN.puts, Math.ceil(TXN.bytes / bytes), count - next)
+        const puts = Array.from({ length }, () => ({ 2: { 1: keyOf((next++ * stride) % keys), 2: valueOf() } }))
+        await eventually('a transaction', () => clients[id % clients.length]('Txn', { 2: puts }))
+      }
+    }
+    return Promise.all(Array.from({ length: CALLERS }, caller))
+  }
+  const read = (call) => eventually('a read', async () => (await call('Range', { 1: keyOf(keys - 1) }, 1_000))?.[2])
+  const perMember = (file, field) => {
+    const figureOf = (pid) =>
+      new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))[1]
+    return system.pids().reduce((sum, pid) => sum + Number(figureOf(pid)), 0) / clients.length
+  }
+
+  yield ['load, s', await secondsOf(() => write(keys, 1))]
+  const [written, half] = [perMember('io', 'write_bytes'), Math.ceil(keys / 2)]
+  yield ['overwrite half, s', await secondsOf(() => write(half, 7_919))]
+  yield ['bytes written for each byte overwritten', (perMember('io', 'write_bytes') - written) / (half * bytes)]
+  yield ['private memory of a member, MiB', perMember('status', 'RssAnon') / 1024]
+  await system.killAll()
+  yield ['disk of a member, MiB', parseInt(await run('du', ['-sm', system.dir])) / clients.length]
+  const reads = clients.map(read)
+  const [restart] = await Promise.all([secondsOf(() => Promise.any(reads)), system.startAll(), ...reads])
+  yield ['kill all, until the first read, s', restart]
+
+  const leader = await system.leader()
+  const wiped = (leader + 1) % clients.length
+  yield* besidePuts('a wiped member is back', clients[leader], () =>
+    system.wipe(wiped).then(() => read(clients[wiped])),
+  )
+  const file = join(dir, 'backup')
+  yield* besidePuts('a backup', clients[leader], () => system.backup(file))
+  yield ['size of the backup, MiB', statSync(file).size / 2 ** 20]
+  rmSync(file)
+}
+
+async function* besidePuts(name, call, work) {
+  const puts = []
+  const ended = new AbortController()
+  const putSteadily = async () => {
+    for (; !ended.signal.aborted; await sleep(PUT_PAUSE_MS))
+      puts.push(1_000 * (await secondsOf(() => eventually('a put', () => call('Put', { 1: 'steady', 2: 'v' })))))
+  }
+  const [seconds] = await Promise.all([secondsOf(work).finally(() => ended.abort()), putSteadily()])
+  yield [`${name}, s`, seconds]
+  yield [`${name}: mean put, ms`, puts.reduce((sum, ms) => sum + ms) / puts.length]
+  yield [`${name}: longest put, ms`, Math.max(...puts)]
+}
+
+async function secondsOf(work) {
+  const begunAt = performance.now()
+  await work()
+  return (performance.now() - begunAt) / 1_000
+}
+
+/** Returns a function that calls a method of etcd's KV service. It resolves with undefined if the server refuses. */
+function clientOf(address) {
+  let session
+  return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
+    new Promise((resolve, reject) => {
+      // An error of the session also fails its streams.
+      if (session === undefined || session.destroyed || session.closed)
+        session = connect(`http://${address}`, { maxSessionMemory: 100 }).on('error', () => undefined)
+      const headers = { ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, 'content-type': 'application/grpc' }
+      const stream = session.request({ ...headers, te: 'trailers' })
+      stream.setTimeout(timeoutMs, () => stream.destroy(new Error(`${method} has timed out`)))
+      stream.on('error', reject).on('data', messagesTo(resolve)).on('close', resolve).end(frame(request))
+    })
+}

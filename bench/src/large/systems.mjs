@@ -1,0 +1,99 @@
+// The clusters that hold a large store. Members are numbered in the order of `addresses`.
+import { renameSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { connectAdmin } from '@coppice/clerk'
+import { COMMAND } from '../../../test/kit/command.mjs'
+import { allGone } from '../../../test/kit/dev.mjs'
+import { until } from '../../../test/kit/index.mjs'
+import { run, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
+
+const TIMEOUT_MS = 1_200_000
+
+export const eventually = (what, check) => until(what, check, TIMEOUT_MS)
+
+export const SYSTEMS = {
+  etcd,
+  coppice: () => coppice(COMMAND),
+  release: (dir) => coppice(join(dir, 'bin/coppice.js')),
+}
+
+async function etcd() {
+  // The default of etcd 3.5 would keep 100,000 entries in memory. This is the value that kubeadm sets.
+  const cluster = await startEtcd(3, { detached: true, flags: { 'snapshot-count': 10_000 } })
+  const members = [0, 1, 2]
+  const leader = async () => {
+    const leads = async (member) => /^etcd_server_is_leader 1/m.test(await cluster.metrics(member))
+    return (
+      (await eventually(
+        'a leader',
+        async () => (await Promise.all(members.map(leads))).indexOf(true) + 1 || undefined,
+      )) - 1
+    )
+  }
+  const etcdctlAt =
+    (member) =>
+    (...args) =>
+      run('etcdctl', ['--endpoints', cluster.addresses[member], '--command-timeout', `${TIMEOUT_MS}ms`, ...args])
+  return {
+    ...cluster,
+    leader,
+    killAll: () => Promise.all(members.map(cluster.kill)),
+    startAll: () => members.forEach((member) => cluster.start(member)),
+    async wipe(member) {
+      const etcdctl = etcdctlAt(await leader())
+      const list = async () =>
+        (await etcdctl('member', 'list'))
+          .trim()
+          .split('\n')
+          .map((line) => line.split(', '))
+      const [id, , name, peer] = (await list()).find((fields) => fields[4].endsWith(cluster.addresses[member]))
+      await cluster.kill(member)
+      await eventually('the removal', async () => (await list()).length === 2 || etcdctl('member', 'remove', id))
+      await rm(join(cluster.dir, name), { recursive: true })
+      await eventually(
+        'the addition',
+        async () => (await list()).length === 3 || etcdctl('member', 'add', name, '--peer-urls', peer),
+      )
+      cluster.start(member, { 'initial-cluster-state': 'existing' })
+    },
+    backup: (file) => etcdctlAt(0)('snapshot', 'save', file),
+  }
+}
+
+async function coppice(bin) {
+  const { dev, dir, addresses, pids, start, close } = await startCoppice({ bin })
+  const admin = connectAdmin(dev.url)
+  const replicas = () => dev.clusterJson.replicas
+  const wholeAfter = (epoch) =>
+    eventually('three members', async () => {
+      const config = await admin.getConfig()
+      return config.epoch > epoch && config.members.length === 3 && config
+    })
+  return {
+    addresses,
+    dir,
+    pids: () => replicas().map(({ pid }) => pid),
+    async leader() {
+      const [primary] = (await wholeAfter(0)).members
+      return replicas().findIndex(({ id }) => id === primary)
+    },
+    async killAll() {
+      const all = [dev.clusterJson.dev.pid, ...pids()]
+      // A server that saw the end of its supervisor would stop cleanly.
+      for (const signal of ['SIGSTOP', 'SIGKILL']) for (const pid of all) process.kill(pid, signal)
+      await allGone(all)
+    },
+    startAll: () => start(TIMEOUT_MS),
+    async wipe(member) {
+      const { epoch } = await wholeAfter(0)
+      const { id, pid } = replicas()[member]
+      process.kill(pid, 'SIGKILL')
+      renameSync(join(dev.dataDir, id), join(dir, 'wiped'))
+      await rm(join(dir, 'wiped'), { recursive: true, maxRetries: 3 })
+      await wholeAfter(epoch)
+    },
+    backup: (file) => run(process.execPath, [bin, '--data', dev.dataDir, 'backup', file]),
+    close: () => Promise.all([admin.close(), close()]),
+  }
+}
