@@ -37,6 +37,7 @@ test.each([
   'primary-dies-while-it-serves-rare-calls',
   'primary-and-config-leader-exit-together',
   'spare-copies-over-a-shared-disk',
+  'spare-copies-over-a-slow-shared-disk',
   'writes-wait-for-the-copy-of-a-spare',
 ])('writes pause only briefly in the scenario %s', async (name) => {
   await runCleanScenario(

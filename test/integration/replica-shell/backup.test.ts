@@ -16,6 +16,7 @@ import { expect, test } from 'vitest'
 import { firstIndexAbove, firstIndexAfter } from '../../../packages/replica/src/core/storage/restored.js'
 import { BLOCK_HEAD, encodeBlock, firstLine } from '../../../packages/replica/src/shell/backup/blocks.js'
 import { takeBackup } from '../../../packages/replica/src/shell/backup/take-backup.js'
+import { pause } from '../../kit/index.mjs'
 import { chunkOf, freshDir, headerOf, openStore, recordOf, type TestStore } from './support.js'
 
 const RECORDS = 20
@@ -125,6 +126,27 @@ test('a held store is read unchanged while its snapshot is replaced and its log 
   expect([...t.store.tables.chunks.keys()]).toHaveLength(2)
   held.release()
   await expect.poll(() => [...t.store.tables.chunks.keys()].length).toBe(1)
+})
+
+test.each([
+  ['has the size of its log', { logBytes: 5 * 2 ** 20 }, 5],
+  ['is from an earlier release', {}, 1],
+])('a slow restore reports its progress if the header %s', async (_case, size, mib) => {
+  const bytes = await collected(takeBackup((await filled()).store.hold(), { ...point, ...size }))
+  async function* slowly(): AsyncGenerator<Uint8Array> {
+    yield bytes.subarray(0, -100)
+    await pause(1_100)
+    yield bytes.subarray(-100)
+  }
+  const lines: string[] = []
+  await restoreReplica({
+    backup: slowly(),
+    dataDir: freshDir(),
+    id: 'r7',
+    machine,
+    onProgress: (line) => lines.push(line),
+  })
+  expect(lines[0]).toMatch(new RegExp(`^reading group main: 0 of ${mib} MiB, about \\d+ (s|min) left$`))
 })
 
 test('a restored store continues at a far higher index, records its origin and keeps no earlier change', async () => {

@@ -1,11 +1,12 @@
 // Streams the groups of a backup plan from their replicas into a file. Compression and encryption happen in this
 // process, where no client waits for the CPU.
+import { existsSync, readdirSync } from 'node:fs'
 import { setPriority } from 'node:os'
 import type { IncomingMessage } from 'node:http'
 import type { BackupHead, GroupName } from '@coppice/protocol'
-import { BackupError, encodeBackupFile, packBackup } from '@coppice/replica/server'
+import { BackupError, encodeBackupFile, packBackup, type BackupTaker } from '@coppice/replica/server'
 import { encrypterFor, type BackupTarget } from '@coppice/server/internal/backup'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { endProgress, ExitError, EXIT, messageOf, showProgress } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
@@ -21,6 +22,7 @@ const SILENCE_MS = 30_000
  * the backup to finish while they run.
  */
 const PRIORITY = 10
+const THREADS_DIR = '/proc/self/task'
 
 export interface Fetched {
   /** One header per group, in the order of the file. */
@@ -78,6 +80,7 @@ export async function fetchBackup(
       note(`${error.message}; trying the next replica`)
     } finally {
       attempt.abort()
+      endProgress()
     }
   }
 }
@@ -94,7 +97,7 @@ async function* readGroup(
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
   const response = await openFirst({ ...settings, group }, addresses, signal)
-  const onHead = (head: BackupHead): object => {
+  const onHead: BackupTaker = (head) => {
     // A replica of a release that hosts only one group sends that group, even if another was requested.
     if (head.group !== group)
       throw new ExitError(
@@ -102,7 +105,7 @@ async function* readGroup(
         `the replica returned group ${head.group}, not ${group}; select the group with --group`,
       )
     heads.push(head)
-    return {}
+    return { progress: (phrase) => showProgress(`backing up group ${group}: ${phrase}`) }
   }
   try {
     yield* packBackup(response as AsyncIterable<Uint8Array>, onHead)
@@ -142,7 +145,8 @@ function reasonOf(error: unknown): string {
 
 function lowerPriority(): void {
   try {
-    setPriority(PRIORITY)
+    // On Linux each thread has its own priority, and the thread pool does the compression.
+    for (const id of existsSync(THREADS_DIR) ? readdirSync(THREADS_DIR) : [0]) setPriority(Number(id), PRIORITY)
   } catch {
     // The process already has a lower priority, or the platform does not allow the change.
   }

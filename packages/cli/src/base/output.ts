@@ -2,8 +2,15 @@
 // terminal, and NO_COLOR disables colours. These functions escape control characters other than line feeds and tabs, so
 // commands use them in place of `process.stdout`. Wrap a key, value, name or path in `onOneLine`, and an argument of a
 // printed command in `shellWord`.
-import type { WriteStream } from 'node:tty'
-import { coloured, forTerminal, jsonText, note, onOneLine } from '@coppice/server/internal/base'
+import {
+  coloured,
+  endProgress,
+  forTerminal,
+  jsonText,
+  note,
+  onOneLine,
+  showProgress,
+} from '@coppice/server/internal/base'
 
 export type OutputFormat = 'table' | 'json'
 
@@ -94,31 +101,24 @@ export function table(headings: readonly string[], rows: readonly (readonly (str
 
 /** A progress line on stderr that is redrawn in place. Nothing is printed when stderr is not a terminal. */
 export class Progress {
-  readonly #stream = process.stderr as WriteStream
   readonly #label: string
-  #drawnAt = 0
-  #shown = false
 
   constructor(label: string) {
     this.#label = label
   }
 
   update(done: number, total: number, tail: string): void {
-    if (this.#stream.isTTY !== true) return
-    const now = performance.now()
-    if (now - this.#drawnAt < 80 && done < total) return
-    this.#drawnAt = now
-    this.#shown = true
+    if (process.stderr.isTTY !== true) return
+    // The complete bar is drawn however recent the last one is.
+    if (done >= total) endProgress()
     const width = 28
     const filled = total === 0 ? width : Math.floor((width * done) / total)
     const bar = `${'█'.repeat(filled)}${'░'.repeat(width - filled)}`
-    const line = onOneLine(`${this.#label} ${bar} ${done}/${total} ${tail}`)
-    this.#stream.write(`\r\u001b[K${line.slice(0, Math.max(this.#stream.columns - 1, 20))}`)
+    showProgress(`${this.#label} ${bar} ${done}/${total} ${tail}`)
   }
 
   clear(): void {
-    if (this.#shown) this.#stream.write('\r\u001b[K')
-    this.#shown = false
+    endProgress()
   }
 }
 

@@ -8,6 +8,7 @@ import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { warn } from '../base/warnings.js'
+import { showingCopies } from './copy-progress.js'
 import { membersAfter } from './member-list.js'
 import type { Change } from './member-list.js'
 import { askReplicas, previewOf, previewText, undoOf } from './preview.js'
@@ -34,7 +35,9 @@ export async function changeMembers(settings: Settings, change: Change, dryRun: 
       return
     }
     if (preview.problem !== null) throw new ExitError(EXIT.conditionNotMet, preview.problem)
-    const result = await admin.reconfigure(after, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
+    const changed = admin.reconfigure(after, randomBytes(16).toString('hex')).catch(advising(SEE_EPOCHS))
+    const joining = preview.joining.map(({ id }) => id)
+    const result = await showingCopies(admin, state, joining, changed)
     if (!result.ok) throw new ExitError(EXIT.conditionNotMet, result.message)
     const { epoch, message } = result
     const undo = preview.undo

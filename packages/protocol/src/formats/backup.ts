@@ -32,6 +32,8 @@ export const backupHeadSchema = z.object({
   version: z.string().min(1),
   /** The lineage of the log: the list of its epochs, each with the index of the first entry that the epoch wrote. */
   lineage,
+  /** The approximate size of the log after the snapshot, for showing progress. Since release 0.7.0. */
+  logBytes: index.optional(),
   /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */
   snapshot: z
     .object({

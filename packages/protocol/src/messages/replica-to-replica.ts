@@ -46,6 +46,8 @@ const fetchRefused = z.strictObject({
   /** With `mismatch`: the source's lineage, which shows where the two logs part. Since protocol 11. */
   lineage: lineage.optional(),
 })
+/** Tells the receiver of a long copy how much of the log it has yet to receive. Since protocol 12. */
+const logLeft = z.strictObject({ kind: z.literal('logLeft'), group, token: index, bytes: index })
 /**
  * Announces that the primary hashes its state at this index. Each member hashes its own state when it reaches the
  * index.
@@ -121,6 +123,7 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   fetchLog,
   fetchSnapshot,
   fetchRefused,
+  logLeft,
   hashAt,
   entryHashes,
   otherEntryHashes,

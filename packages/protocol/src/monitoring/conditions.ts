@@ -15,6 +15,7 @@ export type ConditionCode =
   | 'no-space' // disk or memory is nearly full
   | 'disk-refuses' // the disk has free blocks, but no inodes or quota are left
   | 'rebuilding' // a replica is loading its state
+  | 'copying' // a replica is copying the state from another; the message has the progress
   | 'leaving' // a replica waits to be replaced before it stops
   | 'sealed' // a replica is sealed for the next epoch
   | 'draining' // a replica takes part in a handover

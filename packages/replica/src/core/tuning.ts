@@ -38,10 +38,6 @@ export const HISTORY = {
   joinPart: 1 / 8,
   /** Blocks are stored in spans of this fraction of the watchers' share. A span costs one file and one sync. */
   spanPart: 1 / 5,
-  /** The copy stays below this rate, which leaves most of a disk and of a link to the log. */
-  bytesPerMs: (64 * MiB) / 1_000,
-  /** Blocks that are already on the disk are only read, at this rate. */
-  verifiedBytesPerMs: (256 * MiB) / 1_000,
   /** The copy begins this late, so that a new member first catches up with the log. */
   startMs: 400,
   /** A silent server is passed over after this time. It doubles whenever all servers were silent, up to the maximum. */
@@ -382,19 +378,36 @@ export const TRANSFER = {
   maxOffers: 8,
 } as const
 
-/** How fast a member supplies a copy while its group commits writes (PROTOCOL 5 R11). */
-export const COPY_PACE = {
-  /** The receiver writes several times as much: to a new log segment, to the log, and to the history. */
-  bytesPerMs: (32 * MiB) / 1_000,
-  /** The additional bytes for each byte that the log grows, so that a copy gains on any load. */
+/** The pace and the progress of copies and backups (PROTOCOL 5 R11). */
+export const BULK = {
+  /** The rate at which bulk work begins, and which it gets under any load. */
+  minBytesPerMs: (8 * MiB) / 1_000,
+  /** Commits may take longer than usual by this fraction, or else by the idle time between them, up to a maximum. */
+  delayPart: 0.25,
+  maxIdleDelayMs: 15,
+  /** The rate changes at most once in this time. */
+  intervalMs: 100,
+  /** The factors of the rate: until the first delay, after a later interval without a delay, and after one with it. */
+  firstGrowth: 2,
+  growth: 1.25,
+  decrease: 0.7,
+  /** The weight of one interval when the usual wait falls. */
+  smoothing: 1 / 8,
+  /** A copy gets this many additional bytes for each byte that the log grows, so that it gains on any load. */
   perLogByte: 4,
+  maxGrantedBytes: 8 * MiB,
   /** A replica that is at most this far behind never waits. */
   burstBytes: MiB,
   /** The longest wait of one piece, however large the previous ones were. */
   maxWaitMs: 250,
+  /** Work shows its progress after this time. The time left follows from the rate in the last one or two windows. */
+  quietMs: 1_000,
+  rateWindowMs: 10_000,
 } as const
 
-assert(COPY_PACE.maxWaitMs < Math.min(TRANSFER.retryMs, HISTORY.retryMs), 'a waiting piece is not requested again')
+assert(BULK.maxWaitMs < Math.min(TRANSFER.retryMs, HISTORY.retryMs), 'a waiting piece is not requested again')
+assert(BULK.growth * BULK.decrease < 1, 'the rate falls if every other interval has a delay')
+assert(BULK.quietMs < BULK.rateWindowMs, 'progress stays visible when a window ends')
 
 /** When and how fast snapshots are written (PROTOCOL 7). */
 export const SNAPSHOT = {

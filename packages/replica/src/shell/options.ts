@@ -23,6 +23,7 @@ import type {
   CallerCredentials,
 } from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
+import type { BackupPace } from './backup/backup-pace.js'
 import type { MachineView } from './monitor/host-monitor.js'
 import type { ReadAs } from './host/read-as.js'
 import type { ReplicaStorage } from './store/storage.js'
@@ -240,6 +241,8 @@ export interface SharedHost {
    * @internal
    */
   readonly connectLocally?: (asServer: boolean) => Channel
+  /** @internal */
+  readonly backupPace?: BackupPace
   /** Attaches a group to the connections of the process. */
   join(group: GroupOnWire<'replica'>): HostWire<'replica'>
 }

@@ -20,6 +20,8 @@ export const PIPE = '-'
 /** The suffix that a local file has while it is still being written. */
 export const UNFINISHED = '.unfinished'
 const MAX_KEY_FILE_BYTES = 64 * 1024
+/** A file is flushed in steps, because one large flush would delay the write-ahead log of a server on the same disk. */
+const FLUSH_BYTES = 4 * 1024 * 1024
 
 export const isS3 = (path: string): boolean => path.startsWith('s3://')
 
@@ -141,7 +143,13 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
     return fail(error)
   }
   try {
-    for await (const part of parts) await file.appendFile(part).catch(fail)
+    let unflushed = 0
+    for await (const part of parts) {
+      await file.appendFile(part).catch(fail)
+      if ((unflushed += part.length) < FLUSH_BYTES) continue
+      unflushed = 0
+      await file.datasync().catch(fail)
+    }
     await file.sync().catch(fail)
     await file.close()
     await rename(unfinished, path).catch(fail)

@@ -13,7 +13,7 @@ import type { Mergeable } from '@coppice/vkv/core'
 import { vkvParts } from '@coppice/vkv/server'
 import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
-import { note } from '../base/note.js'
+import { endProgress, note, showProgress } from '../base/note.js'
 import { archiveNameOf, ARCHIVES_DIR, codeInUse, storeCode, writeArchive } from '../machines/archive.js'
 import { fileIn } from '../machines/make-group.js'
 import { loadMachine } from '../machines/own-machine.js'
@@ -123,7 +123,16 @@ export async function restoreGroups(
         : await loadMachine(module, dataDir, { acceptedChanges, isolated: true, warn: note })
     const founds = clusterId === undefined ? undefined : { clusterId, afterEpoch: head.epoch }
     const placement = { within, founds, lossless }
-    const replica = await restoreReplica({ backup: bytes, dataDir, id, machine, above, report: note, placement })
+    const replica = await restoreReplica({
+      backup: bytes,
+      dataDir,
+      id,
+      machine,
+      above,
+      report: note,
+      onProgress: showProgress,
+      placement,
+    }).finally(endProgress)
     if (within !== undefined)
       writeGroup(directory, group, {
         wanted: settings.wanted,

@@ -2,6 +2,7 @@
 import type { MutantDefinition } from './mutant.js'
 
 const PACE = 'replica/dist/core/parts/transfer/copy-pace.js'
+const BULK = 'replica/dist/core/services/bulk-pace.js'
 
 export const PAUSE_MUTANTS: readonly MutantDefinition[] = [
   {
@@ -32,6 +33,20 @@ export const PAUSE_MUTANTS: readonly MutantDefinition[] = [
     rule: 'R11',
     edits: [{ file: PACE, find: 'role.running &&', replace: 'false &&' }],
     scenario: 'spare-copies-over-a-shared-disk',
+    seeds: 1,
+  },
+  {
+    name: 'a copy speeds up although it delays commits',
+    rule: 'R11',
+    edits: [{ file: BULK, find: 'return waitMs - ', replace: 'return false && waitMs - ' }],
+    scenario: 'spare-copies-over-a-slow-shared-disk',
+    seeds: 1,
+  },
+  {
+    name: 'a copy stays at its minimum rate',
+    rule: 'R11',
+    edits: [{ file: BULK, find: '*= this.#growth', replace: '*= 1' }],
+    scenario: 'spare-copies-with-what-commits-leave-over',
     seeds: 1,
   },
   {

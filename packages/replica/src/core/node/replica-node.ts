@@ -7,6 +7,7 @@ import { onHealth, onProgress } from './dispatch/health.js'
 import { onServerMessage } from './dispatch/servers.js'
 import type { ReplicaEffect, ReplicaInput, ReplicaOptions } from '../io.js'
 import { createParts, type Parts } from '../parts/parts.js'
+import type { CommitTotals } from '../services/commit-waits.js'
 import { createServices, type Recovered, type Services } from '../services/services.js'
 import type { StateMachine } from '../state/state-machine.js'
 import type { Asker } from '../state/state-machine.js'
@@ -28,6 +29,10 @@ export interface ReplicaEnd {
   readonly durableIndex: Index
   /** The group's version as of the last applied entry. */
   readonly version: string
+  /** The size of the log after the snapshot. */
+  readonly logBytes: number
+  /** The waits for commits, to which a backup yields. */
+  readonly commits: CommitTotals
 }
 
 /**
@@ -54,13 +59,22 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
 
   /** The position at which a backup file would end now. */
   get end(): ReplicaEnd {
-    const { log, disk, versions } = this.#s
+    const { commits, log, disk, versions } = this.#s
     const { commitIndex, meta, reloading } = this.#s.role
     const { stateless } = this.#s.state
     const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
     const { durableIndex } = disk
     const commitEpoch = this.#s.role.epochAt(commitIndex - 1)
-    return { isWhole, nextIndex: log.nextIndex, commitIndex, commitEpoch, durableIndex, version: versions.current }
+    return {
+      isWhole,
+      nextIndex: log.nextIndex,
+      commitIndex,
+      commitEpoch,
+      durableIndex,
+      version: versions.current,
+      logBytes: log.bytesSinceSnapshot,
+      commits: commits.totals(),
+    }
   }
 
   /** The replica's statistics as of its last step. */
@@ -162,6 +176,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       s.scheduler.onCommitted()
     }
     s.scheduler.settle()
+    s.commits.update()
     if (s.state.stateless || s.role.reloading) this.#parts.hash.drop()
     if (s.time.isSavedTimeObsolete && !s.role.reloading) s.time.saveIfDue()
     return s.step.effects

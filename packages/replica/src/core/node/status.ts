@@ -8,7 +8,7 @@ type Needs = Pick<
   'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'supervision' | 'versions'
 >
 
-export function statusOf(s: Needs, { lease }: Pick<Parts, 'lease'>): ProcessStatus {
+export function statusOf(s: Needs, { fetch, lease }: Pick<Parts, 'fetch' | 'lease'>): ProcessStatus {
   const left = lease.left(s.step.now)
   const upgradesTo = s.versions.awaitedUpgrade
   const code = s.supervision?.code?.()
@@ -33,7 +33,7 @@ export function statusOf(s: Needs, { lease }: Pick<Parts, 'lease'>): ProcessStat
     logBytes: s.log.bytesKept,
     fullBytes:
       s.log.snapshotBytes + s.log.bytesSinceSnapshot + (journal.id === undefined ? 0 : journal.end - journal.start),
-    ...remarksOf(conditionsNow(s)),
+    ...remarksOf(conditionsNow(s, fetch.progress)),
     version: s.options.version,
     machine: s.versions.machine,
     ...(upgradesTo === undefined ? {} : { upgradesTo }),
@@ -46,10 +46,11 @@ export function statusOf(s: Needs, { lease }: Pick<Parts, 'lease'>): ProcessStat
   }
 }
 
-function conditionsNow(s: Needs): StatusCondition[] {
+function conditionsNow(s: Needs, copy: string | undefined): StatusCondition[] {
   const conditions: StatusCondition[] = []
   const phase = phaseOf(s)
   if (phase !== undefined) conditions.push(phase)
+  if (copy !== undefined) conditions.push({ code: 'copying', message: copy })
   const { shortage, diskRefusal } = s.space
   if (shortage !== undefined)
     conditions.push({

@@ -5,6 +5,7 @@ import { Access } from './access.js'
 import type { TokenTable } from '../state/tokens/token-table.js'
 import { Activity } from './activity.js'
 import { Counts } from '../counts.js'
+import { CommitWaits } from './commit-waits.js'
 import { DiskQueue } from './disk-queue.js'
 import { EpochState } from './epoch-state.js'
 import { Lifecycle } from './lifecycle.js'
@@ -68,6 +69,7 @@ export interface Services {
   /** The authorization of callers. */
   readonly access: Access
   readonly activity: Readonly<Activity>
+  readonly commits: CommitWaits
   readonly retention: Retention
   /** The free space for writes. */
   readonly space: Space
@@ -116,6 +118,7 @@ export function createServices(
     lifecycle: new Lifecycle({ disk, log, role, state, step, time }),
     access: new Access({ bytes, role, state, time }),
     activity,
+    commits: new CommitWaits({ log, role, step }),
     retention: new Retention({ log, versions }),
     space: new Space(),
     counts,

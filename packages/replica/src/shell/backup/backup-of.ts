@@ -24,13 +24,13 @@ export async function backupOf(
   const wanted = wholeEnd(endNow()).nextIndex
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
   for (;;) {
-    const { commitIndex, durableIndex, version } = wholeEnd(endNow())
+    const { commitIndex, durableIndex, version, logBytes } = wholeEnd(endNow())
     const committed = commitIndex >= wanted && durableIndex >= wanted
     if (committed || monotonicMs() >= until) {
       if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
       const index = committed ? Math.min(commitIndex, durableIndex) : durableIndex
       const takenAt = new Date(wallMs()).toISOString()
-      return takeBackup(store.hold(), { takenAt, index, committed, version })
+      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes })
     }
     await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
   }

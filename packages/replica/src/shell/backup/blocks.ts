@@ -8,7 +8,8 @@
 //        3   log        complete records (protocol/src/formats/record.ts), in order
 //        4   end        JSON; the last block
 //   packing  0: none; 1: raw deflate
-import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { promisify } from 'node:util'
+import { crc32, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { uninitialized } from '@coppice/runtime/server'
@@ -65,10 +66,27 @@ export function firstLine(format: 1 | 2 = 1): Uint8Array {
 }
 
 /** With `pack`, the content is compressed if that makes it smaller. */
-export function encodeBlock({ kind, number, content }: Block, pack = false): Uint8Array {
+export function encodeBlock(block: Block, pack = false): Uint8Array {
+  return framed(block, pack ? deflateRawSync(block.content, { level: LEVEL }) : block.content)
+}
+
+/** Like `encodeBlock` with `pack`, for large blocks. They are compressed in the thread pool. */
+export async function packBlock(block: Block): Promise<Uint8Array> {
+  const { content } = block
+  const from = (content.length - SAMPLE_BYTES) >>> 1
+  const sample = content.length > SAMPLE_BYTES ? await deflated(content.subarray(from, from + SAMPLE_BYTES)) : undefined
+  const shrinks = sample === undefined || sample.length < SAMPLE_BYTES * MAX_SAMPLE_RATIO
+  return framed(block, shrinks ? await deflated(content) : content)
+}
+
+function deflated(bytes: Uint8Array): Promise<Uint8Array> {
+  // With space for the whole result, the thread does not return to the event loop in between.
+  return promisify(deflateRaw)(bytes, { level: LEVEL, chunkSize: Math.max(bytes.length, SAMPLE_BYTES) })
+}
+
+function framed({ kind, number, content }: Block, packed: Uint8Array): Uint8Array {
   if (content.length > MAX_CONTENT_BYTES)
     throw new RangeError(`a block of a backup file holds at most ${MAX_CONTENT_BYTES} bytes, not ${content.length}`)
-  const packed = pack && shrinks(content) ? deflateRawSync(content, { level: LEVEL }) : content
   const isPacked = packed.length < content.length
   const stored = isPacked ? packed : content
   const end = HEAD_BYTES + stored.length
@@ -99,12 +117,6 @@ export function parseBlock<T>(
   } catch (cause) {
     throw new BackupError(`is inconsistent: its ${what} is missing or invalid`, { cause })
   }
-}
-
-function shrinks(content: Uint8Array): boolean {
-  const from = Math.max(0, (content.length - SAMPLE_BYTES) >>> 1)
-  const sample = content.subarray(from, from + SAMPLE_BYTES)
-  return deflateRawSync(sample, { level: LEVEL }).length < sample.length * MAX_SAMPLE_RATIO
 }
 
 /** Yields the verified blocks of a format 1 stream in order. Throws a BackupError that names the problem. */

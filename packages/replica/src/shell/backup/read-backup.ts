@@ -2,7 +2,8 @@
 // after its last block.
 import { backupEndSchema, backupHeadSchema, DecodeError, GENESIS_NEXT } from '@coppice/protocol'
 import type { BackupHead, GroupName } from '@coppice/protocol'
-import { nodeBytes } from '@coppice/runtime'
+import { monotonicMs, nodeBytes } from '@coppice/runtime'
+import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { checkedRecords } from '../../core/storage/log/log-chunk.js'
 import type { RecoverySink } from '../store/storage.js'
 import { openBackupFile, streamOfGroup } from './backup-file.js'
@@ -12,15 +13,18 @@ import {
   BLOCK_HEAD,
   BLOCK_LOG,
   BLOCK_SNAPSHOT,
-  encodeBlock,
   firstLine,
+  packBlock,
   parseBlock,
   readBlocks,
 } from './blocks.js'
 import type { Block } from './blocks.js'
 
-/** @internal Receives the header of a backup, and returns the sink for its snapshot and log. */
-export type BackupTaker = (head: BackupHead) => Partial<RecoverySink>
+/** The number of blocks that are compressed at once. One thread of Node's pool stays free for writing the file. */
+const PACKED_AT_ONCE = 3
+
+/** @internal Receives the header of a backup, and returns the sink for its snapshot, its log and the progress. */
+export type BackupTaker = (head: BackupHead) => Partial<RecoverySink & { progress(phrase: string): void }>
 
 /** @internal Returns the header of the file's first group, without reading the rest. Rejects with a BackupError. */
 export async function readBackupHead(source: AsyncIterable<Uint8Array>): Promise<BackupHead> {
@@ -53,22 +57,28 @@ export async function* packBackup(
   taker: BackupTaker,
 ): AsyncGenerator<Uint8Array, void, void> {
   const reading = new Reading(taker)
+  const packing: Promise<Uint8Array>[] = []
   yield firstLine()
   for await (const block of readBlocks(source)) {
     reading.take(block)
-    yield encodeBlock(block, true)
+    const packed = packBlock(block)
+    // A failure is thrown when it is this block's turn.
+    packed.catch(() => undefined)
+    if (packing.push(packed) >= PACKED_AT_ONCE || block.kind === BLOCK_HEAD) yield await packing.shift()!
   }
+  for (const packed of packing) yield await packed
 }
 
 /** Checks each block against the header and the blocks before it. */
 class Reading {
   head: BackupHead | undefined
   readonly #taker: BackupTaker
-  #sink: Partial<RecoverySink> = {}
+  #sink: ReturnType<BackupTaker> = {}
   #chunks = 0
   /** The index at which the next record must start. */
   #next = GENESIS_NEXT
-  #bytes = 0
+  readonly #progress = new BulkProgress(monotonicMs())
+  #logBytes = 0
 
   constructor(taker: BackupTaker) {
     this.#taker = taker
@@ -84,7 +94,17 @@ class Reading {
     else if (kind === BLOCK_LOG) this.#takeLog(this.head, content)
     else if (kind === BLOCK_END) this.#takeEnd(this.head, block)
     else throw new BackupError(`has a block of kind ${kind}, which this program does not know`)
-    this.#bytes += content.length
+    const now = monotonicMs()
+    this.#progress.add(now, content.length)
+    const phrase = this.#progress.describe(now, this.#totalBytes(this.head) - this.#progress.bytes)
+    if (phrase !== undefined) this.#sink.progress?.(phrase)
+  }
+
+  /** If the header does not have the size of the log, it is estimated from the entries so far. */
+  #totalBytes({ snapshot, index, logBytes }: BackupHead): number {
+    const first = snapshot?.index ?? GENESIS_NEXT
+    const estimate = (this.#logBytes * (index - first)) / Math.max(1, this.#next - first)
+    return (snapshot?.totalBytes ?? 0) + (logBytes ?? estimate)
   }
 
   #takeChunk({ snapshot }: BackupHead, bytes: Uint8Array): void {
@@ -96,6 +116,7 @@ class Reading {
 
   #takeLog({ snapshot, index, lineage }: BackupHead, content: Uint8Array): void {
     if (this.#chunks < (snapshot?.chunks ?? 0)) throw contradicts('a part of the state is missing')
+    this.#logBytes += content.length
     try {
       const piece = { from: this.#next, records: content }
       for (const { header, bytes } of checkedRecords(piece, { to: index, lineage }, nodeBytes.crc32)) {
@@ -110,7 +131,8 @@ class Reading {
   #takeEnd({ snapshot, index }: BackupHead, block: Block): void {
     const { blocks, bytes } = parseBlock(block, BLOCK_END, backupEndSchema, 'end')
     const isWhole = this.#next === index && this.#chunks === (snapshot?.chunks ?? 0)
-    if (!isWhole || blocks !== block.number || bytes !== this.#bytes) throw contradicts('a part of the file is missing')
+    if (!isWhole || blocks !== block.number || bytes !== this.#progress.bytes)
+      throw contradicts('a part of the file is missing')
   }
 }
 

@@ -2,8 +2,9 @@
 // replica.
 import { MIN_LOG_BYTES_KEPT } from '@coppice/protocol'
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, StoreId } from '@coppice/protocol'
-import { makeDirectory, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
+import { makeDirectory, monotonicMs, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
 import type { ReplicaMeta } from '../../core/io.js'
+import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
 import { StoredState } from '../../core/storage/stored-state.js'
@@ -36,6 +37,8 @@ export interface RestoreReplicaOptions {
   readonly machine: MakeMachine
   /** Receives the state machine's warnings while it loads. They contain no keys or values. */
   readonly report?: ((message: string) => void) | undefined
+  /** Receives descriptions of the progress, once the restore has taken a second. */
+  readonly onProgress?: ((line: string) => void) | undefined
   /**
    * The highest log index that any client may have seen. The restored log starts above this index. It needs to be set
    * only if it is above 2^44.
@@ -100,7 +103,7 @@ async function createStore(
       ? restored
       : foundingMeta(restored, founds.clusterId, Math.max(founds.afterEpoch, backup.epoch) + 1, index)
   try {
-    await write(store, state, index, meta)
+    await write(store, state, index, meta, (phrase) => options.onProgress?.(`writing group ${meta.group}: ${phrase}`))
   } finally {
     await store.close()
   }
@@ -113,7 +116,7 @@ export const closeMachine = (state: StoredState | undefined): void => state?.mac
 
 /** Reads and checks the whole file, and returns the state of one group. The caller must call `closeMachine`. */
 export async function loadBackup(
-  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report'>,
+  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report' | 'onProgress'>,
 ): Promise<{ backup: BackupHead; state: StoredState }> {
   const { machine, report = () => undefined } = options
   let state!: StoredState
@@ -131,6 +134,7 @@ export async function loadBackup(
         return {
           snapshotChunk: (header, chunk, bytes) => made.addSnapshotChunk(header, chunk, bytes),
           record: (bytes) => made.addRecord(bytes),
+          progress: (phrase) => options.onProgress?.(`reading group ${group}: ${phrase}`),
         }
       },
       options.group,
@@ -146,7 +150,15 @@ export async function loadBackup(
   }
 }
 
-async function write(store: DiskStore, state: StoredState, index: Index, meta: ReplicaMeta): Promise<void> {
+async function write(
+  store: DiskStore,
+  state: StoredState,
+  index: Index,
+  meta: ReplicaMeta,
+  onProgress: (phrase: string) => void,
+): Promise<void> {
+  const progress = new BulkProgress(monotonicMs())
+  const totalBytes = state.machine.size?.bytes ?? state.log.snapshotBytes
   const snapshot = restoredSnapshot(state, index, nodeBytes)
   let writeId = 0
   let queued: Uint8Array[] = []
@@ -155,6 +167,9 @@ async function write(store: DiskStore, state: StoredState, index: Index, meta: R
     if (next.kind !== 'snapshotChunk' || queuedBytes >= MAX_QUEUED_BYTES) {
       await store.drained()
       for (const bytes of queued) snapshot.giveBack(bytes)
+      progress.add(monotonicMs(), queuedBytes)
+      const phrase = progress.describe(monotonicMs(), totalBytes - progress.bytes)
+      if (phrase !== undefined) onProgress(phrase)
       queued = []
       queuedBytes = 0
     }

@@ -37,6 +37,7 @@ import {
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../../core/io.js'
 import { backupOf } from '../backup/backup-of.js'
+import { BackupPace } from '../backup/backup-pace.js'
 import { machineCodeRoute } from '../backup/machine-code.js'
 import { refusalOfAll } from '../backup/authorization.js'
 import { BulkReads } from '../store/bulk-reads.js'
@@ -105,6 +106,8 @@ export class ReplicaHost implements LivingServer {
    */
   readonly #callers = new Map<ConnectionId, Caller>()
   readonly #reads = new BulkReads()
+  readonly #backupPace: BackupPace
+  readonly #commitTotals = () => this.#core?.end.commits
   readonly #access = new CallersAccess()
   readonly #cluster: ClusterCheck
   readonly #lookout: Lookout
@@ -127,12 +130,14 @@ export class ReplicaHost implements LivingServer {
 
   constructor(options: HostReplicaOptions) {
     const { id, group, store, supervisor, routes, transport = wsTransport } = options
+    this.#backupPace = options.sharedHost?.backupPace ?? new BackupPace()
     const shared = {
       authMode: () => this.#wire.authMode,
       configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials) =>
-        (await refusalOfAll(who, this.#wire)) ?? backupOf(this.store, () => this.#core?.end),
+        (await refusalOfAll(who, this.#wire)) ??
+        this.#backupPace.paced(await backupOf(this.store, () => this.#core?.end)),
     }
     const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
@@ -255,6 +260,7 @@ export class ReplicaHost implements LivingServer {
     const core = await this.#load()
     this.#refuseEnded()
     this.#core = core
+    this.#backupPace.groups.add(this.#commitTotals)
     this.#driver = new NodeDriver<ReplicaInput, ReplicaEffect>({
       core,
       clock: systemClock,
@@ -289,6 +295,7 @@ export class ReplicaHost implements LivingServer {
       reached: this.#reached!,
       machine: watch.forOthers,
       lookout: this.#lookout,
+      backupPace: this.#backupPace,
       listHistory: () => this.#listHistory,
       configServers: () => this.#configServers,
       connectLocally: (asServer) => wire.connectLocally(asServer),
@@ -410,6 +417,7 @@ export class ReplicaHost implements LivingServer {
     this.#own?.successors.stop()
     this.#own?.dialChecks?.stop()
     this.#reads.clear()
+    this.#backupPace.groups.delete(this.#commitTotals)
     this.#stalls.stop()
     await this.#leadership.end()
     await this.#access.end()

@@ -46,6 +46,8 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'fetchRefused':
       parts.blocks.onRefused(from.id, m.token)
       return parts.fetch.onRefused(from, m)
+    case 'logLeft':
+      return parts.fetch.onLogLeft(m.token, m.bytes)
     case 'hashAt':
       return parts.hash.onHashAt(from, m)
     case 'deeds':

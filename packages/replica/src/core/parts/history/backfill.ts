@@ -4,12 +4,13 @@
 import { assert, CHANGE_LOG_BYTES, type Millis } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
 import type { Position } from '../../journal/record.js'
+import { BulkPace } from '../../services/bulk-pace.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
 import type { BlockFetcher } from './block-fetcher.js'
 
-type Needs = Pick<Services, 'bytes' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'commits' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'>
 
 /** Consecutive blocks that are verified, and stored together if any of them had to be fetched. */
 interface Span {
@@ -27,6 +28,8 @@ export class Backfill implements Task {
   readonly #fetcher: BlockFetcher
   /** When the next span may begin. Infinity while one is in progress. */
   #nextAt: Millis
+  /** R11: the receiver yields too, because the source may be a former member, which sees no commits. */
+  #pace: BulkPace | undefined
   #fetchedBytes = 0
   /** Whether damage was found. Otherwise, a block that no server has may have been dropped to save space. */
   #isRepair = false
@@ -102,14 +105,17 @@ export class Backfill implements Task {
     })
   }
 
-  #finish({ top, at, fetchedBytes }: Span): void {
-    const { recovered, step } = this.#s
+  #finish({ top, at }: Span): void {
+    const { commits, recovered, step } = this.#s
     const journal = recovered.changes
     assert(at <= top && this.#nextAt === Infinity, 'one span at a time is copied, towards the oldest block')
     // Newer damage may have been found meanwhile.
     if (journal.intactFrom === top) journal.intactFrom = at
-    this.#nextAt = step.now + Math.max(fetchedBytes / HISTORY.bytesPerMs, (top - at) / HISTORY.verifiedBytesPerMs)
+    this.#pace ??= new BulkPace(step.now, commits.totals)
+    this.#pace.spend(step.now, top - at)
+    this.#nextAt = Math.max(step.now, this.#pace.dueAt)
     if (journal.missingBytes > 0) return
+    this.#pace = undefined
     if (this.#fetchedBytes > 0) step.event('historyCopied', { bytes: this.#fetchedBytes, floor: journal.floor })
     this.#fetchedBytes = 0
     this.#isRepair = false

@@ -1,32 +1,28 @@
-// Copies yield to commits (PROTOCOL 5 R11). Every piece of a log, a snapshot or the history that this replica supplies
-// passes through a token bucket, which fills with time and with the growth of the log.
+// Holds each piece of a log, a snapshot or the history that this replica supplies until it is due (PROTOCOL 5 R11).
 import { CURRENT_MS } from '@coppice/protocol'
 import type { LogChunkMessage, Millis, NodeId, SnapshotChunkMessage } from '@coppice/protocol'
+import { BulkPace } from '../../services/bulk-pace.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import { COPY_PACE } from '../../tuning.js'
+import { BULK } from '../../tuning.js'
 
-type Needs = Pick<Services, 'disk' | 'log' | 'options' | 'role' | 'scheduler' | 'step'>
+type Needs = Pick<Services, 'commits' | 'disk' | 'log' | 'options' | 'role' | 'scheduler' | 'step'>
 type Piece = LogChunkMessage | SnapshotChunkMessage
 
-interface Bucket {
-  /** The next piece is due when this is not negative. */
-  bytes: number
+interface Copy {
+  /** Undefined while the copy runs at full speed. */
+  pace: BulkPace | undefined
   /** When the last piece was sent. */
   usedAt: Millis
-  /** The time of the last refill, and `DiskQueue.recordBytes` at that time. */
-  at: Millis
+  /** The value of `DiskQueue.recordBytes` up to which the growth of the log has been granted. */
   recordBytes: number
   readonly waiting: { readonly piece: Piece; readonly deadline: Millis; readonly onSent: (() => void) | undefined }[]
 }
 
-/** The bound of both the debt and the unused allowance. */
-const MAX_BALANCE = COPY_PACE.maxWaitMs * COPY_PACE.bytesPerMs
-
 export class CopyPace implements Task {
   wakeAt: Millis = Infinity
   readonly #s: Needs
-  readonly #buckets = new Map<NodeId, Bucket>()
+  readonly #copies = new Map<NodeId, Copy>()
 
   constructor(s: Needs) {
     this.#s = s
@@ -39,38 +35,35 @@ export class CopyPace implements Task {
   /** Sends the piece when it is due. The caller must not reuse its bytes. */
   send(to: NodeId, piece: Piece, onSent?: () => void): void {
     const { disk, scheduler, step } = this.#s
-    // A new copy does not inherit the allowance of an earlier one.
-    for (const [id, { usedAt, waiting }] of this.#buckets)
-      if (waiting.length === 0 && step.now - usedAt > CURRENT_MS) this.#buckets.delete(id)
-    if (!this.#buckets.has(to))
-      this.#buckets.set(to, {
-        bytes: COPY_PACE.burstBytes,
-        usedAt: step.now,
-        at: step.now,
-        recordBytes: disk.recordBytes,
-        waiting: [],
-      })
-    this.#buckets.get(to)!.waiting.push({ piece, onSent, deadline: step.now + COPY_PACE.maxWaitMs })
+    // A new copy does not inherit the rate of an earlier one.
+    for (const [id, { usedAt, waiting }] of this.#copies)
+      if (waiting.length === 0 && step.now - usedAt > CURRENT_MS) this.#copies.delete(id)
+    if (!this.#copies.has(to))
+      this.#copies.set(to, { pace: undefined, usedAt: step.now, recordBytes: disk.recordBytes, waiting: [] })
+    this.#copies.get(to)!.waiting.push({ piece, onSent, deadline: step.now + BULK.maxWaitMs })
     this.settle()
     if (this.isActive) scheduler.activate(this)
   }
 
   settle(): void {
-    const { step } = this.#s
+    const { commits, disk, log, options, step } = this.#s
     const isPaced = this.#isCommitting
+    // D6: a snapshot must have been copied before the log has grown so much that the next one replaces it.
+    const perLogByte = Math.max(BULK.perLogByte, log.snapshotBytes / options.snapshotEveryBytes)
     this.wakeAt = Infinity
-    for (const [to, bucket] of this.#buckets) {
-      const { waiting } = bucket
-      this.#refill(bucket)
-      while (waiting.length > 0 && (!isPaced || dueAt(bucket) <= step.now)) {
+    for (const [to, copy] of this.#copies) {
+      const { waiting } = copy
+      copy.pace = isPaced ? (copy.pace ?? new BulkPace(step.now, commits.totals)) : undefined
+      copy.pace?.grant((disk.recordBytes - copy.recordBytes) * perLogByte)
+      copy.recordBytes = disk.recordBytes
+      while (dueAt(copy) <= step.now) {
         const { piece, onSent } = waiting.shift()!
-        const { length } = piece.kind === 'logChunk' ? piece.records : piece.bytes
-        if (isPaced) bucket.bytes = Math.max(-MAX_BALANCE, bucket.bytes - length)
-        bucket.usedAt = step.now
+        copy.pace?.spend(step.now, (piece.kind === 'logChunk' ? piece.records : piece.bytes).length)
+        copy.usedAt = step.now
         step.send(to, piece)
         onSent?.()
       }
-      if (waiting.length > 0) this.wakeAt = Math.min(this.wakeAt, dueAt(bucket))
+      this.wakeAt = Math.min(this.wakeAt, dueAt(copy))
     }
   }
 
@@ -79,19 +72,8 @@ export class CopyPace implements Task {
     const { disk, role, step } = this.#s
     return role.running && role.drain === undefined && disk.recent.over(step.now, CURRENT_MS).count > 0
   }
-
-  #refill(bucket: Bucket): void {
-    const { disk, log, options, step } = this.#s
-    // D6: a snapshot must have been copied before the log has grown so much that the next one replaces it.
-    const perLogByte = Math.max(COPY_PACE.perLogByte, log.snapshotBytes / options.snapshotEveryBytes)
-    const forTime = Math.min((step.now - bucket.at) * COPY_PACE.bytesPerMs, COPY_PACE.burstBytes - bucket.bytes)
-    const forGrowth = (disk.recordBytes - bucket.recordBytes) * perLogByte
-    bucket.bytes = Math.min(MAX_BALANCE, bucket.bytes + Math.max(0, forTime) + forGrowth)
-    bucket.at = step.now
-    bucket.recordBytes = disk.recordBytes
-  }
 }
 
-function dueAt({ at, bytes, waiting }: Bucket): Millis {
-  return Math.min(waiting[0]!.deadline, at - Math.trunc(bytes / COPY_PACE.bytesPerMs))
+function dueAt({ pace, waiting: [next] }: Copy): Millis {
+  return next === undefined ? Infinity : Math.min(next.deadline, pace?.dueAt ?? -Infinity)
 }

@@ -23,6 +23,7 @@ import { agreeBelow, commonEnd, lineageBelow, lineageWith } from '../../storage/
 import { checkedRecords } from '../../storage/log/log-chunk.js'
 import type { CheckedRecord } from '../../storage/log/log-chunk.js'
 import { Rebuild } from './rebuild.js'
+import { BulkProgress } from '../../services/bulk-progress.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { scanRecord } from '../../state/supervision.js'
@@ -84,11 +85,12 @@ export interface Goal {
 const INVALID = 'invalid'
 
 export class Fetch implements Task {
-  /** The number of bytes fetched in the current transfer. */
-  bytes = 0
   readonly #s: Needs
   readonly #snapshots: Snapshots
   #goal: Goal | undefined
+  #progress = new BulkProgress(0)
+  /** The size of the log that has yet to arrive, or 0 if the source has not stated it. */
+  #logLeft = 0
   #source = 0
   /** The id of the newest request. A retry to the same source keeps it, so that the source recognizes the retry. */
   #token = 0
@@ -122,6 +124,19 @@ export class Fetch implements Task {
     return this.#goal !== undefined
   }
 
+  /** The number of bytes fetched in the current transfer. */
+  get bytes(): number {
+    return this.#progress.bytes
+  }
+
+  /** Describes the progress of a long transfer. */
+  get progress(): string | undefined {
+    const leftBytes = this.#logLeft + (this.#incoming?.missingBytes ?? 0)
+    if (this.#goal === undefined || leftBytes <= 0) return undefined
+    const progress = this.#progress.describe(this.#s.step.now, leftBytes)
+    return progress && `copying the ${this.#goal.what === 'log' ? 'log' : 'state'} of ${this.#asked}: ${progress}`
+  }
+
   /** True if the newest request has had no result so far: it had to be retried, or the source cannot serve. */
   get isFruitless(): boolean {
     return this.#silences > 0 || this.#notServing
@@ -130,7 +145,8 @@ export class Fetch implements Task {
   begin(goal: Goal): void {
     this.stop()
     this.#goal = goal
-    this.bytes = 0
+    this.#progress = new BulkProgress(this.#s.step.now)
+    this.#logLeft = 0
     this.#source = 0
     this.#refusals = 0
     this.#silences = 0
@@ -150,6 +166,10 @@ export class Fetch implements Task {
     this.#goal = undefined
     this.#firstToken = ++this.#token
     this.#retryAt = Infinity
+  }
+
+  onLogLeft(token: number, bytes: number): void {
+    if (token >= this.#firstToken && token <= this.#token) this.#logLeft = bytes
   }
 
   onLogChunk(from: Sender, m: LogChunkMessage): void {
@@ -183,7 +203,8 @@ export class Fetch implements Task {
       lineage = lineageWith(lineage, header.epoch, firstIndex)
       const commitIndex = goal.committedOnly ? s.log.nextIndex : s.role.commitIndex
       writes.push({ kind: 'record', firstIndex, entries, bytes, commitIndex })
-      this.bytes += bytes.length
+      this.#progress.add(s.step.now, bytes.length)
+      this.#logLeft -= bytes.length
     }
     if (lineage !== before) {
       s.role.updateMeta({ lineage })
@@ -269,7 +290,7 @@ export class Fetch implements Task {
       if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
       s.disk.write([{ kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes: m.bytes }], -1, written)
     }
-    this.bytes += m.bytes.length
+    this.#progress.add(s.step.now, m.bytes.length)
     this.#refusals = 0
     this.#goOnOrInstall(goal, incoming)
   }

@@ -38,6 +38,11 @@ export class IncomingSnapshot {
     return this.#received.low === this.origin.chunks
   }
 
+  /** The approximate size of the chunks that have not arrived. */
+  get missingBytes(): number {
+    return this.origin.totalBytes * (1 - this.#received.low / this.origin.chunks)
+  }
+
   /** The exclusive end of the range of request ids for this snapshot. */
   get tokensEnd(): number {
     return this.#firstToken + this.origin.chunks

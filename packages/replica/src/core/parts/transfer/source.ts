@@ -175,6 +175,7 @@ export class TransferSource {
     // The log was compacted in the meantime.
     if (records.length === 0) return this.#refuse(q.peer, q.token, 'compacted')
     this.#shipped(q, records.length)
+    this.#sendLogLeft(q, from)
     this.#pace.send(q.peer, { kind: 'logChunk', token: q.token, from, next, end: next >= q.limit, records }, () => {
       // S5: the probe arrives behind the records, so its echo acknowledges them.
       if (q.isStandby === true) sendProbes(this.#s, [q.peer])
@@ -214,7 +215,14 @@ export class TransferSource {
       version,
     } as const
     this.#shipped(q, bytes.length)
+    if (chunk % TRANSFER.maxChunks === 0) this.#sendLogLeft(q, index)
     this.#pace.send(q.peer, { ...message, crc, bytes })
+  }
+
+  #sendLogLeft({ peer, token }: Question, from: Index): void {
+    const { log, role, step } = this.#s
+    const bytes = log.bytesFrom(from)
+    if (bytes > LOG_PIECE_BYTES) step.send(peer, { kind: 'logLeft', group: role.meta.group, token, bytes })
   }
 
   /**

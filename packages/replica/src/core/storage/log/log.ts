@@ -1,7 +1,7 @@
 // The core's view of the write-ahead log: where it begins and ends, and how its bytes are distributed (PROTOCOL 5, 7).
 // The records themselves are on disk. The primary also keeps the records that a member may still need in memory, in
 // `Tail`.
-import { assert, GENESIS_NEXT } from '@coppice/protocol'
+import { assert, firstWhere, GENESIS_NEXT } from '@coppice/protocol'
 import type { Index, Millis } from '@coppice/protocol'
 
 export class Log {
@@ -60,6 +60,11 @@ export class Log {
   /** The size of the records that can be transferred. */
   get bytesKept(): number {
     return this.#bytes - (this.#marks[0]?.[1] ?? this.#bytes)
+  }
+
+  /** The size of the records from `index` on, rounded down to the next sample. */
+  bytesFrom(index: Index): number {
+    return this.#bytes - (this.#marks[firstWhere(this.#marks, ([at]) => at >= index)]?.[1] ?? this.#bytes)
   }
 
   get bytesSinceSnapshot(): number {
