@@ -24,7 +24,7 @@ function onTerminal(line: string): Promise<string> {
 beforeAll(async () => {
   await dev.start(['--spares', '1'])
   const db = await connect(dev.url, { timeout: '60s' })
-  for (let i = 0; i < 200; i++) await db.put(`key${i}`, randomBytes(512 * 1024))
+  for (let i = 0; i < 200; i++) await db.kv.put(`key${i}`, randomBytes(512 * 1024))
   await db.close()
 })
 afterAll(() => dev.remove())

@@ -3,6 +3,7 @@ import { Recent } from '@coppice/protocol'
 import { expect, test } from 'vitest'
 import { CopyPace } from '../../../packages/replica/src/core/parts/transfer/copy-pace.js'
 import { CommitWaits } from '../../../packages/replica/src/core/services/commit-waits.js'
+import { seeded } from '../../kit/random.mjs'
 
 const MiB = 1024 * 1024
 const SECONDS = 20
@@ -17,6 +18,7 @@ function run({
   device = 1_000,
   tripMs = 2,
   laterTripMs = 0,
+  jitterMs = (_random: number): number => 0,
   pauseMs = 20,
   writes = 0,
   state = 1,
@@ -25,6 +27,7 @@ function run({
 }) {
   let [asked, received, freeAt, writeAt, commitAt] = [0, 0, 0, pauseMs, Infinity]
   const arrivals: number[] = []
+  const random = seeded(1)
   const waits: number[] = []
   const step = {
     now: 0,
@@ -41,7 +44,10 @@ function run({
     if (step.now >= commitAt) [role.commitIndex, commitAt, writeAt] = [log.nextIndex, Infinity, step.now + pauseMs]
     if (step.now >= writeAt) {
       log.nextIndex++
-      ;[commitAt, writeAt] = [Math.max(freeAt, step.now) + ((step.now > 2_000 && laterTripMs) || tripMs), Infinity]
+      ;[commitAt, writeAt] = [
+        Math.max(freeAt, step.now) + ((step.now > 2_000 && laterTripMs) || tripMs) + jitterMs(random()),
+        Infinity,
+      ]
       waits.push(commitAt - step.now)
     }
     if (pauseMs !== Infinity) disk.recent.add(step.now, 1)
@@ -75,6 +81,9 @@ test.each([50, 120, 400, 1_000])(
 test.each([
   ['members that are far apart', { tripMs: 150, pauseMs: 0 }],
   ['a delay that begins during the copy and has another cause', { laterTripMs: 60 }],
+  ['commits that vary widely', { jitterMs: (random: number) => -10 * Math.log(1 - random) }],
+  ['occasional slow commits', { jitterMs: (random: number) => (random < 0.05 ? 40 : 0) }],
+  ['a group that cannot commit', { tripMs: Infinity }],
   ['rare writes', { pauseMs: 1_000 }],
 ])('a copy is not held back by %s', (_cause, load) => {
   expect(run({ device: 400, ...load }).rate).toBeGreaterThan(200)

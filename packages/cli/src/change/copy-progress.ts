@@ -14,6 +14,7 @@ export async function showingCopies<T extends object>(
   joining: readonly NodeId[],
   change: Promise<T>,
 ): Promise<T> {
+  if (process.stderr.isTTY !== true) return change
   try {
     while ((await within(holdingTimers, ASK_EVERY_MS, change)) === undefined) {
       const answers = await Promise.race([askReplicas(admin, state, joining), change.then(() => [])])
@@ -22,6 +23,7 @@ export async function showingCopies<T extends object>(
         return copying === undefined ? [] : `${id} is ${copying.message}`
       })
       if (copies.length > 0) showProgress(copies.join('; '))
+      else endProgress()
     }
     return await change
   } finally {

@@ -38,6 +38,8 @@ export const HISTORY = {
   joinPart: 1 / 8,
   /** Blocks are stored in spans of this fraction of the watchers' share. A span costs one file and one sync. */
   spanPart: 1 / 5,
+  /** Blocks that are already on the disk are only read, and count for this fraction of their size (R11). */
+  verifiedPart: 1 / 8,
   /** The copy begins this late, so that a new member first catches up with the log. */
   startMs: 400,
   /** A silent server is passed over after this time. It doubles whenever all servers were silent, up to the maximum. */
@@ -387,11 +389,13 @@ export const BULK = {
   maxIdleDelayMs: 15,
   /** The rate changes at most once in this time. */
   intervalMs: 100,
-  /** The factors of the rate: until the first delay, after a later interval without a delay, and after one with it. */
-  firstGrowth: 2,
-  growth: 1.25,
+  /** The factors of the rate: until it first falls, after a later interval without a delay, and after two with it. */
+  firstGrowth: 1.5,
+  growth: 1.2,
   decrease: 0.7,
-  /** The weight of one interval when the usual wait falls. */
+  /** After this time at the minimum rate, the queues that the work has filled are empty. */
+  drainMs: 500,
+  /** The weight of one interval in the moving average of the waits. */
   smoothing: 1 / 8,
   /** A copy gets this many additional bytes for each byte that the log grows, so that it gains on any load. */
   perLogByte: 4,
@@ -406,7 +410,7 @@ export const BULK = {
 } as const
 
 assert(BULK.maxWaitMs < Math.min(TRANSFER.retryMs, HISTORY.retryMs), 'a waiting piece is not requested again')
-assert(BULK.growth * BULK.decrease < 1, 'the rate falls if every other interval has a delay')
+assert(BULK.growth * BULK.decrease < 1, 'one decrease undoes the growth that has caused a delay')
 assert(BULK.quietMs < BULK.rateWindowMs, 'progress stays visible when a window ends')
 
 /** When and how fast snapshots are written (PROTOCOL 7). */

@@ -2,11 +2,10 @@
 import { forTerminal, onOneLine } from './terminal.js'
 
 const ERASE_LINE = '\r\u001b[K'
-/** The interval between two lines of progress, on a terminal and in a log. */
-const PROGRESS_EVERY_MS = { terminal: 80, log: 10_000 }
+const REDRAW_MS = 80
 
-/** The time of the last line of progress, or undefined if no work is reporting its progress. */
-let progressAt: number | undefined
+/** When the line of progress was drawn, or -Infinity if none is visible. */
+let drawnAt = -Infinity
 
 /** Writes one line for the operator. */
 export function note(line: string): void {
@@ -14,20 +13,17 @@ export function note(line: string): void {
   process.stderr.write(`${forTerminal(line)}\n`)
 }
 
-/** Shows the progress of long work. A terminal has one line that is redrawn, and a log gets a line now and then. */
+/** Shows the progress of long work in one line, which is redrawn. Prints nothing unless stderr is a terminal. */
 export function showProgress(line: string): void {
   const { isTTY, columns } = process.stderr
-  const now = performance.now()
-  progressAt ??= isTTY ? -Infinity : now
-  if (now - progressAt < PROGRESS_EVERY_MS[isTTY ? 'terminal' : 'log']) return
-  progressAt = now
-  const text = onOneLine(line)
+  if (!isTTY || performance.now() - drawnAt < REDRAW_MS) return
+  drawnAt = performance.now()
   // A pseudo-terminal without a size has 0 columns.
-  process.stderr.write(isTTY ? ERASE_LINE + text.slice(0, Math.max((columns || 80) - 1, 20)) : `${text}\n`)
+  process.stderr.write(ERASE_LINE + onOneLine(line).slice(0, Math.max((columns || 80) - 1, 20)))
 }
 
 /** Erases the line of progress. */
 export function endProgress(): void {
-  if (progressAt !== undefined && process.stderr.isTTY) process.stderr.write(ERASE_LINE)
-  progressAt = undefined
+  if (drawnAt !== -Infinity) process.stderr.write(ERASE_LINE)
+  drawnAt = -Infinity
 }

@@ -45,7 +45,7 @@ export const PAUSE_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'a copy stays at its minimum rate',
     rule: 'R11',
-    edits: [{ file: BULK, find: '*= this.#growth', replace: '*= 1' }],
+    edits: [{ file: BULK, find: '2 * achieved > ', replace: '0 > ' }],
     scenario: 'spare-copies-with-what-commits-leave-over',
     seeds: 1,
   },

@@ -53,7 +53,8 @@ async function copyMsUntil(s: Script, epoch: number): Promise<number> {
 
 export const COPY_PACE_SCENARIOS: readonly Scenario[] = [
   withLongLog('spare-copies-over-a-shared-disk', (s) => copyOverSharedDisk(s, 64, 80)),
-  withLongLog('spare-copies-over-a-slow-shared-disk', (s) => copyOverSharedDisk(s, 16, 250)),
+  // The rate exceeds that of the disk for two intervals, and the queue drains in a third. The whole copy takes 750 ms.
+  withLongLog('spare-copies-over-a-slow-shared-disk', (s) => copyOverSharedDisk(s, 16, 300)),
   withLongLog('spare-copies-with-what-commits-leave-over', async (s) => {
     const writer = new SteadyWriter(s)
     s.members[1]!.crash()

@@ -14,7 +14,9 @@ export class BulkPace {
   #at: Millis
   /** The mean wait of a commit that this work does not explain. */
   #usualMs: Millis = 0
-  #growth: number = BULK.firstGrowth
+  /** A moving average of the waits. The usual wait follows it downwards, so one fast interval sets no standard. */
+  #averageMs: Millis = 0
+  #fellAt: Millis = -Infinity
   /** The end of the last interval that had commits, if they were delayed. */
   #delayedAt: Millis = -Infinity
   /** The beginning of the current interval of measurement, and the bytes spent in it. */
@@ -49,30 +51,34 @@ export class BulkPace {
     const before = this.#interval
     const totals = this.#totals()
     this.#interval = { at: now, totals, bytes: 0 }
+    const wasDelayed = now - this.#delayedAt <= CURRENT_MS
     const elapsedMs = now - before.at
     const achieved = before.bytes / elapsedMs
     const waitedMs = totals.waitedMs - before.totals.waitedMs
     const count = totals.count - before.totals.count
     // The differences are negative once after a core has been reloaded.
     if (count > 0 && waitedMs >= 0) {
-      this.#learn(waitedMs / count)
+      this.#learn(now, waitedMs / count)
       this.#delayedAt = this.#isDelay(waitedMs / count, (elapsedMs - waitedMs) / count) ? now : -Infinity
     }
     if (this.#isDelay(totals.pendingMs, Infinity)) this.#delayedAt = now
-    if (this.#delayedAt === now) {
-      if (this.#bytesPerMs > BULK.minBytesPerMs) this.#growth = BULK.growth
+    // A single short delay may be jitter, and only stops the growth.
+    if (this.#delayedAt === now && (wasDelayed || totals.pendingMs > BULK.intervalMs)) {
+      if (this.#bytesPerMs > BULK.minBytesPerMs) this.#fellAt = now
       this.#bytesPerMs = Math.max(BULK.minBytesPerMs, BULK.decrease * Math.min(this.#bytesPerMs, achieved))
     } else if (now - this.#delayedAt > CURRENT_MS && 2 * achieved > this.#bytesPerMs) {
       // A rate that the work is far from reaching has not been shown to be harmless, and does not grow.
-      this.#bytesPerMs *= this.#growth
+      this.#bytesPerMs *= this.#fellAt === -Infinity ? BULK.firstGrowth : BULK.growth
     }
     assert(this.#bytesPerMs >= BULK.minBytesPerMs, 'bulk work always makes progress')
   }
 
-  #learn(waitMs: Millis): void {
+  #learn(now: Millis, waitMs: Millis): void {
     // A delay that remains at the minimum rate has another cause, such as a higher load.
-    if (this.#bytesPerMs === BULK.minBytesPerMs) this.#usualMs = waitMs
-    else if (waitMs < this.#usualMs) this.#usualMs += BULK.smoothing * (waitMs - this.#usualMs)
+    if (this.#bytesPerMs === BULK.minBytesPerMs && now - this.#fellAt > BULK.drainMs)
+      this.#usualMs = this.#averageMs = waitMs
+    this.#averageMs += BULK.smoothing * (waitMs - this.#averageMs)
+    this.#usualMs = Math.min(this.#usualMs, this.#averageMs)
   }
 
   /** `idleMs` is the mean time between two waits. */

@@ -1,6 +1,6 @@
 // Measures how long entries wait for their commit at this member, for the pace of bulk work (PROTOCOL 5 R11). One entry
 // is timed at a time, so the waits do not overlap, and the rest of the time is what commits leave over.
-import type { Index, Millis } from '@coppice/protocol'
+import { CURRENT_MS, type Index, type Millis } from '@coppice/protocol'
 import type { Services } from './services.js'
 
 type Needs = Pick<Services, 'log' | 'role' | 'step'>
@@ -26,11 +26,11 @@ export class CommitWaits {
     this.#s = s
   }
 
-  readonly totals = (): CommitTotals => ({
-    count: this.#count,
-    waitedMs: this.#waitedMs,
-    pendingMs: this.#awaited === 0 ? 0 : this.#s.step.now - this.#since,
-  })
+  readonly totals = (): CommitTotals => {
+    const ms = this.#s.step.now - this.#since
+    // A group that cannot commit, for example without a quorum, leaves everything over.
+    return { count: this.#count, waitedMs: this.#waitedMs, pendingMs: this.#awaited === 0 || ms > CURRENT_MS ? 0 : ms }
+  }
 
   /** Called after each step. */
   update(): void {

@@ -105,14 +105,14 @@ export class Backfill implements Task {
     })
   }
 
-  #finish({ top, at }: Span): void {
+  #finish({ top, at, fetchedBytes }: Span): void {
     const { commits, recovered, step } = this.#s
     const journal = recovered.changes
     assert(at <= top && this.#nextAt === Infinity, 'one span at a time is copied, towards the oldest block')
     // Newer damage may have been found meanwhile.
     if (journal.intactFrom === top) journal.intactFrom = at
     this.#pace ??= new BulkPace(step.now, commits.totals)
-    this.#pace.spend(step.now, top - at)
+    this.#pace.spend(step.now, Math.max(fetchedBytes, (top - at) * HISTORY.verifiedPart))
     this.#nextAt = Math.max(step.now, this.#pace.dueAt)
     if (journal.missingBytes > 0) return
     this.#pace = undefined
