@@ -11,8 +11,6 @@ const timeouts = (minutes: number): Options => ({ testTimeout: minutes * 60_000,
 
 const common: Options = {
   experimental,
-  // One for each of two cores: by default vitest leaves one idle.
-  maxWorkers: 2,
   ...timeouts(1),
   // A busy host can delay anything that a test waits for.
   expect: { poll: { timeout: 30_000 } },
@@ -43,6 +41,8 @@ function onBuild(name: string, folders: string, options: Options): TestProjectIn
 export default defineConfig({
   test: {
     experimental,
+    // One for each of two cores: by default vitest leaves one idle. A project's own value would override --maxWorkers.
+    maxWorkers: 2,
     projects: [
       // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
       onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
