@@ -1,5 +1,5 @@
-// Internals of the store for this repository's own programs: the simulator, its scenarios and the tests. They may
-// change at any time.
+// Internals of the store for this repository's own programs: the command, the simulator and the tests. They may change
+// at any time.
 export { decodeSession } from './core/store/lifetimes/session-table.js'
 export { RECORD_PREFIX } from './core/access/records-of-keys.js'
 export { decodeLock } from './core/store/locks/lock-record.js'
@@ -123,3 +123,4 @@ export { Bank } from './client/bank/bank.js'
 export { CRASH_POINTS } from './client/bank/bank-records.js'
 export { encodeRevokeLeases } from './core/wire/revoke-leases.js'
 export { workDone } from './core/table/work.js'
+export { leaseOfSession } from './core/etcd/lease-text.js'

@@ -124,6 +124,23 @@ describe('a guess', () => {
     expect(await db.kv.get('bound')).toBeUndefined()
   })
 
+  test("lease revoke with etcdctl's ID ends that lease, and not the session with the same digits", async () => {
+    await using other = await db.session({ name: 'bystander' })
+    const lease = String(other.id).padStart(16, '0')
+    const body = JSON.stringify({ ID: String(BigInt(`0x${lease}`)), TTL: 300 })
+    const granted = await fetch(`http://${cluster.replicas[0]!.address}/v3/lease/grant`, { method: 'POST', body })
+    expect(granted.status).toBe(200)
+    await guess(`lease revoke ${lease}`)
+    const names = []
+    for await (const { name } of db.sessions()) names.push(name)
+    expect(names).toEqual(['bystander'])
+  })
+
+  test('kv put with @FILE stores the word, and names the flag for a file', async () => {
+    expect((await shell('touch data && coppice kv put at @data')).err).toContain('use --file')
+    expect(await db.kv.get('at')).toBe('@data')
+  })
+
   test('lock --wait 0s runs the job if the lock is free, and only then', async () => {
     const lock = await db.lock('cron')
     expect((await shell('coppice lock cron --wait 0s -- touch ran')).code).toBe(4)

@@ -171,6 +171,13 @@ test.each([
   ['agent -dev', 'dev'],
   ['get a c', 'kv ls --start=a --end=c'],
   ['lock a --ttl 5s', 'lock a --ttl 5s -- COMMAND'],
+  ['lock a --ttl 5s sh -c job', 'lock a --ttl 5s -- sh -c job'],
+  ['get a --from-key --keys-only', 'kv ls --start a'],
+  ['del a --from-key', 'kv del --help'],
+  ['kv put -cas a b', 'kv put a b --if-absent'],
+  ['lease revoke 17', 'session revoke 17'],
+  ['lease revoke 0000000000000017', 'session revoke --lease 0000000000000017'],
+  ['session revoke 0000000000abc123', 'session revoke --lease 0000000000abc123'],
   ['del a --prev-kv', 'kv del --help'],
 ])('the error for "%s" suggests "%s"', (typed, meant) => {
   expect(suggestionFor(program, typed.split(' '))).toBe(`coppice ${meant}`)
@@ -180,6 +187,10 @@ test.each(['frobnicate', 'kv get a b c', 'kv put a b --ttl soon', 'kv', 'kv del 
   'the error for "%s" suggests nothing',
   (typed) => expect(suggestionFor(program, typed.split(' '))).toBeUndefined(),
 )
+
+test.each(['compact 5', 'defrag', 'role list', 'auth status'])('the error for "%s" refers to etcdctl', (typed) => {
+  expect(suggestionFor(program, typed.split(' '))).toBe(`etcdctl --endpoints REPLICA ${typed}`)
+})
 
 test('every translation names a command and flags that exist', () => {
   for (const [, meant] of FOREIGN_COMMANDS) {

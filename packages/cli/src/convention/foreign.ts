@@ -23,7 +23,9 @@ export const FOREIGN_COMMANDS: readonly (readonly [typed: RegExp, meant: string]
   [/^(snapshot|backup) restore\b/, 'init --listen HOST --restore'],
   [/^(leases?|sessions)( ls| list)?$/, 'session ls .'],
   [/^lease timetolive\b/, 'session ls .'],
-  [/^lease revoke\b/, 'session revoke'],
+  // etcdctl and the dashboard print 16 hexadecimal digits, which must not be read as the id of another session.
+  [/^(lease|session) (revoke|rm|del|delete|remove|destroy)(?= [\da-f]{16}$)/, 'session revoke --lease'],
+  [/^(lease revoke|session destroy)\b/, 'session revoke'],
   [/^(lease grant|session create)\b/, 'kv put KEY VALUE --ttl DURATION .'],
   [/^(lock|semaphores?)( ls| list)$|^semaphores$/, 'locks .'],
   [/^locks? (release|rm|del|delete|remove)\b/, 'unlock'],
@@ -36,6 +38,10 @@ export const FOREIGN_COMMANDS: readonly (readonly [typed: RegExp, meant: string]
   [/^check perf$/, 'bench put .'],
   [/^agent$/, 'dev .'],
 ]
+
+/** The commands that only etcdctl has. It can send them to any replica. */
+export const ETCDCTL_ONLY =
+  /^(compact(ion)?|defrag|role|auth|alarm disarm|lease keep-alive|user (get|passwd|(grant|revoke)-role))( |$)/
 
 interface ForeignFlag {
   /** Whether a value follows the flag. */
@@ -67,6 +73,7 @@ export const FOREIGN_FLAGS: ReadonlyMap<string, ForeignFlag> = new Map<string, F
   ['rev', { takesValue: true, flag: '--at' }],
   ['modify-index', { takesValue: true, flag: '--if-version' }],
   ['lease', { takesValue: true, flag: '--ttl=DURATION' }],
+  ['from-key', { insteadOfGet: ['ls'] }],
   ['print-value-only', {}],
   ['cas', {}],
   ['cluster', {}],

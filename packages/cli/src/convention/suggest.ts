@@ -2,7 +2,7 @@
 import { withoutSecrets } from '@coppice/protocol'
 import type { Command } from 'commander'
 import { shellWord } from '../base/command-line.js'
-import { FOREIGN_COMMANDS, FOREIGN_FLAGS } from './foreign.js'
+import { ETCDCTL_ONLY, FOREIGN_COMMANDS, FOREIGN_FLAGS } from './foreign.js'
 import { isFlag, optionOf, pathOf, readLine, subcommandOf } from './line.js'
 import { withPrefixAsOption } from './prefix.js'
 
@@ -15,12 +15,14 @@ interface Parts {
 
 /**
  * Returns a command that differs from the typed one and that `program` accepts, quoted for a shell. If only the name of
- * the command can be translated, returns the call of its help.
+ * the command can be translated, returns the call of its help. A task that needs etcdctl gets etcdctl's command.
  */
 export function suggestionFor(program: Command, args: readonly string[]): string | undefined {
-  const typed = partsOf(program, args)
+  const typed = partsOf(program, withSeparator(program, args))
   const words = withKnownCommand(program, typed.words)
   const { command, operands } = readLine(program, words)
+  if (ETCDCTL_ONLY.test(words.join(' ')) && typed.flags.length === 0)
+    return withoutSecrets(['etcdctl', '--endpoints', 'REPLICA', ...args].map(shellWord).join(' '))
   const meant = withKnownFlags(program, { ...typed, words })
   const lacksProgram = command.registeredArguments[1]?.name() === 'command' && operands.length === 1
   const rest = lacksProgram && typed.rest.length < 2 ? ['--', 'COMMAND'] : typed.rest
@@ -28,6 +30,14 @@ export function suggestionFor(program: Command, args: readonly string[]): string
   const isSame = line.toSorted().join('\0') === args.toSorted().join('\0')
   if (!isSame && isAccepted(program, line)) return withoutSecrets(['coppice', ...line].map(shellWord).join(' '))
   return command === readLine(program, args).command ? undefined : `coppice ${pathOf(command).join(' ')} --help`
+}
+
+/** consul takes the program of a lock and its flags without `--` before them. */
+function withSeparator(program: Command, args: readonly string[]): readonly string[] {
+  const { command, operands, unknownOptions } = readLine(program, args)
+  const start = operands[1]?.at ?? Infinity
+  const hasProgramFlags = command.registeredArguments[1]?.name() === 'command' && (unknownOptions[0]?.at ?? 0) > start
+  return hasProgramFlags && !args.includes('--') ? args.toSpliced(start, 0, '--') : args
 }
 
 function partsOf(program: Command, args: readonly string[]): Parts {
@@ -76,11 +86,18 @@ function withKnownCommand(program: Command, words: readonly string[]): string[] 
 function withKnownFlags(program: Command, { words, flags }: Parts): Omit<Parts, 'rest'> | undefined {
   const meant = { words, flags: [] as string[][] }
   const nameOf = (flag: string): string => flag.replace(/^--?|=.*/gs, '')
+  const isGiven = (name: string): boolean => flags.some(([flag]) => nameOf(flag!) === name)
+  // consul's -cas without an index writes only a new key. An unconditional write is no translation of that.
+  if (isGiven('cas') && !isGiven('modify-index')) meant.flags.push(['--if-absent'])
   if (pathOf(readLine(program, words).command).join(' ') === 'kv get') {
-    const instead = flags.map(([flag]) => FOREIGN_FLAGS.get(nameOf(flag!))?.insteadOfGet).find(Boolean)
-    if (instead !== undefined) meant.words = ['kv', ...instead, ...words.slice(2)]
+    const instead = [...FOREIGN_FLAGS].find(([name, { insteadOfGet }]) => insteadOfGet && isGiven(name))?.[1]
+      .insteadOfGet
+    const start = isGiven('from-key') ? ['--start'] : []
+    if (instead !== undefined) meant.words = ['kv', ...instead, ...start, ...words.slice(2)]
   }
   const { command, operands } = readLine(program, meant.words)
+  // Without a flag that selects keys, any other command would do something else than the user asked for.
+  const isRead = ['ls', 'count'].includes(command.name())
   for (const [flag, ...value] of flags as [string, ...string[]][]) {
     const name = nameOf(flag)
     const values = flag.includes('=') ? [flag.slice(flag.indexOf('=') + 1)] : value
@@ -90,7 +107,7 @@ function withKnownFlags(program: Command, { words, flags }: Parts): Omit<Parts, 
     if (name === 'token' && !/^\d+$/.test(values[0] ?? '')) continue
     if (own !== undefined && (own.required || values.length === 0))
       meant.flags.push(optionOf(command, flag.split('=')[0]!) === own ? [flag, ...value] : [own.long!, ...values])
-    else if (foreign === undefined) return undefined
+    else if (foreign === undefined || (foreign.insteadOfGet !== undefined && !isRead)) return undefined
     else if (foreign.flag?.includes('=') === true) meant.flags.push(foreign.flag.split('='))
     else if (foreign.flag !== undefined) {
       // A watch starts from a version, and a read is at one.

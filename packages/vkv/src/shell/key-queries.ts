@@ -17,7 +17,7 @@ import {
   TABLE_SESSIONS,
 } from '../core/wire/queries.js'
 import { decodeEntryReply, decodeRangeReply } from '../core/wire/replies.js'
-import { leaseText } from './lease-text.js'
+import { leaseText } from '../core/etcd/lease-text.js'
 
 const PAGE_ENTRIES = 50
 const MAX_SHOWN_BYTES = 256 * 1024

@@ -9,7 +9,7 @@ import { decodeSession } from '../core/store/lifetimes/session-table.js'
 import { decodeLock } from '../core/store/locks/lock-record.js'
 import { encodeRange, TABLE_SESSIONS } from '../core/wire/queries.js'
 import { decodeRangeReply, type RangeEntry } from '../core/wire/replies.js'
-import { leaseOfSession } from './lease-text.js'
+import { leaseOfSession } from '../core/etcd/lease-text.js'
 
 /** Maximum number of entries in a response, which is meant for people to read. */
 const MOST = 100

@@ -1,4 +1,5 @@
 // coppice kv: the key-value store from a shell.
+import { existsSync } from 'node:fs'
 import { ExitError, EXIT, exitCodeOf } from '@coppice/server/internal/base'
 import { InvalidArgumentError, type Command } from 'commander'
 import { commandLike, shellOption } from '../../base/command-line.js'
@@ -8,6 +9,7 @@ import { countOption, durationOption } from '../../base/options.js'
 import { note, print, printJson } from '../../base/output.js'
 import type { Settings } from '../../base/settings.js'
 import { readBytes } from '../../base/text-file.js'
+import { warn } from '../../base/warnings.js'
 import { exportTree } from '../../kv/export.js'
 import { importTree } from '../../kv/import.js'
 import { jsonField } from '../../kv/show.js'
@@ -67,6 +69,9 @@ function addPut(kv: Command): void {
       ) => {
         const settings = settingsFor(command)
         const bytes = valueOf(value, flags.file)
+        // consul reads @FILE as the content of that file.
+        if (value?.startsWith('@') === true && existsSync(value.slice(1)))
+          warn('a value that begins with @ is stored as it is; use --file to store the content of the file')
         const { ifVersion, ifAbsent, ttl, idempotencyKey } = flags
         const options = { ttl, idempotencyKey, ifVersion, ifAbsent }
         const result = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.kv.bytes.put(key, bytes, options))

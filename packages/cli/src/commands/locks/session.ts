@@ -1,5 +1,7 @@
 // coppice session: lists and revokes sessions.
 import { ExitError, EXIT } from '@coppice/server/internal/base'
+import type { Db } from '@coppice/vkv'
+import { leaseOfSession } from '@coppice/vkv/internal'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { countOption } from '../../base/options.js'
@@ -32,16 +34,27 @@ export function addSession(program: Command): void {
   session
     .command('revoke')
     .description('revoke a session and delete the keys bound to it; exit code 3 when it does not exist')
-    .argument('<id>', 'the id that "coppice session ls" shows', countOption(1))
+    .argument('[id]', 'the id that "coppice session ls" shows', countOption(1))
+    .option('--lease <hex>', 'instead of an id: the ID of an etcd lease, as etcdctl and the dashboard show it')
     .addHelpText(
       'after',
       '\nThe owner of the session notices within a third of its ttl.\n\nExample:\n  coppice session revoke 4711',
     )
-    .action(async (id: number, _flags, command: Command) => {
+    .action(async (given: number | undefined, { lease }: { lease?: string }, command: Command) => {
+      if ((given === undefined) === (lease === undefined)) command.error('error: give either an id or --lease')
       const settings = settingsFor(command)
-      const revoked = await withDb(settings, DEFAULT_TIMEOUT_MS, (db) => db.revokeSession(id))
+      const { id, revoked } = await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
+        const found = given ?? (await sessionOfLease(db, lease!))
+        return { id: found, revoked: await db.revokeSession(found) }
+      })
       if (settings.output === 'json') printJson({ id, revoked })
       if (!revoked) throw new ExitError(EXIT.notFound, `no session ${id}`)
       if (settings.output === 'table') print(`session ${id} has ended`)
     })
+}
+
+async function sessionOfLease(db: Db, lease: string): Promise<number> {
+  const wanted = lease.toLowerCase().padStart(16, '0')
+  for await (const { id, name } of db.sessions()) if (leaseOfSession(name) === wanted) return id
+  throw new ExitError(EXIT.notFound, `no lease ${lease}`)
 }
