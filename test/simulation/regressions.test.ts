@@ -84,6 +84,8 @@ test('on full disks, writes are refused, deletes succeed, and the group recovers
 test.each([
   'holders-through-outages',
   'holders-wait-to-connect',
+  'suspended-holders-wait-to-connect',
+  'backup-is-killed-under-locks',
   'holders-return-late',
   'dead-holders-in-endless-trouble',
 ])('trouble takes nothing from a live holder, and a dead one is freed: %s', async (scenario) => {

@@ -3,8 +3,11 @@ import { mutant, type MutantDefinition } from './mutant.js'
 
 const GRACE = 'vkv/dist/core/store/grace.js'
 const TROUBLE = 'replica/dist/core/parts/writes/trouble.js'
+const HELD_LOCK = 'vkv/dist/client/locks/held-lock.js'
+const LOCKS = 'vkv/dist/core/store/locks/lock-table.js'
 const OUTAGES = 'holders-through-outages'
 const STORM = 'holders-wait-to-connect'
+const SUSPENDED = 'suspended-holders-wait-to-connect'
 const ENDLESS = 'dead-holders-in-endless-trouble'
 
 export const GRACE_MUTANTS: readonly MutantDefinition[] = [
@@ -34,6 +37,23 @@ export const GRACE_MUTANTS: readonly MutantDefinition[] = [
     GRACE,
     'now < loggedAt + MAX_GRACE_MS',
     'false',
+  ),
+  mutant('trouble keeps no lock', 'G2', SUSPENDED, LOCKS, 'lock.fence === 0 || lock.granted ? 0 :', 'true ? 0 :'),
+  mutant(
+    'a suspension ends the renewals',
+    'G2',
+    SUSPENDED,
+    HELD_LOCK,
+    'signal: this.#hold.ended',
+    'signal: this.signal',
+  ),
+  mutant(
+    'a holder counts on the postponement',
+    'PROTOCOL 9',
+    SUSPENDED,
+    HELD_LOCK,
+    'return safeTtlMs(',
+    'return 60000 + safeTtlMs(',
   ),
   mutant('trouble keeps a dead holder for ever', 'G3', ENDLESS, GRACE, 'deadline + outageMs + graceMs', 'Infinity'),
   mutant('each postponement begins a new minute', 'G3', ENDLESS, GRACE, 'row[1] ?? ', ''),

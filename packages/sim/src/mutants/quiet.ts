@@ -26,6 +26,15 @@ export const QUIET_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
+    name: 'quiet clerk waits for a home that was killed',
+    rule: 'K2',
+    edits: [
+      { file: POLICY, find: 'if (id === state.home.id)', replace: 'if (id === state.home.id) return; if (false)' },
+    ],
+    scenario: 'backup-is-killed-under-locks',
+    seeds: 2,
+  },
+  {
     name: 'member forwards no renewals',
     rule: 'K3',
     edits: [{ file: FORWARDER, find: 'this.#older.has(id)', replace: 'true' }],

@@ -1,11 +1,12 @@
 // Directed scenarios for both halves of the rule for expiry (PROTOCOL 6, rules G1 to G3): the cluster's own trouble takes
 // nothing from a holder that keeps trying to renew, and a dead holder is freed within the bound.
 import { CoppiceError } from '@coppice/protocol'
-import { Db } from '@coppice/vkv/core'
+import { Db, type HeldLock } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import type { ClientHost } from '../hosts/client-host.js'
 import { AcceptQueue } from '../kernel/accept-queue.js'
 import { check } from '../kernel/violation.js'
+import { checkStillHeld } from '../oracle/progress.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 import { repeat, untilDone } from './slow-kit.js'
@@ -67,6 +68,52 @@ function underHolders(
   return untilDone(name, body, PLAN)
 }
 
+function nativeClient(s: Script, name: string, suspend = false) {
+  const { host, clerk } = s.client(name)
+  return { host, db: new Db(clerk, { text: s.c.text, suspend }) }
+}
+
+/** A holder that can be suspended, with a session and a lock for which `rival` waits. */
+async function contestedHolder(s: Script, name: string, rival: Db) {
+  const { host, db } = nativeClient(s, name, true)
+  const [lock, session] = await Promise.all([db.lock(name, { ttl: TTL_MS }), db.session({ ttl: TTL_MS })])
+  const holder = { host, lock, session, wasSuspended: false, successor: undefined as HeldLock | undefined }
+  lock.onState((state) => (holder.wasSuspended ||= state === 'suspended'))
+  const succession = rival.lock(name, { timeout: PLAN.healMs }).then((next) => (holder.successor = next))
+  const end = () => Promise.all([lock.release(), session.close(), succession.then((next) => next.release())])
+  return Object.assign(holder, { end })
+}
+
+/** Native holders wait to connect for several TTLs. One of them is also cut off until the rival has its lock. */
+async function suspendedInStorm(s: Script): Promise<void> {
+  const rival = nativeClient(s, 'rival').db
+  const holders = await Promise.all(Array.from({ length: 12 }, (_, i) => contestedHolder(s, `holder-${i}`, rival)))
+  const absent = await contestedHolder(s, 'absent', rival)
+  const all = [...holders, absent]
+  const stop = repeat(s, 20, () => {
+    for (const { host, lock, successor } of all)
+      check(!lock.valid || successor?.valid !== true, 'lock', () => `the lock of ${host.id} has two valid holders`)
+  })
+  await s.sleep(TTL_MS)
+  s.cut(absent.host.id, s.c.names)
+  limitAccepts(s, TTL_MS / 4)
+  for (const { host } of holders) for (const { id } of s.members) host.resetLinksTo(id)
+  await s.sleep(3 * TTL_MS)
+  await restartPrimary(s)
+  await s.sleep(3 * TTL_MS)
+  limitAccepts(s, undefined)
+  const isFreed = await s.until(() => absent.successor !== undefined, 5 * TTL_MS)
+  check(isFreed, 'endings', () => 'an absent holder is kept after the trouble has ended')
+  s.join(absent.host.id, s.c.names)
+  await s.sleep(2 * TTL_MS)
+  check(absent.lock.state === 'ended', 'lock', () => `a holder whose lock another has is ${absent.lock.state}`)
+  for (const { lock, session } of holders) checkStillHeld({ lock, session })
+  const suspended = holders.filter(({ wasSuspended }) => wasSuspended)
+  check(suspended.length > 0, 'lock', () => 'the storm has suspended no holder')
+  stop()
+  await Promise.all(all.map(({ end }) => end()))
+}
+
 function limitAccepts(s: Script, everyMs: number | undefined): void {
   for (const host of s.c.replicas)
     host.accepts = everyMs === undefined ? undefined : new AcceptQueue(s.c.kernel, everyMs)
@@ -116,6 +163,7 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
     limitAccepts(s, undefined)
     await s.sleep(3 * TTL_MS)
   }),
+  untilDone('suspended-holders-wait-to-connect', suspendedInStorm, PLAN),
   // The queue is on the clients' side, where no server sees it.
   underHolders('holders-return-late', 12, async (s, hosts) => {
     for (const [i, host] of hosts.entries()) host.pause((i * TTL_MS) / 6 + TTL_MS / 2)
@@ -126,11 +174,7 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
   untilDone(
     'dead-holders-in-endless-trouble',
     async (s) => {
-      const dbOf = (name: string) => {
-        const { host, clerk } = s.client(name)
-        return { host, db: new Db(clerk, { text: s.c.text }) }
-      }
-      const [dead, rival] = [dbOf('dead'), dbOf('rival')]
+      const [dead, rival] = [nativeClient(s, 'dead'), nativeClient(s, 'rival')]
       const isHeld = (): Promise<boolean> =>
         rival.db.lock('job', { wait: 0 }).then(
           (lock) => lock.release().then(() => false),

@@ -1,5 +1,5 @@
 // Directed scenarios for clients that only renew, each over one connection (PROTOCOL 6, rules K2 and K3).
-import { Db } from '@coppice/vkv/core'
+import { Db, type HeldLock, type Session } from '@coppice/vkv/core'
 import type { ClientHost } from '../hosts/client-host.js'
 import { check } from '../kernel/violation.js'
 import { checkStillHeld } from '../oracle/progress.js'
@@ -10,27 +10,33 @@ import { untilDone } from './slow-kit.js'
 const CLIENTS = 12
 const TTL_MS = 6_000
 
-/** Runs `faults` under a fleet, which must keep its sessions and end with one connection for each client. */
-function underFleet(name: string, faults: (s: Script, hosts: readonly ClientHost[]) => Promise<void>): Scenario {
+/** Runs `faults` under a fleet, which must keep its sessions or locks, and end with one connection for each client. */
+function underFleet(
+  name: string,
+  faults: (s: Script, hosts: readonly ClientHost[]) => Promise<void>,
+  holdOf = (db: Db, _i: number): Promise<Session | HeldLock> => db.session({ ttl: TTL_MS }),
+): Scenario {
   return untilDone(name, async (s) => {
     const clients = Array.from({ length: CLIENTS }, (_, i) => s.client(`quiet-${i}`))
-    const sessions = []
-    for (const { clerk } of clients) {
-      sessions.push(await new Db(clerk, { text: s.c.text }).session({ ttl: TTL_MS }))
+    const holders = []
+    for (const [i, { clerk }] of clients.entries()) {
+      const db = new Db(clerk, { text: s.c.text })
+      holders.push(await holdOf(db, i))
       await s.sleep(TTL_MS / 3 / CLIENTS)
     }
+    const signals = holders.map(({ signal }) => signal)
     await s.sleep(TTL_MS)
     await faults(
       s,
       clients.map(({ host }) => host),
     )
     await s.sleep(2 * TTL_MS)
-    for (const session of sessions) checkStillHeld({ session })
+    for (const { aborted } of signals) checkStillHeld({ 'session or lock': { valid: !aborted } })
     for (const { host } of clients) {
       const { length } = host.links.filter(({ open }) => open)
       check(length === 1, 'I19', () => `the quiet client ${host.id} has ${length} connections`)
     }
-    await Promise.all(sessions.map((session) => session.close()))
+    await Promise.all(holders.map((hold) => hold[Symbol.asyncDispose]()))
   })
 }
 
@@ -40,6 +46,12 @@ export const QUIET_SCENARIOS: readonly Scenario[] = [
     await s.sleep(TTL_MS)
     s.crash(s.c.primary!)
   }),
+  // Every second holder can be suspended, but none may need that.
+  underFleet(
+    'backup-is-killed-under-locks',
+    async (s) => s.crash(s.c.random.pick(s.members.slice(1))),
+    (db, i) => db.lock(`job/${i}`, { suspend: i % 2 === 0 }),
+  ),
   // The member still answers its clients, and does not learn that it has been evicted.
   underFleet('home-is-cut-off', async (s) => {
     const { id } = s.c.random.pick(s.members)
