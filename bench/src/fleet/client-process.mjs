@@ -1,9 +1,10 @@
 // A share of the fleet. Each client has a connection, a lease with one key, and a watch of a common prefix.
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { grpcClient } from './grpc-client.mjs'
 import { nativeClient } from './native-client.mjs'
 
-const CONNECTING_AT_ONCE = 50
+const CONNECTING_AT_ONCE = 25
 const OVERDUE_CALLS_PER_TURN = 50
 const VALUE = 'v'.repeat(1_000)
 /** This clock is the same in all processes of a host. */
@@ -13,6 +14,8 @@ const clients = []
 const latencies = []
 const made = { renewals: 0, puts: 0, gets: 0 }
 let published = 0
+const stalls = monitorEventLoopDelay({ resolution: 100 })
+stalls.enable()
 
 const CALLS = {
   renewals: ({ api }) => api.renew(),
@@ -42,6 +45,7 @@ const COMMANDS = {
     await Promise.all(rates.map(([name, rate]) => callAtRate(name, rate, seconds)))
   },
   publish: () => clients[0].api.put('config/a', `${++published} ${now()}`).then(() => published),
+  longestStallMs: () => stalls.max / 1e6,
   takeLatencies: () => latencies.splice(0),
   countKeys: (role) => clients[0].api.count(`${role}/`),
   lostLeases: async () => (await Promise.all(clients.map(({ api }) => api.isHeld()))).filter((isHeld) => !isHeld),

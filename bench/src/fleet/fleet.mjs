@@ -14,14 +14,8 @@ export async function startFleet(atEnd, access, clients) {
   }
   const ids = Array.from({ length: clients }, (_, i) => i + 1)
   const publisher = await start([clients + 1], 'publisher')
-  const children = []
-  for (let i = 0; i < processes; i++)
-    children.push(
-      await start(
-        ids.filter((id) => id % processes === i),
-        'member',
-      ),
-    )
+  const shares = Array.from({ length: processes }, (_, i) => ids.filter((id) => id % processes === i))
+  const children = await Promise.all(shares.map((share) => start(share, 'member')))
   return {
     processes,
     /** Resolves with the results of all processes, concatenated. */

@@ -1,17 +1,16 @@
 // One member of the fleet, through etcd's API. It has one connection, and moves to another server when that or one of
 // its streams ends. The watch then resumes after its last revision.
-import { connect } from 'node:http2'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createSecureContext } from 'node:tls'
 import protobuf from 'protobufjs/minimal.js'
+import { GrpcConnection } from './grpc-connection.mjs'
 
 const RETRY_MS = 500
 const MAX_ATTEMPTS = 120
-const secureContext = createSecureContext()
 
 export async function grpcClient({ addresses, tls, token, renews }, { id, key, ttlSeconds, prefix, onEvent }) {
   let session
-  let keepAlives
+  let sendKeepAlive
+  const keepAlive = frame({ 1: id })
   let server = id
   let nextRevision = 0
   /** The callbacks of the keep-alives that have no response yet. */
@@ -19,12 +18,7 @@ export async function grpcClient({ addresses, tls, token, renews }, { id, key, t
   let onWatching
   const watching = new Promise((resolve) => (onWatching = resolve))
 
-  const open = (path, onMessage) => {
-    const headers = { ':method': 'POST', ':path': `/etcdserverpb.${path}`, 'content-type': 'application/grpc' }
-    const stream = session.request({ ...headers, te: 'trailers', ...(token && { token }) })
-    // Every failure also closes the stream, which its user handles.
-    return stream.on('error', () => undefined).on('data', messagesTo(onMessage))
-  }
+  const open = (path, onMessage, onEnd) => session.open(`/etcdserverpb.${path}`, messagesTo(onMessage), onEnd)
   const onWatchResponse = ({ 1: [header], 11: events = [] }) => {
     nextRevision ||= decode(header)[3][0] + 1
     onWatching()
@@ -35,30 +29,22 @@ export async function grpcClient({ addresses, tls, token, renews }, { id, key, t
     }
   }
   const dial = () => {
-    const url = `${tls ? 'https' : 'http'}://${addresses[server % addresses.length]}`
-    // The servers are this benchmark's own, and etcd signs its certificates itself.
-    const own = (session = connect(url, { secureContext, rejectUnauthorized: false }))
+    const own = (session = new GrpcConnection(addresses[server % addresses.length], tls, token))
     const leave = () => {
       if (session !== own) return
       session = undefined
       server += 1 + Math.floor(Math.random() * (addresses.length - 1))
-      // Node can crash if a session is destroyed within one of its own events.
-      setImmediate(() => {
-        own.destroy()
-        setTimeout(dial, Math.random() * 2 * RETRY_MS)
-      })
+      own.close()
+      setTimeout(dial, Math.random() * 2 * RETRY_MS)
     }
-    own.on('error', leave).on('goaway', leave).on('close', leave)
-    const watch = open('Watch/Watch', (response) => session === own && onWatchResponse(response))
-    keepAlives = open('Lease/LeaseKeepAlive', (response) => session === own && renewals.shift()(response))
-    for (const stream of [watch, keepAlives]) stream.on('end', leave).on('close', leave)
-    watch.write(frame({ 1: { 1: prefix, 2: endOf(prefix), 3: nextRevision } }))
-    renewals.forEach(() => keepAlives.write(frame({ 1: id })))
+    open('Watch/Watch', onWatchResponse, leave)(frame({ 1: { 1: prefix, 2: endOf(prefix), 3: nextRevision } }))
+    sendKeepAlive = open('Lease/LeaseKeepAlive', (response) => renewals.shift()(response), leave)
+    renewals.forEach(() => sendKeepAlive(keepAlive))
   }
   const call = async (path, request) => {
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      if (session?.destroyed === false) {
-        const response = await new Promise((resolve) => open(path, resolve).on('close', resolve).end(frame(request)))
+      if (session !== undefined) {
+        const response = await new Promise((resolve) => open(path, resolve, resolve)(frame(request), true))
         if (response !== undefined) return response
       }
       await sleep(RETRY_MS)
@@ -68,7 +54,7 @@ export async function grpcClient({ addresses, tls, token, renews }, { id, key, t
   const renew = () =>
     new Promise((resolve) => {
       renewals.push(resolve)
-      if (session !== undefined) keepAlives.write(frame({ 1: id }))
+      if (session !== undefined) sendKeepAlive(keepAlive)
     })
 
   dial()

@@ -40,6 +40,7 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
     'killed holders freed after, s': freedAfter,
     'wrong watches': (await fleet.all('wrongWatches', changes)).length,
     'further failovers': Math.max(0, (await system.epochs()) - explained),
+    'longest stall of clients, ms': Math.max(...(await fleet.all('longestStallMs'))),
     'latest event, ms': (await fleet.all('takeLatencies')).reduce((a, b) => Math.max(a, b), 0),
   }
 }
