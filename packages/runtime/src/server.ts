@@ -83,7 +83,7 @@ export { certificateProblem, keyProblem, orderProblem, pairProblem } from './tls
 export { jsonShapeProblem } from './http/json-shape.js'
 export { IN_PROCESS } from './link/local-channel.js'
 export { hasBacklog, noteWait } from './time/backlog.js'
-export { afterInput, PacedReads } from './time/paced-reads.js'
+export { afterInput, turnToReply, PacedReads } from './time/paced-reads.js'
 export { afterTurn } from './time/turn.js'
 export { droppedOutputLines, queueStandardStreams, writeError } from './process/output.js'
 export { hasStore, STORE_NAMES } from './disk/store-kinds.js'

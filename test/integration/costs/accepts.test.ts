@@ -3,7 +3,7 @@ import { PassThrough } from 'node:stream'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { expect, test, vi } from 'vitest'
 import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
-import { afterInput, onAccepted, PacedReads } from '../../../packages/runtime/src/time/paced-reads.js'
+import { afterInput, onAccepted, PacedReads, turnToReply } from '../../../packages/runtime/src/time/paced-reads.js'
 
 const clock = vi.hoisted(() => ({ now: 1 }))
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -56,4 +56,48 @@ test('a renewal is handled while the events for thousands of streams are still b
   while (order.length <= 2_000) await nextTurn()
   expect(order.indexOf('renewal')).toBeLessThan(200)
   expect(order.filter((each) => each !== 'renewal')).toEqual([...Array(2_000).keys()])
+})
+
+test('new connections keep their half if the input causes work later in its turn', async () => {
+  let workMs = 0
+  const socket = new PassThrough()
+  const reads = new PacedReads(socket, (bytes) => {
+    clock.now += 0.5
+    queueMicrotask(() => (clock.now += 2))
+    workMs += 2.5
+    return bytes.length - 1
+  })
+  reads.push(new Uint8Array(100_000))
+  for (let connections = 0; connections < 1_000; connections++) {
+    onAccepted()
+    clock.now += 1
+    await nextTurn()
+  }
+  socket.destroy()
+  expect(workMs).toBeLessThan(1_300)
+})
+
+test.each([
+  ['thousands of connections that wait for their turn are a backlog', 3_000, 1, true],
+  ['a flood on one connection is no backlog', 1, 3_000, false],
+])('%s', async (_, connections, frames, expected) => {
+  for (let i = 0; i < 3; i++) await nextTurn()
+  clock.now += 10_000
+  const all = Array.from(
+    { length: connections },
+    () => new PacedReads(new PassThrough(), (bytes) => ((clock.now += 0.5), bytes.length - 1)),
+  )
+  for (const reads of all) reads.push(new Uint8Array(frames))
+  while (all.some(({ isBehind }) => isBehind)) await nextTurn()
+  expect(hasBacklog()).toBe(expected)
+})
+
+test('the replies to thousands of renewals take many turns, and overtake events', async () => {
+  const sent = { events: 0, replies: 0 }
+  for (let i = 0; i < 2_000; i++) afterInput(() => sent.events++)
+  const replies = Array.from({ length: 2_000 }, async () => (await turnToReply(), sent.replies++))
+  await nextTurn()
+  expect(sent.replies).toBeLessThan(300)
+  await Promise.all(replies)
+  expect(sent.events).toBeLessThan(400)
 })

@@ -6,6 +6,9 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { GrpcServer } from '../../../packages/etcd-api/src/grpc/server.js'
 import { CallersAccess } from '../../../packages/replica/src/shell/host/callers-access.js'
 import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
+import { leaseMethods } from '../../../packages/etcd-api/src/services/lease.js'
+import type { StreamingMethod } from '../../../packages/etcd-api/src/services/method.js'
+import { hasBacklog } from '../../../packages/runtime/src/time/backlog.js'
 import { KeepAlives } from '../../../packages/etcd-api/src/store/keep-alives.js'
 
 vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
@@ -87,6 +90,26 @@ test('a caller that renews the leases of many streams in turn keeps a third of t
   }
   await Promise.all([renewInTurn(), vi.runAllTimersAsync()])
   expect(longestMs).toBeLessThan(6_700)
+})
+
+test('a late keep-alive is a backlog, and its repetitions share one renewal', async () => {
+  const write = vi.fn<() => Promise<object>>(async () => {
+    await new Promise((resolve) => setTimeout(resolve, 2_000))
+    return { status: EtcdStatus.OK, revision: 1, body: { u53: () => 10_000 } }
+  })
+  const call = {
+    connection: {},
+    atEnd: () => undefined,
+    gateway: { keepAlives: new KeepAlives(), header: () => ({}) },
+    withStore: (work: (store: object) => unknown) => work({ enabled: true, write }),
+  }
+  const requests = [1n, 1n, 2n, 1n, 1n].map((id) => ({ id }))
+  const responses: unknown[] = []
+  const send = async (response: unknown) => void responses.push(response)
+  const { stream } = leaseMethods.find(({ name }) => name.endsWith('/LeaseKeepAlive')) as StreamingMethod
+  await Promise.all([stream(call as never, requests as never, send, send), vi.runAllTimersAsync()])
+  expect(responses).toMatchObject(requests)
+  expect([write.mock.calls.length, hasBacklog()]).toEqual([3, true])
 })
 
 test.each([

@@ -1,11 +1,13 @@
 // The Lease service. Leases expire by the log's time, and only the cluster's own trouble extends them (PROTOCOL 6, rule G2).
 import { randomBytes } from 'node:crypto'
 import { MAX_ETCD_TTL_S } from '@coppice/protocol'
+import { turnToReply } from '@coppice/runtime/server'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
 import * as pb from '../schema/kv.js'
 import { renewLease } from '../store/foreign-leases.js'
+import type { Renewal } from '../store/keep-alives.js'
 import { NotEnabled, type Store } from '../store/store.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
@@ -97,13 +99,29 @@ function keepAlive(
   if (!store.enabled) throw new NotEnabled()
   const { keepAlives } = call.gateway
   const renewer = keepAlives.renewerOf(call)
-  const renewing = (id: bigint): Pick<Store, 'write'> => ({ write: () => renewLease(call, store, id) })
+  const running = new Map<bigint, { readonly done: Promise<Renewal>; next?: Promise<Renewal> }>()
+  const run = async (id: bigint): Promise<Renewal> => {
+    try {
+      return await keepAlives.renew({ write: () => renewLease(call, store, id) }, renewer, id)
+    } finally {
+      await turnToReply()
+      running.delete(id)
+    }
+  }
+  // Clients repeat a keep-alive that is late. The repetitions share one renewal, or the load would grow with the delay.
+  const renew = (id: bigint): Promise<Renewal> => {
+    const earlier = running.get(id)
+    if (earlier !== undefined) return (earlier.next ??= earlier.done.then(() => renew(id)))
+    const done = run(id)
+    running.set(id, { done })
+    return done
+  }
   return new Promise((resolve, reject) => {
     const renewAll = async (): Promise<void> => {
       let sent = Promise.resolve()
       let count = 0
       for await (const { id } of requests) {
-        sent = Promise.all([keepAlives.renew(renewing(id), renewer, id), sent]).then(([{ revision, ttlMs }]) =>
+        sent = Promise.all([renew(id), sent]).then(([{ revision, ttlMs }]) =>
           send({ header: call.gateway.header(store, revision), id, ttl: ttlMs / 1_000 }),
         )
         // A failure must end the stream at once, even while the client sends nothing.

@@ -2,6 +2,7 @@
 // record (PROTOCOL 6, rule K1).
 import { RenewalBatch, Renewer } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
+import { noteWait } from '@coppice/runtime/server'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, type Revision } from '@coppice/vkv/etcd'
 import type { Call } from '../services/method.js'
 import type { Store } from './store.js'
@@ -23,7 +24,7 @@ const FIRST_WAIT_MS = 20
  */
 const USABLE_TTL_PART = 2 / 3
 
-interface Renewal {
+export interface Renewal {
   readonly revision: Revision
   /** 0 if the lease does not exist. */
   readonly ttlMs: number
@@ -61,6 +62,7 @@ export class KeepAlives {
       this.#timer = setTimeout(this.flush, Math.floor(batch.dueAt - now))
     })
     const { status, revision, body } = await store.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
+    noteWait(now)
     const ttlMs = status === EtcdStatus.OK ? body.u53() : 0
     renewer.remember(id, now, ttlMs * USABLE_TTL_PART)
     return { revision, ttlMs }

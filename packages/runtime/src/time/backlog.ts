@@ -1,4 +1,4 @@
-// Tells whether the clients of this process have lately had to wait to connect or to log in (PROTOCOL 6, rule G1).
+// Tells whether the clients of this process have lately had to wait to connect, log in or renew (PROTOCOL 6, rule G1).
 import { monotonicMs } from './timers.js'
 
 /** A wait of this many ms is a backlog, which then counts for as long again. */

@@ -7,16 +7,16 @@ import { atEndOfTurn } from './turn.js'
 
 /** A turn spends about this many ms on new input, and the same on waiting input. A frame is never interrupted. */
 const PHASE_MS = 6
-/** Clients' input waits for at most this many ms while new connections are accepted. */
-const ACCEPT_MS = 12
+/** New connections get as many ms as all other work has taken since their last phase, within these bounds. */
+const ACCEPT_MS = { least: 12, most: 100 }
 /** The share of one waiting connection before the next one is served, in ms. */
 const SLICE_MS = 0.5
 /** Pausing a socket costs two system calls, which is not worthwhile for less input. */
 const PAUSE_FROM_BYTES = 4 * 1024
 /** Beyond this much waiting input in the process, new input is handled at once, because memory matters more. */
 const MAX_WAITING_BYTES = 64 * 1024 * 1024
-/** The writes of this many streams take about as long as a phase. */
-const SENDERS_PER_TURN = 64
+/** The streams that are written in a turn. Events get less while connections, input or replies are waiting. */
+const PER_TURN = { replies: 128, events: 64, yieldingEvents: 8 }
 
 /**
  * Handles input, and asks `mayGoOn` between two frames. Returns the number of trailing bytes that it has left.
@@ -30,20 +30,24 @@ interface Pausable {
   prependListener(event: 'end' | 'close', listener: () => void): unknown
 }
 
-/** The connections with waiting input, in the order in which they are served. */
-const waiting = new Set<PacedReads>()
+/** The connections with waiting input, in the order in which they are served, and since when each has waited. */
+const waiting = new Map<PacedReads, number>()
 let waitingBytes = 0
 let isServingDue = false
 /** The end of the current phase or slice; 0 if this turn has had no input yet. */
 let endsAt = 0
 /** The end of the time for new connections; 0 outside that time. */
 let acceptsUntil = 0
+let acceptsEndedAt = 0
 let hasAccepted = false
 /** Since when every turn has brought a connection; 0 if the last one has not. */
 let acceptingSince = 0
 /** The senders of watch events that wait for a turn, and the number that this turn has run. */
 const senders: (() => void)[] = []
 let sendersInTurn = 0
+/** The same for the replies to renewals. */
+const replies: (() => void)[] = []
+let repliesInTurn = 0
 
 const endPhase = (): void => void (endsAt = 0)
 
@@ -53,7 +57,9 @@ const endPhase = (): void => void (endsAt = 0)
  */
 export function onAccepted(): void {
   hasAccepted = true
-  acceptsUntil ||= monotonicMs() + ACCEPT_MS
+  const now = monotonicMs()
+  const othersMs = acceptingSince === 0 ? 0 : now - acceptsEndedAt
+  acceptsUntil ||= now + Math.min(Math.max(othersMs, ACCEPT_MS.least), ACCEPT_MS.most)
   serveSoon()
 }
 
@@ -64,8 +70,19 @@ export function onAccepted(): void {
  */
 export function afterInput(send: () => void): void {
   serveSoon()
-  if (senders.length > 0 || acceptsUntil !== 0 || sendersInTurn++ >= SENDERS_PER_TURN) senders.push(send)
+  if (senders.length > 0 || acceptsUntil !== 0 || sendersInTurn++ >= PER_TURN.events) senders.push(send)
   else send()
+}
+
+/**
+ * Returns a promise if the reply to a renewal must wait for a later turn. The first commit after a stall completes those
+ * of a whole fleet, and a server that wrote them all at once would be silent for long enough to cause another failover.
+ * @internal
+ */
+export function turnToReply(): Promise<void> | undefined {
+  serveSoon()
+  if (replies.length === 0 && repliesInTurn++ < PER_TURN.replies) return undefined
+  return new Promise((resume) => replies.push(resume))
 }
 
 function hasTime(): boolean {
@@ -77,7 +94,7 @@ function hasTime(): boolean {
 }
 
 function enqueue(reads: PacedReads): void {
-  waiting.add(reads)
+  if (!waiting.has(reads)) waiting.set(reads, monotonicMs())
   serveSoon()
 }
 
@@ -100,21 +117,22 @@ function serveWaiting(): void {
   // The waiting input also gets the share of the new input that was held back.
   const phaseEndsAt = monotonicMs() + (acceptsUntil === 0 ? 1 : 2) * PHASE_MS
   acceptsUntil = 0
+  acceptsEndedAt = monotonicMs()
   // A connection that still has input is added again, so this loop comes back to it.
-  for (const reads of waiting) {
+  for (const [reads, since] of waiting) {
     const now = monotonicMs()
-    if (now >= phaseEndsAt) {
-      enqueue(reads)
-      break
-    }
+    if (now >= phaseEndsAt) break
+    noteWait(since)
     waiting.delete(reads)
     endsAt = now + SLICE_MS
     reads.serve()
   }
   endPhase()
-  sendersInTurn = 0
-  for (const send of senders.splice(0, SENDERS_PER_TURN)) send()
-  if (senders.length > 0) serveSoon()
+  sendersInTurn = repliesInTurn = 0
+  for (const resume of replies.splice(0, PER_TURN.replies)) resume()
+  const isBehind = acceptingSince !== 0 || waiting.size > PER_TURN.events || replies.length > 0
+  for (const send of senders.splice(0, isBehind ? PER_TURN.yieldingEvents : PER_TURN.events)) send()
+  if (waiting.size + replies.length + senders.length > 0) serveSoon()
 }
 
 /** @internal The input of one connection. */
