@@ -4,10 +4,12 @@ import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/session-op
 
 export async function nativeClient(
   { url, token, suspend, library = '@coppice/vkv' },
-  { key, ttlSeconds, prefix, onEvent },
+  { id, key, ttlSeconds, prefix, onEvent },
 ) {
   const { connect } = await import(library)
-  const db = await connect(url, { token, timeout: '60s', ...(suspend && { suspend }) })
+  // One address, as with a DNS name. With three, a new client makes nine connections instead of four.
+  const ownUrl = url.replace(/(?<=[/@])[\d.:,]+(?=$|[/?#])/, (all) => all.split(',')[id % 3])
+  const db = await connect(ownUrl, { token, timeout: '60s', ...(suspend && { suspend }) })
   const session = await db.session({ ttl: 1_000 * ttlSeconds })
   await db.kv.put(key, 'x'.repeat(200), { session })
   const watch = db.kv.watch(prefix)
