@@ -5,7 +5,7 @@ import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
 const CLIENTS = 60
 
 /** Starts clerks that only renew a lease, and lets them become quiet. */
-async function startFleet(ttlMs = 10_000, version?: number, isCrowded?: () => boolean) {
+async function startFleet(ttlMs = 10_000, version?: number, isCrowded?: () => boolean, suspends = false) {
   const cluster = new FakeCluster()
   const { time, network } = cluster
   network.version = version ?? network.version
@@ -15,7 +15,7 @@ async function startFleet(ttlMs = 10_000, version?: number, isCrowded?: () => bo
     const renew = () => {
       time.clock.after(ttlMs / 3, renew)
       clerk
-        .submit(bytesOf('r'), { renewal: true, periodic: true, timeoutMs: (2 * ttlMs) / 3 })
+        .submit(bytesOf('r'), { renewal: true, periodic: true, suspends, timeoutMs: (2 * ttlMs) / 3 })
         .catch((error) => failures.push(error))
     }
     time.clock.after((i * ttlMs) / 3 / CLIENTS, renew)
@@ -336,6 +336,31 @@ test('the clients of a crowded process open no spare connections when it stalls'
   const { time, network } = await startFleet(10_000, undefined, () => true)
   for (let step = 0; step < 40; step++, time.now += 300) await time.settle()
   expect(network.dials).toEqual([])
+})
+
+test('holders that can be suspended wait for a slow group with at most two connections', async () => {
+  const { cluster, time, network, failures } = await startFleet(10_000, undefined, undefined, true)
+  cluster.stuck = true
+  for (let second = 0; second < 20; second++) {
+    await time.run(1_000)
+    expect(network.links.size).toBeLessThanOrEqual(2 * CLIENTS)
+  }
+  expect(network.dials.filter((address) => !address.startsWith('r'))).toEqual([])
+  cluster.stuck = false
+  cluster.commitAll()
+  await time.run(10_000)
+  failures.length = 0
+  await time.run(10_000)
+  expect([failures, network.links.size]).toEqual([[], CLIENTS])
+})
+
+test('holders that can be suspended renew in time when two of three members are unreachable', async () => {
+  const { time, network, failures, linksTo } = await startFleet(10_000, undefined, undefined, true)
+  network.silent.add('r2:1').add('r3:1')
+  await time.run(3_000)
+  for (const link of [...linksTo('r2'), ...linksTo('r3')]) if (link.open) link.break('nothing received for 3 s')
+  await time.run(30_000)
+  expect(failures).toEqual([])
 })
 
 test('a client with a late renewal keeps its home until another member answers', async () => {

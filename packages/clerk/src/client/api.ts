@@ -48,6 +48,8 @@ export interface SubmitOptions extends CallOptions {
   readonly renewal?: boolean | undefined
   /** @internal No caller waits for this renewal, and its timeout is the time that its lease has left (rule K2). */
   readonly periodic?: boolean | undefined
+  /** @internal If this periodic renewal is late, its holders are only suspended. */
+  readonly suspends?: boolean | undefined
   /**
    * Called with the reply or the error before the clerk sends any other request. The callback can therefore hold back
    * later writes with `pauseWrites`. Only `submit` supports this option.

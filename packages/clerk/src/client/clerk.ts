@@ -204,7 +204,7 @@ export class Clerk implements ClerkLike {
     const session = this.#writes.choose(operation.length, options)
     const { promise, call } = newCall<Uint8Array>(session, operation)
     if (options?.onSettled !== undefined) observeEnd(call, options.onSettled)
-    if (this.#begin(call, options, options?.periodic)) session.submit(call)
+    if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call)
     return promise
   }
 
@@ -292,13 +292,13 @@ export class Clerk implements ClerkLike {
   }
 
   /** Returns false, and rejects the call's promise, if the call cannot start. */
-  #begin(call: Call, options: CallOptions | undefined, isPeriodic = false): boolean {
+  #begin(call: Call, options: CallOptions | undefined, isPeriodic = false, suspends = false): boolean {
     const timeoutMs = options?.timeoutMs ?? this.timeoutMs
     const signal = options?.signal
     const refusal = refusalAtOnce(call, this.#closed, timeoutMs, signal, this.configuration?.epoch)
     if (refusal === undefined) {
       this.#calls.begin(call, timeoutMs, signal)
-      if (isPeriodic && timeoutMs >= TIMINGS.renewalMs.quiet) this.#routing.connection.onRenewal(timeoutMs)
+      if (isPeriodic && timeoutMs >= TIMINGS.renewalMs.quiet) this.#routing.connection.onRenewal(timeoutMs, suspends)
       else this.#onCall(call.owner instanceof Session || call.owner === this.#times)
       if (this.#cancelTick === undefined) this.#maybeTick()
       return true

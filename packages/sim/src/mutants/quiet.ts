@@ -35,6 +35,13 @@ export const QUIET_MUTANTS: readonly MutantDefinition[] = [
     seeds: 2,
   },
   {
+    name: 'clerk that can wait stays at a home that is cut off',
+    rule: 'K2',
+    edits: [{ file: POLICY, find: 'this.#waitedMs / renewalMs', replace: '0' }],
+    scenario: 'home-is-cut-off-under-locks',
+    seeds: 2,
+  },
+  {
     name: 'member forwards no renewals',
     rule: 'K3',
     edits: [{ file: FORWARDER, find: 'this.#older.has(id)', replace: 'true' }],

@@ -40,25 +40,25 @@ function underFleet(
   })
 }
 
+/** Every second holder can be suspended, but none may need that. */
+function lockOf(db: Db, i: number): Promise<HeldLock> {
+  return db.lock(`job/${i}`, { suspend: i % 2 === 0 })
+}
+
+/** The member still answers its clients, and does not learn that it has been evicted. */
+async function cutOffMember(s: Script): Promise<void> {
+  const servers = [...s.c.replicas, ...s.c.configs].map((host) => host.id)
+  s.cut(s.c.random.pick(s.members).id, servers)
+}
+
 export const QUIET_SCENARIOS: readonly Scenario[] = [
   underFleet('quiet-clients-survive-failures', async (s, hosts) => {
     for (const host of hosts) host.resetLinksTo(s.c.primary!.id)
     await s.sleep(TTL_MS)
     s.crash(s.c.primary!)
   }),
-  // Every second holder can be suspended, but none may need that.
-  underFleet(
-    'backup-is-killed-under-locks',
-    async (s) => s.crash(s.c.random.pick(s.members.slice(1))),
-    (db, i) => db.lock(`job/${i}`, { suspend: i % 2 === 0 }),
-  ),
-  // The member still answers its clients, and does not learn that it has been evicted.
-  underFleet('home-is-cut-off', async (s) => {
-    const { id } = s.c.random.pick(s.members)
-    s.cut(
-      id,
-      [...s.c.replicas, ...s.c.configs].map((host) => host.id),
-    )
-  }),
+  underFleet('backup-is-killed-under-locks', async (s) => s.crash(s.c.random.pick(s.members.slice(1))), lockOf),
+  underFleet('home-is-cut-off', cutOffMember),
+  underFleet('home-is-cut-off-under-locks', cutOffMember, lockOf),
   underFleet('home-freezes', async (s) => s.c.random.pick(s.members).pause(3 * TTL_MS)),
 ]

@@ -1,6 +1,6 @@
 // The state machine that decides to which members a clerk is connected (PROTOCOL 6, rule K2).
 //
-//   starting, all → home     the clerk is quiet
+//   starting, all → home     the clerk is quiet, or it can wait and a first member answers
 //   home → moving            a renewal is late
 //   moving → home            the home or the next member answers, whichever is first
 //   home, moving → home      the home fails or sends the clerk away
@@ -60,6 +60,8 @@ export class Connection {
   #needsPrimary = false
   /** For how long the clerk has waited for a server's reply. */
   #waitedMs: Millis = 0
+  /** Whether it has dialled another member during that wait. */
+  #hasMoved = false
   #cancelReview: (() => void) | undefined
 
   constructor(ports: ConnectionPorts) {
@@ -76,7 +78,8 @@ export class Connection {
 
   /** Whether to await a slow handshake. A new attempt would go to the end of the server's queue. */
   get isPatient(): boolean {
-    return this.home !== undefined && this.#ports.pace.renewalMs >= TIMINGS.renewalMs.patient
+    const { canWait, renewalMs } = this.#ports.pace
+    return canWait || (this.home !== undefined && renewalMs >= TIMINGS.renewalMs.patient)
   }
 
   /** The home, if it is connected and only renewals are to be sent. */
@@ -97,7 +100,15 @@ export class Connection {
     return new Set([id, state.kind === 'moving' ? state.next : id, primaryUntil === undefined ? id : primary])
   }
 
-  /** Tells the home that it is the home. Called when a link has opened, and after each change of state. */
+  onOpen(id: NodeId): void {
+    const { clock, configuration, members, pace } = this.#ports
+    const isSearching = this.#state.kind === 'all' && clock.now() >= this.#state.until && !this.#needsPrimary
+    const isFirst = [...members.all()].every((other) => other.id === id || other.link?.open !== true)
+    if (pace.canWait && isSearching && isFirst && configuration()!.members.includes(id)) this.#enterHome(id)
+    else this.attach()
+  }
+
+  /** Tells the home that it is the home. Called after each change of state. */
   attach(): void {
     const { clock, configuration, members, pace } = this.#ports
     const state = this.#state
@@ -107,7 +118,7 @@ export class Connection {
     home.attached = { link, at: clock.now() }
     link.send({ kind: 'attach', epoch: configuration()!.epoch })
     // However long the connection has taken, the new home gets time to answer.
-    this.#waitedMs = Math.min(this.#waitedMs, TIMINGS.ofRenewal.move * pace.renewalMs)
+    this.#waitedMs = pace.canWait ? 0 : Math.min(this.#waitedMs, TIMINGS.ofRenewal.move * pace.renewalMs)
   }
 
   onCall(needsPrimary: boolean): void {
@@ -119,9 +130,9 @@ export class Connection {
   }
 
   /** Connecting takes several turns of the event loop. If those are long, the clerk needs its connections in advance. */
-  onRenewal(timeoutMs: Millis): void {
+  onRenewal(timeoutMs: Millis, suspends: boolean): void {
     const { clock, isCrowded, onlyAt, pace } = this.#ports
-    pace.renewalMs = Math.min(pace.renewalMs, timeoutMs)
+    pace.onRenewal(timeoutMs, suspends)
     // In a crowded process, connections are what makes the turns long.
     if (onlyAt !== undefined || isCrowded?.() === true) return
     const stalledAt = clock.now() + TIMINGS.ofRenewal.stall * timeoutMs
@@ -169,6 +180,7 @@ export class Connection {
 
   onProgress(): void {
     this.#waitedMs = 0
+    this.#hasMoved = false
     if (this.#state.kind === 'moving') this.#enter({ kind: 'home', home: this.#state.home })
   }
 
@@ -182,10 +194,13 @@ export class Connection {
   tick(tickMs: Millis, lateMs: Millis, silenceMs: Millis): void {
     const state = this.#state
     if ('home' in state && !this.#awaitsServer) return
-    const { isActive, renewalMs } = this.#ports.pace
+    const { canWait, isActive, renewalMs } = this.#ports.pace
     const { all, move } = TIMINGS.ofRenewal
     // A stall of this process is no sign of a failed server, but it does bring the deadline of a renewal closer.
+    // In a crowded process, dialling would prolong the stall.
+    if (this.#ports.isCrowded?.() === true) lateMs = 0
     this.#waitedMs += isActive ? tickMs : tickMs + lateMs
+    if (canWait && 'home' in state) return this.#tryOneMore(state.home, this.#waitedMs / renewalMs)
     if (this.#waitedMs >= (isActive ? TIMINGS.ofSilence.all * silenceMs : all * renewalMs)) this.connectToAll()
     // A new home is slow whenever a fleet moves, and moving again would add to that.
     else if (this.#waitedMs >= move * renewalMs && state.kind === 'home' && this.isSettled)
@@ -215,6 +230,22 @@ export class Connection {
     const link = this.homeMember?.link
     if (link === undefined || (link.isLocal === true && !this.#needsPrimary)) return false
     return [...this.#ports.members.all()].every((member) => member.link?.isQueued !== true)
+  }
+
+  /** A clerk that can wait dials one further member at a time. `part` of its renewal's timeout has passed. */
+  #tryOneMore(home: Home, part: number): void {
+    const { again, all, move } = TIMINGS.ofRenewal
+    const isConnected = home.attached !== undefined
+    if (part < (isConnected ? (this.#hasMoved ? again : move) : all)) return
+    if (this.#state.kind === 'moving') {
+      const untried = this.#ports.configuration()!.members.filter((id) => !this.#failed.has(id))
+      if (!isConnected && untried.length > 1) this.connectToAll()
+      return
+    }
+    const next = this.#successorOf(home.id)
+    if (next === undefined) return this.isSettled ? this.connectToAll() : undefined
+    this.#hasMoved = true
+    this.#enter({ kind: 'moving', home, next })
   }
 
   #enter(state: State, delayMs = 0): void {

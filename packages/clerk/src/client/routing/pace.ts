@@ -11,6 +11,9 @@ export class Pace {
   readonly #clock: Clock
   #quietFrom: Millis = Infinity
   #calls = 0
+  /** Whether there was a renewal since the clerk was last idle, and whether all of the latest ones allow a suspension. */
+  #hasRenewed = false
+  #suspends = false
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -24,10 +27,21 @@ export class Pace {
     return wasQuiet
   }
 
+  onRenewal(timeoutMs: Millis, suspends: boolean): void {
+    this.renewalMs = Math.min(this.renewalMs, timeoutMs)
+    this.#suspends = suspends && (this.#suspends || !this.#hasRenewed)
+    this.#hasRenewed = true
+  }
+
+  /** Whether the clerk loses nothing while slow servers keep it waiting (G2), so that it must not add to their load. */
+  get canWait(): boolean {
+    return this.#suspends && !this.isActive
+  }
+
   /** Called when the clerk waits for nothing. */
   onIdle(): void {
     if (this.isActive) this.#quietFrom = this.#clock.now() + TIMINGS.quietAfterMs
-    this.isActive = false
+    this.isActive = this.#hasRenewed = false
     this.renewalMs = TIMINGS.renewalMs.max
   }
 

@@ -425,7 +425,7 @@ export class Routing {
   #onOpen(member: Member): void {
     this.#refusedBy = undefined
     this.#hasConnected = true
-    this.connection.attach()
+    this.connection.onOpen(member.id)
     if (this.isPrimary(member)) this.#askAt = undefined
     this.#sendZone(member)
     if (this.isPrimary(member) && this.#newestEpoch <= (this.configuration?.epoch ?? 0)) this.#finder.enough()

@@ -13,8 +13,8 @@ export const TIMINGS = {
   settledMs: 3_000,
   /** Timeouts of renewals: with less than `quiet` one counts as a call, and from `patient` on it awaits a slow handshake. */
   renewalMs: { quiet: 3_000, patient: 5_500, max: 9_000 },
-  /** Parts of a renewal's timeout: a stall that needs spare connections, and the waits before another and all members. */
-  ofRenewal: { stall: 1 / 32, tick: 1 / 12, move: 0.4, all: 0.7 },
+  /** Parts of a renewal's timeout: a stall that needs spare connections, and the waits before further members. */
+  ofRenewal: { stall: 1 / 32, tick: 1 / 12, move: 0.4, all: 0.7, again: 1 },
   /** Each renewal sets a timer of this length, whose lateness shows a stall. */
   stallProbeMs: 10,
   /** Multiples of the option `silence`: a call's wait before all members, a hanging dial, and polls during a queued one. */

@@ -59,7 +59,7 @@ export class Hold {
   readonly #ended = plainAbort(() => void this.state)
   readonly #deadline = new LeaseDeadline()
   readonly #state = new Observable<HoldState>('held')
-  #suspends = false
+  suspends = false
   #cancelTimer: () => void = () => undefined
   readonly #cancelJumps: (() => void) | undefined
   readonly #cancelFailure: (() => void) | undefined
@@ -84,7 +84,7 @@ export class Hold {
   /** Returns whether the hold may be handed to the application. If not, it has ended, because nobody else would end it. */
   handOut(suspends: boolean): boolean {
     const { valid } = this
-    this.#suspends = suspends
+    this.suspends = suspends
     if (suspends) askForGrace(this.#clerk)
     return valid
   }
@@ -101,7 +101,7 @@ export class Hold {
   /** If the deadline has passed, reading this property also ends or suspends the hold. */
   get state(): HoldState {
     if (this.#state.value === 'held' && !this.#isInTime) {
-      if (this.#suspends) this.#suspend()
+      if (this.suspends) this.#suspend()
       else this.#owner.late()
     }
     return this.#state.value
@@ -130,13 +130,13 @@ export class Hold {
   /** The timeout of a renewal. A short one makes the clerk open more connections (K2), which a suspension is not worth. */
   renewalTimeoutMs(ttlMs: Millis): Millis {
     const { leftMs } = this
-    return this.#suspends && leftMs < ttlMs / 2 ? ttlMs : Math.max(1, leftMs)
+    return this.suspends && leftMs < ttlMs / 2 ? ttlMs : Math.max(1, leftMs)
   }
 
   /** Records a successful renewal that was sent at `sentAt`. */
   prolong(sentAt: Millis, forMs: Millis): void {
     this.#deadline.prolong(sentAt, forMs)
-    if (this.#suspends) askForGrace(this.#clerk)
+    if (this.suspends) askForGrace(this.#clerk)
     if (this.#state.value !== 'suspended' || !this.#isInTime) return
     this.#abort = this.#newAbort()
     this.#state.set('held')

@@ -15,6 +15,6 @@ export function askForGrace(clerk: ClerkLike): void {
   asked.set(clerk, { epoch, at })
   // After a failure, the next renewal asks again.
   clerk
-    .submit(encodeKeepAlive([]), { timeoutMs: AGAIN_MS, renewal: true, periodic: true })
+    .submit(encodeKeepAlive([]), { timeoutMs: AGAIN_MS, renewal: true, periodic: true, suspends: true })
     .catch(() => asked.delete(clerk))
 }

@@ -276,7 +276,13 @@ export class HeldLock {
     try {
       // A renewal must not wait for the application's writes.
       const timeoutMs = this.#hold.renewalTimeoutMs(ttlMs)
-      const options = { signal: this.#hold.ended, timeoutMs, renewal: true, periodic: true }
+      const options = {
+        signal: this.#hold.ended,
+        timeoutMs,
+        renewal: true,
+        periodic: true,
+        suspends: this.#hold.suspends,
+      }
       const held = decodeDone(await this.#clerk.submit(encodeRenew(lock, owner, this.token, ttlMs), options))
       if (!held) return this.#lose('another client has acquired the lock')
       // Use the ttl that this renewal requested, because `extend` may have changed the lock's ttl while the renewal was

@@ -82,6 +82,11 @@ export class Session {
   }
 
   /** @internal */
+  get suspends(): boolean {
+    return this.#hold.suspends
+  }
+
+  /** @internal */
   get keepAliveTimeoutMs(): Millis {
     return this.#hold.renewalTimeoutMs(this.ttlMs)
   }

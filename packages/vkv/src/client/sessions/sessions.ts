@@ -232,8 +232,10 @@ export class Sessions {
     }
     try {
       const ids = list.map(({ session }) => session.id)
+      const suspends = list.every(({ session }) => session.suspends)
       // A keep-alive must not wait for the application's writes.
-      const reply = await this.#clerk.submit(encodeKeepAlive(ids), { timeoutMs, renewal: true, periodic: true })
+      const options = { timeoutMs, renewal: true, periodic: true, suspends }
+      const reply = await this.#clerk.submit(encodeKeepAlive(ids), options)
       const ended = new Set(decodeKeepAliveReply(reply))
       for (const kept of list) {
         kept.nextAt = nextFrom + kept.session.ttlMs / 3
