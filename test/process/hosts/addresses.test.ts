@@ -1,7 +1,7 @@
 // A host's addresses: it reaches its own servers whatever it advertises, and joins only if the cluster can dial it.
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { createServer, type AddressInfo } from 'node:net'
+import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { connect } from 'node:tls'
 import { askServer } from '@coppice/authority'
 import { parseClusterUrl } from '@coppice/clerk'
@@ -10,12 +10,13 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../support/host.js'
 
-const [first, second] = [new Host([]), new Host([])] as const
-afterAll(() => Promise.all([first.remove(), second.remove()]))
+const [first, second, third] = [new Host([]), new Host([]), new Host([])] as const
+afterAll(() => Promise.all([first.remove(), second.remove(), third.remove()]))
 const port = Number((await freeAddress()).split(':')[1])
 const [ADVERTISED, BOUND] = ['127.0.81.1', '127.0.81.2']
 // Other systems have one address on loopback.
 const onLinux = test.runIf(process.platform === 'linux')
+const TLS_HANDSHAKE = 0x16
 let line = ''
 
 onLinux('a host serves although its advertised address does not lead back to it', async () => {
@@ -74,4 +75,25 @@ onLinux.each([
     out: 'b',
     err: expect.stringMatching(warning),
   })
+})
+
+onLinux('a host joins behind a forwarder that passes only TLS with its server name', async () => {
+  writeFileSync(`${first.dataDir}/settings.json`, '{}')
+  const own = Number((await freeAddress()).split(':')[1])
+  const bound = '127.0.81.5'
+  for (const each of [own, own + 10]) {
+    const forwarder = createServer((socket) => {
+      socket.on('error', () => socket.destroy())
+      socket.once('data', (hello: Buffer) => {
+        if (hello[0] !== TLS_HANDSHAKE || !hello.includes('localhost')) return void socket.destroy()
+        const onward = createConnection(each, bound).on('error', () => socket.destroy())
+        onward.write(hello)
+        socket.pipe(onward).pipe(socket)
+      })
+    })
+    await once(forwarder.listen(each, 'localhost'), 'listening')
+    onTestFinished(() => void forwarder.close())
+  }
+  const { out } = await first.coppice(['invite'])
+  expect(await third.start(['join', '--listen', `localhost:${own}`, '--bind', bound], out)).toContain('joined as r3')
 })

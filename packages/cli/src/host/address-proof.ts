@@ -2,64 +2,91 @@
 // client could use it.
 import dns from 'node:dns'
 import { once } from 'node:events'
-import { createServer, type Server } from 'node:http'
+import { createServer, type Server } from 'node:https'
+import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinLine } from '@coppice/authority'
 import { hostOfAddress, isLoopback, parseHostPort } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
 import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
+import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
 
 /**
- * How long a failed dial is repeated, in ms. A load balancer needs some health checks before it forwards a port, and
- * name servers remember for a while that the name of a new container did not exist.
+ * How long a failed dial is repeated by default, in ms. A load balancer accepts connections, but forwards them only after
+ * some health checks. Name servers remember for a while that the name of a new container did not exist.
  */
-const RETRY_MS = 6_000
-const RETRY_UNRESOLVED_MS = 35_000
+const RETRY_MS = { refused: 6_000, silent: 6_000, stranger: 35_000, unresolved: 35_000 }
 const PAUSE_MS = 1_000
+/** These pass, so that a load balancer forwards the dial. `/readyz?all` does not, because a rollout would continue. */
+const HEALTH_CHECKS = new Set(['/livez', '/readyz', '/health'])
 
 export class AddressProof {
   readonly #line: JoinLine
   readonly #addresses: readonly string[]
   readonly #bind: string | undefined
-  #isSettled = false
+  readonly #timeoutMs: number
+  /** The time at which a config server was first asked to dial. All of them share one period of retries. */
+  #begunAt: number | undefined
+  #isProved = false
   /** Why the cluster cannot dial this host, and the remedy. */
   problem: string | undefined
 
-  constructor(line: JoinLine, { configServer, replica }: Place, bind: string | undefined) {
+  constructor(line: JoinLine, { configServer, replica }: Place, { bind, timeoutMs = 0 }: Settings) {
     this.#line = line
     this.#addresses = [configServer, replica]
     this.#bind = bind
+    this.#timeoutMs = timeoutMs
   }
 
-  /** Has the config server at `peer` dial this host, unless another one has. Rejects unless the host may join. */
+  /**
+   * Has the config server at `peer` dial this host, unless another one has reached it. One server's failure is not final,
+   * because that server may be unable to dial out. Rejects unless the host may join.
+   */
   async require(peer: string): Promise<void> {
-    if (!this.#isSettled) this.problem = await this.#prove(peer)
-    this.#isSettled = true
+    if (!this.#isProved) await this.#whileListening((proof) => this.#prove(peer, proof))
     if (this.problem !== undefined) throw new Error(this.problem)
   }
 
-  async #prove(peer: string): Promise<string | undefined> {
-    const proof = randomId()
+  async #whileListening(run: (proof: string) => Promise<void>): Promise<void> {
+    const { selfSigned } = await import('@coppice/authority')
+    const [proof, certificate] = [randomId(), await selfSigned()]
     const listeners: Server[] = []
+    // `closeAllConnections` would miss the sockets that have not finished their handshake.
+    const sockets: Duplex[] = []
     try {
       for (const address of this.#addresses) {
         const { host, port } = parseHostPort(address)!
-        const listener = createServer((_request, response) => response.end(proof))
+        const listener = createServer(certificate, ({ url = '' }, response) => {
+          if (url === DIAL_BACK_PATH) response.end(proof)
+          else response.writeHead(HEALTH_CHECKS.has(url) ? 200 : 503).end()
+        })
+        listener.on('connection', (socket) => sockets.push(socket))
         await once(listener.listen(port, this.#bind ?? host), 'listening')
         listeners.push(listener)
       }
-      for (const begunAt = performance.now(); ; await sleep(PAUSE_MS)) {
-        const outcomes = await this.#ask(peer, proof)
-        const outcome = outcomes.find((each) => each !== 'reached')
-        if (outcome === undefined) return undefined
-        if (performance.now() - begunAt < (outcome === 'unresolved' ? RETRY_UNRESOLVED_MS : RETRY_MS)) continue
-        const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
-        return `the config server at ${peer} cannot reach ${failed.join(' and ')}: ${await this.#explain(outcome, peer)}`
-      }
+      await run(proof)
     } finally {
-      await Promise.all(listeners.map((listener) => (listener.close().closeAllConnections(), once(listener, 'close'))))
+      for (const socket of sockets) socket.destroy()
+      await Promise.all(listeners.map((listener) => once(listener.close(), 'close')))
     }
+  }
+
+  async #prove(peer: string, proof: string): Promise<void> {
+    for (; ; await sleep(PAUSE_MS)) {
+      const askedAt = performance.now()
+      const outcomes = await this.#ask(peer, proof)
+      if (outcomes.length === 0) return
+      const outcome = outcomes.find((each) => each !== 'reached')
+      if (outcome === undefined) break
+      this.#begunAt ??= askedAt
+      if (performance.now() - this.#begunAt < Math.max(RETRY_MS[outcome], this.#timeoutMs)) continue
+      const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
+      this.problem ??= `the config server at ${peer} cannot reach ${failed.join(' and ')}: ${await this.#explain(outcome, peer)}`
+      return
+    }
+    this.#isProved = true
+    this.problem = undefined
   }
 
   /** Returns no outcomes if the server does not dial: it refuses the join line, or its release is older than 0.7.0. */
@@ -93,7 +120,7 @@ export class AddressProof {
     }[outcome]
     return (
       `${cause}. Open the TCP ports ${ports} in the firewall of this host, or ${otherAddress}. ` +
-      'Behind NAT, forward both ports, give the public address with --listen, and add --bind 0.0.0.0'
+      'Behind NAT, forward both ports, give the public address with --listen, and add --bind 0.0.0.0. If a forwarder needs longer to start, add --timeout 5m'
     )
   }
 }

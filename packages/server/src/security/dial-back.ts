@@ -1,8 +1,10 @@
 // POST /dial-back: before a host joins, a config server connects to the addresses that the host will advertise. The host
 // answers there with a random text, which proves that the connection has reached it and not another process.
+import { isIP } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import type { AdminClient } from '@coppice/clerk'
 import type { TokenFingerprints } from '@coppice/lookout/diagnostics'
-import { dialProblem } from '@coppice/protocol'
+import { dialProblem, parseHostPort } from '@coppice/protocol'
 import { askHttp, openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
 import type { Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
@@ -62,12 +64,15 @@ async function admitsHost(secret: string, cluster: AdminClient, credentials: Cre
   return token?.scopes.includes('join') === true && !token.revoked && token.expiresInMs !== 0 && token.usesLeft !== 0
 }
 
+/** Dials with TLS and a server name, as servers and clients do, because a forwarder may pass nothing else. */
 async function dial(address: string, proof: string): Promise<DialOutcome> {
   let isConnected = false
   const connect: Connect = async () => {
     const socket = await plainConnect(address)
     isConnected = true
-    return socket
+    const { host } = parseHostPort(address)!
+    // The host has no certificate of the cluster yet. The request carries no secret, and the proof identifies the host.
+    return connectTls({ socket, servername: isIP(host) === 0 ? host : '', rejectUnauthorized: false })
   }
   try {
     const response = await openHttp(address, DIAL_BACK_PATH, connect, AbortSignal.timeout(DIAL_MS))

@@ -56,7 +56,7 @@ Examples:
         const { enrol } = await import('@coppice/authority')
         const host = parseHostPort(place.replica)!.host
         const servers = (['config', 'replica'] as const).map((role) => ({ role, hosts: hostsOf(place, settings.bind) }))
-        const proof = new AddressProof(line, place, settings.bind)
+        const proof = new AddressProof(line, place, settings)
         const enrolled = enrol(
           line,
           servers,
