@@ -102,6 +102,10 @@ describe('successorOf', () => {
     expect(successorOf(['r1', 'r2', 'r3'], new Set(['r1', 'r2', 'r3']))).toBe('r2')
     expect(successorOf(['r1'], new Set(['r1']))).toBeUndefined()
   })
+  it('passes over backups that cannot be dialed', () => {
+    expect(successorOf(['r1', 'r2', 'r3'], new Set(['r1']), ['r2'])).toBe('r3')
+    expect(successorOf(['r1', 'r2', 'r3'], new Set(['r1']), ['r2', 'r3'])).toBeUndefined()
+  })
 })
 
 describe('a restart', () => {

@@ -297,6 +297,12 @@ export class Network {
     this.#give(this.leader!, { kind: 'serverGone', server: { id, storeId } })
   }
 
+  /** Every other replica reports that it cannot dial this one. */
+  failsDials(id: NodeId): void {
+    for (const witness of this.replicas.values())
+      if (witness.id !== id) this.#fromReplica(witness, undefined, { kind: 'dialFailures', group: 'main', ids: [id] })
+  }
+
   /** The port of the config server `id` refuses the connections of `observer`. */
   refuses(id: NodeId, observer: NodeId): void {
     const { storeId } = this.configs.get(id)!.disk

@@ -44,9 +44,13 @@ function partOf({ id, kind, status }: InspectedServer, members: readonly NodeId[
 
 /**
  * Chooses the next primary, preferring a backup that no longer needs a restart. Returns undefined if there is no
- * backup.
+ * backup that other hosts can dial.
  */
-export function successorOf(members: readonly NodeId[], remaining: ReadonlySet<NodeId>): NodeId | undefined {
-  const backups = members.slice(1)
+export function successorOf(
+  members: readonly NodeId[],
+  remaining: ReadonlySet<NodeId>,
+  undialable: readonly NodeId[] = [],
+): NodeId | undefined {
+  const backups = members.slice(1).filter((id) => !undialable.includes(id))
   return backups.find((id) => !remaining.has(id)) ?? backups[0]
 }

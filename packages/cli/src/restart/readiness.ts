@@ -21,6 +21,8 @@ export interface Health {
   readonly servers: readonly AskedServer[]
   /** The reasons why no server may be restarted now. */
   readonly problems: readonly string[]
+  /** The servers that other hosts cannot dial. */
+  readonly undialable?: readonly string[] | undefined
   /** The bytes of history that the members of all groups have yet to copy. Absent if there are other problems. */
   readonly missingHistory?: number
 }
@@ -35,7 +37,13 @@ export async function checkHealth(settings: Settings, admin: AdminClient, option
   const missingHistory = lacking.reduce((sum, { bytes }) => sum + bytes, 0)
   const copies = historyFindings(cluster.liveness?.groups).map(describeFinding)
   const isOnlyCopying = problems.every((problem) => copies.includes(problem))
-  return { state, servers: registered(cluster.servers, state), problems, ...(isOnlyCopying && { missingHistory }) }
+  return {
+    state,
+    servers: registered(cluster.servers, state),
+    problems,
+    undialable: cluster.liveness?.undialable,
+    ...(isOnlyCopying && { missingHistory }),
+  }
 }
 
 /** Lists the problems of `cluster`. Without its `stats`, other groups may be at risk, unless the servers cannot host any. */

@@ -71,7 +71,8 @@ export async function rollingRestart(ids: readonly NodeId[], options: RollingOpt
       throw stopped(new ExitError(EXIT.error, 'the lock that prevents concurrent restarts was lost'), ids, remaining)
     const target = targetsOf(health).find(({ id }) => remaining.has(id))
     if (target === undefined) throw new ExitError(EXIT.error, `${[...remaining].join(', ')} does not answer any more`)
-    const successor = target.part === 'primary' ? successorOf(health.state.members, remaining) : undefined
+    const successor =
+      target.part === 'primary' ? successorOf(health.state.members, remaining, health.undialable) : undefined
     const count = `[${ids.length - remaining.size + 1}/${ids.length}]`
     onProgress(
       `${count} ${target.id} (${target.part}) ${successor === undefined ? 'restarts' : `hands over to ${successor}`}`,

@@ -81,7 +81,8 @@ export function operator(at: Situation, admin: PendingAdmin, running: boolean): 
   // may be meant to fix that shortage.
   const full = running && to[0] !== chosen.members[0] ? spaceShortage(at.detector, to[0]!) : undefined
   if (full !== undefined) return answer(false, `server ${to[0]} ${full}, so it cannot become the primary`)
-  if (running && to[0] !== chosen.members[0] && at.detector.judge.isUndialable(to[0]!))
+  // S8: a change of the members goes ahead, and its primary then hands over.
+  if (running && admin.handover && at.detector.judge.isUndialable(to[0]!))
     return answer(false, `other hosts cannot dial server ${to[0]}, so it cannot become the primary`)
   return planOf({
     cause: 'operator',
