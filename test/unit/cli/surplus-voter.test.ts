@@ -21,3 +21,7 @@ test('a zone keeps its only vote', () => {
 test('a server that is down goes before all others', () => {
   expect(surplusVoter(cluster(['db-1', 'west'], ['db-2', 'east'], ['db-3', 'east']), ['c1']).id).toBe('c1')
 })
+
+test('the first host keeps its vote, because the URL from init names no other', () => {
+  expect(surplusVoter(cluster(['db-9'], ['db-2'], ['db-3']), []).id).toBe('c3')
+})

@@ -67,7 +67,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
         return pendingStep(main, liveness, following, size, areHosts) ?? readSize(settings)
       const { id, address } = surplusVoter(main, down)
       await change((adminId) => admin.putOnStandby(id, adminId))
-      onStep(`${id} at ${address} no longer votes`)
+      onStep(`${id} at ${address} no longer votes; the URL of each application must name a host that does`)
       return `${id} was the last to give up its vote`
     }
     for (;;) {

@@ -1,9 +1,11 @@
 // Chooses the config server that gives up its vote when a cluster shrinks.
 import { sharesHost, type ConfigServerEntry, type ConfigState, type NodeId } from '@coppice/protocol'
+import { FIRST_SERVERS } from '@coppice/server/internal/host'
 
 /**
  * Prefers a server that is `down`, then one in the zone with the most voters, then the one with the highest address. The
- * hosts that keep their votes are thus those that a StatefulSet keeps when it is scaled down.
+ * hosts that keep their votes are thus those that a StatefulSet keeps when it is scaled down. The first host is
+ * exempt from the last rule, because the URL that `init` printed names no other.
  */
 export function surplusVoter({ configServers, servers }: ConfigState, down: readonly NodeId[]): ConfigServerEntry {
   const zoneOf = (voter: ConfigServerEntry): string | undefined => servers.find((each) => sharesHost(voter, each))?.zone
@@ -13,6 +15,7 @@ export function surplusVoter({ configServers, servers }: ConfigState, down: read
     (a, b) =>
       Number(down.includes(b.id)) - Number(down.includes(a.id)) ||
       inZone(b) - inZone(a) ||
+      Number(a.id === FIRST_SERVERS[0]) - Number(b.id === FIRST_SERVERS[0]) ||
       b.address.localeCompare(a.address, 'en', { numeric: true }),
   )[0]!
 }

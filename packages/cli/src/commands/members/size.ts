@@ -14,8 +14,8 @@ export function addSize(program: Command): void {
       'after',
       `
 The cluster keeps serving. It grows as far as its hosts allow, and further when more hosts join. When it shrinks, hosts
-that are down lose their votes first, then those in the zone with the most votes, then those with the highest addresses.
-They remain spares. If the command is interrupted or times out (default 2m), run it again.
+that are down lose their votes first, then those in the zone with the most votes, then those with the highest addresses
+other than the first host. They remain spares. If the command is interrupted or times out (default 2m), run it again.
 
 A group keeps the members that "coppice group create --members", "coppice reconfigure" or "coppice replica" gave it.
 Name it with --group to make it follow the size again. The first group always follows a size that you set.
