@@ -75,3 +75,15 @@ inNetwork('after a host has taken the address of a dead one, doctor names only t
     return found[0]!.cause === 'c1 does not answer: c3 answers at 10.77.0.1:7101'
   })
 })
+
+inNetwork('the survivor of two hosts that are switched off is led to the runbook, and serves again', async () => {
+  for (const n of [1, 3]) drop(n, '')
+  await third.crash()
+  await until('the advice for lost hosts', async () => {
+    const [{ name, next }] = (await report(second, 'doctor')).findings as [Finding]
+    return name === 'no-answer' && next.includes('"A lost majority"')
+  })
+  await second.stop()
+  await second.start(['recover', '--yes'])
+  expect(await second.coppice(['kv', 'get', 'a'])).toMatchObject({ code: 0, out: 'd' })
+})

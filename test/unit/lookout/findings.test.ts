@@ -345,7 +345,7 @@ const ENDED = dead('ended', 'nothing listens there')
 const SILENT = dead('unreachable', 'there is no response', 'Check the host')
 const BUSY = dead('stands-still', 'it does not respond in time', 'Check the load')
 const DISPLACED = dead('other-server', 'c3 answers there')
-const FOLLOWER = { status: { role: 'configsvc' } } as const
+const FOLLOWER = { status: { role: 'configsvc', conditions: [{ code: 'no-leader', message: '' }] } } as const
 const adviceFor = (looked: InspectedCluster): string => findingsOf(looked, 'run').map(describeFinding).join('\n')
 
 test('a recovery is offered when most config servers and a member have ended', () => {
@@ -358,6 +358,10 @@ test.each([
   ['hosts that are cut off', { c1: FOLLOWER, c2: SILENT, c3: SILENT, r2: SILENT, r3: SILENT }],
   ['a busy host', { c1: BUSY, c2: BUSY, c3: BUSY, r1: BUSY, r2: BUSY, r3: BUSY }],
   ['one ended and one silent host', { c1: FOLLOWER, c2: ENDED, c3: SILENT, r2: ENDED, r3: SILENT }],
+  [
+    'firewalls that reject this host, which still has a leader',
+    { c1: { status: { role: 'configsvc' as const } }, c2: ENDED, c3: ENDED, r2: ENDED, r3: ENDED },
+  ],
   ['outdated addresses', { c1: ENDED, c2: DISPLACED, c3: ENDED, r1: ENDED }],
 ])('with %s, doctor says that it got no answer, and offers no recovery', (_, changes) => {
   for (const state of [STATE, undefined]) {
@@ -366,6 +370,13 @@ test.each([
     expect(adviceFor(looked)).not.toMatch(/recover|is stopped/)
     expect(restartBlockersOf(looked, 'run')).not.toEqual([])
   }
+})
+
+test('the survivor of two silent hosts is told what to do if they have moved, and if they are lost', () => {
+  for (const state of [STATE, undefined])
+    expect(adviceFor({ ...cluster({ c1: FOLLOWER, c2: SILENT, c3: SILENT, r2: SILENT, r3: SILENT }), state })).toMatch(
+      /--peers .* switched off .* rebuild the cluster on one surviving host.*"A lost majority"/,
+    )
 })
 
 test('no recovery is offered while a group has all its members, and so may serve', () => {
@@ -405,12 +416,12 @@ test('a running server at whose address another one answers is named, and blocks
 
 test('a server that advertises a name and listens on loopback gets advice', () => {
   expect(findingsOf(cluster({ r2: { vitals: { boundAddress: '127.0.1.1:1' } } }), 'run')).toMatchObject([
-    { name: 'loopback', cause: expect.stringContaining('127.0.1.1'), isAdvice: true },
+    { name: 'loopback', cause: expect.stringContaining('127.0.1.1'), isAdvice: true, isHint: true },
   ])
 })
 
 test.each([
-  ['10.0.0.1', [{ name: 'failure-tolerance', isAdvice: true }]],
+  ['10.0.0.1', [{ name: 'failure-tolerance', isAdvice: true, isHint: true }]],
   ['127.0.0.1', []],
 ])('servers that all run on %s survive no failure of a host', (host, findings) => {
   const places = Object.fromEntries(cluster().servers.map(({ id }, i) => [id, { address: `${host}:${i}` }]))
@@ -419,19 +430,24 @@ test.each([
   expect(findingsOf(looked, 'server')).toMatchObject(findings)
 })
 
+function onHosts(hosts: number, more: Pick<ConfigState, 'wanted' | 'size'>, voters = 3): InspectedCluster {
+  const at = (letter: string, count: number, port: number) =>
+    Array.from({ length: count }, (_, i) => ({ ...entry(`${letter}${i + 1}`), address: `h${i}:${port}` }))
+  const [configServers, servers] = [at('c', voters, 7101), at('r', hosts, 7111)]
+  const members = servers.slice(0, more.wanted).map(({ id }) => id)
+  const state = { ...STATE, ...more, configServers, servers, members }
+  return { state, servers: [...configServers, ...servers].map(({ id }) => server(id)) }
+}
+
 test.each([
+  ['nine members', 9, { wanted: 9 }, ['coppice size 7']],
   ['five members and no size', 5, { wanted: 5 }, ['coppice size 5']],
   ['three members, two spares and no size', 5, { wanted: 3 }, ['coppice size 5']],
   ['five members that were placed in a cluster of size 3', 5, { wanted: 5, size: 3 }, ['coppice size 5']],
   ['three members and two spares in a cluster of size 3', 5, { wanted: 3, size: 3 }, []],
   ['three members and one spare', 4, { wanted: 3 }, []],
 ] as const)('three voters on hosts with %s get the right advice', (_, hosts, more, commands) => {
-  const at = (letter: string, count: number, port: number) =>
-    Array.from({ length: count }, (__, i) => ({ ...entry(`${letter}${i + 1}`), address: `h${i}:${port}` }))
-  const [configServers, servers] = [at('c', 3, 7101), at('r', hosts, 7111)]
-  const members = servers.slice(0, more.wanted).map(({ id }) => id)
-  const state = { ...STATE, ...more, configServers, servers, members }
-  const looked = withLeaderView({ state, servers: [...configServers, ...servers].map(({ id }) => server(id)) })
+  const looked = withLeaderView(onHosts(hosts, more))
   expect(findingsOf(looked, 'run')).toMatchObject(
     commands.map((command) => ({ name: 'failure-tolerance', isAdvice: true, commands: [command] })),
   )
@@ -445,4 +461,25 @@ test('individual servers on the ports of hosts are not told to grow for their sp
     server(id, { vitals: { startedBy: 'server' } }),
   )
   expect(findingsOf(withLeaderView({ state, servers }), 'server')).toEqual([])
+})
+
+test('spares that could vote are a hint, and members without enough voters are not', () => {
+  const hints = [3, 5].map((wanted) => findingsOf(withLeaderView(onHosts(5, { wanted })), 'run')[0]!.isHint)
+  expect(hints).toEqual([true, undefined])
+})
+
+test('too few voters are reported while the failure tolerance is unknown', () => {
+  const looked = onHosts(5, { wanted: 5 })
+  const justElected = withLeaderView(looked, { configServers: { up: ['c1', 'c2'], down: [], count: 3 } })
+  for (const each of [looked, justElected])
+    expect(findingsOf(each, 'run')).toMatchObject([{ commands: ['coppice size 5'] }])
+})
+
+test('the size is known when the inspected group does not store it', () => {
+  expect(findingsOf(withLeaderView(onHosts(5, { wanted: 3 }), { size: 3 }), 'run')).toEqual([])
+})
+
+test('three hosts with the size 1 are told to raise it', () => {
+  const findings = findingsOf(withLeaderView(onHosts(3, { wanted: 1, size: 1 }, 1)), 'run')
+  expect(findings.map(({ commands }) => commands)).toEqual([['coppice size 3'], ['coppice size 3']])
 })

@@ -1,7 +1,8 @@
 // Collects the state of a cluster for `restart`, `status` and `doctor`: the group in the config service, the answers of
 // each server, and the config leader's view of the servers. The diagnosis in the lookout package judges the result.
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedCluster, InspectedServer } from '@coppice/lookout/diagnostics'
-import type { ConfigState } from '@coppice/protocol'
+import { conditionsOf, DEFAULT_ELECTION, type ConfigState } from '@coppice/protocol'
 import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Settings } from '../base/settings.js'
 import { allGroups } from '../groups/ask-groups.js'
@@ -71,8 +72,20 @@ export async function inspectFully(settings: Settings): Promise<Collected> {
     state === undefined || liveness === undefined
       ? isLate || hasLeaderResigned
       : [state, ...otherGroups.map((each) => each.state)].some(isOutdated) || disagrees(liveness, servers, state.group)
-  if (!isDoubtful) return first
+  // A config server remembers a dead leader for a moment, and until then its answer shows nothing.
+  if (followsEndedLeader(first)) await sleep(2 * DEFAULT_ELECTION.stepDownMs)
+  else if (!isDoubtful) return first
   return collect(settings, await ServerQueries.begin(settings, 'full', { timeFactor: isLate ? SECOND_TRY_FACTOR : 1 }))
+}
+
+function followsEndedLeader({ liveness, servers }: Collected): boolean {
+  const voters = servers.filter(({ kind }) => kind === 'config')
+  return (
+    liveness === undefined &&
+    voters.some(({ diagnosis }) => diagnosis?.name === 'ended') &&
+    voters.every(({ status }) => status?.role !== 'leader') &&
+    voters.some(({ status }) => status !== undefined && conditionsOf(status).length === 0)
+  )
 }
 
 /** Asks the config leader for the stats of all groups. Rejects at once if no server has answered as the leader. */

@@ -2,7 +2,7 @@
 // client cannot reach.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedServer } from '@coppice/lookout/diagnostics'
-import type { Liveness } from '@coppice/protocol'
+import { failureTolerance, type Liveness } from '@coppice/protocol'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
 
 const TIMEOUT_MS = 3_000
@@ -28,8 +28,8 @@ export async function askLiveness(servers: readonly InspectedServer[], way: Http
 }
 
 /**
- * Like `askLiveness`, but if the leader and this client disagree about which servers are up, it waits for the leader to
- * notice a recent change and asks again.
+ * Like `askLiveness`, but if the leader and this client disagree about which servers are up, or a new leader does
+ * not know that yet, it waits for the leader to notice a recent change and asks again.
  */
 export async function settledLiveness(
   servers: readonly InspectedServer[],
@@ -38,7 +38,9 @@ export async function settledLiveness(
 ): Promise<Liveness | undefined> {
   for (let waitedMs = 0; ;) {
     const liveness = await askLiveness(servers, way)
-    if (liveness === undefined || !disagrees(liveness, servers, group)) return liveness
+    if (liveness === undefined) return undefined
+    const isUndecided = liveness.places !== undefined && failureTolerance(liveness, group) === undefined
+    if (!isUndecided && !disagrees(liveness, servers, group)) return liveness
     // The leader's timeout follows the load, and may grow during the wait.
     const timeoutMs = Math.min(liveness.groups[group]?.timeoutMs ?? USUAL_TIMEOUT_MS, LONGEST_WAIT_MS)
     if (waitedMs > timeoutMs) return liveness

@@ -18,6 +18,8 @@ export interface Finding {
   readonly groups?: readonly string[]
   /** True when nothing is broken but something could be improved. */
   readonly isAdvice?: true
+  /** True for advice about a setup that may be intended. It does not fail `doctor --strict`. */
+  readonly isHint?: true
 }
 
 /** Formats a finding as one line of text. */
@@ -43,7 +45,8 @@ export function mergedAcrossGroups(findings: readonly Finding[]): Finding[] {
   }
   return [...alike.values()].map((all) => {
     const serious = all.filter(({ isAdvice }) => isAdvice !== true)
-    const ordered = [...serious, ...all.filter(({ isAdvice }) => isAdvice === true)]
+    const advice = all.filter(({ isAdvice, isHint }) => isAdvice === true && isHint !== true)
+    const ordered = [...serious, ...advice, ...all.filter(({ isHint }) => isHint === true)]
     const effects = [...new Set(ordered.map(({ effect }) => effect))]
     const more = effects.length > MAX_EFFECTS ? [`${effects.length - MAX_EFFECTS} more groups are affected`] : []
     const groups = all.flatMap((each) => each.groups ?? [])

@@ -16,6 +16,8 @@ export interface Context {
   readonly selected: GroupName
   /** False when the config service cannot change any membership. */
   readonly hasQuorum: boolean
+  /** The size of the cluster, if it has one and that is known. */
+  readonly size?: number | undefined
 }
 
 /** The advice of a finding. */
@@ -117,4 +119,10 @@ export function removeHosts(
     gone.length === 1 ? 'If it is lost for good, remove it' : 'If they are lost for good, remove them',
     command,
   )
+}
+
+/** The remedy for a lack of redundancy that the cluster's size causes. More hosts alone would remain spares. */
+export function raiseSize(context: Context): Remedy | undefined {
+  if (context.size !== 1) return undefined
+  return run('Raise the size, which takes effect when three hosts have joined', commandOf(context, 'size 3'))
 }

@@ -16,7 +16,10 @@ export function addDoctor(program: Command): void {
   program
     .command('doctor')
     .description('find problems in all groups, and print their causes and the next command to run')
-    .option('--strict', 'also exit with 4 for advice, such as a group that is configured with a single member')
+    .option(
+      '--strict',
+      'also exit with 4 for advice, such as a group that is configured with a single member, but not for hints',
+    )
     .addHelpText(
       'after',
       `
@@ -39,7 +42,7 @@ Examples:
       const findings = fences.length > 0 ? fences : findingsOf(view, startedBy(settings))
       if (settings.output === 'json') printJson(asJson(view, findings))
       else show(view, findings)
-      const fails = findings.some(({ isAdvice }) => strict === true || isAdvice !== true)
+      const fails = findings.some(({ isAdvice, isHint }) => (strict === true ? isHint : isAdvice) !== true)
       process.exitCode = fails ? EXIT.conditionNotMet : EXIT.ok
     })
 }
@@ -74,8 +77,8 @@ function asJson(view: Collected, findings: readonly Finding[]): object {
 
 function show(view: Collected, findings: readonly Finding[]): void {
   const { servers, here, liveness } = view
-  for (const { cause, effect, next, isAdvice } of findings) {
-    print(paint(isAdvice === true ? 'yellow' : 'red', onOneLine(cause)))
+  for (const { cause, effect, next, isAdvice, isHint } of findings) {
+    print(paint(isAdvice === true ? 'yellow' : 'red', onOneLine(isHint === true ? `hint: ${cause}` : cause)))
     if (effect !== '') print(`  ${onOneLine(effect)}.`)
     if (next !== '') print(`  ${paint('bold', '→')} ${onOneLine(next)}`)
     print('')

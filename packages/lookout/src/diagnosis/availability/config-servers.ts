@@ -9,6 +9,7 @@ import {
   byRemedy,
   commandOf,
   manually,
+  raiseSize,
   removeHosts,
   run,
   together,
@@ -32,7 +33,10 @@ const WITHOUT_CONFIG_SERVICE =
 const MAY_BE_ALIVE =
   'That is only the view from this host: servers that do not answer here may be running, and may be serving other clients'
 const IF_LOST =
-  'If you have seen for yourself that their hosts are lost for good, follow the runbook "A lost majority" in the manual'
+  'If you have seen for yourself that their hosts are switched off and will not return, rebuild the cluster on one surviving host. ' +
+  '"coppice --help" lists the command for that, and the runbook "A lost majority" in the manual has the steps'
+const IF_MOVED =
+  'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"'
 const ELECTION: Finding = {
   name: NAME,
   cause: 'the config service has no leader: an election is in progress',
@@ -91,6 +95,7 @@ export function noAnswerFinding({ configServers: count, seen, context }: Assessm
     ...together(
       bringBack(gone, quorumOf(count) - up.length, 'configsvc', context, seen),
       manually(`Run "${commandOf(context, 'doctor')}" on those hosts too`),
+      context.by === 'dev' || leaderless.length === 0 ? undefined : manually(IF_MOVED),
       context.by === 'dev' ? undefined : manually(IF_LOST),
     ),
   }
@@ -130,7 +135,7 @@ export function configRedundancyFindings({ ids, up }: Count, replicasUp: number,
       name: 'redundancy',
       cause: `the cluster has only ${ids.length === 1 ? 'one config server' : 'two config servers'} (${ids.join(', ')})`,
       effect: 'A single failure stops the config service, and with it all failovers',
-      ...remedy,
+      ...(raiseSize(context) ?? remedy),
       isAdvice: true,
     },
   ]
@@ -181,10 +186,7 @@ export function unknownGroup(assessment: Assessment): Finding[] {
   if (silent.length === 0) return [ELECTION]
   if (isQuorumUnknown(assessment)) return [noAnswerFinding(assessment)]
   if (seen.some((each) => findCondition(each, 'no-leader') !== undefined)) {
-    const moved = manually(
-      'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"',
-    )
-    const remedy = together(restart, moved, recovery(assessment))
+    const remedy = together(restart, manually(IF_MOVED), recovery(assessment))
     return found(
       `the config service has no leader, because it lacks a quorum. ${missing}`,
       WITHOUT_CONFIG_SERVICE,

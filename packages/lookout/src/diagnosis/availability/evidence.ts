@@ -1,5 +1,6 @@
 // Conclusions from a server's silence. A server that does not answer in time may be busy, or cut off from the inspecting
 // host alone. Only a refused connection or a look at its process shows that it does not run.
+import { conditionsOf } from '@coppice/protocol'
 import { diagnosisOf } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'
 import { quorumOf } from '../view/server-summary.js'
@@ -42,5 +43,8 @@ function lacksQuorum({ seen, liveness, configServers }: Assessment, isDown: (dia
   // A server at another one's address shows that the known addresses are outdated. The missing servers may have moved.
   if (seen.some(({ diagnosis }) => diagnosis?.name === 'other-server')) return false
   const { up, gone } = configServers
+  // A firewall can refuse connections too. A config server that reports no problem still hears from a leader.
+  if (seen.some((each) => up.includes(each.id) && each.isWithheld !== true && conditionsOf(each).length === 0))
+    return false
   return up.length + gone.filter((id) => !isDown(diagnosisOf(id, seen))).length < quorumOf(configServers)
 }

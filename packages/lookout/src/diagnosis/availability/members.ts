@@ -1,7 +1,17 @@
 // Finds failed members and spares of a group, and reports whether the group keeps serving without them.
 import { listOf, type Finding } from '../finding.js'
 import type { GroupHealth } from '../view/group-health.js'
-import { bringBack, byRemedy, commandOf, manually, removeHosts, run, together, type Context } from '../remedies.js'
+import {
+  bringBack,
+  byRemedy,
+  commandOf,
+  manually,
+  removeHosts,
+  raiseSize,
+  run,
+  together,
+  type Context,
+} from '../remedies.js'
 import { countOf, describeCount, describeMissing, describeSilence, type ServerSummary } from '../view/server-summary.js'
 
 const NAME = 'members'
@@ -97,7 +107,7 @@ export function singleCopyFindings(health: GroupHealth, context: Context): Findi
       cause: `${members.up[0]} holds the only copy of the data`,
       effect: `Group ${group} has one member, so it loses its data if that disk fails`,
       groups: [group],
-      ...remedy,
+      ...(raiseSize(context) ?? remedy),
       isAdvice: true,
     },
   ]

@@ -43,32 +43,41 @@ export function isLessThanPromised({ servers, promised }: FailureTolerance): boo
 
 /** The findings are advice, because nothing has failed. The findings about failed servers state their own effect. */
 export function toleranceFindings(assessment: Assessment, { servers }: InspectedCluster): Finding[] {
-  const { liveness } = assessment
-  if (liveness === undefined) return []
+  const { liveness, groups } = assessment
   // Individual servers may use the same ports as hosts do.
   const mayBeHosts = servers.every(({ kind, vitals }) => kind !== 'config' || (vitals?.startedBy ?? 'run') === 'run')
-  const found = tolerancesOf(liveness).flatMap((tolerance) => {
-    const finding = tooFewVoters(tolerance, assessment, mayBeHosts) ?? badPlacement(tolerance, liveness)
-    return finding === undefined ? [] : { name: NAME, ...finding, groups: [tolerance.group], isAdvice: true as const }
+  const found = groups.flatMap(({ group, wanted }) => {
+    const tolerance = liveness && failureTolerance(liveness, group)
+    // The register alone shows a lack of voters, so that finding does not depend on a leader that is new or slow.
+    const promised = tolerance?.promised ?? minorityOf(wanted)
+    const finding =
+      tooFewVoters(group, promised, assessment, mayBeHosts) ??
+      (tolerance && badPlacement({ group, ...tolerance }, liveness))
+    return finding === undefined ? [] : { name: NAME, ...finding, groups: [group], isAdvice: true as const }
   })
   return mergedAcrossGroups(found)
 }
 
-type Text = Pick<Finding, 'cause' | 'effect'> & Remedy
+type Text = Pick<Finding, 'cause' | 'effect' | 'isHint'> & Remedy
+
+function minorityOf(count: number): number {
+  return Math.floor((count - 1) / 2)
+}
 
 function tooFewVoters(
-  { group, hosts, promised }: GroupTolerance,
+  group: GroupName,
+  promised: number,
   { state, context }: Assessment,
   mayBeHosts: boolean,
 ): Text | undefined {
-  const { size, configServers, servers } = state!
+  const { configServers, servers } = state!
   const voters = configServers.length
   const isOfHosts = mayBeHosts && configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
   // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
-  const isUnsized = isOfHosts && size === undefined && 2 * promised + 1 <= voters
-  const needed = isUnsized ? sizeFor(servers.length) : 2 * promised + 1
+  const isUnsized = isOfHosts && context.size === undefined && 2 * promised + 1 <= voters
+  const needed = sizeFor(isUnsized ? servers.length : 2 * promised + 1)
   // Another finding reports a cluster with one or two config servers.
-  if (voters >= needed || voters < 3 || context.by === 'dev') return undefined
+  if (voters >= needed || voters < 3 || !context.hasQuorum || context.by === 'dev') return undefined
   const individually = manually(
     `If the servers were started with "coppice server", start ${needed - voters} more with "coppice server configsvc --join", and add each: coppice configsvc add ID=HOST:PORT`,
   )
@@ -83,8 +92,9 @@ function tooFewVoters(
           commandOf(context, `size ${needed}`),
         )
   return {
-    cause: `only ${voters} config servers vote, and surviving the loss of ${(needed - 1) / 2} hosts takes ${needed} voters`,
-    effect: `Group ${group} survives the loss of ${counted(hosts, 'host')}`,
+    cause: `only ${voters} config servers vote, and surviving the loss of ${minorityOf(needed)} hosts takes ${needed} voters`,
+    effect: `Group ${group} survives the loss of at most ${counted(minorityOf(voters), 'host')}`,
+    ...(isUnsized && { isHint: true }),
     ...together(isOfHosts ? ofHosts : undefined, isOfHosts && context.by === 'run' ? undefined : individually),
   }
 }
@@ -96,6 +106,7 @@ function badPlacement(tolerance: GroupTolerance, { places = {} }: Liveness): Tex
     return {
       cause: `several config servers or replicas run on ${listOf(shared)}`,
       effect: `Group ${group} survives the loss of ${counted(hosts, 'host')}, but its size promises ${promised}`,
+      isHint: true,
       ...manually('Give each config server and each replica a host of its own; one of each may share a host'),
     }
   const all = new Set(Object.values(places).flatMap(({ zone }) => zone ?? []))
@@ -103,6 +114,7 @@ function badPlacement(tolerance: GroupTolerance, { places = {} }: Liveness): Tex
   return {
     cause: `the hosts are in ${all.size} zones, but one of them has too many of the config servers or members`,
     effect: `Group ${group} does not survive the loss of that zone`,
+    isHint: true,
     ...manually('Spread them over the zones, with "coppice configsvc replace" and "coppice replica replace"'),
   }
 }

@@ -31,8 +31,9 @@ export function loopbackFindings({ servers }: InspectedCluster): Finding[] {
   return [...new Map(found.map(({ name, bound }) => [name, bound]))].map(([name, bound]) => ({
     name: 'loopback',
     cause: `the servers at ${name} (${listOf(found.filter((each) => each.name === name).map(({ id }) => id))}) listen only on the loopback address ${bound}`,
-    effect: 'Clients and servers on other hosts cannot connect to them',
+    effect: 'Clients and servers on other hosts cannot connect to them, except through a forwarder on that host',
     next: `Start them with --bind 0.0.0.0, or correct the line of ${name} in /etc/hosts there`,
     isAdvice: true,
+    isHint: true,
   }))
 }

@@ -16,6 +16,7 @@ export function backupIntervalFindings({ servers }: Pick<InspectedCluster, 'serv
       next: `Set --backup-every or COPPICE_BACKUP_EVERY to ${everyMs}s, or to ${everyMs}ms if you mean that, and restart ${id}`,
       // The number may be meant, and a health check of a working cluster must not fail after an upgrade.
       isAdvice: true,
+      isHint: true,
     }
   })
 }

@@ -50,6 +50,6 @@ export function assess(
     isGroupUnknown,
     configServers,
     groups,
-    context: { by, options, hasQuorum, selected: state?.group ?? DEFAULT_GROUP },
+    context: { by, options, hasQuorum, size: liveness?.size ?? state?.size, selected: state?.group ?? DEFAULT_GROUP },
   }
 }
