@@ -64,14 +64,9 @@ test.runIf(process.platform === 'linux')(
     }
     expect(await layoutOf(first)).toEqual({ size: null, voters: 'c1 c2 c3', main: FIVE })
 
-    // A new config leader states no failure tolerance until it has heard from all servers.
-    const advises = async (): Promise<boolean> => {
-      const { findings } = JSON.parse((await first.coppice(['doctor', '-o', 'json'])).out)
-      const advice = (findings as { commands: string[] }[]).flatMap(({ commands }) => commands)
-      expect(advice, JSON.stringify(findings)).toContainEqual(expect.stringMatching(/^coppice size 5\b/))
-      return true
-    }
-    await until('the advice of doctor', advises, STEP_MS)
+    const { findings } = JSON.parse((await first.coppice(['doctor', '-o', 'json'])).out)
+    const advice = (findings as { commands: string[] }[]).flatMap(({ commands }) => commands)
+    expect(advice, JSON.stringify(findings)).toContainEqual(expect.stringMatching(/^coppice size 5\b/))
     await succeeds(first, 'size', '5')
     expect(await layoutOf(first)).toEqual({ size: 5, voters: 'c1 c2 c3 c4 c5', main: FIVE })
 

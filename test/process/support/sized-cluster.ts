@@ -1,6 +1,7 @@
 // Helpers for the tests of a cluster's size: a client that keeps writing, and questions to the hosts.
 import { spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import { withoutSettings } from '../../kit/command.mjs'
@@ -9,6 +10,8 @@ import type { Host } from './host.js'
 
 const WRITER = fileURLToPath(new URL('steady-writer.mjs', import.meta.url))
 export const STEP_MS = 180_000
+/** Each look starts a process and several TLS handshakes. Without a pause, those starve the config servers. */
+const LOOK_EVERY_MS = 3_000
 
 export interface Writer {
   /** Resolves when a write that began after this call has been acknowledged. */
@@ -61,6 +64,7 @@ export async function layoutOf(host: Host): Promise<Record<string, unknown>> {
 
 export async function untilLayout(host: Host, expected: Record<string, unknown>): Promise<void> {
   const matches = async (): Promise<boolean> => {
+    await sleep(LOOK_EVERY_MS)
     expect(await layoutOf(host)).toMatchObject(expected)
     return true
   }

@@ -1,8 +1,10 @@
 // The operator's client: follows the leader, repeats a reconfiguration under one name, says who
 // answered what.
 import { AdminClient, type AdminCallOptions } from '@coppice/clerk/core'
+import { DEFAULT_PARAMS } from '@coppice/protocol'
 import type { ClientToConfig, ClientToReplica, ConfigToClient, Message, ReplicaToClient } from '@coppice/protocol'
 import { expect, test } from 'vitest'
+import { genesisState } from '../../../packages/configsvc/src/core/register/formation.js'
 import { errorOf, FakeCluster, FakeSignal } from './support/fake-cluster.js'
 
 function newAdmin(cluster: FakeCluster, timeoutMs = 5_000, hold?: (busy: boolean) => void): AdminClient {
@@ -290,4 +292,23 @@ test('invalid arguments are named, and nothing is sent', async () => {
     expect(unnamed.message).toContain('adminId')
   }
   expect(cluster.network.dials).toEqual([])
+})
+
+test('config servers that all answer late are dialed once each, and the first answer counts', async () => {
+  const cluster = new FakeCluster()
+  const asked: string[] = []
+  const state = genesisState('main', 'cluster', [{ id: 'c1', storeId: 's1', address: 'c1:1' }], 3, DEFAULT_PARAMS)
+  for (const address of cluster.configAddresses)
+    cluster.network.servers.set(address, {
+      kind: 'client-config',
+      onMessage: (link, message) => {
+        if (message.kind !== 'getGroup') return
+        asked.push(address)
+        const answer = { kind: 'groupAnswer', requestId: message.requestId, leader: '', state }
+        cluster.time.clock.after(4_500, () => link.reply(answer as Message))
+      },
+    })
+  expect(await cluster.time.until(newAdmin(cluster, 10_000).getGroup())).toMatchObject({ state })
+  expect(asked).toEqual(cluster.configAddresses)
+  expect(cluster.network.links.size).toBe(0)
 })

@@ -26,7 +26,22 @@ export interface Registers {
   readonly groups: readonly ConfigState[]
 }
 
-export async function readSize(settings: Settings): Promise<Registers> {
+export function readSize(settings: Settings): Promise<Registers> {
+  return retrying(performance.now() + (settings.timeoutMs ?? ASK_MS), () => readRegisters(settings))
+}
+
+/** Repeats a read through elections, until the deadline. */
+async function retrying<T>(deadline: number, read: () => Promise<T>): Promise<T> {
+  for (; ; await sleep(LOOK_EVERY_MS)) {
+    try {
+      return await read()
+    } catch (error) {
+      if (!isPassing(error) || performance.now() > deadline) throw error
+    }
+  }
+}
+
+async function readRegisters(settings: Settings): Promise<Registers> {
   const viewOf = (group: string): Promise<GroupView> =>
     withAdmin({ ...settings, group }, ASK_MS, (admin) => admin.getGroup())
   const view = await viewOf(DEFAULT_GROUP)
@@ -46,7 +61,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
   return withAdmin(ofMain, ASK_MS, async (admin) => {
     const before = await readSize(settings)
     await refuseOlderVoters(admin, before.main)
-    const areHosts = await areVotersHosts(ofMain, before.main)
+    const areHosts = await retrying(deadline, () => areVotersHosts(ofMain, before.main))
     const asked = groupsToAsk(before, settings.group)
     for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
@@ -64,7 +79,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
       if (liveness === undefined || up.length + down.length !== main.configServers.length)
         return 'the config leader has just changed'
       if (main.configServers.length <= size)
-        return pendingStep(main, liveness, following, size, areHosts) ?? readSize(settings)
+        return pendingStep(main, liveness, following, size, areHosts) ?? readRegisters(settings)
       const { id, address } = surplusVoter(main, down)
       await change((adminId) => admin.putOnStandby(id, adminId))
       onStep(`${id} at ${address} no longer votes; the URL of each application must name a host that does`)

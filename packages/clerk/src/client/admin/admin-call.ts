@@ -65,8 +65,8 @@ export class AdminCall {
   #attempts = 0
   /** The number of sent requests that ask for a change. */
   #changes = 0
-  /** Interrupts the current wait of this call. */
-  #wake: () => void = () => undefined
+  /** Each of these interrupts one wait of this call. */
+  readonly #waits = new Set<() => void>()
   readonly #stopListening: () => void
 
   /** Throws INVALID_ARGUMENT for invalid options, and CLOSED, ABORTED or TIMEOUT if the call cannot start. */
@@ -100,10 +100,14 @@ export class AdminCall {
     return this.abandoned || this.#deadline.hasPassed
   }
 
-  /** Removes the abort listener and interrupts the current wait. */
+  /** Removes the abort listener and interrupts all waits. */
   end(): void {
     this.#stopListening()
     this.#wake()
+  }
+
+  #wake(): void {
+    for (const interrupt of this.#waits) interrupt()
   }
 
   /**
@@ -119,7 +123,7 @@ export class AdminCall {
     return new Promise((resolve) => {
       const link: ClientLink<Q, A> = dialer.dial(address, id)
       const settle = (answer: AnswerOf<A> | Silence): void => {
-        this.#wake = () => undefined
+        this.#waits.delete(giveUp)
         cancel()
         resolve(answer)
         link.close()
@@ -131,7 +135,7 @@ export class AdminCall {
           owed: link.open,
         })
       const cancel = this.#deadline.after(waitMs, giveUp)
-      this.#wake = giveUp
+      this.#waits.add(giveUp)
       link.onOpen = () => {
         if (asKnownBy(question, link.version) === undefined) return settle(TOO_OLD)
         this.#attempts++
@@ -158,12 +162,12 @@ export class AdminCall {
     if (this.over) return Promise.resolve()
     return new Promise((resolve) => {
       const settle = (): void => {
-        this.#wake = () => undefined
+        this.#waits.delete(settle)
         cancel()
         resolve()
       }
       const cancel = this.#deadline.after(ms, settle)
-      this.#wake = settle
+      this.#waits.add(settle)
     })
   }
 

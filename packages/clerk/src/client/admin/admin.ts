@@ -30,7 +30,7 @@ import { AdminCall, type AdminCallHost, type AdminCallOptions, type Silence } fr
 import { refusedCall } from '../calls/failures.js'
 import { Tokens, type SecretPort, type TokensResult } from './tokens.js'
 
-/** The time to wait for one config server before trying the next, in ms. */
+/** The time to wait for one config server before also asking the next, in ms. */
 const TIMEOUT_MS = 1_000
 /**
  * The time to wait for the result of a change before retrying, in ms. The retry goes to another server first, because
@@ -415,10 +415,24 @@ export class AdminClient {
     const { random, configDialer, servers } = this.#ports
     if (servers !== undefined) this.#addresses = [...new Set([...servers.configServers(), ...this.#addresses])]
     const silenceByAddress = new Map<string, Silence>()
+    // A late request stays open. Busy servers would otherwise spend their time on handshakes that nobody waits for.
+    const pending = new Map<string, Promise<{ address: string; answer: ConfigReply | Silence }>>()
+    const ask = async (address: string) => ({
+      address,
+      answer: await call.ask(configDialer, address, question(++this.#requestId), ADMIN_TIMEOUT_MS, ANY_SERVER),
+    })
     let at = 0
-    for (let tries = 0; !call.over; tries++) {
-      const address = this.#addresses[at % this.#addresses.length]!
-      const answer = await call.ask(configDialer, address, question(++this.#requestId), waitMs, ANY_SERVER)
+    for (let tries = 0; !call.over || pending.size > 0; tries++) {
+      const next = this.#addresses[at % this.#addresses.length]!
+      if (pending.size === 0 || (!call.over && !pending.has(next))) pending.set(next, ask(next))
+      const timers = waitMs < ADMIN_TIMEOUT_MS && !call.over ? [call.pause(waitMs)] : []
+      const first = await Promise.race([...pending.values(), ...timers])
+      if (first === undefined) {
+        at++
+        continue
+      }
+      const { address, answer } = first
+      pending.delete(address)
       const taken = 'kind' in answer ? read(answer, address) : undefined
       if (taken !== undefined && 'value' in taken) return taken.value
       silenceByAddress.set(

@@ -33,8 +33,8 @@ const WITHOUT_CONFIG_SERVICE =
 const MAY_BE_ALIVE =
   'That is only the view from this host: servers that do not answer here may be running, and may be serving other clients'
 const IF_LOST =
-  'If you have seen for yourself that their hosts are switched off and will not return, rebuild the cluster on one surviving host. ' +
-  '"coppice --help" lists the command for that, and the runbook "A lost majority" in the manual has the steps'
+  'If you have seen for yourself that their hosts are switched off and will not return, rebuild the cluster on one surviving host: ' +
+  'follow the runbook "A lost majority" in the manual, or look up the command in "coppice --help"'
 const IF_MOVED =
   'If they run at other addresses now, start all of them with --peers ID=HOST:PORT,… of "coppice run" or "coppice server"'
 const ELECTION: Finding = {
