@@ -335,7 +335,7 @@ export class ReplicaHost extends Host {
       hasBacklog: this.accepts?.hasBacklog === true,
     })
   }
-  protected override reportHealth(lateMs = 0): void {
+  override reportHealth(lateMs = 0): void {
     this.reportSleep(0, 0, lateMs)
   }
 

@@ -286,6 +286,9 @@ export class SupervisedHost {
     for (const replica of this.directory.replicas.filter(({ alive }) => !alive)) {
       replica.configure({ address: this.#addresses.replica, configServers })
       replica.start()
+      // Real handshakes can outlast the first health check. Simulated ones never do, so a full host would always rejoin
+      // before it reports its shortage. The additional groups keep that other order.
+      if (this.isFull && replica === this.replica(DEFAULT_GROUP)) replica.reportHealth()
     }
   }
 
