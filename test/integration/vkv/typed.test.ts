@@ -666,6 +666,15 @@ test.each<[string, AnySchema, object, object]>([
   ['a flattened record', person.transform(FLATTENINGS['a flag']!), STORED, { ...STORED, name: 'b' }],
   ['a flattened record without its optional inputs', person.transform(FLATTENINGS['a flag']!), STORED, { name: 'b' }],
   [
+    'a list that reads as a flag',
+    z
+      .array(z.number())
+      .catch([1])
+      .transform((all) => all.length > 0),
+    [],
+    [2],
+  ],
+  [
     'a choice',
     z.object({ pickup: z.boolean().default(false) }).transform(({ pickup }) => (pickup ? {} : { shipping: 5 })),
     { pickup: true },

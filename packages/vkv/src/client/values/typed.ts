@@ -137,13 +137,14 @@ export function schemaCodec<T>(
     if (suspects.length === 0) return undefined
     const inputs = new Set(inputsOf(parse, trip.json).map(patternOf))
     const data: unknown = JSON.parse(text.decode(stored))
-    // An input that was not stored has read as its default, which says nothing about a conversion.
-    const replacesDefault = (path: ValuePath): boolean =>
+    // An input is not converted a second time if it replaces a default, or has another type than the output.
+    const isNewInput = (path: ValuePath): boolean =>
       inputs.has(patternOf(path)) &&
       partAt(value, path) !== undefined &&
       partAt(trip.read, path) !== undefined &&
-      !hasPart(data, path)
-    const path = suspects.find((each) => isPassedOn(each) || (isReplaced && !isLeftOut(each) && !replacesDefault(each)))
+      (!hasPart(data, path) ||
+        [before, trip.read].every((each) => typeof partAt(each, path) !== typeof partAt(value, path)))
+    const path = suspects.find((each) => isPassedOn(each) || (isReplaced && !isLeftOut(each) && !isNewInput(each)))
     // No read returns a field that the schema takes as input and leaves out of its output.
     const isInputForm = trip.changed.some(
       (each) =>
