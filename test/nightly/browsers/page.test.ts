@@ -95,7 +95,9 @@ test.skipIf(BROWSER === undefined)(
     await db.kv.put('present', 'yes', { session })
     await Promise.all([1, 2, 3].map(() => db.kv.watch('present').ready))
     await click(page, 'Locks and sessions')
-    await shown(new RegExp(`${name}\\s+lock\\s+\\S+ token ${lock.token}\\s+Revoke\\s+1`))
+    await shown(
+      new RegExp(`${name}\\s+lock\\s+\\S+ token ${lock.token}, held for (at least )?[\\d.]+ s\\s+Revoke\\s+1`),
+    )
     await shown(new RegExp(`${name}\\s+10 s\\s+1`))
     await click(page, 'Cluster')
     await shown(/Watchers\s+3\s/)
