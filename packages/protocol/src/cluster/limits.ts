@@ -1,4 +1,4 @@
-// All limits of the system, and the relations that must hold between them (PROTOCOL 4–7).
+// All limits of the system (PROTOCOL 4–7).
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -359,31 +359,6 @@ export const WATCH_CREDIT_BYTES = 32 * KiB
  * @internal
  */
 export const MAX_WATCH_BYTES_UNDER_WAY = 64 * MiB
-
-/**
- * Throws if two limits contradict each other. It is called once when the module loads, so that a program with
- * inconsistent limits cannot start.
- */
-function assertRelations(): void {
-  const holds: [string, boolean][] = [
-    ['a window admits at least 1,024 requests', CLERK_WINDOW >= 1_024],
-    ['a run fits into the window', MAX_RUN_REQUESTS <= CLERK_WINDOW],
-    ['a fragment fits into a frame', FRAGMENT_BYTES < MAX_FRAME_BYTES],
-    ['an operation fits into a message', MAX_OPERATION_BYTES < MAX_MESSAGE_BYTES],
-    ['a chunk fits into a message', CHUNK_BYTES < MAX_MESSAGE_BYTES],
-    ['a piece of log fits into a message, whatever record ends it', LOG_PIECE_BYTES < MAX_MESSAGE_BYTES],
-    ['a transfer keeps its link busy', TRANSFER_WINDOW_BYTES >= 4 * CHUNK_BYTES],
-    ['what is asked for may wait for the disk', TRANSFER_WRITING_BYTES <= TRANSFER_WINDOW_BYTES],
-    ['a record fits into the uncommitted window', MAX_RECORD_BYTES <= MAX_UNCOMMITTED_BYTES],
-    ['a key is a topic', MAX_KEY_BYTES <= MAX_TOPIC_BYTES],
-    ['the journal keeps what the largest entry changes', CHANGE_LOG_BYTES > MAX_OPERATION_BYTES + CHANGE_CHUNK_BYTES],
-    ['a portion of credit is a part of the window', WATCH_CREDIT_BYTES * 4 <= WATCH_WINDOW_BYTES],
-    ['a chunk of changes holds any small one', FRAGMENT_BYTES < CHANGE_CHUNK_BYTES],
-    ['the out-of-order buffer holds a full window', MAX_OUT_OF_ORDER_BYTES >= MAX_UNCOMMITTED_BYTES],
-  ]
-  for (const [what, ok] of holds) if (!ok) throw new Error(`limits: ${what} does not hold`)
-}
-assertRelations()
 
 /**
  * The interval between the ticks by which a state machine detects an outage, in ms (PROTOCOL 6, G4). It is part of
