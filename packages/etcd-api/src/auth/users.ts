@@ -1,27 +1,38 @@
 // The gateway's access to the users and roles of its group. It asks its own replica, and the primary if that replica
 // cannot answer.
-import { connectAdmin } from '@coppice/clerk'
-import { CoppiceError, type UsersAnswer, type UsersRequest } from '@coppice/protocol'
+import type { ReplicaToClient, UsersAnswer, UsersRequest } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
+import { monotonicMs } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import { decodeEtcdReply, type Revision } from '@coppice/vkv/etcd'
-import { Code, EtcdError, permissionDenied, toEtcdError } from '../errors.js'
+import { Code, EtcdError, permissionDenied, SERVER_STOPPED, timedOut, toEtcdError } from '../errors.js'
 import { askReplica } from '../store/ask-replica.js'
+import { pause } from '../store/store.js'
 import { STATUS_QUERY } from '../store/tokens.js'
+import { PrimaryLink } from './primary-link.js'
 import { decodeAnswer, encodeRequest } from './requests.js'
+
+/** A request waits this long for a working group, like any other call. */
+const TIMEOUT_MS = 10_000
+const RETRY_MS = 200
 
 export class Users {
   readonly #access: GroupAccess
   readonly #readLocal: ReadAs
   readonly #server: CallerCredentials
-  #admin: ReturnType<typeof connectAdmin> | undefined
+  readonly #primary: PrimaryLink
+  #isStopped = false
 
   constructor(access: GroupAccess, readLocal: ReadAs) {
     const { id, group } = access
     this.#server = { peer: { cluster: '', role: 'replica', id }, secure: true, token: '', group }
     this.#readLocal = readLocal
     this.#access = access
-    access.atEnd(async () => this.#admin?.close())
+    this.#primary = new PrimaryLink(access)
+    access.atEnd(async () => {
+      this.#isStopped = true
+      this.#primary.close()
+    })
   }
 
   /** Returns the revision of this replica's copy of the keys, or 0 if it has none. */
@@ -32,21 +43,32 @@ export class Users {
 
   /** The request has the rights of this server, unless it has `onBehalfOf`. Rejects with one of etcd's errors. */
   async ask(request: UsersRequest): Promise<UsersAnswer> {
-    const { group, configServers, dialAsServer } = this.#access
     const users = encodeRequest(request)
     if (request.kind !== 'change') {
-      const answer = await askReplica(this.#access, this.#server, { kind: 'tokens', requestId: 1, change: null, users })
-      if (answer?.kind === 'denied') throw permissionDenied(answer.message)
-      if (answer?.kind === 'tokensAnswer' && answer.result !== null) return decodeAnswer(answer.result)
+      const local = resultOf(
+        await askReplica(this.#access, this.#server, { kind: 'tokens', requestId: 1, change: null, users }),
+      )
+      if (local !== undefined) return local
     }
-    this.#admin ??= connectAdmin(configServers(), { group }, dialAsServer)
-    try {
-      return decodeAnswer(await this.#admin.tokens.askUsers(users))
-    } catch (error) {
-      if (!(error instanceof CoppiceError) || error.code !== 'PROTOCOL_VERSION') throw toEtcdError(error)
-      // A group whose primary runs an earlier release has no users.
-      if (request.kind === 'password' || (request.kind === 'status' && request.onBehalfOf === undefined)) return {}
-      throw new EtcdError(Code.FAILED_PRECONDITION, 'the group cannot store users yet: upgrade every replica first')
+    // The group recognizes a repeated change by its id.
+    for (const deadline = monotonicMs() + TIMEOUT_MS; monotonicMs() < deadline; await pause(RETRY_MS)) {
+      if (this.#isStopped) throw SERVER_STOPPED
+      const answer = await this.#primary.ask(users).catch((error: unknown) => Promise.reject(toEtcdError(error)))
+      const result = answer === 'tooOld' ? withoutUsers(request) : resultOf(answer)
+      if (result !== undefined) return result
     }
+    throw timedOut('no primary has answered the request about users')
   }
+}
+
+/** Returns undefined if the replica could not answer. */
+function resultOf(answer: ReplicaToClient | undefined): UsersAnswer | undefined {
+  if (answer?.kind === 'denied') throw permissionDenied(answer.message)
+  return answer?.kind === 'tokensAnswer' && answer.result !== null ? decodeAnswer(answer.result) : undefined
+}
+
+/** Answers for a group whose primary runs a release without users. */
+function withoutUsers(request: UsersRequest): UsersAnswer {
+  if (request.kind === 'password' || (request.kind === 'status' && request.onBehalfOf === undefined)) return {}
+  throw new EtcdError(Code.FAILED_PRECONDITION, 'the group cannot store users yet: upgrade every replica first')
 }
