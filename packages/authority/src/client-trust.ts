@@ -7,24 +7,29 @@ import { readSecret, replaceSecret, StartupError, type ClientTrust } from '@copp
 import { z } from 'zod'
 import { currentNames, mergedNames, type Names } from './names.js'
 
-/** The item that stands for `requiresCertificate`. Every other item is the certificate of a CA, as DER in base64. */
+/** The subject that stands for `requiresCertificate`. Every other subject is the certificate of a CA, as DER in base64. */
 const REQUIRED = 'certificate required'
 
+// A subject is in force while a source names it, unless REMOVED does. Besides these three, the flags of each replica
+// are a source, under the replica's id.
+const ADDED = '(added)'
+const REMOVED = '(removed)'
+const RESTORED = '(restored)'
+
 /**
- * Each item with the number of times that it has been added or removed. An item is current if that number is odd.
+ * Items of the form SOURCE:SUBJECT, each with the number of times that it has been added or removed. An item is current if
+ * that number is odd.
  * @internal
  */
 export type TrustItems = Names
 
-const itemSchema = z.string().refine((item) => item === REQUIRED || isCertificate(item))
+const itemOf = (source: string, subject: string): string => `${source}:${subject}`
+const sourceOf = (item: string): string => item.slice(0, item.lastIndexOf(':'))
+const subjectOf = (item: string): string => item.slice(item.lastIndexOf(':') + 1)
+
+const itemSchema = z.string().refine((item) => subjectOf(item) === REQUIRED || isCertificate(subjectOf(item)))
 export const trustItemsSchema = z.array(z.tuple([itemSchema, z.int().positive()]))
-const fileSchema = z.object({
-  items: trustItemsSchema,
-  /** The items that this server's flags gave at its earlier starts. */
-  fromFlags: z.array(itemSchema),
-  /** Whether those flags have ever given a CA. */
-  hasGivenCas: z.boolean().default(false),
-})
+const fileSchema = z.object({ items: trustItemsSchema })
 
 /** @internal A part of the trust. */
 export interface TrustPart {
@@ -40,23 +45,87 @@ function isCertificate(item: string): boolean {
   }
 }
 
-function itemsOf({ cas = '', requiresCertificate }: TrustPart): string[] {
+function subjectsOf({ cas = '', requiresCertificate }: TrustPart): string[] {
   return [
     ...certificatesIn(cas).map(({ raw }) => raw.toString('base64')),
     ...(requiresCertificate === true ? [REQUIRED] : []),
   ]
 }
 
-/** @internal */
-export function currentTrust(items: TrustItems): ClientTrust {
-  const current = currentNames(items)
-  const cas = current.flatMap((item) => (item === REQUIRED ? [] : new X509Certificate(Buffer.from(item, 'base64'))))
-  return { cas: cas.join(''), requiresCertificate: current.includes(REQUIRED) }
+function inForce(items: TrustItems): string[] {
+  const current = new Set(currentNames(items))
+  return [...new Set([...current].map(subjectOf))].filter((subject) => !current.has(itemOf(REMOVED, subject))).sort()
 }
 
 /** @internal */
+export function currentTrust(items: TrustItems): ClientTrust {
+  const subjects = inForce(items)
+  const cas = subjects.flatMap((each) => (each === REQUIRED ? [] : new X509Certificate(Buffer.from(each, 'base64'))))
+  return { cas: cas.join(''), requiresCertificate: subjects.includes(REQUIRED) }
+}
+
+/** Applies an operator's command, which takes precedence over the flags. */
 export function changedTrust(items: TrustItems, add: TrustPart, remove: TrustPart = {}): TrustItems {
-  return withItems(withItems(items, itemsOf(add), 1), itemsOf(remove), 0)
+  const [added, removed] = [subjectsOf(add), subjectsOf(remove)]
+  const withAdded = withItems(withItems(items, namedBy(ADDED, added), 1), namedBy(REMOVED, added), 0)
+  return withItems(withItems(withAdded, namedBy(REMOVED, removed), 1), namedBy(ADDED, removed), 0)
+}
+
+/** @internal Returns the items of a cluster that is restored from a backup with this trust. */
+export function restoredTrust(trust: TrustPart): TrustItems {
+  return withItems([], namedBy(RESTORED, subjectsOf(trust)), 1)
+}
+
+/** Makes a replica's own items equal to its flags. `withdrawn` has the subjects that the flags no longer name. */
+export function followFlags(
+  items: TrustItems,
+  id: string,
+  flags: TrustPart,
+): { items: TrustItems; withdrawn: string[] } {
+  const own = items.filter(([item]) => sourceOf(item) === id)
+  const [before, given] = [currentNames(own).map(subjectOf), subjectsOf(flags)]
+  const withdrawn = before.filter((subject) => !given.includes(subject))
+  // The first file of a host may be older than a removal. A later change of it is the operator's decision.
+  const hasGivenCas = own.some(([item]) => subjectOf(item) !== REQUIRED)
+  const decided = given.filter((subject) => !before.includes(subject) && (subject === REQUIRED || hasGivenCas))
+  const ended = [...namedBy(id, withdrawn), ...namedBy(RESTORED, withdrawn), ...namedBy(REMOVED, decided)]
+  return { items: withItems(withItems(items, namedBy(id, given), 1), ended, 0), withdrawn }
+}
+
+/** Withdraws the subjects for all replicas other than `present`, because nobody can change the flags of those. */
+export function withdrawForFormer(
+  items: TrustItems,
+  subjects: readonly string[],
+  present: readonly string[],
+): TrustItems {
+  const kept = [ADDED, REMOVED, ...present]
+  const former = currentNames(items).filter(
+    (item) => subjects.includes(subjectOf(item)) && !kept.includes(sourceOf(item)),
+  )
+  return withItems(items, former, 0)
+}
+
+/** Returns a warning for each way in which the cluster's trust contradicts a replica's flags. */
+export function flagWarnings(items: TrustItems, flags: TrustPart, withdrawn: readonly string[]): string[] {
+  const subjects = inForce(items)
+  const staying = withdrawn.filter((subject) => subjects.includes(subject))
+  const sources = new Set(
+    currentNames(items)
+      .filter((item) => staying.includes(subjectOf(item)))
+      .map(sourceOf),
+  )
+  const names = [...sources].map((source) => (source === ADDED ? '"coppice certs client-ca"' : source))
+  const part = 'a part of --etcd-client-ca or --etcd-client-cert-auth'
+  const warnings: string[] = []
+  if (subjectsOf(flags).some((subject) => !subjects.includes(subject)))
+    warnings.push(`${part} is ignored, because it has been removed from the cluster: see "coppice certs client-ca"`)
+  if (names.length > 0)
+    warnings.push(`${part} is no longer set here, but stays in force while it is set by ${names.join(', ')}`)
+  return warnings
+}
+
+function namedBy(source: string, subjects: readonly string[]): string[] {
+  return subjects.map((subject) => itemOf(source, subject))
 }
 
 function withItems(items: TrustItems, some: readonly string[], parity: 0 | 1): TrustItems {
@@ -67,10 +136,11 @@ function withItems(items: TrustItems, some: readonly string[], parity: 0 | 1): T
 
 const fileBelow = (dataDir: string): string => join(dataDir, 'tls', 'client-trust.json')
 
-function readFile(dataDir: string): { items: TrustItems; fromFlags: readonly string[]; hasGivenCas: boolean } {
+/** @internal */
+export function readClientTrust(dataDir: string): TrustItems {
   const text = readSecret(fileBelow(dataDir))
   try {
-    return fileSchema.parse(text === undefined ? { items: [], fromFlags: [] } : JSON.parse(text))
+    return text === undefined ? [] : fileSchema.parse(JSON.parse(text)).items
   } catch {
     throw new StartupError(
       'CREDENTIALS_UNUSABLE',
@@ -79,57 +149,11 @@ function readFile(dataDir: string): { items: TrustItems; fromFlags: readonly str
   }
 }
 
-/** Writes only changes, because a restart must work on a full disk. */
-function update(
-  dataDir: string,
-  change: (file: ReturnType<typeof readFile>) => ReturnType<typeof readFile>,
-): TrustItems {
-  const before = readFile(dataDir)
-  const after = change(before)
-  if (JSON.stringify(after) !== JSON.stringify(before)) {
-    makeDirectory(dirname(fileBelow(dataDir)))
-    replaceSecret(fileBelow(dataDir), `${JSON.stringify(after)}\n`)
-  }
-  return after.items
-}
-
-/** @internal */
-export function readClientTrust(dataDir: string): TrustItems {
-  return readFile(dataDir).items
-}
-
-/** Whether a CA that this server's flag gave at an earlier start is still trusted. */
-export function trustsCaOfFlag(dataDir: string): boolean {
-  const { items, fromFlags } = readFile(dataDir)
-  return currentNames(items).some((item) => item !== REQUIRED && fromFlags.includes(item))
-}
-
-/** @internal Merges `items` into a server's copy, and returns the result. */
-export function storeClientTrust(dataDir: string, items: TrustItems): TrustItems {
-  return update(dataDir, (file) => ({ ...file, items: mergedNames(file.items, items) }))
-}
-
-/**
- * Applies to a server's copy what has changed in its flags since its last start, and returns the result. A missing flag
- * changes nothing, and neither does an unchanged one, so a host with an old file never undoes a removal.
- * @internal
- */
-export function followFlags(dataDir: string, flags: TrustPart): TrustItems {
-  return update(dataDir, ({ items, fromFlags, hasGivenCas }) => {
-    const isGiven = (item: string): boolean => (item === REQUIRED ? flags.requiresCertificate : flags.cas) !== undefined
-    const given = itemsOf(flags)
-    const added = given.filter((item) => !fromFlags.includes(item))
-    const removed = fromFlags.filter((item) => isGiven(item) && !given.includes(item))
-    // The first file of a host may be older than the cluster's copy. A later change of it is the operator's decision.
-    const isDecision = (item: string): boolean => item === REQUIRED || hasGivenCas
-    const known = mergedNames(
-      items,
-      added.map((item) => [item, 1]),
-    )
-    return {
-      items: withItems(withItems(known, added.filter(isDecision), 1), removed, 0),
-      fromFlags: [...fromFlags.filter((item) => !removed.includes(item)), ...added],
-      hasGivenCas: hasGivenCas || given.some((item) => item !== REQUIRED),
-    }
-  })
+/** @internal Merges `items` into a server's copy. Writes only changes, because a restart must work on a full disk. */
+export function storeClientTrust(dataDir: string, items: TrustItems): void {
+  const before = readClientTrust(dataDir)
+  const merged = mergedNames(before, items)
+  if (JSON.stringify(merged) === JSON.stringify(before)) return
+  makeDirectory(dirname(fileBelow(dataDir)))
+  replaceSecret(fileBelow(dataDir), `${JSON.stringify({ items: merged })}\n`)
 }

@@ -10,10 +10,12 @@ import { askServer } from './ask.js'
 import {
   changedTrust,
   currentTrust,
+  flagWarnings,
   followFlags,
+  readClientTrust,
   storeClientTrust,
   trustItemsSchema,
-  trustsCaOfFlag,
+  withdrawForFormer,
 } from './client-trust.js'
 import type { TrustItems, TrustPart } from './client-trust.js'
 import { answering } from './http-answers.js'
@@ -85,6 +87,8 @@ export class SharedClientTrust implements ChangingClientTrust {
   readonly #options: ClientTrustOptions
   readonly #listeners = new Set<() => void>()
   #items: TrustItems
+  /** What this server's flags no longer name, until it has been withdrawn for former replicas too. */
+  #withdrawn: readonly string[] = []
   /** The addresses of the servers that are known to have all of `#items`. */
   #informed = new Set<string>()
   #timer: Timer | undefined
@@ -93,16 +97,9 @@ export class SharedClientTrust implements ChangingClientTrust {
 
   constructor(options: ClientTrustOptions) {
     this.#options = options
-    this.#items = followFlags(options.dataDir, options.flags)
+    this.#items = this.#withFlags(readClientTrust(options.dataDir))
     this.current = currentTrust(this.#items)
-    if (JSON.stringify(changedTrust(this.#items, options.flags)) !== JSON.stringify(this.#items))
-      options.log(
-        'a part of --etcd-client-ca or --etcd-client-cert-auth is ignored, because it has been removed from the cluster: see "coppice certs client-ca"',
-      )
-    if (options.flags.cas === undefined && trustsCaOfFlag(options.dataDir))
-      options.log(
-        '--etcd-client-ca is no longer set, but the cluster still trusts its CAs: to end that, run "coppice certs client-ca --remove FILE"',
-      )
+    for (const warning of flagWarnings(this.#items, options.flags, this.#withdrawn)) options.log(warning)
   }
 
   onChange(run: () => void): () => void {
@@ -132,17 +129,28 @@ export class SharedClientTrust implements ChangingClientTrust {
     clearTimeout(this.#timer)
   }
 
+  #withFlags(known: TrustItems): TrustItems {
+    const { credentials, flags } = this.#options
+    if (credentials.name.role !== 'replica') return known
+    const { items, withdrawn } = followFlags(known, credentials.name.id, flags)
+    this.#withdrawn = [...this.#withdrawn, ...withdrawn]
+    return items
+  }
+
   #merge(items: TrustItems): void {
-    const merged = mergedNames(this.#items, items)
-    if (JSON.stringify(merged) === JSON.stringify(this.#items)) return
+    const merged = this.#withFlags(mergedNames(this.#items, items))
     // The change takes effect first, so that a full disk does not keep a CA trusted.
+    if (JSON.stringify(merged) !== JSON.stringify(this.#items)) this.#apply(merged)
+    storeClientTrust(this.#options.dataDir, merged)
+  }
+
+  #apply(merged: TrustItems): void {
     this.#items = merged
     this.current = currentTrust(merged)
     for (const run of [...this.#listeners]) run()
     this.#informed = new Set()
     this.#retryMs = FIRST_RETRY_MS
     this.#schedule(0)
-    storeClientTrust(this.#options.dataDir, merged)
   }
 
   #schedule(ms: number): void {
@@ -168,15 +176,20 @@ export class SharedClientTrust implements ChangingClientTrust {
     const { credentials, cluster, configServers } = this.#options
     const informsAll = credentials.name.role === 'config' && this.#items.length > 0
     // Without a quorum, the list of servers is not known yet, and the next round asks again.
-    const view = informsAll ? await cluster.getGroup().catch(() => undefined) : undefined
+    const view = informsAll || this.#withdrawn.length > 0 ? await cluster.getGroup().catch(() => undefined) : undefined
     if (this.#isClosed) return false
-    const addresses = (view === undefined ? configServers() : addressesIn(view.state)).filter(
+    const addresses = (view === undefined || !informsAll ? configServers() : addressesIn(view.state)).filter(
       (each) => !informed.has(each),
     )
     const { items, errors } = await exchange(addresses, credentials, this.#items)
     if (this.#isClosed) return false
     for (const address of addresses) if (!errors.has(address)) informed.add(address)
     this.#merge(items)
-    return errors.size === 0 && (view !== undefined || !informsAll)
+    if (view !== undefined && this.#withdrawn.length > 0) {
+      const present = view.state.servers.map(({ id }) => id)
+      this.#merge(withdrawForFormer(this.#items, this.#withdrawn, present))
+      this.#withdrawn = []
+    }
+    return errors.size === 0 && this.#withdrawn.length === 0 && (view !== undefined || !informsAll)
   }
 }

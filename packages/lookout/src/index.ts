@@ -2,7 +2,7 @@
 export { Lookout, type LookoutOptions } from './lookout.js'
 export type { HappenedEvent } from './events/event-ring.js'
 export type { LoggedEvent } from './events/event-messages.js'
-export { addressOf, askingFor, NEEDS_CERTIFICATE, type HttpRefusal } from './http/callers.js'
+export { addressOf, askingFor, type HttpRefusal } from './http/callers.js'
 export { isServer } from '@coppice/runtime/server'
 export type { Actor, AuditEntry } from './audit/audit-entry.js'
 export { actorOf } from './audit/audit-entry.js'

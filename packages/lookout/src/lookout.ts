@@ -1,7 +1,7 @@
 // The HTTP interface of one server: it routes requests, authorises them, and keeps the events, history and
 // audit log that it serves.
 import type { Configuration, Liveness } from '@coppice/protocol'
-import { wallMs } from '@coppice/runtime'
+import { wallMs, NEEDS_CERTIFICATE } from '@coppice/runtime'
 import type {
   ClientObserver,
   Http2Connection,
@@ -37,7 +37,7 @@ import { metricsRoute } from './routes/metrics.js'
 import { processRoute } from './routes/process.js'
 import { statusRoute } from './routes/status.js'
 import { supervisorOf, itself, type ObservedServer } from './observed-server.js'
-import { addressOf, lacksCertificate, NEEDS_CERTIFICATE, passwordIn, refusalOf, shownBy } from './http/callers.js'
+import { addressOf, lacksCertificate, passwordIn, refusalOf, shownBy } from './http/callers.js'
 import { LoginFailed, Users } from './http/users.js'
 
 /** @internal The server whose HTTP interface this is. */

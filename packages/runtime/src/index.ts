@@ -46,7 +46,7 @@ export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
 export { Credentials, type AuthMode, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
-export { admitsPassword, certificateFrom, certifiedUser, proofOf } from './tls/proof.js'
+export { admitsPassword, certificateFrom, certifiedUser, NEEDS_CERTIFICATE, proofOf } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'
 export {

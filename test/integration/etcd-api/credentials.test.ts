@@ -2,12 +2,14 @@
 import { certificatesIn } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import {
+  changedTrust,
   currentTrust,
+  flagWarnings,
   followFlags,
-  readClientTrust,
-  storeClientTrust,
+  restoredTrust,
+  withdrawForFormer,
+  type TrustItems,
 } from '../../../packages/authority/src/client-trust.js'
-import { SharedClientTrust, type ClientTrustOptions } from '../../../packages/authority/src/share-client-trust.js'
 import { hashPassword, Passwords } from '../../../packages/etcd-api/src/auth/passwords.js'
 import {
   Code,
@@ -22,7 +24,7 @@ import { asRetried } from '../../../packages/etcd-api/src/grpc/retries.js'
 import { METHODS } from '../../../packages/etcd-api/src/services/index.js'
 import { ClientCertificates } from '../../../packages/replica/src/shell/host/client-certificates.js'
 import { issuerOf } from '../../../packages/runtime/src/tls/user-cas.js'
-import { newDataDir, TestCa } from '../../conformance/tls-kit.js'
+import { TestCa } from '../../conformance/tls-kit.js'
 
 test('equal passwords have different hashes', async () => {
   expect((await hashPassword('ann', 'same')).hash).not.toBe((await hashPassword('ann', 'same')).hash)
@@ -112,38 +114,44 @@ test.each([
   else expect(sent).toBe(error)
 })
 
-test('a flag changes the CAs of users when its file changes, and an old file never undoes a removal', async () => {
-  const [a, b] = [`${(await TestCa.create('a')).pem}\n`, `${(await TestCa.create('b')).pem}\n`]
-  const [first, second] = [newDataDir(), newDataDir()]
-  const start = (dir: string, cas?: string) =>
-    certificatesIn(currentTrust(followFlags(dir, { cas })).cas)
-      .map(({ subject }) => subject)
-      .sort()
-  expect(start(first, a + b)).toEqual(['CN=a', 'CN=b'])
-  expect(start(first)).toEqual(['CN=a', 'CN=b'])
-  expect(start(first, b)).toEqual(['CN=b'])
-  storeClientTrust(second, readClientTrust(first))
-  for (let i = 0; i < 2; i++) expect(start(second, a + b)).toEqual(['CN=b'])
-  expect(start(first, a + b)).toEqual(['CN=a', 'CN=b'])
-  expect(start(first, '')).toEqual([])
-  expect(start(first, a)).toEqual(['CN=a'])
+const [a, b] = [`${(await TestCa.create('a')).pem}\n`, `${(await TestCa.create('b')).pem}\n`]
+
+/** Each step is a start of a replica, with the CAs of its flag. The replica r9 has left the cluster since its step. */
+function afterStarts(before: TrustItems, ...steps: [id: string, cas?: string][]): TrustItems {
+  return steps.reduce((known, [id, cas]) => {
+    const { items, withdrawn } = followFlags(known, id, { cas })
+    return withdrawForFormer(items, withdrawn, ['r1', 'r2', 'r3'])
+  }, before)
+}
+const trusted = (items: TrustItems) =>
+  certificatesIn(currentTrust(items).cas)
+    .map(({ subject }) => subject)
+    .sort()
+
+test('a CA is trusted until the last replica that had it in its flag starts without it', () => {
+  const both = afterStarts([], ['r1', a + b], ['r2', a + b], ['r3'])
+  expect(trusted(afterStarts(both, ['r1']))).toEqual(['CN=a', 'CN=b'])
+  expect(trusted(afterStarts(both, ['r1'], ['r2', b]))).toEqual(['CN=b'])
+  expect(trusted(afterStarts(both, ['r1'], ['r2']))).toEqual([])
+  expect(trusted(afterStarts(both, ['r1'], ['r2'], ['r3', a]))).toEqual(['CN=a'])
+  const { items, withdrawn } = followFlags(both, 'r1', {})
+  expect(flagWarnings(items, {}, withdrawn)).toEqual([expect.stringMatching(/set by r2$/)])
 })
 
-test('a server warns if it still trusts the CAs of a flag that is now missing', async () => {
-  const [dataDir, { pem }] = [newDataDir(), await TestCa.create('a')]
-  const warningsWith = (cas?: string) => {
-    const lines: string[] = []
-    const options = { dataDir, flags: { cas }, log: (line: string) => void lines.push(line) }
-    new SharedClientTrust(options as ClientTrustOptions).close()
-    return lines
+test('the CA of a lost host or of a backup stays trusted, until another replica gives it up', () => {
+  for (const inherited of [afterStarts([], ['r9', a]), restoredTrust({ cas: a })]) {
+    expect(trusted(afterStarts(inherited, ['r1'], ['r2', b], ['r2']))).toEqual(['CN=a'])
+    expect(trusted(afterStarts(inherited, ['r1', a], ['r1']))).toEqual([])
   }
-  expect([undefined, pem, undefined, '', undefined].map((cas) => warningsWith(cas))).toEqual([
-    [],
-    [],
-    [expect.stringContaining('coppice certs client-ca --remove')],
-    [],
-    [],
-  ])
+})
+
+test('a command takes precedence over the flags, and only a changed file undoes a removal', () => {
+  expect(trusted(afterStarts(changedTrust([], { cas: a }), ['r1', a], ['r1']))).toEqual(['CN=a'])
+  const removed = changedTrust(afterStarts([], ['r1', a + b]), {}, { cas: a })
+  expect(trusted(afterStarts(removed, ['r1', a + b], ['r2', a], ['r2', a]))).toEqual(['CN=b'])
+  expect(flagWarnings(removed, { cas: a }, [])).toEqual([expect.stringContaining('is ignored')])
+  expect(trusted(afterStarts(removed, ['r1'], ['r1', a]))).toEqual(['CN=a'])
+  expect(trusted(changedTrust(removed, { cas: a }))).toEqual(['CN=a', 'CN=b'])
 })
 
 test("the nearest CA decides whether a certificate is a user's, and the name only if the CA is in both lists", async () => {

@@ -12,7 +12,6 @@ import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { devCluster, withAdmin } from '../base/context.js'
 import type { Settings } from '../base/settings.js'
 import { groupsAt, groupsEver, KnowsOneGroup } from '../groups/ask-groups.js'
-import { fetchClientTrust } from '../security/client-ca.js'
 import { ASK_TIMEOUT_MS, rankReplicas } from './find-replica.js'
 import { localAuthority } from './local-authority.js'
 
@@ -113,7 +112,6 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     ca,
     certificateNames:
       ca.length > 0 || settings.proxy === true ? await fetchNames(settings, first.addresses) : undefined,
-    clientTrust: ca.length > 0 || settings.proxy === true ? await clientTrustOf(settings, first.addresses) : undefined,
     authority: request.withCaKey ? authority : undefined,
   }
   return { manifest, sources, unavailable }
@@ -128,12 +126,6 @@ async function fetchNames(settings: Settings, addresses: readonly string[]): Pro
   }
   note("the backup lacks the additional names of the servers' certificates, because no replica has reported them")
   return undefined
-}
-
-async function clientTrustOf(settings: Settings, addresses: readonly string[]): Promise<BackupManifest['clientTrust']> {
-  const trust = await fetchClientTrust(settings, addresses)
-  if (trust === undefined) note('the backup lacks the CAs of users, because no replica has reported them')
-  return trust === 'none' ? undefined : trust
 }
 
 /** Returns the group's state from the config service, or undefined if the config service has no quorum. */

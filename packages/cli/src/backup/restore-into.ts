@@ -48,9 +48,9 @@ export async function restoreFiles(
     const { changedNames, storeNames } = await import('@coppice/authority')
     storeNames(target.directory, changedNames([], first.certificateNames))
   }
-  if (first?.clientTrust !== undefined) {
-    const { changedTrust, storeClientTrust } = await import('@coppice/authority')
-    storeClientTrust(target.directory, changedTrust([], first.clientTrust))
+  if (head.clientTrust !== undefined) {
+    const { restoredTrust, storeClientTrust } = await import('@coppice/authority')
+    storeClientTrust(target.directory, restoredTrust(head.clientTrust))
   }
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))
     if (restored.every((each) => each.group !== omitted.group))

@@ -12,24 +12,18 @@ export async function readClientCa(file: string, flag = '--etcd-client-ca'): Pro
 }
 
 const ASK_TIMEOUT_MS = 5_000
-/** A server of a release before 0.7.0 does not know the path. */
-const NO_SUCH_PATH = 426
 
-/** Returns the answer of the first server that gives one. `none` means that the cluster stores nothing. */
+/** Returns the answer of the first server that gives one. */
 export async function fetchClientTrust(
   settings: Settings,
   addresses: readonly string[],
-): Promise<ClientTrust | 'none' | undefined> {
+): Promise<ClientTrust | undefined> {
   const { askHttp, httpWayTo } = await import('../base/ask-http.js')
   const { clientTrustSchema } = await import('@coppice/server/internal/security')
   const way = { ...(await httpWayTo(settings)), group: undefined }
-  let found: 'none' | undefined
   for (const address of addresses) {
     const answer = await askHttp(address, '/client-ca', way, { withinMs: ASK_TIMEOUT_MS }).catch(() => undefined)
-    if (answer?.status === NO_SUCH_PATH) found = 'none'
-    if (answer?.status !== 200) continue
-    const trust = clientTrustSchema.parse(JSON.parse(answer.body))
-    return trust.cas === '' && !trust.requiresCertificate ? 'none' : trust
+    if (answer?.status === 200) return clientTrustSchema.parse(JSON.parse(answer.body))
   }
-  return found
+  return undefined
 }

@@ -58,20 +58,10 @@ export async function hostSettingsOf(command: Command, given: Settings, known?: 
     configFlags: argumentsOf(flags, 'config'),
     replicaFlags: argumentsOf(flags, 'replica'),
   }
-  // The cluster keeps what these two flags have given when a flag is merely missing, so --unset has to withdraw it.
-  const isWithdrawn = (name: SettingName): boolean => unset.includes(name) && settings[name] === undefined
-  const withdrawn = {
-    ...(isWithdrawn('etcdClientCa') && { cas: '' }),
-    ...(isWithdrawn('etcdClientCertAuth') && { requiresCertificate: false }),
-  }
-  const authority = Object.keys(withdrawn).length === 0 ? undefined : await import('@coppice/authority')
   return {
     settings,
     runOptions: { commandFile: COMMAND_FILE, servers },
-    save: (host) => {
-      authority?.followFlags(join(given.data, host.replica.id), withdrawn)
-      return save(given.data, host, stored)
-    },
+    save: (host) => save(given.data, host, stored),
   }
 }
 

@@ -22,9 +22,6 @@ const FOR = 'coppice-for'
 /** The header in which a server passes on the address of the caller for whom it logs in. */
 export const FROM = 'coppice-from'
 
-/** @internal Why a password is not enough. */
-export const NEEDS_CERTIFICATE = 'this cluster accepts the password of a user only together with a client certificate'
-
 /** The credentials of a request. A token or a password in its headers takes precedence over a client certificate. */
 export function shownBy(
   { headers, socket }: IncomingMessage,

@@ -45,6 +45,8 @@ export const backupHeadSchema = z.object({
       digest: z.string(),
     })
     .nullable(),
+  /** The CAs of users as PEM, and whether a password needs a certificate too. */
+  clientTrust: z.object({ cas: z.string(), requiresCertificate: z.boolean() }).optional(),
 })
 /** @internal The header of one group's backup. */
 export type BackupHead = z.infer<typeof backupHeadSchema>
@@ -74,8 +76,6 @@ export const backupManifestSchema = z.object({
   ca: z.array(z.string()),
   /** The additional names in the servers' certificates. */
   certificateNames: z.array(z.string()).optional(),
-  /** The CAs of users as PEM, and whether a password needs a certificate too. */
-  clientTrust: z.object({ cas: z.string(), requiresCertificate: z.boolean() }).optional(),
   /** The CA with its private key, as PEM. */
   authority: z.object({ key: z.string(), certificates: z.string(), leftOut: z.array(nodeIdSchema) }).optional(),
 })

@@ -2,6 +2,7 @@
 // WebSocket (ws-channel.ts).
 import type { ServerList } from '@coppice/protocol'
 import type { Connect } from '../http/client.js'
+import type { ChangingClientTrust } from '../tls/client-trust.js'
 import type { PortState } from '../websocket/probe-port.js'
 import type { CertificateName } from '../tls/certificate-name.js'
 import type { OnRequest } from '../http/request.js'
@@ -45,6 +46,8 @@ export interface Channel {
    * make room for new connections.
    */
   admit?(): void
+  /** @internal Whether an accepted channel may use a user's login. It is then closed when that no longer holds. */
+  admitsPassword?(): boolean
   /** Whether received bytes wait to be handled, because the process is short of time or memory for them. */
   readonly isBehind?: boolean
   /** Stops or resumes reading. Frames that were already read may still be delivered. */
@@ -124,7 +127,7 @@ export interface AuthState {
 export interface Transport {
   readonly dial: Dial
   /**
-   * Dials on behalf of a client, without presenting the server's certificate. Undefined if the transport does not
+   * Dials on behalf of a client, without the rights of the server's certificate. Undefined if the transport does not
    * support this.
    */
   readonly dialForCallers?: Dial | undefined
@@ -139,6 +142,8 @@ export interface Transport {
    * @internal
    */
   readonly credentials?: Credentials | undefined
+  /** @internal What the cluster requires of the certificates of its users. */
+  readonly clientTrust?: ChangingClientTrust | undefined
   /** Undefined if every client is admitted. */
   readonly doorkeeper?: AuthState | undefined
   /**

@@ -25,7 +25,9 @@ import { Peer, type PeerLink } from '../link/peer.js'
 import { randomId } from '../process/random.js'
 import { ServerClients } from './server-clients.js'
 import { PortProber } from './port-prober.js'
+import { isLoginToken } from '../tls/certificate-token.js'
 import type { AuthMode } from '../tls/credentials.js'
+import { NEEDS_CERTIFICATE } from '../tls/proof.js'
 import { GroupEncoder } from './group-encoder.js'
 import type {
   GroupOnWire,
@@ -323,7 +325,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
         return this.#hello(theirs, isServer ? theirs?.inquiry : undefined)
       },
       refuse: (theirs) => {
-        if (theirs.role === 'client') return theirs.probe === true ? undefined : this.#refuseClient(theirs)
+        if (theirs.role === 'client') return theirs.probe === true ? undefined : this.#refuseClient(channel, theirs)
         return this.#refuseUnproved(link, theirs) ?? this.#refuseServer(theirs, false)
       },
       onOpen: () => {
@@ -379,7 +381,9 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     return (this.#bindings.of(group) ?? this.#first).clients
   }
 
-  #refuseClient(theirs: Hello): Refusal | undefined {
+  #refuseClient(channel: Channel, theirs: Hello): Refusal | undefined {
+    if (isLoginToken(theirs.token) && channel.admitsPassword?.() === false)
+      return { code: 'NOT_PROVED', reason: NEEDS_CERTIFICATE }
     const reason = this.#listener?.full?.()
     return reason === undefined ? this.#clientsOf(theirs).refuse(theirs) : { code: 'OVERLOADED', reason }
   }

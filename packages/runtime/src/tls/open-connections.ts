@@ -41,7 +41,8 @@ export class OpenConnections {
   /** Closes the connections whose certificate is from none of these CAs, or no longer from the same list. */
   closeUntrusted(cas: TrustedCas): void {
     for (const socket of this.#certified) {
-      const issuer = proofOf(socket)?.name === undefined ? 'users' : 'cluster'
+      const { name, isForCaller } = proofOf(socket) ?? {}
+      const issuer = name === undefined && isForCaller !== true ? 'users' : 'cluster'
       if (issuerOf(certificateFrom(socket)!, cas) !== issuer) socket.destroy()
     }
   }

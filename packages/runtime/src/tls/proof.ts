@@ -16,7 +16,18 @@ export interface Proof {
   readonly token?: string | undefined
   /** See `admitsPassword`. It is set if a client has presented no certificate. */
   readonly admitPassword?: (() => boolean) | undefined
+  /** Set if a server has opened the connection for one of its callers. Its certificate then gives no `name`. */
+  readonly isForCaller?: true
 }
+
+/**
+ * The ALPN protocol of a server that connects for one of its callers. The server's certificate then grants no rights, and
+ * only shows that the server has applied `admitsPassword` to the caller.
+ */
+export const FOR_CALLER = 'coppice-caller'
+
+/** @internal Why a password is not enough. */
+export const NEEDS_CERTIFICATE = 'this cluster accepts the password of a user only together with a client certificate'
 
 /** The other end of a dialed connection has failed verification. */
 export class NotProved extends Error {}
@@ -99,7 +110,12 @@ export function proveClient(
   const leaf = certificateFrom(socket)
   if (leaf === undefined) return void proofs.set(socket, { name: undefined, admitPassword })
   const issuer = cas !== undefined && socket.authorized ? issuerOf(leaf, cas) : 'cluster'
-  if (issuer === 'cluster') return prove(socket, who, cluster)
+  if (issuer === 'cluster') {
+    const problem = prove(socket, who, cluster)
+    if (socket.alpnProtocol === FOR_CALLER && problem === undefined && proofOf(socket)!.token === undefined)
+      proofs.set(socket, { name: undefined, isForCaller: true })
+    return problem
+  }
   if (issuer === undefined) return `the certificate of ${who} is from a CA that is not trusted here`
   const user = commonNameOf(leaf)
   proofs.set(socket, { name: undefined, user, token: user && userCertificateToken(user) })

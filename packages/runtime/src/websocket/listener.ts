@@ -21,6 +21,7 @@ import { isOwnName, originRefusal, senderOf } from '../http/origin.js'
 import { CoppiceSocket, SOCKET_LIMITS } from './socket.js'
 import { StartupError } from '../process/startup-error.js'
 import { unauthenticated } from './unauthenticated.js'
+import type { ChangingClientTrust } from '../tls/client-trust.js'
 import { proofOf } from '../tls/proof.js'
 import { dialWs, WsChannel } from './ws-channel.js'
 import { Relay } from './relay.js'
@@ -52,21 +53,6 @@ export interface ListenOptions {
   readonly userCas?: string | undefined
   /** @internal Takes the place of `userCas`, and can change while the server runs. */
   readonly clientTrust?: ChangingClientTrust | undefined
-}
-
-/** @internal What a cluster requires of the certificates of its users. */
-export interface ClientTrust {
-  /** The CAs, as PEM, whose client certificates identify users. */
-  readonly cas: string
-  /** Whether a user's password counts only on a connection with a client certificate. */
-  readonly requiresCertificate: boolean
-}
-
-/** @internal */
-export interface ChangingClientTrust {
-  readonly current: ClientTrust
-  /** Calls `run` after each change. Returns a function that unsubscribes. */
-  onChange(run: () => void): () => void
 }
 
 /**

@@ -12,7 +12,7 @@ import { OpenConnections } from '../tls/open-connections.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
 import { limitHandshake } from '../tls/handshake-limit.js'
 import { HandshakeSlot } from '../tls/handshakes.js'
-import { inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
+import { FOR_CALLER, inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
 import { rememberSession, sessionFor } from '../tls/resumption.js'
 import { lookup } from '../dns/lookup.js'
 import { endpointOf } from '../dns/own-addresses.js'
@@ -32,6 +32,8 @@ interface Belief {
   readonly cluster?: string
   /** Whether servers without TLS are accepted too. */
   readonly alsoPlain?: boolean
+  /** The ALPN protocols to offer. */
+  readonly protocols?: string[]
   /** Where a server keeps its connections. */
   readonly open?: OpenConnections
   /**
@@ -82,16 +84,22 @@ function fingerprintsOf(ca: string | readonly string[]): readonly string[] | und
 }
 
 /**
- * Like `secureDial`, but for a server that acts on behalf of a client. The server presents no certificate, so only the
- * client's token determines what is allowed.
+ * Like `secureDial`, but for a server that acts on behalf of a client. Only the client's token determines what is allowed.
  */
 export function secureDialForCallers(credentials: Credentials): Dial {
-  const connect = secureConnectForCallers(credentials)
+  const belief = (): Belief => ({ ...beliefOf(credentials), protocols: [FOR_CALLER, 'http/1.1'] })
+  const connect: Connect = async (address, signal) => {
+    const socket = await secureSocket(address, belief, signal)
+    if (proofOf(socket) === undefined || (socket as TLSSocket).alpnProtocol === FOR_CALLER) return socket
+    // A release before 0.7.0 would give the caller the rights of this server's certificate.
+    socket.destroySoon()
+    return connectWithoutCertificate(credentials)(address, signal)
+  }
   return (address, path) => dialWs(address, path, connect)
 }
 
-/** Opens the same TLS connections as `secureDialForCallers`, but without a WebSocket on top. */
-export function secureConnectForCallers(credentials: Credentials): Connect {
+/** Opens TLS connections on which this server does not identify itself. */
+export function connectWithoutCertificate(credentials: Credentials): Connect {
   const belief = (): Belief => ({ ...beliefOf(credentials), context: credentials.callerContext })
   return (address, signal) => secureSocket(address, belief, signal)
 }
@@ -123,9 +131,9 @@ async function secureSocket(
   const at = endpointOf(address)
   if (at === undefined) throw new Error(`'${address}' is not a valid address; use host:port`)
   for (;;) {
-    const { context, cluster, alsoPlain, learn, open } = belief()
+    const { context, cluster, alsoPlain, learn, open, protocols } = belief()
     const session = resumes ? sessionFor(context, address) : undefined
-    const socket = await shakeHands(at, context, session?.ticket, signal)
+    const socket = await shakeHands(at, context, session?.ticket, signal, protocols)
     if (socket === undefined) {
       if (alsoPlain === true) return connectPlain({ ...at, lookup }).on('error', () => undefined)
       throw new NotProved(`${address} does not use TLS: omit the "ca" option, or secure the cluster`)
@@ -170,6 +178,7 @@ function shakeHands(
   secureContext: SecureContext,
   session?: Buffer,
   signal?: AbortSignal,
+  protocols?: string[],
 ): Promise<TLSSocket | undefined> {
   return new Promise((resolve, reject) => {
     const socket = connectTls({
@@ -178,6 +187,7 @@ function shakeHands(
       lookup,
       secureContext,
       session,
+      ALPNProtocols: protocols,
       servername: isIP(host) === 0 ? host : '',
       // Turn off Node's own rejection, because `prove` checks the certificate afterwards and gives better error
       // messages. Host names are not checked.

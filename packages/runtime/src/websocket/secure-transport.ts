@@ -5,8 +5,9 @@ import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
 import type { OnRefused, Transport } from '../link/channel.js'
 import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
-import { listenOn, type ClientTrust, type Entrance, type ListenOptions } from './listener.js'
+import { listenOn, type Entrance, type ListenOptions } from './listener.js'
 import { wallMs } from '../time/timers.js'
+import type { ClientTrust } from '../tls/client-trust.js'
 import type { Credentials } from '../tls/credentials.js'
 import { acceptingOptions, handshakeFailure, isBrowserHello } from '../tls/client-handshakes.js'
 import { certificatesIn, fingerprintOf } from '../tls/pem.js'
@@ -14,8 +15,8 @@ import { OpenConnections } from '../tls/open-connections.js'
 import type { TrustedCas } from '../tls/user-cas.js'
 import { rateLimited } from './refusal-log.js'
 import { paceHandshake } from '../tls/handshakes.js'
-import { proofOf, proveClient } from '../tls/proof.js'
-import { secureConnect, secureConnectForCallers, secureDial, secureDialForCallers } from './secure-dial.js'
+import { FOR_CALLER, proofOf, proveClient } from '../tls/proof.js'
+import { connectWithoutCertificate, secureConnect, secureDial, secureDialForCallers } from './secure-dial.js'
 import { Relay } from './relay.js'
 
 /** First byte of a TLS handshake; HTTP begins with a letter. */
@@ -31,6 +32,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
     prefetch: prefetchAddress,
     doorkeeper: credentials,
     credentials,
+    clientTrust: options.clientTrust,
     listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
       listenOn(
         address,
@@ -39,7 +41,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
         options,
         onRequest,
         (http) => entranceTo(http, credentials, options, rateLimited(onRefused ?? (() => undefined))),
-        new Relay(relayTargets, secureConnectForCallers(credentials)),
+        new Relay(relayTargets, connectWithoutCertificate(credentials)),
       ),
   }
 }
@@ -59,7 +61,11 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
   const problems = new WeakMap<Socket, string>()
   const browsers = new WeakSet<Socket>()
   // A client that offers both protocols gets HTTP/2, because it may be a proxy that carries gRPC.
-  const tls = createTlsServer({ requestCert: true, rejectUnauthorized: false, ALPNProtocols: ['h2', 'http/1.1'] })
+  const tls = createTlsServer({
+    requestCert: true,
+    rejectUnauthorized: false,
+    ALPNProtocols: [FOR_CALLER, 'h2', 'http/1.1'],
+  })
   const useNewest = (): void => {
     const before = cas
     cas = { cluster: certificatesIn(credentials.roots), users: certificatesIn(trust().cas) }

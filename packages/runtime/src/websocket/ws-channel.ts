@@ -14,7 +14,7 @@ import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
 import { arrivedBytes, takeReads } from './socket-reads.js'
 import { unauthenticated } from './unauthenticated.js'
 import type { CertificateName } from '../tls/certificate-name.js'
-import { NotProved, proofOf } from '../tls/proof.js'
+import { admitsPassword, NotProved, proofOf } from '../tls/proof.js'
 
 const FORBIDDEN = 403
 const BINARY = { binary: true, compress: false } as const
@@ -99,6 +99,10 @@ export class WsChannel implements Channel {
 
   uncork(): void {
     this.#socket?.uncork()
+  }
+
+  admitsPassword(): boolean {
+    return this.#socket !== undefined && admitsPassword(this.#socket)
   }
 
   admit(): void {

@@ -40,6 +40,10 @@ export class ChangingTransport implements Transport {
     return this.#now.credentials
   }
 
+  get clientTrust(): Transport['clientTrust'] {
+    return this.#now.clientTrust
+  }
+
   readonly dial: Transport['dial'] = (address) => this.#now.dial(address)
 
   /** Both the plain and the secure transport implement `dialForCallers`. */

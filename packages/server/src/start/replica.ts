@@ -33,10 +33,10 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly etcdVersion?: string | undefined
   /**
    * The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. The
-   * cluster stores them. A CA that was given at an earlier start, and is now missing from the text, is removed.
+   * whole cluster trusts a CA until no replica is started with it.
    */
   readonly etcdClientCa?: string | undefined
-  /** Whether a user's password counts only together with a client certificate. The cluster stores this. */
+  /** Whether a user's password counts only together with a client certificate, in the whole cluster. */
   readonly etcdClientCertAuth?: boolean | undefined
   /** Whether `/metrics` also has the metrics that etcd's standard alerts use. Default: false. */
   readonly etcdMetrics?: boolean | undefined

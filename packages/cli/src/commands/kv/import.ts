@@ -108,7 +108,7 @@ async function noteCertificates(settings: Settings): Promise<void> {
     settings,
     state.servers.map(({ address }) => address),
   )
-  if (typeof trust === 'object' && trust.requiresCertificate && trust.cas !== '') return
+  if (trust?.requiresCertificate === true && trust.cas !== '') return
   warn('etcd requires a client certificate, and this cluster does not. To require one, secure the cluster and run:')
   note("  coppice certs client-ca --add FILE --require    with the file of etcd's --trusted-ca-file")
 }

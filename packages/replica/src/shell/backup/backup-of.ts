@@ -4,7 +4,7 @@
 import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 import type { ReplicaStorage } from '../store/storage.js'
-import { takeBackup } from './take-backup.js'
+import { takeBackup, type BackupPoint } from './take-backup.js'
 
 /**
  * How long a backup waits for the replica's entries to be committed, in ms. Nothing is committed without a primary, so
@@ -20,6 +20,7 @@ const POLL_MS = 5
 export async function backupOf(
   store: ReplicaStorage,
   endNow: () => ReplicaEnd | undefined,
+  clientTrust?: BackupPoint['clientTrust'],
 ): Promise<AsyncIterable<Uint8Array>> {
   const wanted = wholeEnd(endNow()).nextIndex
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
@@ -30,7 +31,7 @@ export async function backupOf(
       if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
       const index = committed ? Math.min(commitIndex, durableIndex) : durableIndex
       const takenAt = new Date(wallMs()).toISOString()
-      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes })
+      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes, clientTrust })
     }
     await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
   }

@@ -7,7 +7,7 @@ import type { HeldStore } from '../store/storage.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
 
 /** The fields of the backup header that the store cannot supply. */
-export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version' | 'logBytes'>
+export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust'>
 
 /** Yields all entries below `point.index`, which must be durable, and then releases the store. */
 export async function* takeBackup(held: HeldStore, point: BackupPoint): AsyncGenerator<Uint8Array, void, void> {

@@ -137,7 +137,7 @@ export class ReplicaHost implements LivingServer {
       whyNotReady: () => whyNotReady(this.#wire, id, group),
       backup: async (who: CallerCredentials) =>
         (await refusalOfAll(who, this.#wire)) ??
-        this.#backupPace.paced(await backupOf(this.store, () => this.#core?.end)),
+        this.#backupPace.paced(await backupOf(this.store, () => this.#core?.end, transport.clientTrust?.current)),
     }
     const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
