@@ -1,9 +1,14 @@
 // The identity, the rights and the log records of a caller at each API of a secured cluster.
 import { createHash } from 'node:crypto'
+import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { createServer } from 'node:tls'
 import { changeClientTrust } from '@coppice/authority'
+import { clientDialers } from '@coppice/clerk'
 import { userCertificateToken } from '@coppice/runtime'
+import { secureTransport } from '@coppice/runtime/server'
 import { connect } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { b64, grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
@@ -199,6 +204,41 @@ test('a token without the scope lock renews only leases that have keys, all of w
   }
 })
 
+test('a caller without credentials renews only the leases that were granted through a gRPC proxy without any', async () => {
+  const user = await logIn('shop', ' a: b ')
+  const connections = cluster.addresses.map((address) =>
+    grpcClient(address, { tls: cluster.tls, requiresLeader: true }),
+  )
+  onTestFinished(() => connections.forEach((each) => each.close()))
+  const proxy = connections[1]!
+  const noUser = { error: { message: 'etcdserver: user name is empty' } }
+  const grantAfterWatching = async (key: string): Promise<{ ID: string }> => {
+    const { responses } = proxy.watch({ create_request: { key: b64(key) } })
+    await expect.poll(() => responses, PATIENCE).toMatchObject([noUser])
+    return { ID: (await proxy.call('grant', { TTL: 600 }, user)).ID }
+  }
+  const [direct, proxied] = [await grantAfterWatching('shop/a'), await grantAfterWatching('__lostleader')]
+  for (const each of connections) {
+    expect(await each.call('keepAlive', proxied)).toMatchObject({ TTL: '600' })
+    expect(await each.call('keepAlive', direct)).not.toHaveProperty('TTL')
+    for (const name of ['revoke', 'timeToLive']) expect(await each.call(name, proxied)).toMatchObject(noUser)
+  }
+  expect(await connections[0]!.call('keepAlive', direct)).toMatchObject(noUser)
+  expect(await proxy.call('revoke', proxied, user)).toMatchObject(OK)
+  expect(await proxy.call('keepAlive', proxied)).not.toHaveProperty('TTL')
+})
+
+test('a burst of changes and logins at a spare does not open a connection for each', async () => {
+  const closed = () => lines.filter((line) => line.includes('client gone')).length
+  const before = closed()
+  const calls = Array.from({ length: 50 }, (_, i) => [
+    clients[3]!.call('roleAdd', { name: `burst${i}` }, cluster.adminToken),
+    clients[3]!.call('authenticate', { name: 'root', password: 'top' }),
+  ])
+  for (const answer of await Promise.all(calls.flat())) expect(answer).toMatchObject(OK)
+  expect(closed() - before).toBeLessThan(50)
+})
+
 test("a change of the users' CAs is in the audit log, and an exchange that changes nothing is not", async () => {
   const ca = await TestCa.create('audited')
   const { state } = await cluster.admin.getGroup()
@@ -209,6 +249,26 @@ test("a change of the users' CAs is in the audit log, and an exchange that chang
   const count = changes().length
   await add()
   expect(changes()).toHaveLength(count)
+})
+
+test("a caller's link to a server of an earlier release has no server certificate", async () => {
+  const { key, chain: cert, roots: ca } = await cluster.ca.issue('test/replica/r9')
+  const older = createServer({
+    key,
+    cert,
+    ca,
+    requestCert: true,
+    rejectUnauthorized: false,
+    ALPNProtocols: ['h2', 'http/1.1'],
+  })
+  older.on('secureConnection', (socket) => {
+    socket.on('error', () => socket.destroy()).once('data', () => older.emit('used', socket.getPeerX509Certificate()))
+  })
+  await once(older.listen(0, '127.0.0.1'), 'listening')
+  const { replicaDialer } = clientDialers('main', 'cop_any', secureTransport(cluster.credentials).dialForCallers)
+  const link = replicaDialer.dial(`127.0.0.1:${(older.address() as AddressInfo).port}`)
+  onTestFinished(() => (link.close(), void older.close()))
+  expect(await once(older, 'used')).toEqual([undefined])
 })
 
 test('when a certificate is required, a password or a login alone opens nothing, and tokens still work', async () => {
@@ -225,7 +285,14 @@ test('when a certificate is required, a password or a login alone opens nothing,
     expect(await without.call('range', read, token)).toMatchObject(refused)
     expect(await without.call('range', read, cluster.adminToken)).toMatchObject(OK)
     expect(await withOne.call('range', read, (await withOne.call('authenticate', login)).token)).toMatchObject(OK)
+    expect(await withOne.call('put', read, token)).toMatchObject(OK)
+    const limited = (await withOne.call('authenticate', { name: 'shop', password: ' a: b ' })).token
+    expect(await withOne.call('put', read, limited)).toMatchObject({ error: { code: 7 } })
   }
+  await expect(connect(cluster.url, { token }).then((db) => db.close())).rejects.toMatchObject({
+    code: 'UNAUTHORIZED',
+    message: expect.stringContaining('client certificate'),
+  })
   for (const address of servers)
     for (const headers of [basic('root:top'), { authorization: `Bearer ${token}` }, { 'coppice-for': token }]) {
       expect((await get(address, '/metrics', headers)).status).toBe(401)

@@ -50,10 +50,10 @@ async function changeTrust(add: object, remove: object = {}): Promise<void> {
   expect(await changeClientTrust(cluster.credentials, state, () => ({ add, remove }))).toMatchObject({ missing: [] })
 }
 
-/** Adds a user who may use the key of the same name. */
+/** Adds a user who may use the key and the election of the same name. */
 async function addUser(name: string): Promise<Caller> {
   await manage('roleAdd', { name })
-  await manage('roleGrantPermission', { name, perm: { permType: 2, key: b64(name) } })
+  await manage('roleGrantPermission', { name, perm: { permType: 2, key: b64(name), range_end: b64(`${name}0`) } })
   await manage('userAdd', { name, password: 'first' })
   await manage('userGrantRole', { user: name, role: name })
   return { token: (await manage('authenticate', { name, password: 'first' })).token }
@@ -101,6 +101,19 @@ const STREAMS: Record<string, (address: string, caller: Caller, key: string, lea
     call.on('data', ({ TTL }) => (state.hasAnswered ||= TTL > 0)).on('error', () => (state.hasEnded = true))
     return stream
   },
+  election: (address, caller, key) => {
+    const client = grpcClient(address, { tls: tlsOf(caller) })
+    const call = client.open('observe', caller.token)
+    const seen: string[] = []
+    let hasEnded = false
+    call.on('data', ({ kv }) => seen.push(atob(kv.value))).on('error', () => (hasEnded = true))
+    call.end({ name: b64(key) })
+    return {
+      hasSeen: (value) => seen.includes(value),
+      hasEnded: () => hasEnded,
+      close: () => (call.cancel(), client.close()),
+    }
+  },
   'native watch': (_, { token, credentials }, key) => {
     const db = credentials
       ? open([cluster.configAddress], {}, secureDial({ credentials }))
@@ -108,7 +121,7 @@ const STREAMS: Record<string, (address: string, caller: Caller, key: string, lea
     const seen: unknown[] = []
     let hasEnded = false
     const follow = async () => {
-      for await (const change of db.kv.watch(key)) seen.push(change)
+      for await (const change of db.kv.watch(key, { exact: true })) seen.push(change)
     }
     follow().catch(() => (hasEnded = true))
     return {
@@ -131,7 +144,7 @@ const STREAMS: Record<string, (address: string, caller: Caller, key: string, lea
   },
 }
 
-const ETCD = ['gRPC watch', 'JSON watch', 'keep-alive']
+const ETCD = ['gRPC watch', 'JSON watch', 'keep-alive', 'election']
 const ALL = Object.keys(STREAMS)
 /** The native protocol takes no client certificates. */
 const WITH_CERTIFICATE = [...ETCD, 'dashboard']
@@ -185,7 +198,7 @@ const LOSSES: [string, string[], (name: string) => Promise<[Caller, () => unknow
     WITH_CERTIFICATE,
     async (name) => {
       await addUser(name)
-      return [{ certificate: await userCa.issue(name, { toMs: Date.now() + 15_000 }) }, () => undefined]
+      return [{ certificate: await userCa.issue(name, { toMs: Date.now() + 40_000 }) }, () => undefined]
     },
   ],
   [
@@ -209,7 +222,7 @@ const LOSSES: [string, string[], (name: string) => Promise<[Caller, () => unknow
   ],
   [
     'the requirement of a certificate',
-    WITH_CERTIFICATE,
+    ALL,
     async (name) => [await addUser(name), () => changeTrust({ requiresCertificate: true })],
   ],
 ]
@@ -219,7 +232,8 @@ test.each(LOSSES.map((loss, i) => [...loss, `caller${i}`] as const))(
   async (_, kinds, setUp, key) => {
     const [caller, lose] = await setUp(key)
     const { ID } = await manage('grant', { TTL: 600 })
-    const put = (value: string) => manage('put', { key: b64(key), value: b64(value), lease: ID })
+    const put = (value: string) =>
+      Promise.all([key, `${key}/leader`].map((each) => manage('put', { key: b64(each), value: b64(value), lease: ID })))
     const openWorking = async (kind: string, at: number, as: Caller) => {
       const open = () => STREAMS[kind]!(cluster.addresses[at]!, as, key, ID)
       let stream = open()

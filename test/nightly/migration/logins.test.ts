@@ -9,7 +9,7 @@ import { UsersResponse } from '../../../packages/etcd-api/src/schema/auth.js'
 import { Empty } from '../../../packages/etcd-api/src/schema/kv.js'
 import { TestCa } from '../../conformance/tls-kit.js'
 import { freeAddress, pause, until } from '../../kit/index.mjs'
-import { isInstalled, PATIENCE_MS, stop } from '../../kit/servers.mjs'
+import { isInstalled, PATIENCE_MS, run, stop } from '../../kit/servers.mjs'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 import { Host } from '../../process/support/host.js'
@@ -71,22 +71,49 @@ async function startStrictEtcd(ca: TestCa) {
 }
 
 describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users on hosts", () => {
-  test("the commands of etcd's guide to authentication set up root and a user", async () => {
+  test("the commands of etcd's guides to authentication work unchanged in the manual's environment", async () => {
     const host = await startHost(['init'])
-    const addresses = await replicasOf(host, 1)
-    const as = (user: string) => (line: string, input?: string) =>
-      etcdctlAt(addresses, `--cacert=${ca}`, `--user=${user}`)(line.split(' '), input)
-    const ca = fileWith(await succeed(host, 'certs', 'ca'))
-    const admin = as(`any:${host.token}`)
-    await admin('user add root --interactive=false', 'top\n')
-    await admin('auth enable')
-    const steps = `user add ann:first; role add staff; role grant-permission staff read /foo
-      role grant-permission staff --prefix=true readwrite /pub/; role grant-permission staff write /foo/bar
-      role grant-permission staff readwrite key1 key5; role revoke-permission staff /foo/bar; role get staff
-      user grant-role ann staff; user get ann; user get root --detail; user list; role list; put /foo 1`
-    for (const line of steps.split(/[;\n] */)) await as('root:top')(line)
-    expect(await as('ann:first')('get /foo')).toBe('/foo\n1\n')
-    await expect(as('ann:first')('put /foo/bar 1')).rejects.toThrow('permission denied')
+    const tls = join(dir, 'setup-tls')
+    await succeed(host, 'token', 'create', 'setup', '--scope', 'admin', '--expires', '1h', '--certificate', tls)
+    const [ETCDCTL_ENDPOINTS] = await replicasOf(host, 1)
+    const timeouts = { ETCDCTL_COMMAND_TIMEOUT: '60s', ETCDCTL_DIAL_TIMEOUT: '60s' }
+    const anybody = { PATH: process.env['PATH'], ETCDCTL_ENDPOINTS, ETCDCTL_CACERT: join(tls, 'ca.crt'), ...timeouts }
+    const operator = { ...anybody, ETCDCTL_CERT: join(tls, 'client.crt'), ETCDCTL_KEY: join(tls, 'client.key') }
+    const etcdctl = (line: string, env = operator as typeof anybody) =>
+      run('etcdctl', line.split(' '), { env, input: line.includes('--interactive') ? '123\n' : undefined })
+    const steps = `user list; user add ann --interactive=false; user add bob --no-password; role add staff; role list
+      role grant-permission staff read /foo; role grant-permission staff --prefix=true readwrite /pub/
+      role grant-permission staff write /foo/bar; role grant-permission staff readwrite key1 key5; role get staff
+      role revoke-permission staff /foo/bar; user grant-role ann staff; user grant-role bob staff; user get ann
+      user revoke-role bob staff; user passwd ann --interactive=false; user delete bob; role add old; role delete old
+      user add root --interactive=false; auth enable; role get root; user get root --detail; --user root:123 put /foo 1`
+    for (const line of steps.split(/[;\n] */)) await etcdctl(line)
+    expect(await etcdctl('--user ann --password 123 get /foo')).toBe('/foo\n1\n')
+    for (const line of ['get /foo', '--user=ann:123 put /foo/bar 1', '--user=ann:123 user list'])
+      await expect(etcdctl(line)).rejects.toThrow('permission denied')
+    await expect(etcdctl('user add eve:1', anybody)).rejects.toThrow('user name is empty')
+    await expect(etcdctl('--user root:123 auth disable')).rejects.toThrow('stays secured')
+  })
+
+  test('a snapshot of etcdctl restores the CAs of users, and a flag that is then given and left out ends them', async () => {
+    const ca = await TestCa.create('flagged')
+    const [flag, [cert, key]] = [['--etcd-client-ca', fileWith(ca.pem)], await certificateOf(ca, 'root')]
+    const etcdctlOf = async (host: Host, ...flags: string[]) =>
+      etcdctlAt(await replicasOf(host, 1), `--cacert=${fileWith(await succeed(host, 'certs', 'ca'))}`, ...flags)
+    const [host, file] = [await startHost(['init', ...flag]), join(dir, 'snapshot')]
+    const admin = await etcdctlOf(host, `--user=any:${host.token}`)
+    for (const line of ['user add root --no-password', 'auth enable']) await admin(line.split(' '))
+    await admin(['snapshot', 'save', file])
+    await host.stop()
+
+    const restored = await startHost(['init', '--restore', file, '--yes'])
+    const certified = await etcdctlOf(restored, `--cert=${cert}`, `--key=${key}`)
+    expect(await certified(['put', 'a', '1'])).toBe('OK\n')
+    for (const flags of [flag, ['--unset', 'etcd-client-ca']]) {
+      await restored.stop()
+      await restored.start(['run', ...flags, '-o', 'json'])
+    }
+    await expect(certified(['get', 'a'])).rejects.toThrow(/not trusted|user name is empty/)
   })
 
   test('an import outlives its token and asks for certificates, which a restored host then requires too', async () => {
@@ -137,7 +164,7 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
       const admins = addresses.map((address) => grpcClient(address, { tls, token: first.token }))
       onTestFinished(() => admins.forEach((each) => each.close()))
       const manage = async (name: string, request: object, at = 0) =>
-        expect(await admins[at % 3]!.call(name, request)).toHaveProperty('header')
+        expect(await admins[at % 3]!.call(name, request)).toEqual({ header: expect.anything() })
       await manage('roleAdd', { name: 'agent' })
       await manage('roleGrantPermission', { name: 'agent', perm: { key: b64('config') } })
       const names = Array.from({ length: USERS }, (_, i) => `agent-${i}`)

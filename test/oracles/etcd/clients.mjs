@@ -57,6 +57,7 @@ const METHODS = {
   proclaim: ['/election/proclaim', 'Election/Proclaim', 'v3electionpb'],
   resign: ['/election/resign', 'Election/Resign', 'v3electionpb'],
   leader: ['/election/leader', 'Election/Leader', 'v3electionpb'],
+  observe: ['/election/observe', 'Election/Observe', 'v3electionpb'],
 }
 
 /** @typedef {{ ca: Buffer, cert?: Buffer, key?: Buffer }} Tls */
@@ -108,7 +109,7 @@ let services
  */
 export function grpcClient(
   address,
-  { credentials = grpc.credentials.createInsecure(), token, options = {}, tls } = {},
+  { credentials = grpc.credentials.createInsecure(), token, options = {}, tls, requiresLeader = false } = {},
 ) {
   if (tls !== undefined) {
     credentials = grpc.credentials.createSsl(tls.ca, tls.key, tls.cert, { checkServerIdentity: () => undefined })
@@ -127,6 +128,7 @@ export function grpcClient(
   const metadataWith = (shown = token) => {
     const metadata = new grpc.Metadata()
     if (shown !== undefined) metadata.set('token', shown)
+    if (requiresLeader) metadata.set('hasleader', 'true')
     return metadata
   }
   const definitionOf = (name) => {
