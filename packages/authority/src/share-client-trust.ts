@@ -121,6 +121,12 @@ export class SharedClientTrust implements ChangingClientTrust {
 
   /** Call this once the server listens. */
   start(): void {
+    try {
+      storeClientTrust(this.#options.dataDir, this.#items)
+    } catch (error) {
+      // A restart must work on a full disk, and each round tries again.
+      this.#options.log(`the CAs of users cannot be stored: ${(error as Error).message}`)
+    }
     this.#schedule(0)
   }
 

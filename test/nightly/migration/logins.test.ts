@@ -112,6 +112,7 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
     for (const flags of [flag, ['--unset', 'etcd-client-ca']]) {
       await restored.stop()
       await restored.start(['run', ...flags, '-o', 'json'])
+      await replicasOf(restored, 1)
     }
     await expect(certified(['get', 'a'])).rejects.toThrow(/not trusted|user name is empty/)
   })
