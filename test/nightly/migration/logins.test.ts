@@ -181,18 +181,18 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
       /** Follows the rules of the Go client: it logs in before each stream, and goes on only after UNAVAILABLE. */
       const startAgent = (name: string, i: number) => {
         const agent = { output: '' }
+        // One channel, because its backoff keeps the fleet's TLS handshakes from saturating this process.
+        const client = grpcClient(addresses[i % 3], { tls, options: { 'grpc.max_reconnect_backoff_ms': 20_000 } })
         const follow = async () => {
-          for (; !isOver; await pause(500)) {
-            const client = grpcClient(addresses[i % 3], { tls })
+          for (; !isOver; await pause(2_000)) {
             const login = await client.call('authenticate', { name, password: `of ${name}` })
             const { stream } = login.error ? {} : client.watch({ create_request: { key: b64('config') } }, login.token)
             stream?.on('data', ({ events = [] }) => (agent.output = atob(events.at(-1)?.kv.value ?? '')))
             const error = login.error ?? (await new Promise((resolve) => stream!.on('error', resolve)))
-            client.close()
             if (error.code !== 14) return void failures.push(error)
           }
         }
-        void follow()
+        void follow().finally(() => client.close())
         return agent
       }
       const caFile = fileWith(ca)

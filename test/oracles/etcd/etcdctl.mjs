@@ -10,9 +10,10 @@ export function etcdctlAt(addresses, ...flags) {
   const env = { PATH: process.env.PATH, ETCDCTL_API: '3' }
   const etcdctl = (args, input) => run('etcdctl', [...common, ...args], { env, input })
   const start = (args) => {
-    const child = spawn('etcdctl', [...common, ...args], { env, stdio: ['ignore', 'pipe', 'ignore'] })
-    const running = { output: '', stop: (signal = 'SIGINT') => stop(child, signal) }
+    const child = spawn('etcdctl', [...common, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+    const running = { output: '', errors: '', stop: (signal = 'SIGINT') => stop(child, signal) }
     child.stdout.on('data', (chunk) => (running.output += chunk))
+    child.stderr.on('data', (chunk) => (running.errors += chunk))
     return running
   }
   return Object.assign(etcdctl, { start })
