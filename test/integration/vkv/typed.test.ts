@@ -613,6 +613,66 @@ test('a derived field is refused although the schema has never read one', async 
     )
 })
 
+const secretive = z.object({ n: z.number(), secret: z.string().optional() })
+const withoutSecret = (compute: (rest: { n: number }) => object) =>
+  secretive.transform((all) => {
+    const { secret: _, ...rest } = all
+    return compute(rest)
+  })
+
+test('a stale computed field that reads back as empty, zero or false is written to a key that was never read', async () => {
+  const { world, kv } = setUp()
+  const schema = withoutSecret(({ n }) => ({ n, total: n * 5, any: n > 0, bar: '#'.repeat(n) }))
+  for (const form of formsOf(schema)) {
+    await world.run(kv.typed(form).put('k', { n: 0, total: 5, any: true, bar: '#' }))
+    expect(await world.run(kv.typed(form).get('k'))).toEqual({ n: 0, total: 0, any: false, bar: '' })
+  }
+})
+
+test('a flattened field is refused although a wrapper conceals a schema that has read nothing', async () => {
+  const { world, kv } = setUp()
+  const stock = z.object({ n: z.number().default(0) }).transform(({ n }) => ({ any: n > 0 }))
+  for (const [schema, value] of [
+    [person.transform(FLATTENINGS['an optional field']!), { name: 'a', city: 'Oslo' }],
+    [stock, { any: true }],
+  ] as const)
+    await expect(world.run(kv.typed(formsOf(schema)[2]!).put('k', value))).rejects.toThrow("lacks the schema's input")
+})
+
+test('a transform gets no placeholder for a validated input that the value has', async () => {
+  const { world, kv } = setUp()
+  const seen = new Set<unknown>()
+  const typed = kv.typed(withoutSecret(({ n }) => (seen.add(n), { n, total: n * 5 })))
+  await world.run(typed.put('k', { n: 2, total: 5 }))
+  expect(seen.size).toBe(1)
+})
+
+test('a write succeeds although the placeholder makes a getter of the output throw', async () => {
+  const { world, kv } = setUp()
+  const withHost = ({ url = 'http://a/' }: { url?: string | undefined }) => ({
+    get host() {
+      return new URL(url).host
+    },
+  })
+  const schemas: AnySchema[] = [z.object({ url: z.string().optional() }).transform(withHost), { parse: withHost }]
+  for (const schema of schemas) {
+    const typed = kv.typed<unknown>(schema)
+    await world.run(typed.put('k', { extra: 'x' }))
+    expect(await world.run(typed.get('k'))).toEqual({ host: 'a' })
+  }
+})
+
+test('a field that may also depend on a hidden input causes a warning, and an input that is passed on causes none', async () => {
+  await using cluster = await startEmbedded({ replicas: 1 })
+  const { kv } = await cluster.connect({ timeout: '60s' })
+  using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
+  const passing = person.omit({ roles: true }).transform(({ name, address }) => ({ name, ...(address && { address }) }))
+  await kv.typed<unknown>(passing).put('a', { name: 'a', extra: 1 })
+  const priced = secretive.transform(({ n, secret }) => ({ n, price: n * (secret === 'VIP' ? 4 : 5) }))
+  await kv.typed(priced).put('b', { n: 1, price: 4 })
+  expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringMatching(/"price".*"secret"/)])
+})
+
 test('a field that may be undeclared or derived causes one warning, and is refused once a read has shown its source', async () => {
   await using cluster = await startEmbedded({ replicas: 1 })
   const { kv } = await cluster.connect({ timeout: '60s' })

@@ -6,9 +6,23 @@ import { parseData, unlessRejected, type Parse } from './schema.js'
 import { outputOf, type Pipe } from './schema-parts.js'
 import { isObject, nameOf, partAt, withPart, withParts } from './value-paths.js'
 
-/** Returns the output for the stored form with other parts at `paths`, or undefined if the schema rejects that. */
-export const outputWith = (parse: Parse<unknown>, json: string, paths: readonly ValuePath[], make: () => unknown) =>
-  unlessRejected(() => ({ value: parseData(parse, withParts(JSON.parse(json), paths, make)) }))
+/** Returns undefined if a stand-in makes the schema throw, or a getter or a `toJSON` of its output. */
+function comparedWith(read: unknown, run: () => unknown) {
+  try {
+    const value = run()
+    return { value, differences: differencesOf(read, value) }
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns the output for the stored form with other parts at `paths`, and where it differs from `read`. */
+export const outputWith = (
+  parse: Parse<unknown>,
+  { json, read }: { readonly json: string; readonly read: unknown },
+  paths: readonly ValuePath[],
+  make: () => unknown,
+) => comparedWith(read, () => parseData(parse, withParts(JSON.parse(json), paths, make)))
 
 /**
  * Returns the paths of the output that change if the transforms get a placeholder for these similar inputs, or one of
@@ -37,7 +51,8 @@ export function dependentFields(pipes: readonly Pipe[], json: string, inputs: re
         if (plain === undefined) continue
         for (const part of [placeholder(), ...pipe.fields.get(name)!]) {
           const other = run((validated) => withPart(validated, inner, part))
-          for (const path of other ? differencesOf(plain.value, other.value) : []) found.push([...outer, ...path])
+          const compared = other && comparedWith(plain.value, () => other.value)
+          for (const path of compared?.differences ?? []) found.push([...outer, ...path])
         }
       }
     }

@@ -10,7 +10,7 @@
 import { dependentFields, outputWith } from './dependent-fields.js'
 import type { ValuePath } from './invalid-value.js'
 import { placeholder } from './placeholder.js'
-import { differenceOf, differencesOf } from './same-value.js'
+import { differenceOf } from './same-value.js'
 import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
 import { outputOf, type Pipe, type SchemaParts } from './schema-parts.js'
@@ -107,10 +107,9 @@ export function lostContent(
   )
   if (emptied !== undefined) return { path: emptied, isJson: true }
 
-  const dropped = groupsOf(isOpaque ? consumed : []).find((group) => {
-    const output = outputWith(parse, json, group, placeholder)
-    return output !== undefined && !differenceOf(read, output.value)
-  })?.[0]
+  const dropped = groupsOf(isOpaque ? consumed : []).find(
+    (group) => outputWith(parse, trip, group, placeholder)?.differences.length === 0,
+  )?.[0]
   const doubt = dropped && ({ path: dropped, isUncertain: true } as const)
   if (movable !== 'all' && movable.size === 0) return doubt
   const candidates = inputs().filter((path) => movable === 'all' || movable.has(String(path.at(-1))))
@@ -129,55 +128,57 @@ export function lostContent(
   if (ignored.length === 0) return doubt
   const known = ignored.find((path) => isDerived(nameOf(path)))
   if (known !== undefined) return { path: known, input: hidden.find((each) => isInLine(each, known)) ?? hidden[0]! }
-
-  const present = candidates.filter((path) => path.length > 0 && partAt(stored, path) !== undefined)
-  const followsOthers = once(() => overlaps(groupsOf(present).flatMap((group) => dependentFields(pipes, json, group))))
-  const isComputed = (path: ValuePath): boolean =>
-    !differenceOf(partAt(written, path), partAt(before, path)) || (hasPart(read, path) && followsOthers()(path))
-  return derivedField(parse, pipes, trip, ignored, hidden, isComputed) ?? doubt
+  return (
+    derivedField(
+      parse,
+      pipes,
+      trip,
+      ignored,
+      hidden,
+      (path) => !differenceOf(partAt(written, path), partAt(before, path)),
+    ) ?? doubt
+  )
 }
 
 /** Returns one of the `ignored` fields that depends on one of the `hidden` inputs, or else one that may do so. */
 function derivedField(
   parse: Parse<unknown>,
   pipes: readonly Pipe[],
-  { json, read }: Trip,
+  trip: Trip,
   ignored: readonly ValuePath[],
   hidden: readonly ValuePath[],
   isComputed: (path: ValuePath) => boolean,
 ): Loss | undefined {
-  // A transform that only renames a field accepts that field's content as its input.
+  const { json, read } = trip
+  // A transform that only renames a field accepts that field's content as its input, possibly as a number or a text.
   const standIns = [
     placeholder,
-    ...groupsOf(ignored).map(
-      ([path]) =>
-        () =>
-          partAt(JSON.parse(json), path!),
-    ),
+    ...groupsOf(ignored).flatMap(([path]) => {
+      const content = () => partAt(JSON.parse(json), path!)
+      return [content, () => Number(content()), () => String(content())]
+    }),
   ]
   let doubt: Loss | undefined
   for (const group of groupsOf(hidden)) {
     const input = group[0]!
-    const outputs = standIns.flatMap((make) => outputWith(parse, json, group, make) ?? [])
+    const outputs = standIns.flatMap((make) => outputWith(parse, trip, group, make) ?? [])
     if (outputs.some(({ value }) => partAt(value, input) !== undefined)) continue
-    const dependents = outputs
-      .flatMap(({ value }) => differencesOf(read, value))
-      .concat(dependentFields(pipes, json, group))
+    const dependents = outputs.flatMap(({ differences }) => differences).concat(dependentFields(pipes, json, group))
     const derived = ignored.find(overlaps(dependents))
     if (derived !== undefined) return { path: derived, input }
+    // The output carries this input whenever it is given.
+    if (dependents.map(patternOf).includes(patternOf(input))) continue
     for (const path of ignored) {
       const isShown = hasPart(read, path)
       if (isComputed(path) || !(isShown || group.some((each) => isInLine(each, path)))) continue
-      // The input has no known use, and nothing has been computed in the field's place.
-      if (isShown && dependents.length === 0 && isEmpty(partAt(read, path))) return { path, input }
+      // A concealed validation may have rejected every stand-in, and nothing has been computed in the field's place.
+      if (isShown && pipes.length + outputs.length === 0 && (partAt(read, path) ?? null) === null)
+        return { path, input }
       doubt ??= { path, input, isUncertain: true }
     }
   }
   return doubt
 }
-
-const isEmpty = (value: unknown): boolean =>
-  !value || [[], {}, new Set(), new Map()].some((empty) => !differenceOf(value, empty))
 
 /** Returns a test for whether a path is one of these, lies within one or contains one. */
 function overlaps(paths: readonly ValuePath[]): (path: ValuePath) => boolean {
@@ -198,17 +199,17 @@ function hasContent(written: unknown, read: unknown): boolean {
 const MAX_SINGLES = 4
 
 /** Returns a test for whether one of these fields reads back the same with another part in its place. Similar fields share a parse. */
-function unchangedBy(make: () => unknown, paths: readonly ValuePath[], parse: Parse<unknown>, { json, read }: Trip) {
+function unchangedBy(make: () => unknown, paths: readonly ValuePath[], parse: Parse<unknown>, trip: Trip) {
   const outputs = new Map(
     groupsOf(paths).flatMap((group) => {
-      const shared = once(() => [outputWith(parse, json, group, make)])
+      const shared = once(() => [outputWith(parse, trip, group, make)])
       const isFew = group.length > 1 && group.length <= MAX_SINGLES
-      return group.map((path) => [path, () => shared()[0] ?? (isFew && outputWith(parse, json, [path], make))] as const)
+      return group.map((path) => [path, () => shared()[0] ?? (isFew && outputWith(parse, trip, [path], make))] as const)
     }),
   )
   return (path: ValuePath): boolean => {
     const output = outputs.get(path)!()
-    return !!output && !differenceOf(partAt(read, path), partAt(output.value, path))
+    return !!output && !differenceOf(partAt(trip.read, path), partAt(output.value, path))
   }
 }
 
