@@ -232,6 +232,8 @@ export class Leadership {
     this.#reachability.onDialFailures(this.#host.now, from.id, ids)
     const undialable = ids.filter((id) => this.#reachability.isUndialable(this.#host.now, id))
     if (undialable.length === 0) return
+    // Commands on other hosts must reach the leader, for its view of the servers and for every change.
+    if (undialable.includes(this.#host.options.id) && this.attempt === undefined) this.handOver(ids)
     for (const name of this.#controllerByGroup.keys())
       if (undialable.includes(this.chosen(name)!.members[0] ?? '')) this.#alarm.touch(name)
   }
@@ -289,14 +291,14 @@ export class Leadership {
    * P5: asks another voter to start an election at once. Among the voters that hold every chosen value, the one that
    * answered most recently is asked. Returns false if there is no such voter.
    */
-  handOver(): boolean {
+  handOver(except: readonly NodeId[] = []): boolean {
     const host = this.#host
     const electorate = this.#electorate
     const rounds = this.#rounds
     const proposerByGroup = this.#proposerByGroup
     const proposers = [...proposerByGroup.values()]
     const able = electorate.servers.filter(
-      ({ id, storeId }) => id !== host.options.id && proposers.every((p) => p.heldBy(storeId)),
+      ({ id, storeId }) => id !== host.options.id && !except.includes(id) && proposers.every((p) => p.heldBy(storeId)),
     )
     const lastContactAt = (storeId: StoreId): Millis => rounds.lastContactAt(storeId)
     const [next] = able.sort((a, b) => lastContactAt(b.storeId) - lastContactAt(a.storeId))

@@ -6,6 +6,14 @@ const SCENARIO = 'peers-cannot-dial-the-primary'
 
 export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
   mutant(
+    'a config leader that cannot be dialed stays',
+    'S8',
+    'peers-cannot-dial-the-config-leader',
+    `${CORE}/leadership.js`,
+    'this.handOver(ids)',
+    'void ids',
+  ),
+  mutant(
     'a primary that cannot be dialed stays',
     'S8',
     SCENARIO,

@@ -41,4 +41,16 @@ export const REACHABILITY_SCENARIOS: readonly Scenario[] = [
     },
     { healMs: 20_000 },
   ),
+  scripted(
+    'peers-cannot-dial-the-config-leader',
+    async (s) => {
+      const client = s.client('writer')
+      await client.puts('k', 3)
+      const { id } = s.leader
+      await failToDial(s, s.members, id, 3)
+      check(s.leader.id !== id, 'I10', () => `${id} is still the config leader`)
+      await client.puts('k', 3)
+    },
+    { healMs: 20_000 },
+  ),
 ]
