@@ -204,30 +204,6 @@ test('a token without the scope lock renews only leases that have keys, all of w
   }
 })
 
-test('a caller without credentials renews only the leases that were granted through a gRPC proxy without any', async () => {
-  const user = await logIn('shop', ' a: b ')
-  const connections = cluster.addresses.map((address) =>
-    grpcClient(address, { tls: cluster.tls, requiresLeader: true }),
-  )
-  onTestFinished(() => connections.forEach((each) => each.close()))
-  const proxy = connections[1]!
-  const noUser = { error: { message: 'etcdserver: user name is empty' } }
-  const grantAfterWatching = async (key: string): Promise<{ ID: string }> => {
-    const { responses } = proxy.watch({ create_request: { key: b64(key) } })
-    await expect.poll(() => responses, PATIENCE).toMatchObject([noUser])
-    return { ID: (await proxy.call('grant', { TTL: 600 }, user)).ID }
-  }
-  const [direct, proxied] = [await grantAfterWatching('shop/a'), await grantAfterWatching('__lostleader')]
-  for (const each of connections) {
-    expect(await each.call('keepAlive', proxied)).toMatchObject({ TTL: '600' })
-    expect(await each.call('keepAlive', direct)).not.toHaveProperty('TTL')
-    for (const name of ['revoke', 'timeToLive']) expect(await each.call(name, proxied)).toMatchObject(noUser)
-  }
-  expect(await connections[0]!.call('keepAlive', direct)).toMatchObject(noUser)
-  expect(await proxy.call('revoke', proxied, user)).toMatchObject(OK)
-  expect(await proxy.call('keepAlive', proxied)).not.toHaveProperty('TTL')
-})
-
 test('a burst of changes and logins at a spare does not open a connection for each', async () => {
   const closed = () => lines.filter((line) => line.includes('client gone')).length
   const before = closed()

@@ -87,7 +87,7 @@ export class GrpcCall implements Call {
     this.#owner = owner
     this.#id = id
     this.#method = method
-    this.#frames = new FrameReader(maxRequestBytes(this, method), headerOf(head, 'grpc-encoding'))
+    this.#frames = new FrameReader(maxRequestBytes(method), headerOf(head, 'grpc-encoding'))
     const timeout = headerOf(head, 'grpc-timeout')
     this.#cancelDeadline = timeout === undefined ? undefined : startDeadline(timeout, (reason) => this.#expire(reason))
   }

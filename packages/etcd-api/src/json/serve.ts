@@ -181,7 +181,7 @@ export class JsonServer {
 
 async function run(call: JsonCall, method: Method, { request, response }: HttpCall): Promise<void> {
   await admit(call, method)
-  call.body = await readBody(request, maxRequestBytes(call, method))
+  call.body = await readBody(request, maxRequestBytes(method))
   const requests = parseBody(call.body).map((json) => method.request.parseJson(json))
   const writeWith = async (writeNow: () => boolean): Promise<void> => {
     const { signal } = call

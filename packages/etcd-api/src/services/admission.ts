@@ -4,23 +4,17 @@ import { isLoginToken } from '@coppice/runtime'
 import { certifiedUserOf } from '../credentials.js'
 import { Code, hasCode, needsCertificate, noLeader, noToken, permissionDenied, type EtcdError } from '../errors.js'
 import { MAX_REQUEST_BYTES } from '../request-budget.js'
-import { isProxyStream } from './anonymous-proxy.js'
 import type { Call, Method } from './method.js'
 
 /** The largest request of a method that a caller without a valid token can reach. */
 const MAX_PUBLIC_REQUEST_BYTES = 4 * 1024
 
-function tokenNeedOf(call: Call, { token = 'required', takesProxyStreams }: Method): NonNullable<Method['token']> {
-  return takesProxyStreams === true && isProxyStream(call) ? 'ignored' : token
-}
-
-export function maxRequestBytes(call: Call, method: Method): number {
-  return tokenNeedOf(call, method) === 'required' ? MAX_REQUEST_BYTES : MAX_PUBLIC_REQUEST_BYTES
+export function maxRequestBytes({ token = 'required' }: Method): number {
+  return token === 'required' ? MAX_REQUEST_BYTES : MAX_PUBLIC_REQUEST_BYTES
 }
 
 /** Returns undefined if the call is admitted at once. Otherwise the promise rejects if the call is refused. */
-export function admit(call: Call, method: Method): Promise<void> | undefined {
-  const need = tokenNeedOf(call, method)
+export function admit(call: Call, { token: need = 'required' }: Method): Promise<void> | undefined {
   const { access, connections, leader } = call.gateway
   if (need !== 'ignored' && isLoginToken(call.token) && !call.admitsPassword())
     return Promise.reject(needsCertificate())

@@ -7,7 +7,6 @@ import { GroupView } from '../store/group-view.js'
 import { KeepAlives } from '../store/keep-alives.js'
 import { LeaderMonitor } from '../store/leader-monitor.js'
 import { Tokens } from '../store/tokens.js'
-import { AnonymousProxies } from './anonymous-proxy.js'
 import { authMethods } from './auth.js'
 import { clusterMethods } from './cluster.js'
 import { concurrencyMethods } from './concurrency.js'
@@ -39,7 +38,6 @@ export function createGateway(access: GroupAccess, readLocal: ReadAs, version: s
     readLocal,
     connections,
     keepAlives: new KeepAlives(),
-    proxies: new AnonymousProxies(),
     tokens,
     users: new Users(access, readLocal),
     passwords,

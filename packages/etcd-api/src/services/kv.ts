@@ -5,7 +5,6 @@ import { CompactedRevision } from '../errors.js'
 import * as pb from '../schema/kv.js'
 import { loneStep, runTxn, type TxnOutcome } from '../store/run-txn.js'
 import { WatchStream } from '../watch/watch-stream.js'
-import { isProxyStream } from './anonymous-proxy.js'
 import { method, withHeader, type Method, type Transaction, type UnaryMethod } from './method.js'
 
 export const kvMethods: readonly Method[] = [
@@ -57,13 +56,10 @@ export const kvMethods: readonly Method[] = [
   method({
     name: '/etcdserverpb.Watch/Watch',
     paths: ['/watch'],
-    takesProxyStreams: true,
     request: pb.WatchRequest,
     response: pb.WatchResponse,
     stream: (call, requests, _send, write) =>
-      isProxyStream(call)
-        ? call.gateway.proxies.refuseWatch(call, requests)
-        : call.withStore((store) => new WatchStream(call, store, write).run(requests)),
+      call.withStore((store) => new WatchStream(call, store, write).run(requests)),
   }),
 ]
 

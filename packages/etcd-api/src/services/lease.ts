@@ -9,7 +9,6 @@ import * as pb from '../schema/kv.js'
 import { renewLease } from '../store/foreign-leases.js'
 import type { Renewal } from '../store/keep-alives.js'
 import { NotEnabled, type Store } from '../store/store.js'
-import { isProxyStream, newBearerId } from './anonymous-proxy.js'
 import { method, withHeader, type Call, type Method, type Send } from './method.js'
 
 /**
@@ -26,17 +25,13 @@ interface Lease {
   readonly ttl: number
 }
 
-/** Returns an ID below 2^53, so that clients that parse the ID as a floating-point number do not round it. */
-function randomId(): bigint {
-  return (randomBytes(8).readBigUInt64BE() >> 12n) | (1n << 52n)
-}
-
-/** Grants a lease with the given ID, or with one from `newId` if `wantedId` is 0. */
-export async function grantLease(store: Store, wantedId: bigint, wantedTtl: number, newId = randomId): Promise<Lease> {
+/** Grants a lease with the given ID, or with a random one if `wantedId` is 0. */
+export async function grantLease(store: Store, wantedId: bigint, wantedTtl: number): Promise<Lease> {
   if (wantedTtl > MAX_ETCD_TTL_S) throw new EtcdError(Code.OUT_OF_RANGE, 'etcdserver: too large lease TTL')
   const ttl = Math.max(MIN_TTL_S, wantedTtl)
   for (;;) {
-    const id = wantedId === 0n ? newId() : wantedId
+    // Generate an ID below 2^53, so that clients that parse the ID as a floating-point number do not round it.
+    const id = wantedId === 0n ? (randomBytes(8).readBigUInt64BE() >> 12n) | (1n << 52n) : wantedId
     const collision = wantedId === 0n ? EtcdStatus.LEASE_EXISTS : undefined
     const { status, revision } = await store.write({ kind: OP_ETCD_GRANT, id, ttlSeconds: ttl }, collision)
     if (status === EtcdStatus.OK) return { revision, id, ttl }
@@ -49,9 +44,7 @@ export const leaseMethods: readonly Method[] = [
     paths: ['/lease/grant'],
     request: pb.LeaseGrantRequest,
     response: pb.LeaseResponse,
-    unary: withHeader(async (store, { id, ttl }, call) =>
-      grantLease(store, id, ttl, (await call.gateway.proxies.carries(call)) ? newBearerId : randomId),
-    ),
+    unary: withHeader((store, { id, ttl }) => grantLease(store, id, ttl)),
   }),
   method({
     name: '/etcdserverpb.Lease/LeaseRevoke',
@@ -63,13 +56,9 @@ export const leaseMethods: readonly Method[] = [
   method({
     name: '/etcdserverpb.Lease/LeaseKeepAlive',
     paths: ['/lease/keepalive'],
-    takesProxyStreams: true,
     request: pb.LeaseId,
     response: pb.LeaseResponse,
-    stream: (call, requests, send) =>
-      isProxyStream(call)
-        ? keepAlive(call, undefined, requests, send)
-        : call.withStore((store) => keepAlive(call, store, requests, send)),
+    stream: (call, requests, send) => call.withStore((store) => keepAlive(call, store, requests, send)),
   }),
   method({
     name: '/etcdserverpb.Lease/LeaseTimeToLive',
@@ -98,23 +87,22 @@ export const leaseMethods: readonly Method[] = [
 
 /**
  * Serves a keep-alive stream. A client renews all its leases over one stream, so the renewals run concurrently. The
- * responses are sent in the order of the requests. A caller without credentials has no `store`.
+ * responses are sent in the order of the requests.
  */
 function keepAlive(
   call: Call,
-  store: Store | undefined,
+  store: Store,
   requests: AsyncIterable<{ id: bigint }>,
   send: Send<{ header: pb.Header; id: bigint; ttl: number }>,
 ): Promise<void> {
   // Fail before a request is consumed, because the stream is served again once the etcd state is enabled.
-  if (store?.enabled === false) throw new NotEnabled()
-  const { keepAlives, proxies } = call.gateway
+  if (!store.enabled) throw new NotEnabled()
+  const { keepAlives } = call.gateway
   const renewer = keepAlives.renewerOf(call)
   const running = new Map<bigint, { readonly done: Promise<Renewal>; next?: Promise<Renewal> }>()
   const run = async (id: bigint): Promise<Renewal> => {
     try {
-      const write = () => (store === undefined ? proxies.renew(call, id) : renewLease(call, store, id))
-      return await keepAlives.renew({ write }, renewer, id)
+      return await keepAlives.renew({ write: () => renewLease(call, store, id) }, renewer, id)
     } finally {
       await turnToReply()
       running.delete(id)

@@ -13,7 +13,6 @@ import type { LeaderMonitor } from '../store/leader-monitor.js'
 import type { TxnOutcome } from '../store/run-txn.js'
 import type { Store } from '../store/store.js'
 import type { Tokens } from '../store/tokens.js'
-import type { AnonymousProxies } from './anonymous-proxy.js'
 
 /** The parts that all calls at one replica share. */
 export interface Gateway {
@@ -22,7 +21,6 @@ export interface Gateway {
   readonly readLocal: ReadAs
   readonly connections: Connections
   readonly keepAlives: KeepAlives
-  readonly proxies: AnonymousProxies
   readonly tokens: Tokens
   readonly users: Users
   readonly passwords: Passwords
@@ -86,8 +84,6 @@ interface Signature<In, Out> {
    * an `ignored` one is left to the method.
    */
   readonly token?: 'required' | 'optional' | 'ignored'
-  /** Whether the method also gets the calls for which `isProxyStream` holds, which have no token. */
-  readonly takesProxyStreams?: true
   readonly request: Message<In, never>
   readonly response: Message<unknown, Out>
 }
