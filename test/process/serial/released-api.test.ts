@@ -1,28 +1,18 @@
-// The last two releases' own tests of the public API, unchanged, against today's built packages.
+// The last release's own tests of the public API, unchanged, against today's built packages.
 import { expect, test } from 'vitest'
 import { problemsOf } from '../../released/api/compare.js'
 import { CORRECTED, INTERNAL } from '../../released/api/differences.js'
-import { EXPENSIVE, runReleasedTests, TIMEOUT_MS } from '../../released/api/run.js'
-import { AREAS } from '../../released/api/select.mjs'
+import { expectReleasedTests, TIMEOUT_MS } from '../../released/api/run.js'
 import { RELEASES } from '../../released/archive.mjs'
 
+/** The nightly tier runs the tests of the older one. */
 const TESTED = RELEASES.slice(-2)
 const LISTED = [...CORRECTED, ...INTERNAL]
 
-// Each release gets one of two cores.
-test.concurrent.each(TESTED)(
+test.each(TESTED.slice(-1))(
   'the tests of %s pass, except for the listed differences',
   { timeout: TIMEOUT_MS },
-  async (release) => {
-    const nightly = release === TESTED.at(-1) ? [] : EXPENSIVE
-    const results = await runReleasedTests(
-      release,
-      nightly.map((file) => `!${file}`),
-    )
-    const listed = LISTED.filter((each) => each.release === release && !nightly.includes(each.file))
-    expect(problemsOf(results, listed)).toEqual([])
-    expect(new Set(results.map(({ file }) => file.split('/')[0]))).toEqual(new Set(Object.keys(AREAS)))
-  },
+  expectReleasedTests,
 )
 
 test('every listed difference belongs to a release whose tests run', () => {
