@@ -3,6 +3,8 @@
 export interface Effect {
   /** A command that brings about the state that the example presumes. */
   readonly given?: string
+  /** A command that gives a running example something to report. */
+  readonly meanwhile?: string
   /** The output of the example. An example that keeps running is stopped once it has printed this. */
   readonly prints?: RegExp
   /** A command that shows the state afterwards, and what it prints. */
@@ -29,7 +31,23 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['kv get greeting', { prints: /"value":"hello".*"ageMs"/ }],
   ['kv get logo.png', { given: 'rm logo.png', ...file('logo.png', /^image$/) }],
   ['kv get --prefix', { prints: /^users\/0017\tvalue of users\/0017$/m }],
-  ['kv get notes', file('mine.txt', /^textedited$/m)],
+  [
+    'kv get notes',
+    {
+      given: 'echo text > first.txt; coppice kv merge notes --type text --mine first.txt',
+      ...file('mine.txt', /^text\nedited\n$/),
+    },
+  ],
+  ['kv merge notes', key('notes', /"text\\nedited\\n"/)],
+  ['kv watch users/ --from', { prints: /value of users\/0018/ }],
+  ['kv watch users/', { meanwhile: 'coppice kv put users/new watched', prints: /users\/new watched/ }],
+  ['leader scheduler', { prints: /ada/ }],
+  ['status -w', { prints: /primary/ }],
+  ['--every 1h', { prints: /backups\/.*: /, ...whole('backups/') }],
+  ['coppice bench', { prints: /keys, values of/ }],
+  // These runs print nothing for minutes.
+  ['sim --runs', {}],
+  ['sim --mutants', {}],
   ['kv put token', key('token', /"4711".*"ttlMs":\d{6}/)],
   ['kv put backup', { leaves: ['coppice kv get backup | tar t', /order\.json/] }],
   ['kv put logo.png', { given: 'printf picture > logo.png', ...key('logo.png', /"picture"/) }],

@@ -29,17 +29,20 @@ interface Rule {
   readonly lifetime?: Lifetime
   /** A command that brings about the state that the example presumes. */
   readonly before?: string
-  /** A server that has to run meanwhile. */
+  /** A program that has to run meanwhile. */
   readonly beside?: string
 }
 
 const CONFIG_SERVER = 'coppice server configsvc --id c1 --listen 127.0.0.1:7101 --peers c1=127.0.0.1:7101 --data config'
+const LEADER = `coppice elect scheduler --value ada -- sh -c 'echo "running: ada"; exec sleep 600'`
 const ANYTHING_ELSE: Rule = { match: /./, where: 'dev' }
 /** Examples run in the order of their rules, so that those that break up a cluster come last. */
 const RULES: readonly Rule[] = [
   ANYTHING_ELSE,
   { match: /coppice (reconfigure|handover|replica) /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: / -[wf]( |$)|coppice (kv watch|bench|sim) |--every /, where: 'dev', lifetime: 'continues' },
+  { match: /coppice leader /, where: 'dev', beside: LEADER },
+  { match: /coppice leader .* -w/, where: 'dev', lifetime: 'continues', beside: LEADER },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: /coppice restart/, where: 'dev', lifetime: 'continues' },
@@ -61,9 +64,7 @@ const RULES: readonly Rule[] = [
 const REFUSALS: readonly (readonly [example: string, code: number, message: string])[] = [
   ['configsvc replace c1 ', 4, 'c4 does not answer'],
   ['kv get greeting --at', 3, 'no key greeting'],
-  ['kv merge notes ', 4, 'the key has an ordinary value'],
   ['unlock nightly --token 4711', 3, 'nobody holds nightly'],
-  ['leader scheduler', 3, 'has no leader'],
   ['session revoke 4711', 3, 'no session 4711'],
   [' --enforce', 4, 'would be locked out'],
   ['host remove r3 ', 4, 'r3 is still running'],
@@ -133,13 +134,24 @@ async function check(line: string, { lifetime = 'exits', before, beside }: Rule,
   const own = isJoin ? { ...where, dataDir, env: { ...where.env, COPPICE_DATA: dataDir } } : where
   const runnable = line.replace(/^eval "\$\((.* zsh)\)"$/, '$1')
   const example = await startExample(isJoin ? `${runnable} < join-line` : runnable, lifetime, own)
+  running.push(example)
+  if (lifetime === 'continues' && effect.prints !== undefined)
+    await until(
+      `the output of ${line}`,
+      async () => {
+        if (effect.meanwhile !== undefined) await succeed(effect.meanwhile, where)
+        expect(example.output).toMatch(effect.prints!)
+        return true
+      },
+      120_000,
+    )
   const { code, output } = example
   await example.stop()
   await other?.stop()
   const expected = REFUSALS.find(([text, , message]) => line.includes(text) && output.includes(message))?.[1] ?? 0
   const allowed = { exits: [expected], continues: [undefined, expected], serves: [undefined] }[lifetime]
   expect(allowed, `exit code ${code}: ${output.slice(-1_000)}`).toContain(code)
-  if (lifetime !== 'exits' || expected !== 0) return
+  if (lifetime === 'serves' || expected !== 0) return
   if (effect.prints !== undefined) expect(output).toMatch(effect.prints)
   if (effect.leaves === undefined) return
   const [probe, state] = effect.leaves
@@ -172,10 +184,7 @@ describe.skipIf(network === undefined)('examples', () => {
       // Some examples name the log index 1042.
       for (let i = 0; i < 1_100; i++) write(join(dev.cwd, 'photos', String(i)), 'photo')
       await serve('coppice dev --config-servers 1 --spares 2', dev)
-      await succeed(
-        'coppice kv import photos --prefix orders/ && coppice kv put logo.png image && coppice kv put notes text',
-        dev,
-      )
+      await succeed('coppice kv import photos --prefix orders/ && coppice kv put logo.png image', dev)
       await succeed('for key in users/0017 users/0018 a orders/42; do coppice kv put $key "value of $key"; done', dev)
       await succeed('coppice backup monday.backup', dev)
       renameSync(join(dev.cwd, 'monday.backup'), backupFile)
