@@ -66,7 +66,9 @@ inNetwork('doctor on a host that is cut off offers no recovery while the others 
 inNetwork('after a host has taken the address of a dead one, doctor names only the dead one', async () => {
   await Promise.all([first.crash(), third.stop()])
   const ip = (n: number, verb: string) => [...network!.on(n), 'ip', 'address', verb, '10.77.0.1/24', 'dev', 'eth0']
-  for (const [file, ...args] of [ip(1, 'del'), ip(3, 'add')]) execFileSync(file!, args)
+  // Host 2 would otherwise send to the dead host's interface until its ARP entry expires.
+  const forget = [...network!.on(2), 'ip', 'neighbor', 'flush', 'all']
+  for (const [file, ...args] of [ip(1, 'del'), ip(3, 'add'), forget]) execFileSync(file!, args)
   await third.start(['run', '--listen', network!.addressOf(1)])
   await until('a write', async () => (await second.coppice(['kv', 'put', 'a', 'd'])).code === 0)
   await until('a finding about c1 alone', async () => {

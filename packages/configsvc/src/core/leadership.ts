@@ -229,11 +229,14 @@ export class Leadership {
   /** S8: a quiescent group wakes only if its primary is named, because the message is repeated while a host is down. */
   #onDialFailures(from: Sender, group: GroupName, ids: readonly NodeId[]): void {
     if (this.#controllerByGroup.get(group)?.knows(from) !== true) return
+    const wasUndialable = this.#reachability.isUndialable(this.#host.now, this.#host.options.id)
     this.#reachability.onDialFailures(this.#host.now, from.id, ids)
     const undialable = ids.filter((id) => this.#reachability.isUndialable(this.#host.now, id))
     if (undialable.length === 0) return
     // Commands on other hosts must reach the leader, for its view of the servers and for every change.
-    if (undialable.includes(this.#host.options.id) && this.attempt === undefined) this.handOver(ids)
+    // The primary moves first, because a new leader would have to collect the failures again.
+    const isSettled = this.attempt === undefined && !ids.includes(this.chosen(DEFAULT_GROUP)?.members[0] ?? '')
+    if (isSettled && wasUndialable && undialable.includes(this.#host.options.id)) this.handOver(ids)
     for (const name of this.#controllerByGroup.keys())
       if (undialable.includes(this.chosen(name)!.members[0] ?? '')) this.#alarm.touch(name)
   }
