@@ -33,7 +33,7 @@ interface Trip {
   readonly changed: readonly ValuePath[]
 }
 
-/** What earlier reads have shown. */
+/** The evidence from earlier reads. */
 interface Reads {
   /** The stored form from the key's last read. */
   readonly lastJson: string | undefined
