@@ -104,3 +104,18 @@ test('a clerk limits the latency of its calls only while it makes far more calls
   expect(targetAfter(1_000, 100_000, 200)).toBe(105)
   expect(targetAfter(1_500, 0, 200)).toBe(Infinity)
 })
+
+test('the renewals of a fleet are neither throttled nor shed when the group becomes slow', async () => {
+  const cluster = new FakeCluster()
+  const clerk = await connected(cluster)
+  const errors: string[] = []
+  for (let round = 0; round < 60; round++) {
+    if (round === 5) cluster.network.delays = () => [300]
+    for (const call of many(100, () => clerk.submit(bytesOf('r'), { renewal: true })))
+      call.catch(({ code }: CoppiceError) => errors.push(code))
+    await cluster.time.run(100)
+  }
+  await cluster.time.run(2_000)
+  expect([...new Set(errors), clerk.counts.open]).toEqual([0])
+  await clerk.close()
+})

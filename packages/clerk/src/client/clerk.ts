@@ -204,7 +204,7 @@ export class Clerk implements ClerkLike {
     const session = this.#writes.choose(operation.length, options)
     const { promise, call } = newCall<Uint8Array>(session, operation)
     if (options?.onSettled !== undefined) observeEnd(call, options.onSettled)
-    if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call)
+    if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call, options?.renewal)
     return promise
   }
 

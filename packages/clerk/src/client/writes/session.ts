@@ -103,8 +103,9 @@ export class Session implements CallOwner {
     return this.#window.get(id)
   }
 
-  submit(call: Call): void {
-    this.#shedder.calls++
+  /** A renewal is no excess load: a holder has one at a time, and must repeat it if it is shed. */
+  submit(call: Call, isRenewal = false): void {
+    if (!isRenewal) this.#shedder.calls++
     this.#queue.push(call)
     this.#ports.schedule()
   }
