@@ -83,7 +83,7 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'unsupported write loses its place',
     rule: 'O3',
-    edits: [{ file: 'clerk/dist/client/writes/write-slot.js', find: '? result.unsupported :', replace: '? false :' }],
+    edits: [{ file: 'clerk/dist/client/writes/write-slot.js', find: '? result.unsupported ||', replace: '? false ||' }],
     scenario: 'write-follows-an-unsupported-one',
     seeds: 1,
   },
