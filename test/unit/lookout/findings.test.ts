@@ -345,7 +345,7 @@ const ENDED = dead('ended', 'nothing listens there')
 const SILENT = dead('unreachable', 'there is no response', 'Check the host')
 const BUSY = dead('stands-still', 'it does not respond in time', 'Check the load')
 const DISPLACED = dead('other-server', 'c3 answers there')
-const FOLLOWER = { status: { role: 'configsvc', conditions: [{ code: 'no-leader', message: '' }] } } as const
+const FOLLOWER: Changes = { status: { role: 'configsvc', conditions: [{ code: 'no-leader', message: '' }] } }
 const adviceFor = (looked: InspectedCluster): string => findingsOf(looked, 'run').map(describeFinding).join('\n')
 
 test('a recovery is offered when most config servers and a member have ended', () => {
