@@ -70,9 +70,12 @@ async function publishCredentials(ca) {
   if (tokensOf !== cluster) await updateSecret('join', { tokensOf: cluster })
 }
 
+/** Resolves with true if the size had to be changed. */
 async function applySize() {
   const { size, voters } = await coppiceJson('size')
-  if (size !== Number(CLUSTER_SIZE) || voters.length > size) process.stderr.write(await coppice('size', CLUSTER_SIZE))
+  if (size === Number(CLUSTER_SIZE) && voters.length <= size) return false
+  process.stderr.write(await coppice('size', CLUSTER_SIZE))
+  return true
 }
 
 /** Resolves with false while the cluster is still forming. */
@@ -92,10 +95,11 @@ async function reconcile() {
   const ca = await coppice('certs', 'ca')
   await publishJoinLine(configServers, ca)
   if (!isFirstPod) return true
+  // A new size changes the config servers, whose addresses the next round publishes.
+  if (CLUSTER_SIZE !== undefined && (await applySize())) return false
   // Applications get a URL that names enough config servers to survive a failure.
   if (configServers.length < CONFIG_SERVERS) return false
   await publishCredentials(ca)
-  if (CLUSTER_SIZE !== undefined) await applySize()
   return true
 }
 

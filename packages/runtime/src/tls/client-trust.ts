@@ -1,4 +1,4 @@
-// What a cluster requires of the certificates of its users, as a server's transport sees it.
+// A cluster's requirements for the certificates of its users, as a server's transport sees them.
 
 /** @internal What a cluster requires of the certificates of its users. */
 export interface ClientTrust {
