@@ -18,7 +18,7 @@ const members = (state: RegExp): Effect => ({
   leaves: [`coppice status -o json | grep -o '"members":\\[[^]]*' | head -n 1`, state],
 })
 const token = (name: string): Effect => ({ leaves: ['coppice token ls', new RegExp(`^${name} `, 'm')] })
-const whole = (args: string): Effect => ({ leaves: [`coppice backup verify ${args}`, /^whole: /] })
+const whole = (args: string): Effect => ({ leaves: [`coppice backup verify ${args}`, /^whole: /m] })
 
 /** The first row whose text an example contains applies to it. */
 const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
@@ -72,7 +72,7 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['kv import', { leaves: ['coppice kv count photos/', /^1100$/m] }],
   ['kv export', { leaves: ['diff -r photos restored && echo same', /^same$/m] }],
   ['backup monday.backup', whole('monday.backup')],
-  ['backup verify', { prints: /^whole: / }],
+  ['backup verify', { prints: /^whole: /m }],
   ['backup secret.backup', whole('secret.backup --identity backup.key')],
   ['txn order.json', key('order/1', /"new"/)],
   ['"payment-7"', key('code/7', /"4711".*"ttlMs"/)],
