@@ -1,4 +1,5 @@
 // The sockets of quiet clients, as Node reports them, while real servers stop and return (PROTOCOL K2).
+// A client whose process stalls connects to all members, so no other test may compete for the CPU.
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { Socket } from 'node:net'
 import { connect } from '@coppice/vkv'
