@@ -629,6 +629,29 @@ test('a stale computed field that reads back as empty, zero or false is written 
   }
 })
 
+test('a stale computed field that reads back as null is written beside a hidden object', async () => {
+  const { world, kv } = setUp()
+  const schema = z
+    .object({ n: z.number(), owner: z.object({ id: z.uuid() }).optional() })
+    .transform(({ n }) => ({ n, label: n > 0 ? `${n} left` : null }))
+  for (const form of formsOf(schema)) {
+    await world.run(kv.typed(form).put('k', { n: 0, label: '1 left' }))
+    expect(await world.run(kv.typed(form).get('k'))).toEqual({ n: 0, label: null })
+  }
+})
+
+test('a fallback of a renamed input and a text that depends on a number are found in every form of schema', async () => {
+  const { world, kv } = setUp()
+  const sized = z.object({ id: z.string(), a: z.number().catch(1) }).transform(({ id, a }) => ({ key: id, size: a }))
+  const stock = z.object({ n: z.number().default(0) }).transform(({ n }) => ({ left: n > 0 ? 'some' : 'none' }))
+  for (const form of formsOf(sized)) {
+    await world.run(kv.typed(form).put('k', { id: 'x', a: 2 }))
+    await expect(world.run(kv.typed(form).put('k', { id: 'x', a: 'ten' }))).rejects.toMatchObject({ path: ['a'] })
+  }
+  for (const form of formsOf(stock))
+    await expect(world.run(kv.typed(form).put('new', { left: 'some' }))).rejects.toMatchObject({ path: ['left'] })
+})
+
 test('a flattened field is refused although a wrapper conceals a schema that has read nothing', async () => {
   const { world, kv } = setUp()
   const stock = z.object({ n: z.number().default(0) }).transform(({ n }) => ({ any: n > 0 }))
@@ -677,7 +700,8 @@ test('a field that may be undeclared or derived causes one warning, and is refus
   await using cluster = await startEmbedded({ replicas: 1 })
   const { kv } = await cluster.connect({ timeout: '60s' })
   using warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
-  const typed = kv.typed(formsOf(person.transform(FLATTENINGS['a field that is left out']!))[2]!)
+  const located = person.extend({ address: z.object({ city: z.string(), zip: z.number().optional() }).optional() })
+  const typed = kv.typed(formsOf(located.transform(FLATTENINGS['a field that is left out']!))[2]!)
   for (const key of ['a', 'b']) await typed.put(key, { name: 'a', city: 'Oslo' })
   expect(warn.mock.calls.map(([message]) => message)).toEqual([expect.stringMatching(/"city".*"address"/)])
   await typed.put('c', STORED)

@@ -165,10 +165,10 @@ export const LISTED = [
   {
     name: 'inputs under a concealed fallback',
     kind: 'typed',
-    isIn: (version) => version === '0.5.0' || version === '0.6.0',
+    isIn: only('0.5.0'),
     isRare: true,
     reason:
-      'A typed view refused valid and invalid inputs of a renaming parse function alike. It now warns of a possible fallback.',
+      'A typed view refused valid and invalid inputs of a parse function that hides them alike. Since 0.6.0 both are stored, now with a warning.',
     matches: ({ step: { library, schema, form }, older, newer }) =>
       form !== 'declared' &&
       isRefused(older) &&

@@ -6,7 +6,7 @@
 //   and that the output does not carry.
 //
 // A write is refused only on evidence of a loss. If the schema does not show what has happened, the loss is uncertain.
-// No valid input is ever made up: the schema gets the caller's own content, values that it declares, and invalid ones.
+// A stand-in for a missing input only shows which fields depend on it. It is never stored.
 import { dependentFields, outputWith } from './dependent-fields.js'
 import type { ValuePath } from './invalid-value.js'
 import { placeholder } from './placeholder.js'
@@ -150,12 +150,13 @@ function derivedField(
   isComputed: (path: ValuePath) => boolean,
 ): Loss | undefined {
   const { json, read } = trip
-  // A transform that only renames a field accepts that field's content as its input, possibly as a number or a text.
+  // A transform that renames or flattens a field accepts that field's content, as a number, as a text or inside an object.
   const standIns = [
     placeholder,
+    () => 1,
     ...groupsOf(ignored).flatMap(([path]) => {
       const content = () => partAt(JSON.parse(json), path!)
-      return [content, () => Number(content()), () => String(content())]
+      return [content, () => Number(content()), () => JSON.stringify(content()), () => new Proxy({}, { get: content })]
     }),
   ]
   let doubt: Loss | undefined
@@ -168,14 +169,10 @@ function derivedField(
     if (derived !== undefined) return { path: derived, input }
     // The output carries this input whenever it is given.
     if (dependents.map(patternOf).includes(patternOf(input))) continue
-    for (const path of ignored) {
-      const isShown = hasPart(read, path)
-      if (isComputed(path) || !(isShown || group.some((each) => isInLine(each, path)))) continue
-      // A concealed validation may have rejected every stand-in, and nothing has been computed in the field's place.
-      if (isShown && pipes.length + outputs.length === 0 && (partAt(read, path) ?? null) === null)
-        return { path, input }
-      doubt ??= { path, input, isUncertain: true }
-    }
+    const path = ignored.find(
+      (each) => !isComputed(each) && (hasPart(read, each) || group.some((other) => isInLine(other, each))),
+    )
+    doubt ??= path && { path, input, isUncertain: true }
   }
   return doubt
 }

@@ -4,6 +4,7 @@
 import type { TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { jsonText, type Codec, type Comparing } from './codecs.js'
+import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
 import { lostContent, type Loss } from './lost-content.js'
@@ -103,6 +104,11 @@ export function schemaCodec<T>(
     return (rewriteOf(read)?.differences ?? changed)[0]
   }
 
+  /** Whether the schema consumes content of the value, and cannot take back its own output. */
+  const isIrreversible = (trip: RoundTrip<T>): boolean =>
+    rewriteOf(trip.read)?.differences.length !== 0 &&
+    outputWith(parse, trip, trip.changed, () => undefined)?.differences.length !== 0
+
   const rewriteOf = (read: unknown): RoundTrip<T> | undefined => {
     try {
       return roundTrip(read)
@@ -162,7 +168,7 @@ export function schemaCodec<T>(
       lastJson: lastRead && text.decode(lastRead),
       isDerived,
     })
-    if (loss?.isUncertain) warnOf(clerk, loss)
+    if (loss?.isUncertain && !isIrreversible(trip)) warnOf(clerk, loss)
     else if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
     return text.encode(trip.json)
   }
