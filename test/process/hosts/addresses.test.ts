@@ -1,6 +1,6 @@
 // A host's addresses: it reaches its own servers whatever it advertises, and joins only if the cluster can dial it.
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { createConnection, createServer, type AddressInfo } from 'node:net'
 import { connect } from 'node:tls'
 import { askServer } from '@coppice/authority'
@@ -10,8 +10,9 @@ import { afterAll, expect, onTestFinished, test } from 'vitest'
 import { freeAddress } from '../../kit/index.mjs'
 import { Host } from '../support/host.js'
 
-const [first, second, third] = [new Host([]), new Host([]), new Host([])] as const
-afterAll(() => Promise.all([first.remove(), second.remove(), third.remove()]))
+const hosts = [new Host([]), new Host([]), new Host([]), new Host([])] as const
+const [first, second, third, fourth] = hosts
+afterAll(() => Promise.all(hosts.map((host) => host.remove())))
 const port = Number((await freeAddress()).split(':')[1])
 const [ADVERTISED, BOUND] = ['127.0.81.1', '127.0.81.2']
 // Other systems have one address on loopback.
@@ -96,4 +97,29 @@ onLinux('a host joins behind a forwarder that passes only TLS with its server na
   }
   const { out } = await first.coppice(['invite'])
   expect(await third.start(['join', '--listen', `localhost:${own}`, '--bind', bound], out)).toContain('joined as r3')
+})
+
+onLinux('a host joins behind a forwarder whose health check verifies the CA of the cluster', async () => {
+  const ca = (await first.coppice(['certs', 'ca'])).out
+  const [advertised, bound] = ['127.0.81.6', '127.0.81.7']
+  const forwarded = new Set<number>()
+  for (const each of [port, port + 10]) {
+    let isHealthy = false
+    const checks = setInterval(() => {
+      const check = connect({ host: bound, port: each, ca }, () => ((isHealthy = true), check.end()))
+      check.on('error', () => (isHealthy = false)).resume()
+    }, 500)
+    const forwarder = createServer((socket) => {
+      socket.on('error', () => socket.destroy())
+      if (!isHealthy) return void socket.destroy()
+      if (!existsSync(`${fourth.dataDir}/machine.json`)) forwarded.add(each)
+      socket.pipe(createConnection(each, bound).on('error', () => socket.destroy())).pipe(socket)
+    })
+    await once(forwarder.listen(each, advertised), 'listening')
+    onTestFinished(() => (clearInterval(checks), void forwarder.close()))
+  }
+  const { out } = await first.coppice(['invite', '--machines', '1'])
+  const args = ['join', '--listen', `${advertised}:${port}`, '--bind', bound]
+  expect(await fourth.start(args, out)).toContain('joined as r4')
+  expect(forwarded).toEqual(new Set([port, port + 10]))
 })

@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinLine } from '@coppice/authority'
 import { hostOfAddress, isLoopback, parseHostPort } from '@coppice/protocol'
-import { randomId } from '@coppice/runtime'
+import { randomId, type Credentials } from '@coppice/runtime'
 import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
 import type { Settings } from '../base/settings.js'
 import type { Place } from './place.js'
@@ -29,6 +29,12 @@ export class AddressProof {
   /** The time at which a config server was first asked to dial. All of them share one period of retries. */
   #begunAt: number | undefined
   #isProved = false
+  /** The addresses whose listeners have accepted a connection. */
+  readonly #contacted = new Set<string>()
+  /** The certificates for the addresses, once the cluster has issued them. */
+  #credentials: readonly Credentials[] = []
+  /** The config server whose dial must be repeated with those certificates. */
+  #postponedPeer: string | undefined
   /** Why the cluster cannot dial this host, and the remedy. */
   problem: string | undefined
 
@@ -48,6 +54,17 @@ export class AddressProof {
     if (this.problem !== undefined) throw new Error(this.problem)
   }
 
+  /**
+   * A forwarder may pass nothing until its health check sees a certificate of the cluster. If the dial has failed although
+   * something has connected to the ports, it is therefore repeated here, with the certificates of the new servers.
+   */
+  async complete(credentials: readonly Credentials[]): Promise<void> {
+    if (this.#postponedPeer === undefined) return
+    this.#credentials = credentials
+    this.#begunAt = undefined
+    await this.require(this.#postponedPeer)
+  }
+
   async #whileListening(run: (proof: string) => Promise<void>): Promise<void> {
     const { selfSigned } = await import('@coppice/authority')
     const [proof, certificate] = [randomId(), await selfSigned()]
@@ -55,13 +72,16 @@ export class AddressProof {
     // `closeAllConnections` would miss the sockets that have not finished their handshake.
     const sockets: Duplex[] = []
     try {
-      for (const address of this.#addresses) {
+      for (const [i, address] of this.#addresses.entries()) {
         const { host, port } = parseHostPort(address)!
-        const listener = createServer(certificate, ({ url = '' }, response) => {
+        const listener = createServer(this.#credentials[i]?.contextOptions ?? certificate, ({ url = '' }, response) => {
           if (url === DIAL_BACK_PATH) response.end(proof)
           else response.writeHead(HEALTH_CHECKS.has(url) ? 200 : 503).end()
         })
-        listener.on('connection', (socket) => sockets.push(socket))
+        listener.on('connection', (socket) => {
+          sockets.push(socket)
+          this.#contacted.add(address)
+        })
         await once(listener.listen(port, this.#bind ?? host), 'listening')
         listeners.push(listener)
       }
@@ -79,9 +99,16 @@ export class AddressProof {
       if (outcomes.length === 0) return
       const outcome = outcomes.find((each) => each !== 'reached')
       if (outcome === undefined) break
-      this.#begunAt ??= askedAt
-      if (performance.now() - this.#begunAt < Math.max(RETRY_MS[outcome], this.#timeoutMs)) continue
       const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
+      const isChecked = outcome !== 'unresolved' && failed.some((address) => this.#contacted.has(address))
+      if (isChecked && this.#credentials.length === 0) {
+        this.#postponedPeer = peer
+        this.problem = undefined
+        return
+      }
+      this.#begunAt ??= askedAt
+      const retryMs = Math.max(RETRY_MS[isChecked ? 'stranger' : outcome], this.#timeoutMs)
+      if (performance.now() - this.#begunAt < retryMs) continue
       this.problem ??= `the config server at ${peer} cannot reach ${failed.join(' and ')}: ${await this.#explain(outcome, peer)}`
       return
     }
@@ -94,8 +121,10 @@ export class AddressProof {
     const { askServer, isRefusal } = await import('@coppice/authority')
     const { ca, secret } = this.#line
     const question = { secret, addresses: this.#addresses, proof }
+    const [credentials] = this.#credentials
+    const trust = credentials === undefined ? { ca } : { credentials }
     try {
-      return (await askServer(peer, { ca }, DIAL_BACK_PATH, question, dialedBackSchema)).outcomes ?? []
+      return (await askServer(peer, trust, DIAL_BACK_PATH, question, dialedBackSchema)).outcomes ?? []
     } catch (error) {
       if (isRefusal(error as Error)) return []
       throw error

@@ -6,7 +6,7 @@ import type { AdminClient } from '@coppice/clerk'
 import type { TokenFingerprints } from '@coppice/lookout/diagnostics'
 import { dialProblem, parseHostPort } from '@coppice/protocol'
 import { askHttp, openHttp, plainConnect, readBody, secureConnect, tokenHash, type Connect } from '@coppice/runtime'
-import type { Credentials } from '@coppice/runtime'
+import type { CertificateName, Credentials } from '@coppice/runtime'
 import { HttpError } from '@coppice/runtime/server'
 import { z } from 'zod'
 import { ASK_MS } from '../base/ask-server.js'
@@ -16,7 +16,7 @@ const DIAL_MS = 3_000
 const MAX_PROOF_BYTES = 64
 
 export const dialBackSchema = z.strictObject({
-  /** The join secret. The request does not count as a use of it. */
+  /** The join secret. The request does not count as a use of it. A host that has its certificates shows one instead. */
   secret: z.string().max(100),
   addresses: z
     .array(
@@ -39,9 +39,11 @@ export async function answerDialBack(
   { secret, addresses, proof }: z.infer<typeof dialBackSchema>,
   cluster: AdminClient,
   credentials: Credentials,
+  peer: CertificateName | undefined,
 ): Promise<z.infer<typeof dialedBackSchema>> {
   // Otherwise anyone could have this server scan the ports of its network.
-  if (!(await admitsHost(secret, cluster, credentials))) return { outcomes: null }
+  const isServer = peer !== undefined && peer.role !== 'client'
+  if (!isServer && !(await admitsHost(secret, cluster, credentials))) return { outcomes: null }
   return { outcomes: await Promise.all(addresses.map((address) => dial(address, proof))) }
 }
 
@@ -71,7 +73,7 @@ async function dial(address: string, proof: string): Promise<DialOutcome> {
     const socket = await plainConnect(address)
     isConnected = true
     const { host } = parseHostPort(address)!
-    // The host has no certificate of the cluster yet. The request carries no secret, and the proof identifies the host.
+    // The host may have no certificate of the cluster yet. The request carries no secret, and the proof identifies the host.
     return connectTls({ socket, servername: isIP(host) === 0 ? host : '', rejectUnauthorized: false })
   }
   try {

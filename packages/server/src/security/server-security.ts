@@ -187,7 +187,7 @@ export class ServerSecurity {
   #dialBackEndpoint(): Endpoint | undefined {
     const [cluster, credentials] = [this.#cluster, this.#credentials]
     if (cluster === undefined || credentials?.name.role !== 'config') return undefined
-    return validating(dialBackSchema, (asked) => answerDialBack(asked, cluster, credentials))
+    return validating(dialBackSchema, (asked, peer) => answerDialBack(asked, cluster, credentials, peer))
   }
 
   async #requestCertificate(): Promise<object> {

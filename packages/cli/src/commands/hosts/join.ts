@@ -1,6 +1,8 @@
 // coppice join: adds this host to a cluster and runs its servers.
+import { rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
+import { Credentials } from '@coppice/runtime'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
@@ -66,6 +68,10 @@ Examples:
         const { ids, configServers } = await enrolled.catch((error: Error) => {
           throw new ExitError(EXIT.error, `this host cannot join: ${proof.problem ?? withAdvice(error)}`)
         })
+        await completeProof(
+          proof,
+          ids.map((id) => join(dataDir, id)),
+        )
         const [configServer, replica] = ids as [string, string]
         const machine = save(newMachine(place, [configServer, replica], configServers))
         const whenReady = (): void => {
@@ -80,6 +86,17 @@ Examples:
       })
     })
   addServerSettings(joinCommand)
+}
+
+/** `dirs` are the new servers' directories, which hold only their certificates. */
+async function completeProof(proof: AddressProof, dirs: readonly string[]): Promise<void> {
+  await proof.complete(dirs.map((dir) => Credentials.open(dir)!)).catch(({ message }: Error) => {
+    for (const dir of dirs) rmSync(join(dir, 'tls'), { recursive: true })
+    throw new ExitError(
+      EXIT.error,
+      `this host cannot join: ${message}. This attempt has counted as a use of the join line; "coppice invite" prints another`,
+    )
+  })
 }
 
 function withAdvice({ message }: Error): string {
