@@ -87,7 +87,7 @@ export class SharedClientTrust implements ChangingClientTrust {
   readonly #options: ClientTrustOptions
   readonly #listeners = new Set<() => void>()
   #items: TrustItems
-  /** What this server's flags no longer name, until it has been withdrawn for former replicas too. */
+  /** The items that this server's flags no longer name, until they have been withdrawn for former replicas too. */
   #withdrawn: readonly string[] = []
   /** The addresses of the servers that are known to have all of `#items`. */
   #informed = new Set<string>()

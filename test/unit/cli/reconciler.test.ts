@@ -1,4 +1,7 @@
 // The requests with which a host grows its cluster.
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { HostReconciler } from '../../../packages/server/src/host/reconciler.js'
 
@@ -12,7 +15,9 @@ test('a host that has taken the address of a lost replica does not propose that 
     reconfigure: vi.fn(async (_to: string[]) => ({ ok: true })),
   }
   const machine = { configServer: configServers[2], configServers, settled: false }
-  const reconciler = new HostReconciler('', machine as never, { runsConfigServer: true } as never, admin as never)
+  const dir = mkdtempSync(join(tmpdir(), 'coppice-reconciler-'))
+  onTestFinished(() => rmSync(dir, { recursive: true }))
+  const reconciler = new HostReconciler(dir, machine as never, { runsConfigServer: true } as never, admin as never)
   onTestFinished(() => reconciler.stop())
   reconciler.start()
   await expect.poll(() => admin.reconfigure).toHaveBeenCalled()

@@ -1,8 +1,8 @@
 // The gateway's access to the users and roles of its group. It asks its own replica, and the primary if that replica
 // cannot answer.
-import type { ReplicaToClient, UsersAnswer, UsersRequest } from '@coppice/protocol'
+import { Deadline, type ReplicaToClient, type UsersAnswer, type UsersRequest } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { monotonicMs } from '@coppice/runtime'
+import { systemClock } from '@coppice/runtime'
 import type { CallerCredentials } from '@coppice/runtime/server'
 import { decodeEtcdReply, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError, permissionDenied, SERVER_STOPPED, timedOut, toEtcdError } from '../errors.js'
@@ -51,7 +51,7 @@ export class Users {
       if (local !== undefined) return local
     }
     // The group recognizes a repeated change by its id.
-    for (const deadline = monotonicMs() + TIMEOUT_MS; monotonicMs() < deadline; await pause(RETRY_MS)) {
+    for (const deadline = new Deadline(systemClock, TIMEOUT_MS); !deadline.hasPassed; await pause(RETRY_MS)) {
       if (this.#isStopped) throw SERVER_STOPPED
       const answer = await this.#primary.ask(users).catch((error: unknown) => Promise.reject(toEtcdError(error)))
       const result = answer === 'tooOld' ? withoutUsers(request) : resultOf(answer)
