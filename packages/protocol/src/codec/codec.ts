@@ -90,6 +90,30 @@ export function encodeHead(message: BulkMessage, text: TextPort): Uint8Array {
 /** @internal Encodes any message. The caller owns the returned bytes. */
 export function encodeMessage(message: Message, text: TextPort): Uint8Array {
   switch (message.kind) {
+    case 'append':
+      return encodeAppend(message)
+    case 'appendAck':
+      return encodeAppendAck(message)
+    case 'commit':
+      return encodeCommit(message)
+    case 'ping':
+    case 'pong':
+      return encodePing(message)
+    case 'forward':
+    case 'forwardedReply':
+      return encodeEnvelope(message, encodeMessage(message.message, text), text)
+    case 'logChunk':
+      return encodeLogChunk(message)
+    case 'snapshotChunk':
+      return encodeSnapshotChunk(message, text)
+    default:
+      return encodeClientMessage(message, text)
+  }
+}
+
+/** @internal Encodes a message of a client's link. A bundle that uses only this omits the messages between servers. */
+export function encodeClientMessage(message: Message, text: TextPort): Uint8Array {
+  switch (message.kind) {
     case 'requests':
       return encodeRequests(message)
     case 'register':
@@ -116,22 +140,6 @@ export function encodeMessage(message: Message, text: TextPort): Uint8Array {
       return encodeChanges(message)
     case 'watchEnd':
       return encodeWatchEnd(message)
-    case 'append':
-      return encodeAppend(message)
-    case 'appendAck':
-      return encodeAppendAck(message)
-    case 'commit':
-      return encodeCommit(message)
-    case 'ping':
-    case 'pong':
-      return encodePing(message)
-    case 'forward':
-    case 'forwardedReply':
-      return encodeEnvelope(message, encodeMessage(message.message, text), text)
-    case 'logChunk':
-      return encodeLogChunk(message)
-    case 'snapshotChunk':
-      return encodeSnapshotChunk(message, text)
     default:
       return encodeControl(message, text)
   }

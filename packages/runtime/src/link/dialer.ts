@@ -1,7 +1,7 @@
 // The client's Dialer port, implemented with links.
 import {
   DEFAULT_GROUP,
-  encodeMessage,
+  encodeClientMessage,
   MAX_SEND_QUEUE_BYTES,
   NEWEST_PROTOCOL,
   PROTOCOL_VERSION,
@@ -176,7 +176,7 @@ class DialedLink<Out extends Message, In extends Message> implements ClientLink<
 
   send(message: Out): void {
     if (this.#link !== undefined) return this.#link.send(message)
-    const bytes = encodeMessage(message, nodeText)
+    const bytes = encodeClientMessage(message, nodeText)
     if (this.#pendingBytes + bytes.length > MAX_SEND_QUEUE_BYTES) return
     this.#pending.push(bytes)
     this.#pendingBytes += bytes.length

@@ -5,7 +5,7 @@ import {
   commonVersion,
   DecodeError,
   decodeClientMessage,
-  encodeMessage,
+  encodeClientMessage,
   isFragment,
   MAX_SEND_QUEUE_BYTES,
   NEWEST_PROTOCOL,
@@ -67,6 +67,8 @@ export interface LinkOwner {
   readonly isRelayed?: boolean
   /** A server passes `decodeMessage`. The default leaves the messages between servers out of a client's bundle. */
   readonly decode?: typeof decodeClientMessage
+  /** A server passes `encodeMessage`, for the same reason. */
+  readonly encode?: typeof encodeClientMessage
   /**
    * Returns the hello (the handshake message) that this end would send now. `theirs` is the other end's hello, if that
    * has arrived.
@@ -225,7 +227,7 @@ export class Link {
    */
   send(message: Message): void {
     const known = asKnownBy(message, this.version)
-    if (known !== undefined) this.sendBytes(encodeMessage(known, nodeText))
+    if (known !== undefined) this.sendBytes(this.#encode(known))
     if (known?.kind === 'watch') this.#keepAlive.onWatch(known.stream)
   }
 
@@ -263,11 +265,15 @@ export class Link {
     }
   }
 
+  #encode(message: Message): Uint8Array {
+    return (this.#owner.encode ?? encodeClientMessage)(message, nodeText)
+  }
+
   #sendAsKnown(bytes: Uint8Array): void {
     const length = headerLength(bytes)
     if (length > 0 && !knowsGroups(this.version)) return
     const known = asKnownBy(this.#decodeBody(bytes.subarray(length)), this.version)
-    if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), encodeMessage(known, nodeText)))
+    if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), this.#encode(known)))
   }
 
   /** Removes and returns the messages that wait for the link to open. */

@@ -3,6 +3,7 @@
 // a lossy network.
 import {
   decodeMessage,
+  encodeMessage,
   isName,
   NEWEST_PROTOCOL,
   PROTOCOL_VERSION,
@@ -298,6 +299,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     let sender: Sender = { id: peer.id, storeId: '', version: PROTOCOL_VERSION }
     return {
       decode: decodeMessage,
+      encode: encodeMessage,
       hello: () => this.#hello(),
       refuse: (theirs) => (theirs.id === peer.id ? this.#refuseServer(theirs, true) : wrongServer(peer.id, theirs)),
       onOpen: (link) => {
@@ -320,6 +322,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     let role: InboundRole | undefined
     const link: Link = new Link(channel, false, {
       decode: decodeMessage,
+      encode: encodeMessage,
       hello: (theirs) => {
         const isServer = this.#authMode !== 'closed' || (link.peer?.role ?? 'client') !== 'client'
         return this.#hello(theirs, isServer ? theirs?.inquiry : undefined)

@@ -156,7 +156,12 @@ function derivedField(
     () => 1,
     ...groupsOf(ignored).flatMap(([path]) => {
       const content = () => partAt(JSON.parse(json), path!)
-      return [content, () => Number(content()), () => JSON.stringify(content()), () => new Proxy({}, { get: content })]
+      return [
+        content,
+        () => Number(content()),
+        () => JSON.stringify(content()),
+        () => new Proxy({}, { get: content, has: () => true }),
+      ]
     }),
   ]
   let doubt: Loss | undefined
