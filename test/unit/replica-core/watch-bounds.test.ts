@@ -18,6 +18,7 @@ const TOPIC = Uint8Array.of(1)
 function replica() {
   const changes = new Journal()
   const reported: number[] = Array.from({ length: WATCHERS }, () => 0)
+  const answered = new Set<number>()
   const shared = {
     now: 0,
     commitIndex: 1,
@@ -30,6 +31,7 @@ function replica() {
     recovered: { changes },
     access: { callers: { anyAsked: false }, asks: () => false, permitOf: () => FREE },
     reply: (connection: number, message: ReplicaToClient) => {
+      answered.add(connection)
       if (message.kind === 'changes') reported[connection]! += message.changes.end - message.changes.start
     },
   }
@@ -54,7 +56,7 @@ function replica() {
     watches.onWatch(connection, { ...filter, credit: 1_000_000 })
   }
   run()
-  return { watches, reported, run, publish }
+  return { watches, reported, answered, shared, run, publish }
 }
 
 test('watchers that owe less than one portion of credit all receive more', () => {
@@ -89,4 +91,34 @@ test('after a delivery to a fleet, the next changes wait and are then delivered 
   expect([new Set(reported), watches.wakeAt]).toEqual([new Set([one]), 1_800])
   run(400)
   expect(new Set(reported)).toEqual(new Set([3 * one!]))
+})
+
+test.each([
+  ['a reconnecting fleet', 'arrival', 10, 5_000],
+  ['a backlog', 'backlog', 100, 5_000],
+  ['a few moving clients', 'arrival', 100, 600],
+] as const)('changes give way to %s for a bounded time', (_, cause, everyMs, expectedMs) => {
+  const { watches, reported, shared, publish, run } = replica()
+  publish(10)
+  const [one, began] = [reported[0], shared.now]
+  publish(10, 0)
+  while (reported[0] === one && shared.now < 60_000) {
+    watches.pause.prolong(shared.now, cause)
+    run(everyMs)
+  }
+  expect(shared.now - began).toBe(expectedMs)
+})
+
+test('during a prolonged pause, a resumed watch is answered at once, and a new one ends the pause', () => {
+  const { watches, reported, answered, shared, publish, run } = replica()
+  publish(10)
+  const [one] = reported
+  watches.pause.prolong(shared.now, 'backlog')
+  const watch = { kind: 'watch', watchId: 1, stream: 0, exact: true, topic: TOPIC, credit: 1_000 } as const
+  watches.onWatch(WATCHERS, { ...watch, from: shared.commitIndex })
+  publish(10, 700)
+  expect([answered.has(WATCHERS), reported[0]]).toEqual([true, one])
+  watches.onWatch(WATCHERS + 1, { ...watch, from: 0 })
+  run(0)
+  expect([answered.has(WATCHERS + 1), reported[0]]).toEqual([true, 2 * one!])
 })

@@ -22,10 +22,11 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { CatchUp } from './catch-up.js'
 import { WatchLeaseGuard } from './lease-guard.js'
+import { FleetPause } from './fleet-pause.js'
 import { OpenWatches } from './open-watches.js'
 import { Scan, type Meter } from './scan.js'
 import { Watch } from './watch.js'
-import { WATCHES } from '../../tuning.js'
+import { FLEET_PAUSE, WATCHES } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
@@ -35,6 +36,7 @@ type Needs = Pick<
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 
 export class Watches implements Task {
+  readonly pause = new FleetPause()
   readonly #s: Needs
   readonly #lease: Lease
   readonly #ping: Ping
@@ -66,9 +68,8 @@ export class Watches implements Task {
    */
   readonly #held = new Set<Watch>()
   #underWay = 0
-  /** The messages of the current delivery, and the time until which the next one waits; 0 if it does not. */
+  /** The messages of the current delivery. */
   #sent = 0
-  #pausedUntil: Millis = 0
   #progressAt: Millis = 0
   #progressFrom: Position = 0
   /** The last time at which this replica was in a running epoch and not partitioned. */
@@ -167,9 +168,13 @@ export class Watches implements Task {
   }
 
   #beginAt(watch: Watch, from: Index): void {
+    const isResumed = watch.from > 0 && watch.view === undefined
     watch.from = from
     this.#ahead.add(watch)
     this.#hasNew = true
+    // A client that hears nothing moves to another replica. A new watch needs its first index, which only a delivery has.
+    if (!isResumed || from < this.#log.floor) this.pause.shorten()
+    else if (this.#isPaused && from <= this.#s.role.commitIndex) this.#send(watch, NOTHING, 0, watch.at)
   }
 
   onUnwatch(connection: ConnectionId, m: UnwatchMessage): void {
@@ -196,7 +201,7 @@ export class Watches implements Task {
 
   /** Whether there are changes to deliver after this turn's messages have been sent. */
   get hasChangesToSend(): boolean {
-    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk || this.#pausedUntil > 0) return false
+    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk || this.#isPaused) return false
     if (this.#lagging.hasWork || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
     return this.#s.role.commitIndex > this.#headIndex || this.#wantProgress.size > 0
   }
@@ -207,7 +212,8 @@ export class Watches implements Task {
     if (this.#mayRelease) for (const watch of this.#held) this.#unblock(watch)
     this.#sent = 0
     this.#advance()
-    if (!this.#stoppedEarly && this.#sent > WATCHES.fleet) this.#pause()
+    if (!this.#stoppedEarly && this.#sent >= FLEET_PAUSE.fromClients)
+      this.pause.onDelivered(this.#s.step.now, Math.min(this.#sent, this.#open.connections.length))
     if (this.#awaitsDisk) return
     this.#meet()
     this.#meter.left = WATCHES.stepWork
@@ -219,10 +225,8 @@ export class Watches implements Task {
     if (this.#live.at - this.#progressFrom > WATCHES.progressEveryBytes) this.#sendProgress()
   }
 
-  /** Renewals go first: after a delivery to a fleet, input has the process to itself, and the next changes accumulate. */
-  #pause(): void {
-    const clients = Math.min(this.#sent, this.#open.connections.length)
-    if (clients > WATCHES.fleet) this.#pausedUntil = this.#s.step.now + clients * WATCHES.pausePerClientMs
+  get #isPaused(): boolean {
+    return this.#s.step.now < this.pause.endsAt
   }
 
   get isActive(): boolean {
@@ -231,7 +235,7 @@ export class Watches implements Task {
 
   get wakeAt(): Millis {
     if (this.#open.size === 0) return Infinity
-    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#pausedUntil || Infinity)
+    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#isPaused ? this.pause.endsAt : Infinity)
   }
 
   get #progressDueAt(): Millis {
@@ -243,7 +247,6 @@ export class Watches implements Task {
   tick(): void {
     if (this.#open.size === 0) return
     const { now } = this.#s.step
-    if (now >= this.#pausedUntil) this.#pausedUntil = 0
     if (now >= this.#progressDueAt) this.#sendProgress()
     if (this.#s.role.running && (this.#lease.holds(now) || this.#reporter.unanswered <= WATCHES.maxUnanswered))
       this.#fineAt = now
