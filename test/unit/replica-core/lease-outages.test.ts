@@ -7,8 +7,8 @@ import { change } from './harness/setup.js'
 import { StoreClient } from './harness/store-client.js'
 
 /** An old config leader keeps the group at its version. */
-function withLease(ttlSeconds: number, version = 'vkv/10') {
-  const client = new StoreClient(version === 'vkv/9' ? { configSpeaks: 3 } : {}, version)
+function withLease(ttlSeconds: number, version = 'vkv/10', servers = {}) {
+  const client = new StoreClient(version === 'vkv/9' ? { configSpeaks: 3 } : servers, version)
   client.submit([etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds })])
   const { c } = client.setup
   const hasEnded = (): boolean => (c.server('a').machine as unknown as KvMachine).counts.sessions === 0
@@ -111,6 +111,13 @@ test.each([
     backlog: 0,
     [cause]: 1,
   })
+})
+
+test('a backlog at a spare restarts the TTL', () => {
+  const { c, hasEnded } = withLease(10, 'vkv/10', { ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'] })
+  c.run(4_000)
+  c.input('d', { ...HEALTH, hasBacklog: true })
+  expect([c.run(9_800, hasEnded), c.run(1_000, hasEnded)]).toEqual([false, true])
 })
 
 test('trouble before the first lease is not logged, and does not extend that lease', () => {

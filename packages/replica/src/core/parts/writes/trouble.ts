@@ -47,7 +47,9 @@ export class Trouble implements Task {
     if (role.leading) return this.#note(cause, sleptMs)
     const { members = [], epoch = 0 } = role.configuration ?? {}
     const [primary = options.id] = members
-    if (!state.holders || primary === options.id || step.now < this.#toldAt + TROUBLE.tellEveryMs) return
+    // A spare serves etcd's API too, but its state does not show whether the group has holders.
+    if (!state.holders && members.includes(options.id)) return
+    if (primary === options.id || step.now < this.#toldAt + TROUBLE.tellEveryMs) return
     this.#toldAt = step.now
     step.send(primary, { kind: 'trouble', group: role.meta.group, epoch, cause })
   }
