@@ -73,6 +73,7 @@ export async function askServer<T extends z.ZodType>(
 /**
  * Tries the servers in turn until one succeeds, and retries temporary failures for up to `withinMs`. Rejects with the
  * errors of all servers.
+ * @internal
  */
 export async function askFirst<T>(
   addresses: readonly string[],

@@ -29,12 +29,12 @@ export class AddressProof {
   /** The time at which a config server was first asked to dial. All of them share one period of retries. */
   #begunAt: number | undefined
   #isProved = false
-  /** The addresses whose listeners have accepted a connection. */
+  /** The addresses at which something has begun a TLS handshake. */
   readonly #contacted = new Set<string>()
   /** The certificates for the addresses, once the cluster has issued them. */
   #credentials: readonly Credentials[] = []
-  /** The config server whose dial must be repeated with those certificates. */
-  #postponedPeer: string | undefined
+  /** Whether the dial must be repeated with those certificates. */
+  #isPostponed = false
   /** Why the cluster cannot dial this host, and the remedy. */
   problem: string | undefined
 
@@ -56,13 +56,14 @@ export class AddressProof {
 
   /**
    * A forwarder may pass nothing until its health check sees a certificate of the cluster. If the dial has failed although
-   * something has connected to the ports, it is therefore repeated here, with the certificates of the new servers.
+   * something has begun handshakes at the ports, it is therefore repeated here, with the certificates of the new servers.
    */
   async complete(credentials: readonly Credentials[]): Promise<void> {
-    if (this.#postponedPeer === undefined) return
+    if (!this.#isPostponed) return
     this.#credentials = credentials
     this.#begunAt = undefined
-    await this.require(this.#postponedPeer)
+    const { askFirst } = await import('@coppice/authority')
+    await askFirst(this.#line.configServers, (peer) => this.require(peer), RETRY_MS.stranger)
   }
 
   async #whileListening(run: (proof: string) => Promise<void>): Promise<void> {
@@ -78,10 +79,9 @@ export class AddressProof {
           if (url === DIAL_BACK_PATH) response.end(proof)
           else response.writeHead(HEALTH_CHECKS.has(url) ? 200 : 503).end()
         })
-        listener.on('connection', (socket) => {
-          sockets.push(socket)
-          this.#contacted.add(address)
-        })
+        listener.on('connection', (socket) => sockets.push(socket))
+        // A probe that only connects derives no keys.
+        listener.on('keylog', () => this.#contacted.add(address))
         await once(listener.listen(port, this.#bind ?? host), 'listening')
         listeners.push(listener)
       }
@@ -102,7 +102,7 @@ export class AddressProof {
       const failed = this.#addresses.filter((_, i) => outcomes[i] === outcome)
       const isChecked = outcome !== 'unresolved' && failed.some((address) => this.#contacted.has(address))
       if (isChecked && this.#credentials.length === 0) {
-        this.#postponedPeer = peer
+        this.#isPostponed = true
         this.problem = undefined
         return
       }

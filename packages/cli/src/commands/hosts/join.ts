@@ -94,7 +94,7 @@ async function completeProof(proof: AddressProof, dirs: readonly string[]): Prom
     for (const dir of dirs) rmSync(join(dir, 'tls'), { recursive: true })
     throw new ExitError(
       EXIT.error,
-      `this host cannot join: ${message}. This attempt has counted as a use of the join line; "coppice invite" prints another`,
+      `this host cannot join: ${proof.problem ?? message}. This attempt has counted as a use of the join line; "coppice invite" prints another`,
     )
   })
 }
