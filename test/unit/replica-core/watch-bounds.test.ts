@@ -1,7 +1,7 @@
 // What is under way to all watchers of a replica together is bounded, and nobody waits for ever
 // because of that.
 import { expect, test } from 'vitest'
-import { MAX_WATCH_BYTES_UNDER_WAY, WATCH_CREDIT_BYTES } from '@coppice/protocol'
+import { MAX_WATCH_BYTES_UNDER_WAY, readChanges, WATCH_CREDIT_BYTES } from '@coppice/protocol'
 import type { ReplicaToClient } from '@coppice/protocol'
 import { Journal } from '../../../packages/replica/dist/core/journal/journal.js'
 import type { Lease } from '../../../packages/replica/dist/core/parts/lease.js'
@@ -15,10 +15,11 @@ import { fakeServices } from './harness/fake-services.js'
 const WATCHERS = 3_000
 const TOPIC = Uint8Array.of(1)
 
-function replica() {
+function replica(stream = 0) {
   const changes = new Journal()
   const reported: number[] = Array.from({ length: WATCHERS }, () => 0)
-  const answered = new Set<number>()
+  /** The indexes of the changes in each message to the first watcher. */
+  const messages: number[][] = []
   const shared = {
     now: 0,
     commitIndex: 1,
@@ -31,8 +32,10 @@ function replica() {
     recovered: { changes },
     access: { callers: { anyAsked: false }, asks: () => false, permitOf: () => FREE },
     reply: (connection: number, message: ReplicaToClient) => {
-      answered.add(connection)
-      if (message.kind === 'changes') reported[connection]! += message.changes.end - message.changes.start
+      if (message.kind !== 'changes') return
+      const { buffer, start, end } = message.changes
+      reported[connection]! += end - start
+      if (connection === 0) messages.push(readChanges(buffer, start, end).map(({ index }) => index))
     },
   }
   const watches = new Watches(
@@ -48,15 +51,15 @@ function replica() {
   }
   const publish = (bytes: number, afterMs?: number): void => {
     changes.index = shared.commitIndex++
-    changes.change(0, 0, TOPIC, 0, 1, new Uint8Array(bytes), 0, bytes)
+    changes.change(stream, 0, TOPIC, 0, 1, new Uint8Array(bytes), 0, bytes)
     run(afterMs)
   }
   for (let connection = 0; connection < WATCHERS; connection++) {
-    const filter = { kind: 'watch' as const, watchId: 1, stream: 0, exact: true, topic: TOPIC, from: 0 }
+    const filter = { kind: 'watch' as const, watchId: 1, stream, exact: true, topic: TOPIC, from: 0 }
     watches.onWatch(connection, { ...filter, credit: 1_000_000 })
   }
   run()
-  return { watches, reported, answered, shared, run, publish }
+  return { watches, reported, messages, shared, run, publish }
 }
 
 test('watchers that owe less than one portion of credit all receive more', () => {
@@ -94,31 +97,36 @@ test('after a delivery to a fleet, the next changes wait and are then delivered 
 })
 
 test.each([
-  ['a reconnecting fleet', 'arrival', 10, 5_000],
-  ['a backlog', 'backlog', 100, 5_000],
-  ['a few moving clients', 'arrival', 100, 600],
-] as const)('changes give way to %s for a bounded time', (_, cause, everyMs, expectedMs) => {
-  const { watches, reported, shared, publish, run } = replica()
-  publish(10)
-  const [one, began] = [reported[0], shared.now]
+  ['changes wait 5 s for a reconnecting fleet', 0, 'arrival', 10, 5_000],
+  ['changes wait 5 s for a backlog', 0, 'backlog', 100, 5_000],
+  ['changes hardly wait for a few moving clients', 0, 'arrival', 25, 25],
+  ['the grants of locks do not wait for a backlog', 1, 'backlog', 100, 0],
+] as const)('%s', (_, stream, cause, everyMs, expectedMs) => {
+  const { watches, reported, shared, publish, run } = replica(stream)
+  const began = shared.now
+  watches.deferred.noteBusy(began, cause)
   publish(10, 0)
-  while (reported[0] === one && shared.now < 60_000) {
-    watches.pause.prolong(shared.now, cause)
+  while (reported.includes(0) && shared.now < 60_000) {
     run(everyMs)
+    watches.deferred.noteBusy(shared.now, cause)
   }
   expect(shared.now - began).toBe(expectedMs)
 })
 
-test('during a prolonged pause, a resumed watch is answered at once, and a new one ends the pause', () => {
-  const { watches, reported, answered, shared, publish, run } = replica()
-  publish(10)
-  const [one] = reported
-  watches.pause.prolong(shared.now, 'backlog')
-  const watch = { kind: 'watch', watchId: 1, stream: 0, exact: true, topic: TOPIC, credit: 1_000 } as const
-  watches.onWatch(WATCHERS, { ...watch, from: shared.commitIndex })
-  publish(10, 700)
-  expect([answered.has(WATCHERS), reported[0]]).toEqual([true, one])
-  watches.onWatch(WATCHERS + 1, { ...watch, from: 0 })
-  run(0)
-  expect([answered.has(WATCHERS + 1), reported[0]]).toEqual([true, 2 * one!])
+test('deferred changes precede a progress notification in one message, and a lone watcher gets them at once', () => {
+  const { watches, reported, messages, shared, publish, run } = replica()
+  watches.onWatch(1, { kind: 'watch', watchId: 1, stream: 0, exact: false, topic: TOPIC, from: 0, credit: 1_000 })
+  run()
+  messages.length = 0
+  for (let i = 0; i < 3; i++) {
+    watches.deferred.noteBusy(shared.now, 'backlog')
+    publish(10)
+  }
+  expect([messages, reported.filter((bytes) => bytes > 0).length]).toEqual([[], 1])
+  watches.deferred.noteBusy(shared.now, 'backlog')
+  watches.onCredit(0, { kind: 'credit', watchId: 1, bytes: 0 })
+  run()
+  expect([messages, reported[2]]).toEqual([[[1, 2, 3], []], 0])
+  run()
+  expect(new Set(reported).size).toBe(1)
 })

@@ -237,6 +237,15 @@ export const WATCHES = {
   stepWork: MiB,
   /** The work of a message, apart from its bytes. */
   messageWork: 512,
+  /** After a delivery to more clients than this, the next one waits. The time is about three times that of a message. */
+  fleet: 256,
+  pausePerClientMs: 0.2,
+  /** That pause concerns all watchers, so it stays well below the 3 s in which a waiter must take its lock. */
+  maxPauseMs: 1_000,
+  /** For how long a member counts as busy with its clients. Fewer than 50 arrivals a second do not add up. */
+  busyMs: { arrival: 20, backlog: 1_000 },
+  /** A busy member defers the changes for a fleet by at most this time. */
+  maxDeferralMs: 5_000,
   /** A watcher without changes gets a progress notification at this interval. */
   progressEveryMs: 10_000,
   /**
@@ -265,16 +274,6 @@ export const WATCHES = {
   maxProbedNames: 128,
   /** The delay before the next ping round after a failed one. */
   pingPauseMs: 100,
-} as const
-
-/** The wait after a delivery of changes to many clients. */
-export const FLEET_PAUSE = {
-  fromClients: 257,
-  /** The shortest pause is about three times as long as the delivery. */
-  perClientMs: { least: 0.2, most: 4 },
-  maxMs: 5_000,
-  /** For how long a member counts as busy. Fewer than 50 arrivals a second do not add up. */
-  busyMs: { arrival: 20, backlog: 1_000 },
 } as const
 
 /** The exchange with the config leader (PROTOCOL 2). */

@@ -37,7 +37,7 @@ export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId
     case 'credit':
       return parts.watches.onCredit(connection, m)
     case 'attach':
-      parts.watches.pause.prolong(s.step.now, 'arrival')
+      parts.watches.deferred.noteBusy(s.step.now, 'arrival')
       return parts.attached.onAttach(connection, m.epoch)
     case 'zone':
       return parts.writes.onZone(connection, m.zone)

@@ -24,7 +24,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
     parts.replication.forgive(sleptMs)
   }
   parts.trouble.onHealth(sleptMs, health.hasBacklog === true)
-  if (health.hasBacklog === true) parts.watches.pause.prolong(now, 'backlog')
+  if (health.hasBacklog === true) parts.watches.deferred.noteBusy(now, 'backlog')
   parts.replication.sampleWaits()
   parts.alarms.look()
 }

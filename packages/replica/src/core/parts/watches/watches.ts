@@ -22,11 +22,11 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { CatchUp } from './catch-up.js'
 import { WatchLeaseGuard } from './lease-guard.js'
-import { FleetPause } from './fleet-pause.js'
+import { DeferredChanges } from './deferred-changes.js'
 import { OpenWatches } from './open-watches.js'
 import { Scan, type Meter } from './scan.js'
 import { Watch } from './watch.js'
-import { FLEET_PAUSE, WATCHES } from '../../tuning.js'
+import { WATCHES } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
@@ -36,7 +36,9 @@ type Needs = Pick<
 const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 
 export class Watches implements Task {
-  readonly pause = new FleetPause()
+  readonly deferred = new DeferredChanges(({ connection, watchId }, changes, next) =>
+    this.#s.step.reply(connection, { kind: 'changes', watchId, epoch: this.#s.role.meta.epoch, next, changes }),
+  )
   readonly #s: Needs
   readonly #lease: Lease
   readonly #ping: Ping
@@ -68,8 +70,9 @@ export class Watches implements Task {
    */
   readonly #held = new Set<Watch>()
   #underWay = 0
-  /** The messages of the current delivery. */
+  /** The messages of the current delivery, and the time until which the next one waits; 0 if it does not. */
   #sent = 0
+  #pausedUntil: Millis = 0
   #progressAt: Millis = 0
   #progressFrom: Position = 0
   /** The last time at which this replica was in a running epoch and not partitioned. */
@@ -168,13 +171,9 @@ export class Watches implements Task {
   }
 
   #beginAt(watch: Watch, from: Index): void {
-    const isResumed = watch.from > 0 && watch.view === undefined
     watch.from = from
     this.#ahead.add(watch)
     this.#hasNew = true
-    // A client that hears nothing moves to another replica. A new watch needs its first index, which only a delivery has.
-    if (!isResumed || from < this.#log.floor) this.pause.shorten()
-    else if (this.#isPaused && from <= this.#s.role.commitIndex) this.#send(watch, NOTHING, 0, watch.at)
   }
 
   onUnwatch(connection: ConnectionId, m: UnwatchMessage): void {
@@ -201,7 +200,7 @@ export class Watches implements Task {
 
   /** Whether there are changes to deliver after this turn's messages have been sent. */
   get hasChangesToSend(): boolean {
-    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk || this.#isPaused) return false
+    if (this.#open.size === 0 || this.#right.waits || this.#awaitsDisk || this.#pausedUntil > 0) return false
     if (this.#lagging.hasWork || this.#hasNew || this.#stoppedEarly || this.#mayRelease) return true
     return this.#s.role.commitIndex > this.#headIndex || this.#wantProgress.size > 0
   }
@@ -212,8 +211,7 @@ export class Watches implements Task {
     if (this.#mayRelease) for (const watch of this.#held) this.#unblock(watch)
     this.#sent = 0
     this.#advance()
-    if (!this.#stoppedEarly && this.#sent >= FLEET_PAUSE.fromClients)
-      this.pause.onDelivered(this.#s.step.now, Math.min(this.#sent, this.#open.connections.length))
+    if (!this.#stoppedEarly && this.#sent > WATCHES.fleet) this.#pause()
     if (this.#awaitsDisk) return
     this.#meet()
     this.#meter.left = WATCHES.stepWork
@@ -225,8 +223,11 @@ export class Watches implements Task {
     if (this.#live.at - this.#progressFrom > WATCHES.progressEveryBytes) this.#sendProgress()
   }
 
-  get #isPaused(): boolean {
-    return this.#s.step.now < this.pause.endsAt
+  /** Renewals go first: after a delivery to a fleet, input has the process to itself, and the next changes accumulate. */
+  #pause(): void {
+    const clients = Math.min(this.#sent, this.#open.connections.length)
+    if (clients > WATCHES.fleet)
+      this.#pausedUntil = this.#s.step.now + Math.min(clients * WATCHES.pausePerClientMs, WATCHES.maxPauseMs)
   }
 
   get isActive(): boolean {
@@ -235,7 +236,7 @@ export class Watches implements Task {
 
   get wakeAt(): Millis {
     if (this.#open.size === 0) return Infinity
-    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#isPaused ? this.pause.endsAt : Infinity)
+    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#pausedUntil || Infinity, this.deferred.dueAt)
   }
 
   get #progressDueAt(): Millis {
@@ -247,6 +248,8 @@ export class Watches implements Task {
   tick(): void {
     if (this.#open.size === 0) return
     const { now } = this.#s.step
+    if (now >= this.#pausedUntil) this.#pausedUntil = 0
+    this.deferred.tick(now)
     if (now >= this.#progressDueAt) this.#sendProgress()
     if (this.#s.role.running && (this.#lease.holds(now) || this.#reporter.unanswered <= WATCHES.maxUnanswered))
       this.#fineAt = now
@@ -313,7 +316,7 @@ export class Watches implements Task {
     for (const { watches, changes } of deliveries) {
       for (const watch of watches) {
         if (scan === this.#live) this.#announceEndOf(next, watch)
-        if (this.#maySend(watch)) this.#send(watch, changes, next, scan.at)
+        if (this.#maySend(watch)) this.#send(watch, changes, next, scan.at, scan === this.#live ? watches.size : 1)
         else this.#block(watch, from)
       }
     }
@@ -350,8 +353,7 @@ export class Watches implements Task {
     return watch.underWay < WATCH_CREDIT_BYTES || this.#underWay < MAX_WATCH_BYTES_UNDER_WAY
   }
 
-  #send(watch: Watch, changes: Ops, next: Index, at: Position): void {
-    const { connection, watchId } = watch
+  #send(watch: Watch, changes: Ops, next: Index, at: Position, watchers = 1): void {
     const bytes = changes.end - changes.start
     this.#sent++
     watch.credit -= bytes
@@ -360,7 +362,7 @@ export class Watches implements Task {
     this.#underWay += bytes
     this.#meter.left -= WATCHES.messageWork + bytes
     this.#unanswered.delete(watch)
-    this.#s.step.reply(connection, { kind: 'changes', watchId, epoch: this.#s.role.meta.epoch, next, changes })
+    this.deferred.offer(this.#s.step.now, watch, changes, next, watchers)
   }
 
   /** Sends a progress notification to a live watcher. */
@@ -425,6 +427,7 @@ export class Watches implements Task {
 
   #end(watch: Watch, reason: WatchEndReason, floor: Index): void {
     const { connection, watchId } = watch
+    this.deferred.release(watch)
     this.#drop(connection, watchId)
     this.#s.step.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.role.meta.epoch, reason, floor })
   }
@@ -437,6 +440,7 @@ export class Watches implements Task {
     const watch = this.#open.get(connection, watchId)
     if (watch === undefined) return
     this.#open.delete(watch)
+    this.deferred.discard(watch)
     this.#leaveScan(watch)
     this.#unanswered.delete(watch)
     this.#ahead.delete(watch)
