@@ -11,7 +11,7 @@ export function noteWait(since: number): void {
   if (monotonicMs() - since >= BACKLOG_MS) backlogAt = monotonicMs()
 }
 
-/** @internal */
-export function hasBacklog(): boolean {
-  return monotonicMs() - backlogAt < BACKLOG_MS
+/** @internal Whether there was a backlog in the last `withinMs`. */
+export function hasBacklog(withinMs = BACKLOG_MS): boolean {
+  return monotonicMs() - backlogAt < withinMs
 }

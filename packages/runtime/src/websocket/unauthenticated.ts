@@ -3,10 +3,16 @@
 // peers or clients.
 import type { Socket } from 'node:net'
 import { accepted } from '../process/open-files.js'
-import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
+import { hasBacklog } from '../time/backlog.js'
+import { clearInterval, setInterval, type Timer } from '../time/timers.js'
 
 /** A connection that has sent no complete request within this time is closed. */
 const TIMEOUT_MS = 5_000
+/**
+ * The timeout restarts up to this many times while the server has a backlog. The connections of a fleet would otherwise be
+ * closed just as their turn for a handshake comes, and return to the end of the queue.
+ */
+const MAX_RESTARTS = 11
 /**
  * The maximum number of unauthenticated connections from one remote address. The limit is above the number of clients
  * that are expected to reconnect at once.
@@ -43,13 +49,17 @@ export class UnauthenticatedConnections {
     const count = (this.#byAddress.get(address) ?? 0) + 1
     if (count > this.#mostOfOne()) this.#cutFirst((each) => each.address === address)
     this.#byAddress.set(address, (this.#byAddress.get(address) ?? 0) + 1)
-    this.#all.set(key, { socket, address, timer: setTimeout(() => socket.destroy(), TIMEOUT_MS).unref() })
+    let restarts = 0
+    const timer = setInterval(() => {
+      if (!hasBacklog(TIMEOUT_MS) || restarts++ >= MAX_RESTARTS) socket.destroy()
+    }, TIMEOUT_MS).unref()
+    this.#all.set(key, { socket, address, timer })
     socket.once('close', () => this.#forget(key))
   }
 
   /** Leaves the timeout of a connection to its HTTP server. It still counts against the limit of its address. */
   stopTimer(socket: Socket): void {
-    clearTimeout(this.#all.get(keyOf(socket))?.timer)
+    clearInterval(this.#all.get(keyOf(socket))?.timer)
   }
 
   /**
@@ -105,7 +115,7 @@ export class UnauthenticatedConnections {
     this.#unverified.delete(key)
     const pending = this.#all.get(key)
     if (pending === undefined) return
-    clearTimeout(pending.timer)
+    clearInterval(pending.timer)
     this.#all.delete(key)
     const left = this.#byAddress.get(pending.address)! - 1
     if (left === 0) this.#byAddress.delete(pending.address)
