@@ -15,7 +15,8 @@ const PREFACE = Buffer.concat([
   frameOf(SETTINGS, 0, 0, [...INITIAL_WINDOW_SIZE, ...ONE_GIB]),
   frameOf(WINDOW_UPDATE, 0, 0, ONE_GIB),
 ])
-const secureContext = tls.createSecureContext()
+/** The key exchange of Go's clients. Node's default depends on the host, and P-384 takes four times the CPU time. */
+const secureContext = tls.createSecureContext({ ecdhCurve: 'X25519' })
 const readBuffer = Buffer.alloc(64 * 1_024)
 
 export class GrpcConnection {
