@@ -1,4 +1,5 @@
 // The connections and questions with which a fleet of clerks reacts to a failure, in simulated time (PROTOCOL K2).
+import { writeU32 } from '@coppice/protocol'
 import { expect, test, vi } from 'vitest'
 import { bytesOf, FakeCluster } from '../../unit/clerk/support/fake-cluster.js'
 
@@ -379,27 +380,36 @@ test('a client with a late renewal keeps its home until another member answers',
 })
 
 test.each([
-  ['is answered', false],
-  ['has waited for a second', true],
-])('a watch resumes at a new home when the pending renewal %s', async (_, isStuck) => {
+  ['a busy watch resumes at a new home when the pending renewal is answered', 40_000, false],
+  ['a busy watch resumes at a new home when the pending renewal has waited for a second', 40_000, true],
+  ['a light watch resumes at a new home together with the pending renewal', 100, true],
+])('%s', async (_, bytes, isStuck) => {
   const kinds = ['requests', 'watch']
   const cluster = new FakeCluster()
   const { time, network } = cluster
   const clerk = cluster.newClerk()
-  cluster.onWatch = (_, link, message) => {
-    const changes = { buffer: new Uint8Array(), start: 0, end: 0 }
-    if (message.kind === 'watch') link.reply({ kind: 'changes', watchId: message.watchId, epoch: 1, next: 1, changes })
+  let deliver!: (buffer: Uint8Array) => void
+  cluster.onWatch = (_, link, { kind, watchId }) => {
+    if (kind !== 'watch') return
+    deliver = (buffer) =>
+      link.reply({ kind: 'changes', watchId, epoch: 1, next: 1, changes: { buffer, start: 0, end: buffer.length } })
+    deliver(new Uint8Array())
   }
   clerk.watch({ stream: 0, exact: false, topic: bytesOf('a'), from: 1 }, { changes: vi.fn(), end: vi.fn() })
   await time.until(clerk.submit(bytesOf('a')))
   await time.run(30_000)
+  // A change begins with its length.
+  const change = new Uint8Array(bytes)
+  writeU32(change, 0, bytes - 4)
+  deliver(change)
+  await time.run(100)
   cluster.stuck = true
   cluster.received.length = 0
   for (const link of network.links) link.break('connection reset')
   void clerk.submit(bytesOf('r'), { renewal: true, periodic: true, timeoutMs: 9_000 })
-  const sent = () => [...new Set(cluster.received.map(({ message }) => message.kind))].filter((k) => kinds.includes(k))
+  const sent = () => kinds.filter((kind) => cluster.received.some(({ message }) => message.kind === kind))
   await time.run(800)
-  expect(sent()).toEqual(['requests'])
+  expect(sent()).toEqual(bytes > 100 ? ['requests'] : kinds)
   if (!isStuck) cluster.commitAll()
   await time.run(isStuck ? 800 : 10)
   expect(sent()).toEqual(kinds)

@@ -22,6 +22,7 @@ import type { Pace } from './routing/pace.js'
 import { ReplicaChoice } from './routing/replica-choice.js'
 import type { Marker } from './writes/markers.js'
 import type { Routing } from './routing/routing.js'
+import { TIMINGS } from './routing/timings.js'
 import { type WatchBatch, WatchStart } from './watch-start.js'
 
 const AVOID_BASE_MS = 10
@@ -111,6 +112,9 @@ export class Watches {
   #views = 0
   /** Set while the waiting watches give way to renewals. */
   #resumeAt: Millis | undefined = undefined
+  /** The bytes that were delivered since the watches last counted as busy, and the end of that time. */
+  #deliveredBytes = 0
+  #busyUntil: Millis = -Infinity
   #cancelRetry: (() => void) | undefined = undefined
 
   constructor(ports: WatchesPorts) {
@@ -174,8 +178,10 @@ export class Watches {
     if (this.#waiting.size === 0) return void (this.#resumeAt = undefined)
     const { clock, isRenewing, silenceMs } = this.#ports
     const member = this.#choice.replica()
-    // K2: the reply to a renewal would arrive behind the changes that the watches have missed.
-    if (member !== undefined && isRenewing() && clock.now() < (this.#resumeAt ??= clock.now() + silenceMs)) return
+    // K2: the reply to a renewal would arrive behind the changes that busy watches have missed. Other watches share the
+    // renewal's packet, because a further round trip for each client slows a fleet's reconnection.
+    const givesWay = clock.now() < this.#busyUntil && isRenewing()
+    if (member !== undefined && givesWay && clock.now() < (this.#resumeAt ??= clock.now() + silenceMs)) return
     this.#resumeAt = undefined
     for (const watch of [...this.#waiting]) {
       if (watch.gap !== undefined) this.#beginAcross(watch, watch.gap)
@@ -228,6 +234,10 @@ export class Watches {
     watch.silences = 0
     if (message.next === 0) return watch.start === undefined ? watch.handler.accepted?.() : undefined
     const { buffer, start, end } = message.changes
+    if ((this.#deliveredBytes += end - start) >= WATCH_CREDIT_BYTES) {
+      this.#deliveredBytes = 0
+      this.#busyUntil = this.#ports.clock.now() + TIMINGS.busyWatchMs
+    }
     const changes = start === end ? [] : readChanges(buffer, start, end)
     const batch = { changes, next: message.next, bytes: end - start }
     if (watch.start === undefined) return this.#deliver(watch, batch)

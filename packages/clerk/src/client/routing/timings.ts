@@ -21,6 +21,8 @@ export const TIMINGS = {
   ofSilence: { tick: 1 / 8, all: 1 / 4, dial: 3, queued: 2 },
   /** A quiet clerk's longest interval between ticks, and the ticks that it adds to the timeout for starting a watch. */
   quietTick: { maxMs: 500, forWatch: 4 },
+  /** Watches count as busy for this long after each 32 KiB of changes. */
+  busyWatchMs: 10_000,
   /** Backoffs, as first and longest delay: for a lost member, after a primary's refusal, and between rounds of polls. */
   redialMs: [50, 1_000],
   refusedMs: [10, 300],
