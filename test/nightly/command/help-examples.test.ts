@@ -1,11 +1,11 @@
 // Runs every example of every --help through a shell, against real clusters in network namespaces. Addresses and
 // absolute paths are replaced by those of the test, and ssh, vi and the user's own programs by local stand-ins.
-// An example must exit with 0 and have its effect, or exit with the code and the message that REFUSALS lists for it.
+// An example must exit with 0 and have its effect.
 import { cpSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { until } from '../../kit/index.mjs'
 import {
   helpExamples,
@@ -29,8 +29,10 @@ interface Rule {
   readonly lifetime?: Lifetime
   /** A command that brings about the state that the example presumes. */
   readonly before?: string
-  /** A program that has to run meanwhile. */
-  readonly beside?: string
+  /** The programs that have to run meanwhile. */
+  readonly beside?: string | readonly string[]
+  /** A word of the example that stands for an id or a time, and a command that prints the actual one. */
+  readonly actual?: readonly [word: string, command: string]
 }
 
 const CONFIG_SERVER = 'coppice server configsvc --id c1 --listen 127.0.0.1:7101 --peers c1=127.0.0.1:7101 --data config'
@@ -43,6 +45,24 @@ const RULES: readonly Rule[] = [
   { match: / -[wf]( |$)|coppice (kv watch|bench|sim) |--every /, where: 'dev', lifetime: 'continues' },
   { match: /coppice leader /, where: 'dev', beside: LEADER },
   { match: /coppice leader .* -w/, where: 'dev', lifetime: 'continues', beside: LEADER },
+  {
+    match: /coppice unlock /,
+    where: 'dev',
+    beside: `coppice lock nightly -- sh -c 'echo "running: job"; exec sleep 600'`,
+    actual: ['4711', `coppice locks nightly | awk 'END { print $1 }'`],
+  },
+  {
+    match: /coppice session revoke /,
+    where: 'dev',
+    beside: 'node session.mjs',
+    actual: ['4711', `coppice session ls | awk 'END { print $1 }'`],
+  },
+  {
+    match: /kv get greeting --at/,
+    where: 'dev',
+    before: 'coppice kv put greeting earlier',
+    actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> /dev/null'],
+  },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: /coppice restart/, where: 'dev', lifetime: 'continues' },
@@ -52,22 +72,22 @@ const RULES: readonly Rule[] = [
     before: 'coppice group ls | grep orders || coppice group create orders',
   },
   { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },
-  { match: /coppice host /, where: 'secured' },
+  {
+    match: /coppice host /,
+    where: 'secured',
+    before: 'if [ -e 3.pid ]; then kill $(cat 3.pid); rm 3.pid; fi; coppice host remove r3 --dry-run',
+  },
   { match: /coppice join/, where: 'secured', lifetime: 'serves', before: 'coppice invite > join-line' },
   { match: /coppice (reset-cluster-id|recover) /, where: 'stopped' },
   { match: /coppice run /, where: 'stopped', lifetime: 'serves' },
   { match: /coppice restore /, where: 'empty' },
   { match: /coppice (dev|init|server)\b/, where: 'empty', lifetime: 'serves' },
   { match: /coppice server .*--(join|config) /, where: 'empty', lifetime: 'serves', beside: CONFIG_SERVER },
-]
-/** Examples that presume a state which the test's clusters do not have. */
-const REFUSALS: readonly (readonly [example: string, code: number, message: string])[] = [
-  ['configsvc replace c1 ', 4, 'c4 does not answer'],
-  ['kv get greeting --at', 3, 'no key greeting'],
-  ['unlock nightly --token 4711', 3, 'nobody holds nightly'],
-  ['session revoke 4711', 3, 'no session 4711'],
-  [' --enforce', 4, 'would be locked out'],
-  ['host remove r3 ', 4, 'r3 is still running'],
+  {
+    match: /coppice configsvc replace /,
+    where: 'empty',
+    beside: [CONFIG_SERVER, 'coppice server configsvc --id c4 --listen 10.0.0.9:7101 --join 10.0.0.1:7101 --data c4'],
+  },
 ]
 /** These need a service that the test does not have. */
 const NOT_RUN = /s3:\/\//
@@ -81,6 +101,11 @@ const examplesIn = (where: Rule['where']) =>
   )
 
 const SEATS = `export * from '${fileURLToPath(new URL('../../../examples/machine/seats.mjs', import.meta.url))}'`
+const SESSION = `import { connect } from '${new URL('../../../packages/vkv/dist/index.js', import.meta.url)}'
+const db = await connect('coppice://127.0.0.1:7101')
+await db.kv.put('bound/a', 'x', { session: await db.session() })
+console.log('running: session')
+setInterval(() => {}, 1_000)`
 const STAND_INS = {
   ssh: 'shift; exec sh -c "$*"',
   systemctl: 'exec coppice chaos kill "${2#coppice-}"',
@@ -103,6 +128,7 @@ function sandbox(host: number, env: Record<string, string> = {}): Sandbox {
     write(join(cwd, name), '')
   write(join(cwd, 'logo.png'), 'image')
   write(join(cwd, 'seats.ts'), SEATS)
+  write(join(cwd, 'session.mjs'), SESSION)
   write(join(cwd, 'order.json'), '{"then":[{"put":"order/1","value":"new"}]}')
   const PATH = `${join(root, 'bin')}${delimiter}${process.env['PATH']}`
   return { inNetwork: network!.on(host), cwd, dataDir: env['COPPICE_DATA'] ?? join(cwd, 'data'), env: { PATH, ...env } }
@@ -123,11 +149,15 @@ async function serve(line: string, where: Sandbox): Promise<Started> {
 
 const stopAll = () => Promise.all(running.splice(0).map((server) => server.stop()))
 
-async function check(line: string, { lifetime = 'exits', before, beside }: Rule, where: Sandbox): Promise<void> {
+async function check(line: string, rule: Rule, where: Sandbox): Promise<void> {
+  const { lifetime = 'exits', before, beside = [], actual } = rule
   if (before !== undefined) await until(before, () => succeed(before, where), 120_000)
   const effect = effectOf(line)
   if (effect.given !== undefined) await succeed(effect.given, where)
-  const other = beside === undefined ? undefined : await serve(beside, where)
+  const others: Started[] = []
+  onTestFinished(async () => void (await Promise.all(others.map((other) => other.stop()))))
+  for (const program of [beside].flat()) others.push(await serve(program, where))
+  if (actual !== undefined) line = line.replace(actual[0], (await succeed(actual[1], where)).trim())
   const isJoin = /coppice join/.test(line)
   // A joining host has a directory of its own, and bash cannot evaluate the script for zsh.
   const dataDir = isJoin ? mkdtempSync(join(root, 'join-')) : where.dataDir
@@ -147,11 +177,9 @@ async function check(line: string, { lifetime = 'exits', before, beside }: Rule,
     )
   const { code, output } = example
   await example.stop()
-  await other?.stop()
-  const expected = REFUSALS.find(([text, , message]) => line.includes(text) && output.includes(message))?.[1] ?? 0
-  const allowed = { exits: [expected], continues: [undefined, expected], serves: [undefined] }[lifetime]
+  const allowed = { exits: [0], continues: [undefined, 0], serves: [undefined] }[lifetime]
   expect(allowed, `exit code ${code}: ${output.slice(-1_000)}`).toContain(code)
-  if (lifetime === 'serves' || expected !== 0) return
+  if (lifetime === 'serves') return
   if (effect.prints !== undefined) expect(output).toMatch(effect.prints)
   if (effect.leaves === undefined) return
   const [probe, state] = effect.leaves
@@ -200,7 +228,10 @@ describe.skipIf(network === undefined)('examples', () => {
       await serve('coppice init --listen 127.0.2.1', host)
       await until('a join line', () => succeed('coppice invite > join-line', host))
       for (const i of [2, 3])
-        await serve(`coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`, host)
+        await serve(
+          `echo $$ > ${i}.pid; exec coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`,
+          host,
+        )
       const hasGrown = async (): Promise<boolean> => {
         const { processes, members } = JSON.parse(await succeed('coppice status -o json', host))
         return processes.length === 6 && members.length === 3
