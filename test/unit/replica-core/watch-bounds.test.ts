@@ -130,3 +130,10 @@ test('deferred changes precede a progress notification in one message, and a lon
   run()
   expect(new Set(reported).size).toBe(1)
 })
+
+test('a healthy replica accepts a watch although its last tick was seconds ago', () => {
+  const { watches, shared } = replica()
+  shared.now += 5_000
+  watches.onWatch(0, { kind: 'watch', watchId: 2, stream: 0, exact: true, topic: TOPIC, from: 0, credit: 1_000 })
+  expect(watches.size).toBe(WATCHERS + 1)
+})

@@ -251,8 +251,7 @@ export class Watches implements Task {
     if (now >= this.#pausedUntil) this.#pausedUntil = 0
     this.deferred.tick(now)
     if (now >= this.#progressDueAt) this.#sendProgress()
-    if (this.#s.role.running && (this.#lease.holds(now) || this.#reporter.unanswered <= WATCHES.maxUnanswered))
-      this.#fineAt = now
+    if (this.#isFine) this.#fineAt = now
     else if (now - this.#fineAt > WATCHES.timeoutMs) this.#endAll()
   }
 
@@ -265,9 +264,15 @@ export class Watches implements Task {
     if (!this.#s.role.running || !this.hasChangesToSend) this.#right.drop()
   }
 
+  get #isFine(): boolean {
+    const { role, step } = this.#s
+    return role.running && (this.#lease.holds(step.now) || this.#reporter.unanswered <= WATCHES.maxUnanswered)
+  }
+
   #mayServe(): boolean {
     const s = this.#s
-    const stuck = this.#open.size > 0 && s.step.now - this.#fineAt > WATCHES.timeoutMs
+    // Only ticks move `#fineAt`, and with long leases they are seconds apart.
+    const stuck = this.#open.size > 0 && s.step.now - this.#fineAt > WATCHES.timeoutMs && !this.#isFine
     const cutOff = !this.#lease.valid(s.step.now) && this.#reporter.unanswered > WATCHES.maxUnanswered
     return s.role.activated && !s.role.reloading && !s.state.stateless && !this.#isLeftOut() && !stuck && !cutOff
   }
