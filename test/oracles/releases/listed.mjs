@@ -230,26 +230,6 @@ export const LISTED = [
     },
   },
   {
-    name: 'late registrations',
-    kind: 'keys',
-    isIn: only('0.6.0'),
-    isRare: true,
-    reason: 'A registration sometimes took seconds to write its deleted key again.',
-    matches: ({ program, scopes: [key], older, newer }) =>
-      older?.value.events?.at(-1) === 'delete' &&
-      isDeepStrictEqual(newer?.value.events, [...older.value.events, `put ${newer?.value.value}`]) &&
-      program.steps.some(
-        (step) =>
-          /^(re)?register$/.test(step.action) &&
-          step.key === key &&
-          step.value === newer.value.value &&
-          !program.steps.some(
-            ({ id, action, registration }) =>
-              id <= newer.step && action === 'unregister' && registration === step.registration,
-          ),
-      ),
-  },
-  {
     name: 'waiting for any write',
     kind: 'keys',
     isIn: only('0.6.0'),

@@ -13,9 +13,12 @@ const TIMING = {
   params: { leaseMs: 450, renewMs: 150, failMs: 1_000, sealWaitMs: 50 },
   election: { heartbeatMs: 200, stepDownMs: 2_000, timeoutMs: 600 },
 }
-/** A single replica gets no faults, and its heartbeats would otherwise take most of the processor time. */
+/**
+ * A single replica gets no faults, and its heartbeats would otherwise take most of the processor time. Releases before
+ * 0.7.0 refuse watches at times if renewals are over 3 s apart.
+ */
 const SLOW_TIMING = {
-  params: { leaseMs: 15_000, renewMs: 5_000, failMs: 30_000, sealWaitMs: 50 },
+  params: { leaseMs: 15_000, renewMs: 2_000, failMs: 30_000, sealWaitMs: 50 },
   election: { heartbeatMs: 5_000, stepDownMs: 30_000, timeoutMs: 10_000 },
 }
 const LIMIT_MS = 3_600_000
