@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest'
 import { GroupController } from '../../../packages/configsvc/src/core/group/controller.js'
 import { OwnHealth } from '../../../packages/configsvc/src/core/liveness/own-health.js'
 import { MAX_REST_MS } from '../../../packages/configsvc/src/core/tuning.js'
-import { Network } from './network.js'
+import { Network } from '../../unit/configsvc/network.js'
 
 const OTHERS = ['x1', 'x2', 'x3']
 
