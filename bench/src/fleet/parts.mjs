@@ -19,7 +19,7 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
   })()
   let explained = await system.epochs()
   await fleet.addKilled(KILLED)
-  const freeing = secondsUntilFreed(fleet)
+  const freeing = secondsUntilFreed(system.countKeys ?? ((role) => fleet.publisher('countKeys', role)))
   for (const member of [0, 1, 2, 'primary']) {
     note(member === 'primary' ? 'killing the primary' : `restarting member ${member + 1}`)
     explained += await (member === 'primary' ? system.killPrimary() : system.restart(member))
@@ -46,10 +46,10 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
 }
 
 /** Gives up at twice the bound. */
-async function secondsUntilFreed(fleet) {
+async function secondsUntilFreed(countKeys) {
   const began = performance.now()
   const seconds = () => (performance.now() - began) / 1_000
-  while ((await fleet.publisher('countKeys', 'killed')) > 0 && seconds() < 2 * FREED_WITHIN_S) await sleep(500)
+  while ((await countKeys('killed')) > 0 && seconds() < 2 * FREED_WITHIN_S) await sleep(500)
   return seconds()
 }
 

@@ -4,6 +4,7 @@
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { connectAdmin } from '@coppice/clerk'
+import { connect } from '@coppice/vkv'
 import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 import { note } from '../../dist/base/tool.js'
@@ -59,6 +60,7 @@ async function coppice(tls, native, bin) {
   const { url, token } = tls ? await json('token', 'create', 'fleet', '--scope', 'read,write,lock') : { url: dev.url }
   // Polling with the command would take half a core from the fleet.
   const admin = connectAdmin(url, { token, timeout: PATIENCE_MS })
+  let observer
   const restart = async (member, signal = 'SIGTERM') => {
     const { epoch } = await admin.getConfig()
     const { pid } = dev.clusterJson.replicas[member]
@@ -72,6 +74,11 @@ async function coppice(tls, native, bin) {
   return {
     access: native ? { url, token, ...native } : { addresses, tls, token },
     pids,
+    /** This client stays connected to all members. One with a single connection would queue with the fleet after a fault. */
+    async countKeys(role) {
+      observer ??= await connect(url, { token, timeout: PATIENCE_MS })
+      return observer.kv.count({ prefix: `${role}/` })
+    },
     async epochs() {
       const { epochs } = await json('epochs')
       for (const { epoch, cause, detail } of epochs.slice(1)) note(`epoch ${epoch}: ${cause} (${detail})`)
@@ -85,7 +92,7 @@ async function coppice(tls, native, bin) {
         'SIGKILL',
       )
     },
-    close: once(() => Promise.all([admin.close(), close()])),
+    close: once(() => Promise.all([admin.close(), observer?.close(), close()])),
   }
 }
 
