@@ -24,8 +24,8 @@ const running: Started[] = []
 
 interface Rule {
   readonly match: RegExp
-  /** `dev` and `secured` are running clusters. `empty` has no data, and `stopped` a copy of one host's directory. */
-  readonly where: 'dev' | 'secured' | 'stopped' | 'empty'
+  /** The first three are running clusters. `empty` has no data, and `stopped` a copy of one host's directory. */
+  readonly where: 'dev' | 'secured' | 'degraded' | 'stopped' | 'empty'
   readonly lifetime?: Lifetime
   /** A command that brings about the state that the example presumes. */
   readonly before?: string
@@ -61,7 +61,7 @@ const RULES: readonly Rule[] = [
     match: /kv get greeting --at/,
     where: 'dev',
     before: 'coppice kv put greeting earlier',
-    actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> /dev/null'],
+    actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> put.log'],
   },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
@@ -72,11 +72,7 @@ const RULES: readonly Rule[] = [
     before: 'coppice group ls | grep orders || coppice group create orders',
   },
   { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },
-  {
-    match: /coppice host /,
-    where: 'secured',
-    before: 'if [ -e 3.pid ]; then kill $(cat 3.pid); rm 3.pid; fi; coppice host remove r3 --dry-run',
-  },
+  { match: /coppice host /, where: 'degraded', before: 'coppice host remove r3 --dry-run' },
   { match: /coppice join/, where: 'secured', lifetime: 'serves', before: 'coppice invite > join-line' },
   { match: /coppice (reset-cluster-id|recover) /, where: 'stopped' },
   { match: /coppice run /, where: 'stopped', lifetime: 'serves' },
@@ -229,7 +225,7 @@ describe.skipIf(network === undefined)('examples', () => {
       await until('a join line', () => succeed('coppice invite > join-line', host))
       for (const i of [2, 3])
         await serve(
-          `echo $$ > ${i}.pid; exec coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`,
+          `coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`,
           host,
         )
       const hasGrown = async (): Promise<boolean> => {
@@ -255,6 +251,16 @@ describe.skipIf(network === undefined)('examples', () => {
       { ...rule, lifetime: line.includes('--data') ? 'serves' : 'exits' },
       where,
     )
+  })
+
+  describe('on the secured cluster without its third host', () => {
+    let host: Sandbox
+    beforeAll(async () => {
+      host = sandbox(2, { COPPICE_DATA: hostData, COPPICE_TIMEOUT: '60s' })
+      await Promise.all([1, 2].map((i) => serve(`coppice run --data ../host-${i}`, host)))
+    }, 400_000)
+    afterAll(stopAll, 180_000)
+    test.each(examplesIn('degraded'))('%s', (line, rule) => check(line, rule, host))
   })
 
   test.each(examplesIn('empty'))('%s', (line, rule) => {
