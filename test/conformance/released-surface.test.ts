@@ -22,6 +22,16 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
   (name) => `@coppice/vkv/core member KvMachine['${name}']`,
 )
 
+/** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
+const ADDED = [
+  // The browser client needs these, and the import map of a released page cannot resolve a new entry point.
+  'Deadline encodeClientMessage MAX_TIMER_MS Observable within',
+  // Constants of the protocol and its formats.
+  'DIAL_AGAIN_MS DIAL_CHECK_MS DIAL_FAILURES_VALID_MS DIAL_TIMEOUT_MS RUN_TROUBLE SIZE_PROTOCOL THIS_RELEASE',
+  // Earlier releases had these.
+  'isOwnPage keepYoungGenerationSmall meetsEveryQuorum',
+].join(' ')
+
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const words = (text: string) => text.split(' ').filter(Boolean)
 
@@ -56,6 +66,9 @@ describe.each(RELEASES)('the surface of %s', (release) => {
     const today = new Set(await (todaysExports ??= exportsIn(join(root, 'node_modules'))))
     expect(released.length).toBeGreaterThan(250)
     expect(released.filter((name) => !today.has(name))).toEqual([])
+    if (release !== RELEASES.at(-1)) return
+    const added = [...today].filter((name) => !released.includes(name)).map((name) => words(name).at(-1))
+    expect(new Set(added)).toEqual(new Set(words(ADDED)))
   })
 
   test('keeps its exports and their members', { timeout: 180_000 }, () => {

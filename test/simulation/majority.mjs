@@ -2,7 +2,8 @@
 // options and the notation. The exit code is 1 after a violation.
 import { fileURLToPath } from 'node:url'
 import { nodeBytes, nodeText } from '@coppice/runtime'
-import { allSequences, NAMED_SEQUENCES, randomLosses, randomSequence, runSequence } from '@coppice/sim'
+import { allSequences, NAMED_SEQUENCES, randomSequence, runSequence } from '@coppice/sim'
+import { randomLosses } from '../../packages/sim/dist/majority/generate.js'
 import { Command, InvalidArgumentError } from 'commander'
 
 const ports = { bytes: nodeBytes, text: nodeText }

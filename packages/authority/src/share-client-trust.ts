@@ -3,7 +3,8 @@
 // has answered.
 import type { ConfigState } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
-import { HttpError, jsonEndpoint, showsServerCertificate } from '@coppice/runtime/server'
+import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
+import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { ChangingClientTrust, ClientTrust, Endpoint } from '@coppice/runtime/server'
 import { z } from 'zod'
 import { askServer } from './ask.js'

@@ -1,8 +1,9 @@
 // Finds the access token of a request.
 import type { TLSSocket } from 'node:tls'
 import type { GroupAccess } from '@coppice/replica/server'
-import { certificateFrom, isCertificateToken, proofOf, userOfToken } from '@coppice/runtime'
-import { presentedIn, type CallerCredentials } from '@coppice/runtime/server'
+import { certificateFrom, isCertificateToken, userOfToken } from '@coppice/runtime'
+import { proofOf, presentedIn } from '@coppice/runtime/internal/helpers'
+import type { CallerCredentials } from '@coppice/runtime/server'
 import { invalidToken } from './errors.js'
 import type { Socket } from './node-types.js'
 

@@ -1,7 +1,7 @@
 // The errors of the API. etcd's clients recognize an error by its exact message and gRPC code, so each error has the
 // same message and code as in etcd. Coppice's own explanation is sent separately, as `details`.
 import { CoppiceError, NO_TOKEN } from '@coppice/protocol'
-import { NEEDS_CERTIFICATE } from '@coppice/runtime'
+import { NEEDS_CERTIFICATE } from '@coppice/runtime/internal/helpers'
 
 /** The status codes of gRPC that this API uses. */
 export const Code = {

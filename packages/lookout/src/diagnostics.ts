@@ -19,12 +19,4 @@ export type {
 } from './diagnosis/view/inspection.js'
 export type { ServerSummary, Seen, StartedBy } from './diagnosis/view/server-summary.js'
 export { historyFindings } from './diagnosis/availability/history.js'
-export { isReachable, openTo } from './diagnosis/security/auth-mode.js'
-export { securityFindings } from './diagnosis/security/index.js'
-export {
-  describeTolerance,
-  isLessThanPromised,
-  toleranceOf,
-  type GroupTolerance,
-} from './diagnosis/availability/tolerance.js'
-export { CLIENT_CERTIFICATE_WARNING } from './diagnosis/security/client-certificates.js'
+export type { GroupTolerance } from './diagnosis/availability/tolerance.js'

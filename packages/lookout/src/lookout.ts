@@ -1,7 +1,8 @@
 // The HTTP interface of one server: it routes requests, authorises them, and keeps the events, history and
 // audit log that it serves.
 import type { Configuration, Liveness } from '@coppice/protocol'
-import { wallMs, NEEDS_CERTIFICATE } from '@coppice/runtime'
+import { wallMs } from '@coppice/runtime'
+import { NEEDS_CERTIFICATE, isServer } from '@coppice/runtime/internal/helpers'
 import type {
   ClientObserver,
   Http2Connection,
@@ -10,7 +11,7 @@ import type {
   OnRequest,
   CallerCredentials,
 } from '@coppice/runtime/server'
-import { HttpError, isServer, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
+import { HttpError, requireOwnPage, router, statusOf, type Exchange } from '@coppice/runtime/server'
 import { actorOf, fingerprintOf } from './audit/audit-entry.js'
 import { AuditLog, type NewAuditEntry } from './audit/audit-log.js'
 import { Auditor } from './audit/auditor.js'

@@ -9,7 +9,7 @@ export * from './cluster/deployed-code.js'
 export * from './cluster/ids.js'
 export * from './cluster/limits.js'
 export * from './cluster/params.js'
-export * from './cluster/size.js'
+export type { ClusterSize, Voting } from './cluster/size.js'
 export * from './cluster/timeouts.js'
 export * from './monitoring/events.js'
 export * from './contracts/core.js'
@@ -32,7 +32,14 @@ export * from './formats/lineage.js'
 export * from './base/range-counter.js'
 export * from './encoding/bytes.js'
 export * from './encoding/copies.js'
-export * from './parsing/address.js'
+export {
+  type HostPort,
+  parseHostPort,
+  textOfHostPort,
+  isEveryInterface,
+  dialProblem,
+  advertiseProblem,
+} from './parsing/address.js'
 export * from './identity/cluster-id.js'
 export * from './identity/succession.js'
 export * from './parsing/cluster-url.js'
@@ -62,12 +69,22 @@ export * from './monitoring/conditions.js'
 export * from './compat/released-sentences.js'
 export * from './compat/deprecated.js'
 export * from './monitoring/durations.js'
-export * from './monitoring/failure-tolerance.js'
+export type { ToleranceLimit, FailureTolerance } from './monitoring/failure-tolerance.js'
 export * from './monitoring/recent.js'
 export * from './monitoring/stalls.js'
 export * from './monitoring/stats.js'
 export * from './monitoring/metrics-scope.js'
 export type { CopiedStore } from './identity/holders.js'
 export * from './identity/messages.js'
-export * from './identity/relocation.js'
+export {
+  type ServerAddress,
+  UNKNOWN_HOST,
+  UNKNOWN_ADDRESS,
+  type ListHistory,
+  confirmedEntries,
+  isRelocation,
+  usableConfigServers,
+  type ClusterFacts,
+  replicaFactsOf,
+} from './identity/relocation.js'
 export * from './identity/store-guard.js'

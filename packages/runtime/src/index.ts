@@ -1,6 +1,6 @@
 // The entry for every process, including clients: clock, bytes, randomness and a dialer. It loads neither lmdb, pino
 // nor the WebSocket server.
-export { holdingTimers, holdProcess, systemClock } from './time/clock.js'
+export { holdProcess, systemClock } from './time/clock.js'
 export { randomId, randomSecret, randomSeed, systemRandom } from './process/random.js'
 export { diagnostics } from './process/diagnostics.js'
 export { environment, processName } from './process/this-process.js'
@@ -25,8 +25,6 @@ export {
   type HttpAnswer,
   type HttpQuestion,
 } from './http/client.js'
-export { endpointOf, localHostOf, reachLocally } from './dns/own-addresses.js'
-export { probePort } from './websocket/probe-port.js'
 export { readBody } from './http/body.js'
 export { pathOfGroup } from './http/group-in-path.js'
 export type {
@@ -46,14 +44,12 @@ export { makeDirectory } from './process/make-directory.js'
 export { nameIn, parseCertificateName, textOfCertificateName, type CertificateName } from './tls/certificate-name.js'
 export { Credentials, type AuthMode, type Door, type NewCredentials } from './tls/credentials.js'
 export { certificatesIn, fingerprintOf, keyFor } from './tls/pem.js'
-export { admitsPassword, certificateFrom, certifiedUser, NEEDS_CERTIFICATE, proofOf } from './tls/proof.js'
+export { certificateFrom, certifiedUser } from './tls/proof.js'
 export { secureConnect, secureDial, type Trust } from './websocket/secure-dial.js'
 export { tokenHash } from './tls/token-hash.js'
 export {
   certificateToken,
   isCertificateToken,
-  isLoginToken,
-  isRandomToken,
   loginToken,
   userCertificateToken,
   userOfToken,

@@ -30,6 +30,6 @@ export type { ClientContext, MachineToSimulate } from './own-machine/run-machine
 export { LockJournal } from './workload/lock-journal.js'
 export { MUTANT_STORIES, STORIES, type Story } from './compat/deprecated.js'
 export { randomSickness } from './scenarios/sickness.js'
-export { allSequences, randomLosses, randomSequence } from './majority/generate.js'
+export { allSequences, randomSequence } from './majority/generate.js'
 export { NAMED_SEQUENCES } from './majority/named.js'
 export { runSequence, type SequenceOptions, type SequenceResult } from './majority/run-sequence.js'

@@ -3,8 +3,8 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { FinalSnapshot } from '../../../packages/replica/src/shell/host/final-snapshot.js'
 
 const clock = vi.hoisted(() => ({ now: 0 }))
-vi.mock('@coppice/runtime', () => ({
-  monotonicMs: () => clock.now,
+vi.mock('@coppice/runtime', () => ({ monotonicMs: () => clock.now }))
+vi.mock('@coppice/runtime/internal/helpers', () => ({
   holdingTimers: {
     after(ms: number, run: () => void) {
       const timer = setTimeout(run, ms)

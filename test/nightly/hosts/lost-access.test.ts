@@ -1,6 +1,6 @@
 // Each way to lose access, crossed with each kind of open stream that such a caller can have.
 import { request } from 'node:https'
-import { changeClientTrust } from '@coppice/authority'
+import { changeClientTrust } from '@coppice/authority/internal/helpers'
 import { certificateToken, certificatesIn, secureDial, type Credentials } from '@coppice/runtime'
 import { open } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'

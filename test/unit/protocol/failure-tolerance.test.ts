@@ -1,5 +1,6 @@
 // The number of hosts that may fail, for layouts whose answer is known, and against an enumeration of all failures.
-import { failureTolerance, type GroupLiveness, type Liveness } from '@coppice/protocol'
+import type { GroupLiveness, Liveness } from '@coppice/protocol'
+import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { expect, test } from 'vitest'
 import fc from '../seeded-fast-check.js'
 

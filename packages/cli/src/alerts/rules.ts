@@ -3,7 +3,7 @@
 // groups and hosts, and after a restore. One Prometheus may scrape several clusters, so every aggregation and every
 // match keeps the label `cluster`.
 import type { ConfigState } from '@coppice/protocol'
-import { CLIENT_CERTIFICATE_WARNING } from '@coppice/lookout/diagnostics'
+import { CLIENT_CERTIFICATE_WARNING } from '@coppice/lookout/internal/helpers'
 
 export interface AlertRule {
   readonly alert: string

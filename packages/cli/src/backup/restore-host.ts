@@ -1,15 +1,10 @@
 // `coppice init --restore`: uses backup files to create the replica's data, the config server's data and the CA on a
 // new cluster's first host.
 import { join } from 'node:path'
-import { readClientTrust, readNames, storeClientTrust, storeNames, writeAuthority } from '@coppice/authority'
-import {
-  DEFAULT_CLUSTER_SIZE,
-  sizeFor,
-  DEFAULT_GROUP,
-  successorId,
-  type BackupManifest,
-  type ClusterId,
-} from '@coppice/protocol'
+import { readNames, storeNames, writeAuthority } from '@coppice/authority'
+import { readClientTrust, storeClientTrust } from '@coppice/authority/internal/helpers'
+import { DEFAULT_GROUP, successorId, type BackupManifest, type ClusterId } from '@coppice/protocol'
+import { DEFAULT_CLUSTER_SIZE, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Machine } from '@coppice/server/internal/host'
 import { foundedGroups, foundRegister, newestOf, recordRestore, surveyCluster } from '@coppice/server/internal/rebuild'

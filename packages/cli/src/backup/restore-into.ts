@@ -49,7 +49,7 @@ export async function restoreFiles(
     storeNames(target.directory, changedNames([], first.certificateNames))
   }
   if (head.clientTrust !== undefined) {
-    const { restoredTrust, storeClientTrust } = await import('@coppice/authority')
+    const { restoredTrust, storeClientTrust } = await import('@coppice/authority/internal/helpers')
     storeClientTrust(target.directory, restoredTrust(head.clientTrust))
   }
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))

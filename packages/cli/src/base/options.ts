@@ -7,7 +7,8 @@ import {
   positiveDuration,
   textOfHostPort,
 } from '@coppice/protocol'
-import { CLUSTER_SIZES, type ClusterSize } from '@coppice/protocol'
+import type { ClusterSize } from '@coppice/protocol'
+import { CLUSTER_SIZES } from '@coppice/protocol/internal/helpers'
 import { InvalidArgumentError } from 'commander'
 
 /** Returns a parser of integers that are at least `least`. */

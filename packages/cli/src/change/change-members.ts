@@ -1,7 +1,8 @@
 // Performs an operator's membership change, or previews it.
 import { randomBytes } from 'node:crypto'
 import { describeFinding, historyFindings } from '@coppice/lookout/diagnostics'
-import { sharesHost, sizeFor, type ConfigState, type Liveness } from '@coppice/protocol'
+import type { ConfigState, Liveness } from '@coppice/protocol'
+import { sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { askHttp, httpWayTo } from '../base/ask-http.js'
 import { withAdmin } from '../base/context.js'

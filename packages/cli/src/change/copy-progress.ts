@@ -1,7 +1,7 @@
 // Shows how far the new members of a group have copied its state, while a command waits for them.
 import type { AdminClient } from '@coppice/clerk'
 import { findCondition, within, type ConfigState, type NodeId } from '@coppice/protocol'
-import { holdingTimers } from '@coppice/runtime'
+import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { endProgress, showProgress } from '@coppice/server/internal/base'
 import { askReplicas } from './preview.js'
 

@@ -1,5 +1,6 @@
 // Chooses the config server that gives up its vote when a cluster shrinks.
-import { sharesHost, type ConfigServerEntry, type ConfigState, type NodeId } from '@coppice/protocol'
+import type { ConfigServerEntry, ConfigState, NodeId } from '@coppice/protocol'
+import { sharesHost } from '@coppice/protocol/internal/helpers'
 import { FIRST_SERVERS } from '@coppice/server/internal/host'
 
 /**

@@ -2,14 +2,8 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { AdminClient } from '@coppice/clerk'
-import {
-  DEFAULT_GROUP,
-  historyHolders,
-  parseHostPort,
-  sharesHost,
-  type ConfigState,
-  type Liveness,
-} from '@coppice/protocol'
+import { DEFAULT_GROUP, historyHolders, parseHostPort, type ConfigState, type Liveness } from '@coppice/protocol'
+import { sharesHost } from '@coppice/protocol/internal/helpers'
 import { askNamedServer, ExitError, EXIT } from '@coppice/server/internal/base'
 import { httpWayTo } from '../base/ask-http.js'
 import { askServers, type Server } from '../base/ask-servers.js'

@@ -6,7 +6,8 @@ import { createServer, type Server } from 'node:https'
 import type { Duplex } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { JoinLine } from '@coppice/authority'
-import { hostOfAddress, isLoopback, parseHostPort } from '@coppice/protocol'
+import { parseHostPort } from '@coppice/protocol'
+import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { randomId, type Credentials } from '@coppice/runtime'
 import { DIAL_BACK_PATH, dialedBackSchema, type DialOutcome } from '@coppice/server/internal/security'
 import type { Settings } from '../base/settings.js'
@@ -62,12 +63,12 @@ export class AddressProof {
     if (!this.#isPostponed) return
     this.#credentials = credentials
     this.#begunAt = undefined
-    const { askFirst } = await import('@coppice/authority')
+    const { askFirst } = await import('@coppice/authority/internal/helpers')
     await askFirst(this.#line.configServers, (peer) => this.require(peer), RETRY_MS.stranger)
   }
 
   async #whileListening(run: (proof: string) => Promise<void>): Promise<void> {
-    const { selfSigned } = await import('@coppice/authority')
+    const { selfSigned } = await import('@coppice/authority/internal/helpers')
     const [proof, certificate] = [randomId(), await selfSigned()]
     const listeners: Server[] = []
     // `closeAllConnections` would miss the sockets that have not finished their handshake.
@@ -118,7 +119,8 @@ export class AddressProof {
 
   /** Returns no outcomes if the server does not dial: it refuses the join line, or its release is older than 0.7.0. */
   async #ask(peer: string, proof: string): Promise<readonly DialOutcome[]> {
-    const { askServer, isRefusal } = await import('@coppice/authority')
+    const { askServer } = await import('@coppice/authority')
+    const { isRefusal } = await import('@coppice/authority/internal/helpers')
     const { ca, secret } = this.#line
     const question = { secret, addresses: this.#addresses, proof }
     const [credentials] = this.#credentials

@@ -1,6 +1,6 @@
 // Lets a command on a host of the cluster connect to that host's servers at the address that they bind.
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
-import { localHostOf, probePort, reachLocally } from '@coppice/runtime'
+import { localHostOf, probePort, reachLocally } from '@coppice/runtime/internal/helpers'
 import { messageOf } from '@coppice/server/internal/base'
 import { readMachine } from '@coppice/server/internal/host'
 import type { Settings } from '../base/settings.js'

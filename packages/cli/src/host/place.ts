@@ -1,5 +1,6 @@
 // The addresses of a host's servers: one host name and two ports, which by default are the same on every host.
-import { dialProblem, isEveryInterface, parseHostPort, REPLICA_PORT_OFFSET, textOfHostPort } from '@coppice/protocol'
+import { dialProblem, isEveryInterface, parseHostPort, textOfHostPort } from '@coppice/protocol'
+import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { InvalidArgumentError } from 'commander'
 import { refuseTaken } from '../base/free-ports.js'
 

@@ -2,7 +2,8 @@
 // client cannot reach.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InspectedServer } from '@coppice/lookout/diagnostics'
-import { failureTolerance, type Liveness } from '@coppice/protocol'
+import type { Liveness } from '@coppice/protocol'
+import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { askHttp, type HttpWay } from '../base/ask-http.js'
 
 const TIMEOUT_MS = 3_000

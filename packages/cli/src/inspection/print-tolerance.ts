@@ -1,5 +1,6 @@
 // Prints the line in which `status` and `doctor` state how many hosts may fail.
-import { describeTolerance, isLessThanPromised, type GroupTolerance } from '@coppice/lookout/diagnostics'
+import type { GroupTolerance } from '@coppice/lookout/diagnostics'
+import { describeTolerance, isLessThanPromised } from '@coppice/lookout/internal/helpers'
 import { paint, print } from '../base/output.js'
 
 export function printTolerance(tolerance: GroupTolerance): void {

@@ -34,7 +34,7 @@ export async function oldCaClients(
 ): Promise<{ readonly clients: readonly OldCaClient[]; readonly unchecked: readonly string[] }> {
   const servers = serversOf(state).filter(({ id }) => !without.includes(id))
   const { answers, failures } = await askServers<KnownClients>(servers, '/clients', await httpWayTo(settings))
-  const { identityOf } = await import('@coppice/runtime/server')
+  const { identityOf } = await import('@coppice/runtime/internal/helpers')
   const own = identityOf({ token: settings.token ?? '' })
   const isOwn = ({ kind, name, fingerprint }: KnownClient['actor']): boolean =>
     kind === own.kind && (fingerprint === undefined ? name === own.name : own.hash?.startsWith(fingerprint) === true)

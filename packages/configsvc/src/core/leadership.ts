@@ -1,6 +1,7 @@
 // The state that a config server has only while it is the leader (PROTOCOL P3–P5): its ballot, the confirm rounds, and
 // a proposer and a controller for each group. Every election creates a new instance.
-import { DEFAULT_GROUP, firstStoreOf, hostOfAddress, MAX_GROUPS } from '@coppice/protocol'
+import { DEFAULT_GROUP, firstStoreOf, MAX_GROUPS } from '@coppice/protocol'
+import { hostOfAddress } from '@coppice/protocol/internal/helpers'
 import type {
   Ballot,
   ConfigStats,

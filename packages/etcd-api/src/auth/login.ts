@@ -1,7 +1,7 @@
 // etcd's login. The password is that of a user, or an access token under any user name.
 import { MAX_USER_NAME_CHARS } from '@coppice/protocol'
 import { isCertificateToken, loginToken, monotonicMs } from '@coppice/runtime'
-import { noteWait } from '@coppice/runtime/server'
+import { noteWait } from '@coppice/runtime/internal/helpers'
 import { Code, EtcdError, loginFailed, needsCertificate } from '../errors.js'
 import { authenticate } from '../services/admission.js'
 import type { Call } from '../services/method.js'

@@ -1,6 +1,6 @@
 // The gRPC calls of one HTTP/2 connection. Each call is admitted or refused by itself, because a proxy carries many
 // callers on one connection.
-import { admitsPassword } from '@coppice/runtime'
+import { admitsPassword } from '@coppice/runtime/internal/helpers'
 import { AUTHENTICATED, type Http2Connection, type RequestHead, type ServerConnection } from '@coppice/runtime/server'
 import { tokenOfConnection } from '../credentials.js'
 import { Code, EtcdError, toEtcdError, tooManyRequests } from '../errors.js'

@@ -1,8 +1,9 @@
 // Serves a method with JSON, as etcd's gateway does. A stream is one JSON object per line.
 import { once } from 'node:events'
 import { STATUS_CODES } from 'node:http'
-import { addressOf, type Call as HttpCall } from '@coppice/lookout'
-import { admitsPassword } from '@coppice/runtime'
+import type { Call as HttpCall } from '@coppice/lookout'
+import { addressOf } from '@coppice/lookout/internal/helpers'
+import { admitsPassword } from '@coppice/runtime/internal/helpers'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'

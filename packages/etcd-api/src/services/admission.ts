@@ -1,6 +1,6 @@
 // The checks before a request is read, over both protocols: the caller's token and, if the caller asks for that,
 // whether the group can be reached. The replica checks the token's scopes again for each operation.
-import { isLoginToken } from '@coppice/runtime'
+import { isLoginToken } from '@coppice/runtime/internal/helpers'
 import { certifiedUserOf } from '../credentials.js'
 import { Code, hasCode, needsCertificate, noLeader, noToken, permissionDenied, type EtcdError } from '../errors.js'
 import { MAX_REQUEST_BYTES } from '../request-budget.js'

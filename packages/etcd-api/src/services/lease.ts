@@ -1,7 +1,7 @@
 // The Lease service. Leases expire by the log's time, and only the cluster's own trouble extends them (PROTOCOL 6, rule G2).
 import { randomBytes } from 'node:crypto'
 import { MAX_ETCD_TTL_S } from '@coppice/protocol'
-import { turnToReply } from '@coppice/runtime/server'
+import { turnToReply } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'

@@ -2,7 +2,7 @@
 // record (PROTOCOL 6, rule K1).
 import { RenewalBatch, Renewer } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
-import { noteWait } from '@coppice/runtime/server'
+import { noteWait } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, type Revision } from '@coppice/vkv/etcd'
 import type { Call } from '../services/method.js'
 import type { Store } from './store.js'

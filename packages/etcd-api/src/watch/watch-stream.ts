@@ -3,7 +3,7 @@
 // R.
 import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
 import { clearInterval, monotonicMs, setInterval, userOfToken, type Timer } from '@coppice/runtime'
-import { afterInput } from '@coppice/runtime/server'
+import { afterInput } from '@coppice/runtime/internal/helpers'
 import {
   compareKeys,
   spanOf,

@@ -1,5 +1,6 @@
 // The entries of the audit log. They contain no keys, values or secrets.
-import { identityOf, type CallerCredentials, type Identity } from '@coppice/runtime/server'
+import type { CallerCredentials, Identity } from '@coppice/runtime/server'
+import { identityOf } from '@coppice/runtime/internal/helpers'
 
 /** @internal The identity of a caller, and its address. */
 export interface Actor extends Pick<Identity, 'kind' | 'name'> {

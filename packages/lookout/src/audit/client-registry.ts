@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
-import { replaceFile } from '@coppice/runtime/server'
+import { replaceFile } from '@coppice/runtime/internal/files'
 import { keyOfActor, type Actor } from './audit-entry.js'
 
 const FILE = 'token-uses.json'

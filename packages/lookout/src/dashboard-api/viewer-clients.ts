@@ -2,7 +2,8 @@
 // same credentials share one, because each new client connects to every server and opens a session in the group.
 import { CoppiceError, isPermanent } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
-import { HttpError, isServer, type CallerCredentials } from '@coppice/runtime/server'
+import { HttpError, type CallerCredentials } from '@coppice/runtime/server'
+import { isServer } from '@coppice/runtime/internal/helpers'
 
 /** A client is closed when its last request began this long ago. Every request times out much sooner. */
 const IDLE_MS = 5 * 60_000

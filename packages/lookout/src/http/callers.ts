@@ -1,8 +1,16 @@
 // Authenticates HTTP callers (PROTOCOL 10): a server by its certificate, and a person or an application by a token, a
 // password or a client certificate.
 import { NO_TOKEN, type GroupName } from '@coppice/protocol'
-import { admitsPassword, isCertificateToken, isLoginToken, isRandomToken, proofOf } from '@coppice/runtime'
-import { isServer, presentedIn, showsServerCertificate } from '@coppice/runtime/server'
+import { isCertificateToken } from '@coppice/runtime'
+import {
+  admitsPassword,
+  isLoginToken,
+  isRandomToken,
+  proofOf,
+  isServer,
+  presentedIn,
+  showsServerCertificate,
+} from '@coppice/runtime/internal/helpers'
 import type { Asker, CallerCredentials } from '@coppice/runtime/server'
 import { itself, type ObservedServer } from '../observed-server.js'
 import type { IncomingMessage } from './node-types.js'

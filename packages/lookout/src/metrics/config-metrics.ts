@@ -1,5 +1,5 @@
 // The metrics of config servers: the health of all groups and servers, and the cost of epoch changes.
-import { failureTolerance } from '@coppice/protocol'
+import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import type { ConfigStats, EpochStats, GroupStats, Liveness, ServerLiveness } from '@coppice/protocol'
 import { each, FSYNC_HELP, gauge, histogram, type Labels, type Metric } from './metric.js'
 

@@ -1,5 +1,5 @@
 // /audit, /clients and /tokens: the audit log, the clients of this process, and the fingerprints of a group's tokens.
-import { identityOf, isServer } from '@coppice/runtime/server'
+import { identityOf, isServer } from '@coppice/runtime/internal/helpers'
 import { fingerprintOf } from '../audit/audit-entry.js'
 import type { AuditLog } from '../audit/audit-log.js'
 import type { ClientRegistry } from '../audit/client-registry.js'

@@ -2,7 +2,8 @@
 // a probe, so a server of an earlier release at least reveals its store and its process.
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema, withConfirmed } from '@coppice/protocol'
+import { bodyOf, inquirySchema, residencesSchema, StoreGuard, testimonySchema } from '@coppice/protocol'
+import { withConfirmed } from '@coppice/protocol/internal/helpers'
 import type { GuardHost, Inquiry, InquiryAnswer, NodeId, Residences } from '@coppice/protocol'
 import type { CopiedStore, ServerAddress, ServerProcess } from '@coppice/protocol'
 import type { Channel, Dial } from '../link/channel.js'

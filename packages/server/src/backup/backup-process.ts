@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { Readable } from 'node:stream'
-import { holdingTimers } from '@coppice/runtime'
+import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { within, type ClusterId } from '@coppice/protocol'
 import { ExitError, EXIT } from '../base/exit.js'
 import { parseResult, RESULT_FD, WANTS_RESULT } from '../base/result-channel.js'

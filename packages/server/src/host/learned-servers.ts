@@ -3,7 +3,7 @@
 // for the new addresses of a clone (PROTOCOL M4). Releases before 0.7.0 ignore the file.
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
-import { confirmConfigServers } from '@coppice/runtime/server'
+import { confirmConfigServers } from '@coppice/runtime/internal/helpers'
 import { z } from 'zod'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'

@@ -1,7 +1,8 @@
 // Reconciles a host with its cluster. It periodically reads the config service's state, starts or stops the host's
 // config server, and asks the config service to add the servers that the cluster lacks.
 import type { AdminClient, GroupView } from '@coppice/clerk'
-import { needsConfigServer, type NodeId } from '@coppice/protocol'
+import type { NodeId } from '@coppice/protocol'
+import { needsConfigServer } from '@coppice/protocol/internal/helpers'
 import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'

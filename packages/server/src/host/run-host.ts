@@ -1,7 +1,7 @@
 // Runs the servers of a host in the foreground, until a signal stops them.
 import { resolve } from 'node:path'
 import type { AdminClient } from '@coppice/clerk'
-import { reachLocally } from '@coppice/runtime'
+import { reachLocally } from '@coppice/runtime/internal/helpers'
 import { queueStandardStreams, tuneCollector } from '@coppice/runtime/server'
 import { ExitError, EXIT, messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'

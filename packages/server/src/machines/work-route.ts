@@ -4,7 +4,7 @@ import type { Clerk } from '@coppice/clerk'
 import { sendJson, sendText, ViewerClients, type Route } from '@coppice/lookout'
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess, MakeRoutes, ReadAs } from '@coppice/replica/server'
-import { showsServerCertificate } from '@coppice/runtime/server'
+import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
 
 /** The maximum number of entries in a response, which is meant for people to read. */
 const MAX_ENTRIES = 100

@@ -1,8 +1,10 @@
 // The network security of one server: a transport that uses its certificates, their renewal, and changes of the
 // authentication mode at run time.
 import { finished } from 'node:stream/promises'
-import { describeFinding, isReachable, openTo } from '@coppice/lookout/diagnostics'
-import type { KeptCertificates, SharedClientTrust } from '@coppice/authority'
+import { describeFinding } from '@coppice/lookout/diagnostics'
+import { isReachable, openTo } from '@coppice/lookout/internal/helpers'
+import type { KeptCertificates } from '@coppice/authority'
+import type { SharedClientTrust } from '@coppice/authority/internal/helpers'
 import type { AdminClient } from '@coppice/clerk'
 import { parseHostPort } from '@coppice/protocol'
 import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
@@ -132,7 +134,8 @@ export class ServerSecurity {
   }
 
   async #keep(credentials: Credentials): Promise<void> {
-    const { keepCertificates, SharedClientTrust } = await import('@coppice/authority')
+    const { keepCertificates } = await import('@coppice/authority')
+    const { SharedClientTrust } = await import('@coppice/authority/internal/helpers')
     const { connectAdmin } = await import('@coppice/clerk')
     const { dataDir, logger, certificates, etcdClientCa, etcdClientCertAuth } = this.#options
     const log = (message: string): void => logger.warn(message)

@@ -1,6 +1,7 @@
 // The hosts of one sequence and their network. They form their cluster in the steps of `init` and `join`.
 import { AdminClient } from '@coppice/clerk/core'
-import { DEFAULT_GROUP, hostOfAddress, needsConfigServer, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
+import { DEFAULT_GROUP, NEW_GROUP_PARAMS, NEWEST_PROTOCOL } from '@coppice/protocol'
+import { hostOfAddress, needsConfigServer } from '@coppice/protocol/internal/helpers'
 import type { AdminResult, ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { KvMachine } from '@coppice/vkv/core'
 import type { SimPorts } from '../cluster.js'

@@ -1,6 +1,7 @@
 // The notation for a sequence of events on hosts, such as `primary=2 crash1+ crash2 move1`. The README explains it.
 
-import { isClusterSize, type ClusterSize } from '@coppice/protocol'
+import type { ClusterSize } from '@coppice/protocol'
+import { isClusterSize } from '@coppice/protocol/internal/helpers'
 
 /** `stall` pauses a host for long enough to be evicted. */
 export const WHILE_UP = ['stop', 'crash', 'stall'] as const

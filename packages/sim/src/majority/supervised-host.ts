@@ -1,13 +1,8 @@
 // One host as `coppice run` supervises it: a config server and a replica process with one disk and one address. This
 // mirrors packages/server/src/host, and takes its durations from there and from the replica's shell.
 import { DEFAULT_ELECTION, DEFAULT_GROUP, MIN_LOG_BYTES_KEPT, NEW_GROUP_PARAMS } from '@coppice/protocol'
-import {
-  REPLICA_PORT_OFFSET,
-  SNAPSHOT_EVERY_BYTES,
-  withConfirmed,
-  type NodeId,
-  type ServerAddress,
-} from '@coppice/protocol'
+import { SNAPSHOT_EVERY_BYTES, type NodeId, type ServerAddress } from '@coppice/protocol'
+import { REPLICA_PORT_OFFSET, withConfirmed } from '@coppice/protocol/internal/helpers'
 import { DIAL_AGAIN_MS, DIAL_CHECK_MS, DIAL_TIMEOUT_MS } from '@coppice/protocol'
 import { ConfigHost } from '../hosts/config-host.js'
 import type { Host, Surroundings } from '../hosts/host.js'

@@ -1,5 +1,5 @@
 // Tests the failure tolerance that the product states, by failing that many hosts.
-import { failureTolerance } from '@coppice/protocol'
+import { failureTolerance } from '@coppice/protocol/internal/helpers'
 import { check } from '../kernel/violation.js'
 import type { Fleet } from './fleet.js'
 import type { Judge } from './judge.js'

@@ -12,7 +12,8 @@ import {
 } from '@coppice/lookout'
 import { CoppiceError, MAX_KEY_BYTES, type ErrorCode } from '@coppice/protocol'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
-import { HttpError, isServer, showsServerCertificate } from '@coppice/runtime/server'
+import { HttpError } from '@coppice/runtime/server'
+import { isServer, showsServerCertificate } from '@coppice/runtime/internal/helpers'
 import type { Db } from '../client/db.js'
 import { earlier, head, history, list, mayExpire, valueOf, type Read } from './key-queries.js'
 

@@ -240,7 +240,8 @@ async function createCa(
     if (existsSync(current) && !existsSync(kept)) renameSync(current, kept)
     rmSync(current, { recursive: true, force: true })
   }
-  const { currentNames, readClientTrust, readNames, storeClientTrust } = await import('@coppice/authority')
+  const { currentNames, readNames } = await import('@coppice/authority')
+  const { readClientTrust, storeClientTrust } = await import('@coppice/authority/internal/helpers')
   for (const dir of [configDir, replicaDir]) storeClientTrust(dir, readClientTrust(join(replicaDir, oldDataDir)))
   const hosts = [parseHostPort(configServer.address)!.host]
   await certify(

@@ -1,6 +1,7 @@
 // coppice init: sets up the first host of a new, secured cluster.
 import { join, resolve } from 'node:path'
-import { DEFAULT_CLUSTER_SIZE, type ClusterSize } from '@coppice/protocol'
+import type { ClusterSize } from '@coppice/protocol'
+import { DEFAULT_CLUSTER_SIZE } from '@coppice/protocol/internal/helpers'
 import type { AdminClient } from '@coppice/clerk'
 import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
 import { refuseSecondSetup, refuseUsed, runHost, withDirectory } from '@coppice/server/internal/host'

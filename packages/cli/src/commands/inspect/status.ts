@@ -1,13 +1,12 @@
 // coppice status: prints the status that each server of the cluster reports.
 import {
   availabilityOf,
-  securityFindings,
-  toleranceOf,
   type GroupTolerance,
   problemsOf,
   describeFinding,
   type InspectedCluster,
 } from '@coppice/lookout/diagnostics'
+import { securityFindings, toleranceOf } from '@coppice/lookout/internal/helpers'
 import {
   conditionsOf,
   type Affinity,

@@ -1,6 +1,6 @@
 // Makes a group follow the size of its cluster (PROTOCOL P9): it has as many members as the cluster has voters, on the
 // same hosts. These functions are pure.
-import { sharesHost, sizeFor } from '@coppice/protocol'
+import { sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import type { ClusterSize, ConfigState, NodeId } from '@coppice/protocol'
 import { machineMismatch } from '../liveness/detector.js'
 import { hasFreeSpace } from './cures.js'

@@ -1,7 +1,7 @@
 // The register of a cluster that is rebuilt on one host from a backup file or from a survivor (PROTOCOL P8). The
 // register names the restored replica as the only member of every group before any server starts, so no group can
 // start empty. Groups grow to their wanted size as other replicas register.
-import { isClusterSize } from '@coppice/protocol'
+import { isClusterSize } from '@coppice/protocol/internal/helpers'
 import type { ClusterId, ClusterSize, ConfigServerEntry, ConfigState, Epoch, GroupName, Index } from '@coppice/protocol'
 import type { NodeId, Params, ServerEntry } from '@coppice/protocol'
 import { ended } from '../group/ended.js'

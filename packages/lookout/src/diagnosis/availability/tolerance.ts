@@ -1,14 +1,6 @@
 // States how many hosts may fail, and finds layouts that survive less than they seem to.
-import {
-  failureTolerance,
-  hostOfAddress,
-  isLoopback,
-  sharesHost,
-  sizeFor,
-  type FailureTolerance,
-  type GroupName,
-  type Liveness,
-} from '@coppice/protocol'
+import type { FailureTolerance, GroupName, Liveness } from '@coppice/protocol'
+import { failureTolerance, hostOfAddress, isLoopback, sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
 import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
 import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'

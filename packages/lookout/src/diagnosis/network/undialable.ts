@@ -1,5 +1,6 @@
 // Finds servers that run and can dial out, but that other hosts cannot dial.
-import { hostOfAddress, isLoopback, parseHostPort, type Liveness } from '@coppice/protocol'
+import { parseHostPort, type Liveness } from '@coppice/protocol'
+import { hostOfAddress, isLoopback } from '@coppice/protocol/internal/helpers'
 import { listOf, type Finding } from '../finding.js'
 import type { InspectedCluster } from '../view/inspection.js'
 

@@ -4,7 +4,8 @@ import { existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:
 import { join } from 'node:path'
 import { groupSpecIn, isName, textOfGroupSpec, type GroupName, type GroupSpec } from '@coppice/protocol'
 import { makeDirectory, wallMs } from '@coppice/runtime'
-import { replaceFile, StartupError } from '@coppice/runtime/server'
+import { StartupError } from '@coppice/runtime/server'
+import { replaceFile } from '@coppice/runtime/internal/files'
 
 export const GROUPS_DIR = 'groups'
 const REMOVED_DIR = 'removed-groups'

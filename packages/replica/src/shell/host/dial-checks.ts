@@ -4,11 +4,11 @@ import {
   DIAL_AGAIN_MS,
   DIAL_CHECK_MS,
   DIAL_TIMEOUT_MS,
-  hostOfAddress,
   UNKNOWN_ADDRESS,
   type Configuration,
   type NodeId,
 } from '@coppice/protocol'
+import { hostOfAddress } from '@coppice/protocol/internal/helpers'
 import { clearTimeout, setTimeout, type Timer, type Transport } from '@coppice/runtime'
 import type { HostWire } from '@coppice/runtime/server'
 

@@ -1,7 +1,8 @@
 // Limits how long a stop waits for the replica's last snapshot. A snapshot that is cut off loses nothing: the log is
 // complete, and the next start drops the snapshot's chunks.
 import { within } from '@coppice/protocol'
-import { holdingTimers, monotonicMs } from '@coppice/runtime'
+import { monotonicMs } from '@coppice/runtime'
+import { holdingTimers } from '@coppice/runtime/internal/helpers'
 
 /** The time from the first request to leave or stop. A host kills a server that has not exited after eight seconds. */
 const WITHIN_MS = 6_000

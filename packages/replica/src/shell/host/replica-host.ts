@@ -19,7 +19,6 @@ import { randomSeed, setImmediate, systemClock, wallMs } from '@coppice/runtime'
 import {
   cpuLoad,
   cpuUsedMs,
-  hasBacklog,
   NodeDriver,
   ServerLife,
   ServerWire,
@@ -34,6 +33,7 @@ import {
   type Logger,
   type CallerCredentials,
 } from '@coppice/runtime/server'
+import { hasBacklog } from '@coppice/runtime/internal/helpers'
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../../core/io.js'
 import { backupOf } from '../backup/backup-of.js'

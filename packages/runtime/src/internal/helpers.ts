@@ -1,0 +1,11 @@
+// Helpers for Coppice's servers and its command. This is not a public API.
+export { holdingTimers } from '../time/clock.js'
+export { endpointOf, localHostOf, reachLocally } from '../dns/own-addresses.js'
+export { probePort } from '../websocket/probe-port.js'
+export { admitsPassword, NEEDS_CERTIFICATE, proofOf } from '../tls/proof.js'
+export { isLoginToken, isRandomToken } from '../tls/certificate-token.js'
+export { confirmConfigServers } from '../server/wire-guard.js'
+export { identityOf, isServer, showsServerCertificate } from '../server/caller.js'
+export { presentedIn } from '../http/authorization.js'
+export { hasBacklog, noteWait } from '../time/backlog.js'
+export { afterInput, turnToReply } from '../time/paced-reads.js'
