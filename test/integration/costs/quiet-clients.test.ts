@@ -389,8 +389,9 @@ test.each([
   const { time, network } = cluster
   const clerk = cluster.newClerk()
   let deliver!: (buffer: Uint8Array) => void
-  cluster.onWatch = (_, link, { kind, watchId }) => {
-    if (kind !== 'watch') return
+  cluster.onWatch = (_, link, message) => {
+    if (message.kind !== 'watch') return
+    const { watchId } = message
     deliver = (buffer) =>
       link.reply({ kind: 'changes', watchId, epoch: 1, next: 1, changes: { buffer, start: 0, end: buffer.length } })
     deliver(new Uint8Array())

@@ -224,10 +224,7 @@ describe.skipIf(network === undefined)('examples', () => {
       await serve('coppice init --listen 127.0.2.1', host)
       await until('a join line', () => succeed('coppice invite > join-line', host))
       for (const i of [2, 3])
-        await serve(
-          `coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`,
-          host,
-        )
+        await serve(`coppice join --from join-line --listen 127.0.2.${i} --data ../host-${i}`, host)
       const hasGrown = async (): Promise<boolean> => {
         const { processes, members } = JSON.parse(await succeed('coppice status -o json', host))
         return processes.length === 6 && members.length === 3
