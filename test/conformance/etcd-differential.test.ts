@@ -1,9 +1,12 @@
 // Coppice and Debian's etcd get the same random requests, over each protocol, and must answer alike.
 // ETCD_REQUESTS and ETCD_SEED choose a longer or another run.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { startEmbedded } from '@coppice/embedded'
 import { expect, onTestFinished, test } from 'vitest'
 import { grpcClient, jsonClient } from '../oracles/etcd/clients.mjs'
 import { compareWithEtcd } from '../oracles/etcd/differential.mjs'
+import { Cluster } from '../kit/cluster.mjs'
 import { isInstalled, startEtcd } from '../kit/servers.mjs'
 import { RandomUsers } from '../oracles/etcd/random-users.mjs'
 import { addRoot, startSecured } from './secured-kit.js'
@@ -54,3 +57,26 @@ for (const [protocol, connect] of Object.entries({ json: jsonClient, grpc: grpcC
     },
   )
 }
+
+test(
+  'random requests for values on disk, behind a tiny cache, are answered as by etcd',
+  { timeout: 120_000 + 100 * requests },
+  async ({ skip }) => {
+    skip(!isInstalled('etcd'), 'etcd is not installed; Debian has it as etcd-server')
+    const server = await startEtcd()
+    onTestFinished(server.close)
+    const cluster = await Cluster.start({
+      configServers: 1,
+      replicas: 2,
+      wanted: 2,
+      replicaFlags: ['--value-cache', '2KiB'],
+    })
+    onTestFinished(() => cluster.stop())
+    const etcd = grpcClient(server.addresses[0])
+    const replicas = cluster.replicas.map(({ address }) => grpcClient(address))
+    onTestFinished(() => [etcd, ...replicas].forEach((client) => client.close()))
+    const outcome = await compareWithEtcd({ etcd, replicas, firstSeed, requests: requests / 2, hasLargeValues: true })
+    expect(outcome.differences.map((each) => JSON.stringify(each))).toEqual([])
+    for (const { dataDir } of cluster.replicas) expect(readdirSync(join(dataDir, 'values'))).not.toEqual([])
+  },
+)

@@ -11,7 +11,7 @@ export async function runCleanSeed(seed: number, plan: Partial<Plan> = {}) {
   if (!result.ok) {
     const tail = result.transcript.slice(-60).join('\n')
     const replay =
-      plan.copies === true ? `runSeed with the plan ${JSON.stringify(plan)}` : `npx coppice sim --seed ${seed}`
+      Object.keys(plan).length > 0 ? `runSeed with the plan ${JSON.stringify(plan)}` : `npx coppice sim --seed ${seed}`
     expect.fail(`seed ${seed}: ${result.violation!.message}\n${tail}\nreplay: ${replay}`)
   }
   return result.coverage

@@ -343,9 +343,16 @@ export class Cluster {
         ...(plan.rests ? { restAfterMs: REST_AFTER_MS } : plan.idles ? { idleAfterMs: REST_AFTER_MS } : {}),
         ...(plan.clockErrorMs === undefined ? {} : { clockErrorMs: plan.clockErrorMs }),
       }
-      this.replicas.push(new ReplicaHost(options, this.newClock(), plan.diskMs, this.bytes, this.oracle, around))
+      const host = new ReplicaHost(options, this.newClock(), plan.diskMs, this.bytes, this.oracle, around)
+      host.hasValueFiles = plan.valueFiles === true
+      this.replicas.push(host)
     }
     for (const host of this.replicas) this.network.nodes.set(host.id, host)
+  }
+
+  /** Pads most values to the size of a large one, if the plan has value files. */
+  sized(value: string): string {
+    return this.plan.valueFiles === true && !value.includes('7') ? value.padStart(48, 'x') : value
   }
 
   get #firstConfigs(): { id: NodeId; address: string }[] {
@@ -381,8 +388,10 @@ export class Cluster {
       'I20',
       () => `${node} finds another history: ${JSON.stringify(fields)}`,
     )
-    const isLost = (name === 'historyLost' || name === 'historyDamaged') && !this.oracle.journals.mayBeDamaged
-    check(!isLost, 'journal', () => `${node} has lost history: ${JSON.stringify(fields)}`)
+    const isLost =
+      ['historyLost', 'historyDamaged', 'valuesRepaired', 'valueLost'].includes(name) &&
+      !this.oracle.journals.mayBeDamaged
+    check(!isLost, 'journal', () => `${node} reports ${name}: ${JSON.stringify(fields)}`)
     const { for: next, epoch, leads } = fields
     if (name === 'drainEnded' && leads === true && Number(epoch) < Number(next))
       this.oracle.drainUndone(node, Number(epoch))

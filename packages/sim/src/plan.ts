@@ -123,6 +123,8 @@ export interface Plan {
   readonly chainRecords?: number | undefined
   /** The work that a replica does in one slice. Default: as in production, which no workload reaches. */
   readonly sliceWork?: number | undefined
+  /** If true, most values are large, and replicas keep them in value files behind a tiny cache. */
+  readonly valueFiles?: boolean | undefined
   /** If true, clients use keys with a ttl, sessions and idempotency keys. */
   readonly endings: boolean
   /** If true, an operator compares the states of all members at one index. */

@@ -2,7 +2,8 @@
 import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES } from '@coppice/protocol'
-import { JournalContent, type JournalRequest } from '@coppice/replica'
+import { JournalContent } from '@coppice/replica'
+import type { BlockRequest } from '../../../packages/replica/src/core/journal/requests.js'
 import { expect, test } from 'vitest'
 import { JournalFiles } from '../../../packages/replica/src/shell/store/journal-files.js'
 import { rounds } from '../../kit/index.mjs'
@@ -17,7 +18,7 @@ function filesIn(dir: string): JournalFiles {
   return files
 }
 
-const append = (at: number, length: number, fill: number, id = 1): JournalRequest => {
+const append = (at: number, length: number, fill: number, id = 1): BlockRequest => {
   return { op: 'append', id, at, bytes: new Uint8Array(length).fill(fill) }
 }
 
@@ -36,7 +37,7 @@ test('the files agree with the model after appends, overwrites, gaps, fills and 
     for (const [i, { shift, length, fills, reopens }] of steps.entries()) {
       const at = Math.max(0, end + shift)
       const blocks = [new Uint8Array(length - 1).fill(i), Uint8Array.of(255)]
-      const request: JournalRequest = fills ? { op: 'fill', id: 1, at, blocks } : append(at, length, i)
+      const request: BlockRequest = fills ? { op: 'fill', id: 1, at, blocks } : append(at, length, i)
       end = Math.max(at + length, fills ? end : 0)
       model.execute(request)
       await files.execute(request)
@@ -67,7 +68,7 @@ test('a fill closes the gaps between files, and replaces a file that was deleted
 
 test('appends that wait together are written together, but never before the removal of their journal', async () => {
   const files = filesIn(join(freshDir(), 'journal'))
-  const requests = Array.from({ length: 20 }, (_, i): JournalRequest[] => [
+  const requests = Array.from({ length: 20 }, (_, i): BlockRequest[] => [
     append(100 + 10 * i, 10, i),
     { op: 'drop', id: 1, below: i },
   ])
@@ -75,7 +76,7 @@ test('appends that wait together are written together, but never before the remo
   expect(files.bytes).toBe(200)
   const read = await files.execute({ op: 'read', id: 1, at: 100, length: 200 })
   expect([...read!]).toEqual(Array.from({ length: 200 }, (_, i) => Math.floor(i / 10)))
-  const removal: JournalRequest = { op: 'drop', id: 1, below: Number.MAX_SAFE_INTEGER }
+  const removal: BlockRequest = { op: 'drop', id: 1, below: Number.MAX_SAFE_INTEGER }
   await Promise.all([append(300, 10, 1), removal, append(310, 10, 2)].map((request) => files.execute(request)))
   expect([files.bytes, files.startOf(1, 320)]).toEqual([10, 310])
 })
@@ -144,7 +145,7 @@ test('a link shares the whole files of its range, copies the rest, and outlives 
   const dir = join(freshDir(), 'journal')
   const [files, model] = [filesIn(dir), new JournalContent()]
   const link = { op: 'link', id: 2, source: 1, from: 5, to: 25 } as const
-  const fill = (at: number): JournalRequest => ({
+  const fill = (at: number): BlockRequest => ({
     op: 'fill',
     id: 1,
     at,

@@ -5,11 +5,13 @@ import { runNode } from '../../kit/command.mjs'
 
 const SCRIPT = fileURLToPath(new URL('../../oracles/etcd/kubernetes.mjs', import.meta.url))
 
-test(
-  'a Kubernetes control plane passes its checks while the primary is killed',
+test.for(['64MiB', '16KiB'])(
+  'a Kubernetes control plane passes its checks while the primary is killed, with a value cache of %s',
   { timeout: 660_000 },
-  async ({ skip }) => {
-    const ran = await runNode([SCRIPT, '--minutes', '0', '--kill-every', '5'], { timeoutMs: 600_000 })
+  async (cache, { skip }) => {
+    const ran = await runNode([SCRIPT, '--minutes', '0', '--kill-every', '5', '--value-cache', cache], {
+      timeoutMs: 600_000,
+    })
     skip(ran.out.startsWith('skipped'), ran.out)
     expect(ran, ran.err).toMatchObject({ code: 0, out: expect.stringMatching(/passed, through [1-9]\d* kills/) })
   },

@@ -1,4 +1,4 @@
-// Runs simulator seeds that are derived from the date, so that every night tries new ones.
+// Runs simulator seeds that are derived from the date, so that every night tries new ones. Half of them have value files.
 import { beforeAll, test } from 'vitest'
 import { firstNewSeed, rounds } from '../../kit/index.mjs'
 import { runCleanSeed } from '../../simulation/clean-run.js'
@@ -14,6 +14,7 @@ beforeAll(() => {
 test.each(Array.from({ length: TESTS }, (_, i) => FIRST + i * PER_TEST))(
   `${PER_TEST} seeds from %i hold every invariant`,
   async (from) => {
-    for (let seed = from; seed < from + PER_TEST; seed++) await runCleanSeed(seed)
+    for (let seed = from; seed < from + PER_TEST; seed++)
+      await runCleanSeed(seed, seed % 2 === 0 ? { valueFiles: true } : {})
   },
 )

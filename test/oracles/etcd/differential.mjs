@@ -17,10 +17,10 @@ const STATE_ERRORS = /key not found|lease not found|future revision|been compact
  * `etcd` is one client, and `replicas` has one for each replica of Coppice. Both stores must be new. With `users`
  * (random-users.mjs), random users send the requests while their roles change.
  */
-export async function compareWithEtcd({ etcd, replicas, firstSeed, requests }, users) {
+export async function compareWithEtcd({ etcd, replicas, firstSeed, requests, hasLargeValues = false }, users) {
   const comparison = new Comparison(etcd, replicas, users)
   for (let seed = firstSeed; comparison.counts.requests < requests && comparison.differences.length === 0; seed++)
-    await comparison.runSeed(seed)
+    await comparison.runSeed(seed, hasLargeValues)
   return { ...comparison.counts, differences: comparison.differences }
 }
 
@@ -43,9 +43,9 @@ class Comparison {
     this.#revisions.add('1', '1')
   }
 
-  async runSeed(seed) {
+  async runSeed(seed, hasLargeValues) {
     this.#seed = seed
-    const random = new RandomRequests(seed, this.#known)
+    const random = new RandomRequests(seed, this.#known, hasLargeValues)
     for (let i = 0; i < REQUESTS_PER_SEED && this.differences.length === 0; i++) {
       const [name, request] = this.#users?.next(random) ?? random.next()
       // A compaction would cancel the watches that etcd has not served yet. Only Coppice cancels those of a user who

@@ -15,6 +15,7 @@ import { startCoppice } from '../../kit/servers.mjs'
 const options = {
   minutes: { type: 'string', default: '10' },
   'kill-every': { type: 'string', default: '10' },
+  'value-cache': { type: 'string' },
   tls: { type: 'boolean', default: false },
 }
 const { values } = parseArgs({ options })
@@ -24,7 +25,7 @@ assert.ok(minutes >= 0 && killEvery >= 0, '--minutes and --kill-every take numbe
 const bin = await installKubernetes()
 if (bin === undefined) console.log('skipped: Kubernetes is not installed, and there is no micromamba to install it')
 else {
-  const cluster = await startCoppice({ tls: values.tls })
+  const cluster = await startCoppice({ tls: values.tls, settings: { COPPICE_VALUE_CACHE: values['value-cache'] } })
   try {
     const plane = await startControlPlane(bin, cluster)
     try {

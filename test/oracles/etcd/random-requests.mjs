@@ -7,14 +7,17 @@ export const FAR_AHEAD = 1_000_000
 
 export const KEYS = ['\0', '\0\0', 'a', 'a/1', 'a/2', 'a/\xff', 'a0', 'b', 'b\0', 'c', '\xff\xff'].map(b64)
 const VALUES = ['', 'x', 'y', 'z', '\0\xff', 'long'.repeat(40)].map(b64)
+const LARGE_VALUES = ['', 'x', ...['a', 'b', 'c'].map((last) => last.padStart(600, 'x')), 'y'.repeat(20_000)].map(b64)
 const ALL = b64('\0')
 
 export class RandomRequests {
+  #values
   #state
   #known
 
   /** `known` has etcd's `newest` and `compacted` revision, the `oldest` one worth asking for, and the granted `leases`. */
-  constructor(seed, known) {
+  constructor(seed, known, hasLargeValues = false) {
+    this.#values = hasLargeValues ? LARGE_VALUES : VALUES
     this.#state = Math.imul(seed, 0x9e3779b1) | 1
     this.#known = known
   }
@@ -66,7 +69,7 @@ export class RandomRequests {
     const flags = { prev_kv: [0.4, () => true], ignore_value: [0.1, () => true], ignore_lease: [0.1, () => true] }
     const put = this.#with({ key: this.#key() }, flags)
     return this.#with(put, {
-      value: [put.ignore_value ? 0.03 : 1, () => this.#pick(VALUES)],
+      value: [put.ignore_value ? 0.03 : 1, () => this.#pick(this.#values)],
       lease: [put.ignore_lease ? 0.03 : 0.3, () => this.#lease()],
     })
   }
@@ -81,7 +84,7 @@ export class RandomRequests {
       () => ({ version: this.#below(4) }),
       () => ({ create_revision: this.#chance(0.4) ? 0 : this.#past() }),
       () => ({ mod_revision: this.#chance(0.3) ? 0 : this.#past() }),
-      () => ({ value: this.#pick(VALUES) }),
+      () => ({ value: this.#pick(this.#values) }),
       () => ({ lease: this.#chance(0.5) ? '0' : this.#lease() }),
     ]
     // Generated lease IDs differ between the servers, so only their equality can be compared.

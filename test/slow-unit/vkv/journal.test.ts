@@ -80,8 +80,12 @@ const step = fc.oneof(
   },
 )
 
-function run(steps: readonly (readonly Write[] | string)[], historyBytes: number): [JournaledMachine, Model] {
-  const [m, model] = [new JournaledMachine(2_000, historyBytes), new Model()]
+function run(
+  steps: readonly (readonly Write[] | string)[],
+  historyBytes: number,
+  hasValueFiles = false,
+): [JournaledMachine, Model] {
+  const [m, model] = [new JournaledMachine(2_000, historyBytes, hasValueFiles), new Model()]
   const apply = (operation: Uint8Array, writes: readonly Write[]): void => {
     m.apply(operation)
     model.apply(writes)
@@ -217,57 +221,62 @@ function versionsOf(m: JournaledMachine, name: string): string[] {
 }
 
 test.each([
-  ['keeps everything', 100_000],
-  ['drops its oldest blocks', 2_000],
-])('a journal that %s agrees with the model through snapshots, crashes and conversions', (_, historyBytes) => {
-  let reads = 0
-  const check = (steps: (readonly Write[] | string)[], limit: number): void => {
-    const [m, model] = run(steps, historyBytes)
-    const oldest = m.journal.undoFloor - 1
-    if (historyBytes === 100_000) expect(oldest).toBe(0)
-    else if (oldest > 0)
-      expect(ask(m, encodePastOfKey(QUERY_GET_AT, bytes('a'), oldest - 1))).toEqual({ kind: 'gone', index: oldest })
-    const lastChange = model.changes.at(-1)?.index ?? 0
-    for (let at = oldest; at < model.states.length; at += 1 + (at % 3)) {
-      expectNativeReads(m, model, at, limit)
-      if (at > 0 && at <= lastChange) expectEtcdPages(m, model, at, limit)
-    }
-    const known = model.changes.filter(({ index }) => index > oldest)
-    for (const from of [oldest + 1, Math.max(oldest + 1, lastChange - 3)]) {
-      const expected = known.filter(({ index }) => index >= from)
-      expect(eventsFrom(m, from)).toEqual(
-        expected.map(
-          ({ index, key, after, previous }) =>
-            `${index} ${asEtcd(key, after) ?? `delete ${key}`} was ${asEtcd(key, previous)}`,
-        ),
+  ['keeps everything', 100_000, false],
+  ['drops its oldest blocks', 2_000, false],
+  ['has value files and keeps everything', 100_000, true],
+  ['has value files and drops its oldest blocks', 2_000, true],
+])(
+  'a journal that %s agrees with the model through snapshots, crashes and conversions',
+  (_, historyBytes, hasValueFiles) => {
+    let reads = 0
+    const check = (steps: (readonly Write[] | string)[], limit: number): void => {
+      const [m, model] = run(steps, historyBytes, hasValueFiles)
+      const oldest = m.journal.undoFloor - 1
+      if (historyBytes === 100_000) expect(oldest).toBe(0)
+      else if (oldest > 0)
+        expect(ask(m, encodePastOfKey(QUERY_GET_AT, bytes('a'), oldest - 1))).toEqual({ kind: 'gone', index: oldest })
+      const lastChange = model.changes.at(-1)?.index ?? 0
+      for (let at = oldest; at < model.states.length; at += 1 + (at % 3)) {
+        expectNativeReads(m, model, at, limit)
+        if (at > 0 && at <= lastChange) expectEtcdPages(m, model, at, limit)
+      }
+      const known = model.changes.filter(({ index }) => index > oldest)
+      for (const from of [oldest + 1, Math.max(oldest + 1, lastChange - 3)]) {
+        const expected = known.filter(({ index }) => index >= from)
+        expect(eventsFrom(m, from)).toEqual(
+          expected.map(
+            ({ index, key, after, previous }) =>
+              `${index} ${asEtcd(key, after) ?? `delete ${key}`} was ${asEtcd(key, previous)}`,
+          ),
+        )
+      }
+      for (const name of KEYS) {
+        const versions = known
+          .filter((each) => each.key === name)
+          .map(({ index, after }) => `${index} ${10 * index} ${after?.value}`)
+        const first = model.states[oldest]!.get(name)
+        expect(versionsOf(m, name)).toEqual([
+          ...versions.toReversed(),
+          ...(first ? [`${first.mod} 0 ${first.value}`] : []),
+        ])
+      }
+      for (const { index } of known) expect(answer(m, encodeIndexAgo(10 * (m.log.length - index))).u53()).toBe(index)
+      expect(m.changes().map(({ index, topic, payload }) => `${index} ${text(topic)} ${text(payload)}`)).toEqual(
+        model.changes
+          .filter(({ index }) => index >= m.journal.floor)
+          .map((each) => `${each.index} ${each.key} ${each.after?.value ?? ''}`),
       )
+      expect(m.problems).toEqual([])
+      reads += m.reads
     }
-    for (const name of KEYS) {
-      const versions = known
-        .filter((each) => each.key === name)
-        .map(({ index, after }) => `${index} ${10 * index} ${after?.value}`)
-      const first = model.states[oldest]!.get(name)
-      expect(versionsOf(m, name)).toEqual([
-        ...versions.toReversed(),
-        ...(first ? [`${first.mod} 0 ${first.value}`] : []),
-      ])
-    }
-    for (const { index } of known) expect(answer(m, encodeIndexAgo(10 * (m.log.length - index))).u53()).toBe(index)
-    expect(m.changes().map(({ index, topic, payload }) => `${index} ${text(topic)} ${text(payload)}`)).toEqual(
-      model.changes
-        .filter(({ index }) => index >= m.journal.floor)
-        .map((each) => `${each.index} ${each.key} ${each.after?.value ?? ''}`),
-    )
-    expect(m.problems).toEqual([])
-    reads += m.reads
-  }
-  const steps = fc.array(step, { minLength: 30, maxLength: 70 })
-  fc.assert(fc.property(steps, fc.integer({ min: 1, max: 6 }), check), {
-    numRuns: rounds(12, 1_000),
-    endOnFailure: true,
-  })
-  expect(reads).toBeGreaterThan(100)
-})
+    const steps = fc.array(step, { minLength: 30, maxLength: 70 })
+    fc.assert(fc.property(steps, fc.integer({ min: 1, max: 6 }), check), {
+      numRuns: rounds(12, 1_000),
+      endOnFailure: true,
+    })
+    expect(reads).toBeGreaterThan(100)
+  },
+)
 
 /** A store whose keys `k0` to `k9` have been overwritten many times. */
 function overwritten(puts: number, historyBytes: number, keys = 10): JournaledMachine {

@@ -2,18 +2,24 @@
 import { CHUNK_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test, vi } from 'vitest'
+import { BlockReader } from '../../../packages/replica/src/core/journal/block-reader.js'
 import { onFetchBlock } from '../../../packages/replica/src/core/parts/history/block-source.js'
 
 test('a block of several chunks is sent whole, and is refused and repaired once its last byte is damaged', () => {
   const file = Buffer.alloc(CHUNK_BYTES + 10, 'history')
   const block = { at: 0, firstIndex: 1, length: file.length, crc: nodeBytes.crc32(file, 0, file.length) }
-  const changes = { id: 1, blocks: [block], findBlock: (is: (each: object) => boolean) => (is(block) ? 0 : 1) }
+  const changes = {
+    id: 1,
+    writtenTo: file.length,
+    blocks: [block],
+    findBlock: (is: (each: object) => boolean) => (is(block) ? 0 : 1),
+  }
   const request = ({ at, length }: typeof block, then: (done: object) => void): void =>
     then({ bytes: file.subarray(at, at + length) })
   const [send, suspect] = [vi.fn(), vi.fn()]
   const s = {
     bytes: nodeBytes,
-    recovered: { changes, journalIo: { request, suspect } },
+    recovered: { changes, journalIo: { reader: new BlockReader(request as never, undefined), suspect } },
     role: { meta: {} },
     step: { send },
   }

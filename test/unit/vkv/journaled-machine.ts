@@ -1,13 +1,15 @@
 // The key-value machine with a journal on an in-memory disk, as a replica runs it. It can take snapshots, crash, and be
-// rebuilt from a transfer in either format.
+// rebuilt from a transfer in either format. With value files, each snapshot removes every value that may be removed.
 import { readChanges, Writer, type Change } from '@coppice/protocol'
-import { Journal, JournalContent, type SnapshotHeader } from '@coppice/replica'
+import { finish, Journal, JournalContent, type SnapshotHeader } from '@coppice/replica'
 import { nodeBytes } from '@coppice/runtime'
 import { KvMachine } from '@coppice/vkv/core'
 import { TokenTable } from '../../../packages/replica/src/core/state/tokens/token-table.js'
 import { JournalIo } from '../../../packages/replica/src/core/journal/journal-io.js'
 import { decodeMark, markFrom } from '../../../packages/replica/src/core/journal/mark.js'
 import { encodeSummaries } from '../../../packages/replica/src/core/journal/summary.js'
+import { ValueStore } from '../../../packages/replica/src/core/journal/values/value-store.js'
+import { ChunkPacker } from '../../../packages/replica/src/core/storage/snapshot/chunk-packer.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
 import { portableOffer } from '../../../packages/replica/src/core/parts/transfer/offer.js'
 import { SnapshotLoader } from '../../../packages/replica/src/core/storage/snapshot/snapshot-loader.js'
@@ -32,11 +34,14 @@ export class JournaledMachine {
   io!: JournalIo
   #snapshot: Snapshot | undefined
   #ids = 0
+  #isCapturing = false
   readonly #changeBytes: number
   readonly #historyBytes: number
+  readonly #hasValueFiles: boolean
   readonly #out = new Writer()
 
-  constructor(changeBytes: number, historyBytes: number) {
+  constructor(changeBytes: number, historyBytes: number, hasValueFiles = false) {
+    this.#hasValueFiles = hasValueFiles
     this.#changeBytes = changeBytes
     this.#historyBytes = historyBytes
     this.#load()
@@ -64,9 +69,10 @@ export class JournaledMachine {
     for (let isRepeated = false; ; isRepeated = true) {
       this.#out.reset()
       this.machine.read(query, 0, query.length, this.#out, position)
+      const reply = this.#takeReply()
       const { wanted } = this.journal
       this.journal.wanted = undefined
-      if (wanted === undefined || isRepeated) return this.#out.take()
+      if (wanted === undefined || isRepeated) return reply
       this.#fetch(wanted)
     }
   }
@@ -84,31 +90,38 @@ export class JournaledMachine {
     return changes.filter(({ index }) => index >= journal.floor)
   }
 
-  snapshot(): Snapshot {
+  /** `meanwhile` runs after the snapshot has begun, and before any key is captured. */
+  snapshot(meanwhile?: () => void): Snapshot {
     const index = this.log.length + 1
     const state = { table: new ClerkTable(nodeBytes), tokens: new TokenTable(), changes: this.journal }
     const image = new StateImage({ ...state, machine: this.machine }, index, 10 * this.log.length, nodeBytes)
-    const journal = this.io.mark(10 * this.log.length, () => undefined)!
+    let marks: Pick<SnapshotHeader, 'journal' | 'values'> | undefined
+    this.io.mark(10 * this.log.length, (durable) => (marks = durable))
     const summaries = encodeSummaries(this.journal.blocks)
+    this.#isCapturing = true
+    meanwhile?.()
+    this.#isCapturing = false
     const chunks: Uint8Array[] = []
     for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) chunks.push(chunk)
     this.runRequests()
-    const sizes = { chunks: chunks.length, totalBytes: chunks.reduce((sum, { length }) => sum + length, 0) }
+    const sizes = { chunks: chunks.length, totalBytes: image.totalBytes }
     const header = {
       snapshotId: `s${index}`,
       index,
       lineage: [],
       ...sizes,
       digest: this.machine.digest,
-      journal,
+      ...marks,
       summaries,
     }
+    this.disk.reclaim(header, chunks)
     return (this.#snapshot = { header, chunks })
   }
 
   /** Garbles what has not been synced, and restarts from the last snapshot and the log. */
   crash(): void {
-    for (const { bytes, isDurable } of [...this.disk.extentsById.values()].flat()) if (!isDurable) bytes.fill(0xff, 3)
+    const extents = [...this.disk.extentsById.values(), this.disk.values.extents].flat()
+    for (const { bytes, isDurable } of extents) if (!isDurable) bytes.fill(0xff, 3)
     this.#load()
   }
 
@@ -118,23 +131,33 @@ export class JournaledMachine {
     const offer = portableOffer(header, markFrom(decodeMark(header.journal!), this.journal.start), nodeBytes)
     const history = Array.from({ length: offer.header.chunks - chunks.length }, (_, i) => {
       const extent = offer.extentOf(chunks.length + i)
-      const read =
-        extent && this.disk.execute({ op: 'read', id: offer.journalId, at: extent.at, length: extent.length })
-      return offer.chunk(chunks.length + i, read)!
+      const block = extent && this.disk.readBlock(offer.journalId, extent.at, extent.length)
+      for (const gap of block?.gaps ?? []) this.disk.values.read(gap, block!.bytes, gap.at)
+      return offer.chunk(chunks.length + i, block?.bytes)!
     })
-    this.#snapshot = { header: offer.header, chunks: [...chunks, ...history] }
+    this.#snapshot = {
+      header: offer.header,
+      chunks: [...chunks.map((chunk) => this.disk.withValues(chunk)), ...history],
+    }
     this.#load()
   }
 
   #load(): void {
     const machine = (this.machine = new KvMachine(nodeBytes, [], this.#historyBytes))
-    const journal = (this.journal = new Journal(this.#changeBytes, ++this.#ids))
+    const options = { disk: this.disk.values, minBytes: 32, cacheBytes: 1_000, startBytes: 100, bufferBytes: 200 }
+    const values = this.#hasValueFiles ? new ValueStore(options, nodeBytes, false) : undefined
+    this.disk.values.truncate(this.#snapshot?.header.values?.end ?? 0)
+    values?.open()
+    if (values !== undefined) values.reply.out = this.#out
+    const journal = (this.journal = new Journal(this.#changeBytes, ++this.#ids, values))
     machine.use(machine.versions.at(-1)!)
     machine.journalUser.attach(journal)
     const { header, chunks = [] } = this.#snapshot ?? {}
     if (header !== undefined) {
       const loader = new SnapshotLoader(new ClerkTable(nodeBytes), new TokenTable(), machine, journal, nodeBytes)
-      for (const chunk of chunks) loader.add(chunk)
+      // Values arrive in the files as in a transfer, or in memory as from the store of an earlier release.
+      const packer = values && this.#ids % 2 === 0 ? new ChunkPacker(values, machine.journalUser.values!) : undefined
+      for (const chunk of chunks) loader.add(packer?.pack(chunk) ?? chunk)
       for (const steps = loader.finish(header); steps.next().done !== true;);
       journal.dropBefore(this.disk.startFor(header))
     }
@@ -149,7 +172,15 @@ export class JournaledMachine {
     this.#out.reset()
     this.journal.index = index
     this.machine.apply(index, 10 * index, operation, 0, operation.length, this.#out, this.journal)
+    const reply = this.#takeReply()
+    if (index % 5 === 0 && this.journal.values?.accepts() === true && !this.#isCapturing)
+      this.machine.journalUser.values!.move(undefined)
     this.runRequests()
+    return reply
+  }
+
+  #takeReply(): Uint8Array {
+    if (this.journal.values !== undefined) finish(this.journal.values.completeReply())
     return this.#out.take()
   }
 

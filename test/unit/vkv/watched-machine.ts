@@ -56,7 +56,7 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
       fakeServices({
         now: 0,
         role: this.#role,
-        machine: this.machine,
+        rules: this.machine,
         bytes: {
           latin1: (b: Uint8Array, start: number, end: number) => (this.counts.names++, nodeBytes.latin1(b, start, end)),
         },

@@ -37,12 +37,19 @@ export async function restoreFiles(
       EXIT.conditionNotMet,
       `${path} holds group ${head.group}, not ${group}. Add it to a running cluster with "coppice group create ${head.group} --restore FILE"`,
     )
-  const { machine, machines, acceptMachineChange: acceptedChanges } = settings
+  const { machine, machines, holdVersion, acceptMachineChange: acceptedChanges } = settings
   const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
   async function* groups(): AsyncGenerator<GroupSource, void, void> {
     for (const file of files) yield* file.groups
   }
-  const restored = await restoreDirectory(groups(), { ...target, machine, machines, acceptedChanges, mergeables })
+  const restored = await restoreDirectory(groups(), {
+    ...target,
+    machine,
+    machines,
+    acceptedChanges,
+    mergeables,
+    holdVersion,
+  })
   if (first?.certificateNames !== undefined) {
     // The replica passes the names to the config servers as soon as the cluster has certificates.
     const { changedNames, storeNames } = await import('@coppice/authority')

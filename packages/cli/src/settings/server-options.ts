@@ -22,6 +22,7 @@ export async function replicaOptionsOf(
     zone: settings.zone,
     clockErrorMs: settings.clockError,
     historyBytes: settings.history,
+    valueCacheBytes: settings.valueCache,
     etcdMetrics: settings.etcdMetrics,
     etcdVersion: settings.etcdVersion,
     etcdClientCa: settings.etcdClientCa === undefined ? undefined : await readClientCa(settings.etcdClientCa),

@@ -111,6 +111,15 @@ const TABLE = {
     isStored: true,
     page: 'operating/history.md#retention',
   },
+  valueCache: {
+    value: 'size',
+    schema: sizeSchema,
+    help: 'the memory for recently read large values; the others are read from the disk',
+    default: '64MiB',
+    only: 'replica',
+    isStored: true,
+    page: 'operating/sizing.md#large-values',
+  },
   etcdMetrics: {
     schema: booleanSchema,
     help: "also export the metrics that etcd's standard alerts use",

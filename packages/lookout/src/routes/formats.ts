@@ -11,7 +11,7 @@ import { sendJson, type Route } from '../http/route.js'
 export interface Formats {
   /** The release at which this replica holds the formats, if any. */
   readonly hold?: Release | undefined
-  /** A group that is still loading is left out. */
+  /** A group that is still loading is left out. One that has value files is listed again, with its store's format. */
   readonly groups: readonly { readonly group: GroupName; readonly format: string }[]
 }
 
@@ -20,7 +20,9 @@ export function formatsRoute(hosted: () => readonly ObservedServer[]): Route {
     for: 'readers',
     answer: ({ response }) => {
       const all = hosted().map((each) => ({ group: each.group, ...each.replica?.() }))
-      const groups = all.flatMap(({ group, format }) => (format === undefined ? [] : [{ group, format }]))
+      const groups = all.flatMap(({ group, format: own, storeFormat }) =>
+        [own, storeFormat].flatMap((format) => (format === undefined ? [] : { group, format })),
+      )
       sendJson(response, { hold: all[0]?.holdVersion, groups } satisfies Formats)
     },
   }

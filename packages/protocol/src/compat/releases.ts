@@ -29,6 +29,8 @@ export const EARLIER_RELEASES: readonly Release[] = RELEASES.map(({ release }) =
  * @internal
  */
 export function releasesReading(name: string): Release[] {
+  // A replica names the format of its store only if it has value files.
+  if (name === 'store/4') return []
   const vkv = Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
   return RELEASES.filter((each) => vkv <= each.vkv && log <= each.log).map(({ release }) => release)

@@ -182,6 +182,8 @@ const NEWS: Readonly<Record<number, News>> = {
     chosen: withoutSize('values'),
     // An older primary postpones no expiry for the trouble of another server.
     trouble: unknown,
+    // An older replica answers that it has no such block, so it supplies no value for a repair.
+    fetchSnapshot: without('block.key'),
     // An older replica does not show the progress of its copy.
     logLeft: unknown,
     // An older config leader may keep a primary that its peers cannot dial.

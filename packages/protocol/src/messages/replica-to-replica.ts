@@ -31,8 +31,11 @@ const fetchSnapshot = z.strictObject({
   minIndex: index.optional(),
   /** The requester has a journal on disk, and asks for the source's journal instead of a portable history. */
   journal: z.boolean().optional(),
-  /** Asks for a chunk of this block of the journal instead of a snapshot. Since protocol 10. */
-  block: z.optional(z.strictObject({ firstIndex: index, length: index, crc: index })),
+  /**
+   * Asks for a chunk of this block of the journal instead of a snapshot. Since protocol 10. With `key` (Latin-1), it asks
+   * for the value that this key has had since `firstIndex`. Since protocol 12.
+   */
+  block: z.optional(z.strictObject({ firstIndex: index, length: index, crc: index, key: z.optional(z.string()) })),
 })
 const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),

@@ -14,6 +14,7 @@ export type ConditionCode =
   | 'poisoned-entry' // a log entry does not finish, and the group rejects calls until an operator skips it
   | 'no-space' // disk or memory is nearly full
   | 'disk-refuses' // the disk has free blocks, but no inodes or quota are left
+  | 'values-lost' // a replica has damaged values that no other server could supply
   | 'rebuilding' // a replica is loading its state
   | 'copying' // a replica is copying the state from another; the message has the progress
   | 'leaving' // a replica waits to be replaced before it stops

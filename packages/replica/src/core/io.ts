@@ -22,6 +22,8 @@ import type {
 import type { Journal } from './journal/journal.js'
 import type { Position } from './journal/record.js'
 import type { JournalDone, JournalEffect } from './journal/requests.js'
+import type { ValueRef } from './journal/values/packing.js'
+import type { ValueMark, ValueOptions } from './journal/values/ports.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import type { TokenTable } from './state/tokens/token-table.js'
 import type { Counts } from './counts.js'
@@ -88,6 +90,7 @@ export interface SnapshotHeader {
   /** The epochs of the entries below `index`, each with its start index. */
   readonly lineage: Lineage
   readonly chunks: number
+  /** The size of the chunks, including the values that they name. */
   readonly totalBytes: number
   readonly digest: string
   /**
@@ -97,6 +100,8 @@ export interface SnapshotHeader {
   readonly journal?: Uint8Array
   /** The summaries of the mark's blocks (journal/summary.ts). They are not sent to other replicas. */
   readonly summaries?: Uint8Array
+  /** Present if the store has value files. It is not sent to other replicas. */
+  readonly values?: ValueMark
 }
 
 /**
@@ -122,7 +127,7 @@ export interface KeptTime {
 export type CommitPoint = readonly [index: Index, epoch: Epoch]
 
 /** @internal Identifies another replica's snapshot that is being copied here. */
-export type SnapshotOrigin = Omit<SnapshotHeader, 'digest' | 'journal' | 'summaries'>
+export type SnapshotOrigin = Omit<SnapshotHeader, 'digest' | 'journal' | 'summaries' | 'values'>
 
 /** @internal The part of a snapshot that was on this disk when the process exited during its transfer. */
 export interface UnfinishedSnapshot {
@@ -257,6 +262,8 @@ export type ReplicaInput =
        * for watchers counts as free.
        */
       readonly freeDiskBytes: number
+      /** The free disk space without any of the store's. Default: `freeDiskBytes`. */
+      readonly bareDiskBytes?: number | undefined
       /** The reason why the disk takes no new data whatever its free space. The disk then counts as full. */
       readonly diskRefusal?: string | undefined
       /** The free memory and the memory limit, or undefined if they are unknown. */
@@ -266,6 +273,8 @@ export type ReplicaInput =
       /** Whether clients have lately had to wait for their connections or logins. */
       readonly hasBacklog?: boolean
     }
+  /** A backup could not read this value. */
+  | { readonly kind: 'valueDamaged'; readonly value: ValueRef }
   /** A slow message to or from another replica has made progress (R6). */
   | { readonly kind: 'progress'; readonly peer: NodeId }
 
@@ -356,6 +365,8 @@ export interface ReplicaOptions {
    * snapshot names. Without it, the journal stays in memory, and snapshots hold the history.
    */
   readonly journalStart?: Position
+  /** Present if the host has value files. Without it, all values stay in memory. */
+  readonly values?: ValueOptions | undefined
   /** The highest commit index that the store has kept with a record. Default: none. */
   readonly storedCommitIndex?: Index | undefined
   /** The statistics of the previous core, which this one continues. Default: new statistics. */

@@ -201,6 +201,8 @@ export const UPKEEP = {
 
 /** Reads and their leases (PROTOCOL 3, 4). */
 export const READS = {
+  /** An answer that waits for the disk counts as at least this size, which limits the length of the disk's queue. */
+  minColdBytes: 16 * 1024,
   /**
    * A clock jump of more than this many ms ends the lease. A smaller jump only shortens the lease, because a wall clock
    * can be adjusted slightly at any time.
@@ -421,6 +423,14 @@ assert(BULK.quietMs < BULK.rateWindowMs, 'progress stays visible when a window e
 
 /** When and how fast snapshots are written (PROTOCOL 7). */
 export const SNAPSHOT = {
+  /** Values in the value files are not rewritten, so the log may grow by this multiple of what a snapshot writes. */
+  logPerWrittenByte: 10,
+  /** They may lengthen the interval beyond `maxWait`, up to this multiple of `snapshotEveryBytes`. */
+  maxWaitWithValues: 8,
+  /** The snapshot of a state with value files is paced as if it had at least this fraction of the interval's size. */
+  pacedPartWithValues: 1 / 3,
+  /** A chunk that names many values and holds little counts as at least this fraction of a piece. */
+  minPieceWeight: 1 / 64,
   /**
    * However large the state is, the log grows by at most this multiple of `snapshotEveryBytes` between two snapshots.
    */
@@ -452,7 +462,7 @@ export const SNAPSHOT = {
   stagger: 0.6,
   /**
    * While another replica is copying from this one, the log may grow by this multiple of `snapshotEveryBytes` between
-   * two snapshots.
+   * two snapshots, or by the size of the value files if that is more.
    */
   maxPin: 8,
   /** The bytes captured at a time. Capturing blocks the event loop, so a piece is smaller than a transfer chunk. */
@@ -533,3 +543,37 @@ assert(SNAPSHOT.maxWait * (1 + SNAPSHOT.stagger / 2) < SNAPSHOT.maxPin, 'a trans
 assert(JOURNAL.maxReadsInFlight * JOURNAL.readAheadPart <= JOURNAL.cachePart, 'reads do not displace each other')
 assert(JOURNAL.reservedBytes > FREE_DISK_WATERMARK_BYTES, 'the history gives way before a write is refused')
 assert(WATCHES.progressEveryBytes <= CHANGE_LOG_BYTES * HISTORY.joinPart, 'a quiet watch resumes in the newest history')
+
+/** The value files (PROTOCOL 7 V1 to V5). */
+export const VALUES = {
+  /** A shorter value stays in memory, where its key takes about a third as much anyway. */
+  minBytes: 512,
+  cacheBytes: 64 * MiB,
+  /** A store begins to use value files when its large values exceed this size, or the cache. */
+  startBytes: 16 * MiB,
+  /** Values are moved from memory only while this much of the disk stays free. It is less than the history leaves. */
+  reservedBytes: 1.5 * FREE_DISK_WATERMARK_BYTES,
+  /** Values are written in buffers of the cache's size, within these limits. A few of them are reused. */
+  minBufferBytes: 4_096,
+  bufferBytes: MiB,
+  maxSpareBuffers: 8,
+  maxWriteBytes: 16 * MiB,
+  /** The conversion waits for the disk when this much is unwritten. */
+  maxPendingBytes: 8 * MiB,
+  /** The work of a read from the page cache. */
+  readWork: 48,
+  /** A query with more values than this is a scan, and does not displace the cache. */
+  maxCachedPerQuery: 16,
+  /** A repair verifies the values within this distance of a damaged one, which covers its file. */
+  verifiedBytes: 64 * MiB,
+  /** The pause of a conversion that cannot proceed, and between two repairs. */
+  waitMs: 200,
+  /** The number of damaged values that are remembered, so that each causes one snapshot. */
+  maxSuspected: 65_536,
+  /** A transfer waits for the disk when the values of this many chunks are not durable. */
+  maxUnsyncedChunks: 32,
+  /** The time that removed files may take to show as free space. */
+  removalMs: 10_000,
+  /** The other servers are asked for a lost value at most this often. */
+  lostRetryMs: 10_000,
+} as const

@@ -194,6 +194,8 @@ export interface StartReplicaOptions {
    */
   readonly snapshotEveryBytes?: number
   readonly minLogBytesKept?: number
+  /** The memory for recently read large values of the key-value store, in bytes for each group. Default: 64 MiB. */
+  readonly valueCacheBytes?: number | undefined
   /**
    * The maximum error of this host's wall clock in milliseconds. If undefined, the replica guarantees no upper bound
    * (`latest`) on the current time.

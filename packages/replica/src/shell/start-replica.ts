@@ -15,7 +15,9 @@ import type { ReplicaStorage } from './store/storage.js'
  * loaded. Rejects with a StartupError that says why the replica cannot start.
  */
 export async function startReplica(options: StartReplicaOptions): Promise<RunningReplica> {
-  const { dataDir, id, group, clusterId, advertise } = options
+  const { dataDir, id, group, clusterId, advertise, valueCacheBytes = 0 } = options
+  if (!Number.isSafeInteger(valueCacheBytes) || valueCacheBytes < 0)
+    throw new RangeError(`valueCacheBytes: ${valueCacheBytes} is not a valid number of bytes`)
   const problem = advertise === undefined ? undefined : advertiseProblem(advertise)
   if (problem !== undefined) throw new RangeError(problem)
   refuseFenced(dataDir)

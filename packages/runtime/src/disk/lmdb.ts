@@ -87,6 +87,8 @@ export interface Lmdb {
    * in the order of the commits (R2).
    */
   commit(writes: () => void, durable: () => void): void
+  /** Resolves when no commit is in flight. */
+  idle(): Promise<void>
   /** Resolves when everything committed is durable and the environment is closed. */
   close(): Promise<void>
 }
@@ -144,6 +146,7 @@ class LmdbEnvironment implements Lmdb {
   #waiting: Commit[] = []
   #running = false
   #failed = false
+  #closed: Promise<void> | undefined
   readonly #onIdle: (() => void)[] = []
 
   constructor(path: string, options: LmdbOptions, wasWritten: boolean, onClosed: () => void) {
@@ -224,8 +227,16 @@ class LmdbEnvironment implements Lmdb {
     if (!this.#running) for (const wake of this.#onIdle.splice(0)) wake()
   }
 
-  async close(): Promise<void> {
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close())
+  }
+
+  async idle(): Promise<void> {
     if (this.#running) await new Promise<void>((resolve) => this.#onIdle.push(resolve))
+  }
+
+  async #close(): Promise<void> {
+    await this.idle()
     await this.#written.close()
     await this.#root.close()
     this.#onClosed()

@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { mkdirSync, readdirSync } from 'node:fs'
 import { open, rename, rm } from 'node:fs/promises'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { EMPTY_BYTES, type GroupName, type Index } from '@coppice/protocol'
 import { loadChanges, readMachineCode } from '@coppice/replica/server'
 import { nodeBytes } from '@coppice/runtime'
@@ -58,13 +58,21 @@ export async function exportStranded(
 
 /** Lists the last state of every key that has changed, in the order of the changes. */
 async function exportKeys(
-  { store, from, isCounted }: StrandedGroup,
+  group: StrandedGroup,
   file: string,
   mergeables: readonly Mergeable[] | undefined,
 ): Promise<ExportedGroup['changes']> {
   const machine = new KvMachine(nodeBytes, mergeables)
-  const { changes, completeFrom } = await loadChanges(store, machine, from)
-  const { keys } = machine
+  const loaded = await loadChanges(group.store, machine, group.from, dirname(file))
+  return writeKeys(group, file, machine, loaded).finally(loaded.close)
+}
+
+async function writeKeys(
+  { from, isCounted }: StrandedGroup,
+  file: string,
+  { keys }: KvMachine,
+  { changes, completeFrom }: Awaited<ReturnType<typeof loadChanges>>,
+): Promise<ExportedGroup['changes']> {
   const written: { version: Index; handle: number }[] = []
   keys.scan(EMPTY_BYTES, 0, 0, false, (handle) => {
     if (keys.versionOf(handle) >= from) written.push({ version: keys.versionOf(handle), handle })

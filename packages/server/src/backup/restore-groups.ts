@@ -2,7 +2,7 @@
 import { cpSync, existsSync, readdirSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { paramsOfNewGroup } from '@coppice/protocol'
-import type { BackupHead, ClusterId, GroupName, GroupSettings, Index, NodeId } from '@coppice/protocol'
+import type { BackupHead, ClusterId, GroupName, GroupSettings, Index, NodeId, Release } from '@coppice/protocol'
 import type { FoundedGroup } from '@coppice/configsvc'
 import { markCodeReplaceable } from '@coppice/machine'
 import { hasOutcomes, type ReplicaMeta } from '@coppice/replica'
@@ -39,6 +39,7 @@ export interface RestoreOptions {
   readonly acceptedChanges?: readonly string[] | undefined
   readonly mergeables?: readonly Mergeable[] | undefined
   readonly above?: Index | undefined
+  readonly holdVersion?: Release | undefined
   /**
    * The id of the new cluster, if the config service's initial state is created together with the replica's data (P8).
    */
@@ -129,6 +130,7 @@ export async function restoreGroups(
       id,
       machine,
       above,
+      holdVersion: options.holdVersion,
       report: note,
       onProgress: showProgress,
       placement,

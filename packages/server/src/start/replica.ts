@@ -27,6 +27,8 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly clockErrorMs?: number | undefined
   /** The size of the previous values of keys to keep, in bytes; 0 disables the history. Default: 512 MiB. */
   readonly historyBytes?: number | undefined
+  /** The memory for recently read large values of the key-value store, in bytes for each group. Default: 64 MiB. */
+  readonly valueCacheBytes?: number | undefined
   /** Keeps a downgrade to this release possible, by refusing operations that need a newer data format. */
   readonly holdVersion?: Release | undefined
   /** The etcd release that the etcd API reports. Default: 3.5.33. */
@@ -117,6 +119,7 @@ export async function serveReplica(options: ServeReplicaOptions): Promise<Runnin
         backups: () => backups?.status,
       },
       holdVersion: options.holdVersion,
+      valueCacheBytes: options.valueCacheBytes,
       adoptGroups: options.adoptGroups ?? true,
       createGroup: groupMaker({ id, machines, archives, ...loading, store, loggerOf }),
       storage: (opened) => {

@@ -1,5 +1,5 @@
-// The simulated files of a replica's journal. Requests complete after a delay, and all except reads in order. A crash
-// loses, tears or garbles what has not been synced.
+// The simulated files of a replica's journal and values. Requests complete after a delay, and all except reads in order.
+// A crash loses, tears or garbles what has not been synced.
 import type { JournalContent, JournalDone, JournalEffect } from '@coppice/replica'
 import type { Kernel } from '../kernel/kernel.js'
 import type { Prng } from '../kernel/prng.js'
@@ -7,6 +7,8 @@ import type { Prng } from '../kernel/prng.js'
 export class JournalDisk {
   /** A factor on the latency. */
   slowness = 1
+  /** While it is set, no value can be written. */
+  isFull = false
   /** The number of reads, and of crashes that damaged the journal's tail. */
   reads = 0
   tornTails = 0
@@ -26,16 +28,24 @@ export class JournalDisk {
   }
 
   execute({ token, request }: JournalEffect, done: (result: JournalDone) => void): void {
-    const isRead = request.op === 'read'
-    const duration = this.#latencyMs * this.slowness * this.#random.exponential(request.op === 'sync' ? 3 : 0.3)
+    const isRead = request.op === 'read' || request.op === 'readValues'
+    // The disk changes its speed, so that values are read both at once and in the background.
+    if (!('id' in request)) this.content.values.isFast = this.slowness === 1 && this.#random.chance(0.5)
+    const duration = this.#latencyMs * this.slowness * this.#random.exponential(request.op.startsWith('sync') ? 3 : 0.3)
     const at = (isRead ? this.#kernel.now : Math.max(this.#kernel.now, this.#busyUntil)) + duration
     if (isRead) this.reads++
     else this.#busyUntil = at
     const crashes = this.#crashes
     this.#kernel.at(at, () => {
       if (crashes !== this.#crashes) return
+      if (this.isFull && request.op === 'appendValues') return done({ kind: 'journalDone', token, error: 'ENOSPC' })
       const bytes = this.content.execute(request)
-      done({ kind: 'journalDone', token, bytes, error: isRead && bytes === undefined ? 'missing bytes' : undefined })
+      done({
+        kind: 'journalDone',
+        token,
+        bytes,
+        error: request.op === 'read' && bytes === undefined ? 'missing bytes' : undefined,
+      })
     })
   }
 
@@ -50,7 +60,9 @@ export class JournalDisk {
     this.#crashes++
     this.#busyUntil = 0
     const random = this.#random
-    const unsynced = [...this.content.extentsById.values()].flat().filter(({ isDurable }) => !isDurable)
+    const unsynced = [...this.content.extentsById.values(), this.content.values.extents]
+      .flat()
+      .filter(({ isDurable }) => !isDurable)
     if (unsynced.length > 0) this.tornTails++
     for (const extent of unsynced) {
       if (random.chance(0.3)) extent.bytes = extent.bytes.subarray(0, random.int(extent.bytes.length + 1))

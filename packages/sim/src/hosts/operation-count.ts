@@ -4,6 +4,8 @@
 import { readU53, writeU53 } from '@coppice/protocol'
 import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 
+/** The length of the piece that holds the count. No piece of the key-value store has it. */
+export const COUNT_BYTES = 8
 const FIRST = 'vkv/3'
 const COUNTING = 'vkv/10 counting'
 /** Digests of the two versions, oldest first. */
@@ -33,14 +35,20 @@ export class OperationCount {
   /** Prepends the operation count to a capture of the state, if the current version counts operations. */
   before(capture: StateCapture): StateCapture {
     if (this.digest !== COUNTING) return capture
-    let head: Uint8Array | undefined = new Uint8Array(8)
+    let head: Uint8Array | undefined = new Uint8Array(COUNT_BYTES)
     writeU53(head, 0, this.value)
     const next = (maxBytes: number): Uint8Array | undefined => {
       const piece = head ?? capture.next(maxBytes)
       head = undefined
       return piece
     }
-    return { next, release: () => capture.release() }
+    return {
+      next,
+      release: () => capture.release(),
+      get gaps() {
+        return capture.gaps
+      },
+    }
   }
 
   loadedBefore(loader: StateLoader): StateLoader {
@@ -50,7 +58,7 @@ export class OperationCount {
       else loader.add(piece)
       isFirst = false
     }
-    return { add, finish: () => loader.finish() }
+    return { add, addPacked: (piece, gaps) => loader.addPacked!(piece, gaps), finish: () => loader.finish() }
   }
 
   withHash(hashing: StateHashing): StateHashing {

@@ -27,6 +27,8 @@ import { ReplicaStore } from './replica-store.js'
 import { fillerOutcomes } from './filler-outcomes.js'
 import { WitnessedMachine, type ApplyWitness } from './witnessed-machine.js'
 
+/** Two or three values fit into the cache, and into a buffer. */
+const TINY_VALUES = { minBytes: 32, cacheBytes: 700, bufferBytes: 120, startBytes: 60 }
 const GROUP = 'main'
 /** The interval in ms between the simulated reports of another group in the same process. */
 const VOICE_MS = 150
@@ -41,6 +43,10 @@ export class ReplicaHost extends Host {
   journalDisk: JournalDisk
   /** Without journal files, the history is in memory and in the snapshots. That is always so for an older program. */
   hasJournalFiles = true
+  /** Only a host with journal files can have value files. */
+  hasValueFiles = false
+  /** The state machine of the current core. */
+  machine: StateMachine | undefined
   /** The free disk space that is reported to the core. */
   freeDiskBytes = FREE_BYTES
   /** Incremented whenever this host gets a new replica core, which happens at a reload and at a restart. */
@@ -179,7 +185,12 @@ export class ReplicaHost extends Host {
     copy.journalDisk.crash()
     copy.#noted = this.#noted && { ...this.#noted, at: this.#noted.at + clock.machine() - this.clock.machine(), by: -1 }
     // The oracle tells the cores of one id apart by their generations.
-    return Object.assign(copy, { name, address, generation: 1_000 * this.around.board!.hosts.length })
+    return Object.assign(copy, {
+      name,
+      address,
+      hasValueFiles: this.hasValueFiles,
+      generation: 1_000 * this.around.board!.hosts.length,
+    })
   }
 
   get facts(): ClusterFacts {
@@ -238,14 +249,18 @@ export class ReplicaHost extends Host {
     const { store } = this
     const { chainRecords } = this.around
     const isNew = this.around.hasTwoVersions && this.speaks === NEWEST_PROTOCOL
+    const { values: disk } = store.journal
+    if (store.unfinished === undefined) disk.truncate(store.snapshot?.values?.end ?? 0)
+    // An older program would refuse a store that has value files. A plan's downgrade changes only the protocol of such a host.
+    const hasFiles = (this.speaks === NEWEST_PROTOCOL && this.hasJournalFiles) || disk.end > 0
     const options: ReplicaOptions = {
       ...this.#options,
       listHistory: this.#listHistory,
       storedCommitIndex: store.commitIndex,
       seed: this.around.random.int(0x7fff_ffff),
       ...(this.speaks === NEWEST_PROTOCOL && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
-      ...(this.speaks === NEWEST_PROTOCOL &&
-        this.hasJournalFiles && { journalStart: store.journal.startFor(store.snapshot) }),
+      ...(hasFiles && { journalStart: store.journal.startFor(store.snapshot) }),
+      ...(hasFiles && this.hasValueFiles && { values: { disk, ...TINY_VALUES } }),
     }
     this.generation++
     this.guarded(() => {
@@ -255,6 +270,7 @@ export class ReplicaHost extends Host {
       if (chainRecords !== undefined) Object.assign(machine, { supervision: fillerOutcomes(chainRecords) })
       const fromDisk = this.#recovered(options, machine)
       this.#node = rebuilt === undefined ? fromDisk : this.#recovered(options, rebuilt)
+      this.machine = rebuilt?.machine ?? machine
       if (rebuilt === undefined) return
       // The state in memory must equal the state that a restart would read.
       const { stateHash } = this.#node.view

@@ -14,6 +14,7 @@ export interface StoreImage {
   readonly snapshot: SnapshotHeader | undefined
   readonly chunks: readonly (readonly [string, Uint8Array[]])[]
   readonly journals: readonly (readonly [number, JournalExtent[]])[]
+  readonly values: { readonly extents: readonly JournalExtent[]; readonly end: number }
 }
 
 /** Called after each durable write, for the oracle. */
@@ -49,6 +50,7 @@ export class ReplicaStore extends StoreContent {
       snapshot: this.snapshot,
       chunks,
       journals,
+      values: { extents: copyOf(this.journal.values.extents), end: this.journal.values.end },
     }
   }
 
@@ -66,7 +68,19 @@ export class ReplicaStore extends StoreContent {
     for (const [id, list] of image.chunks) this.chunksBySnapshot.set(id, list.slice())
     this.journal.extentsById.clear()
     for (const [id, extents] of image.journals) this.journal.extentsById.set(id, copyOf(extents))
+    Object.assign(this.journal.values, { ...image.values, extents: copyOf(image.values.extents) })
     this.destroyed = true
+  }
+
+  /** The copy has no value files, so its chunks hold their values. */
+  override copy(): StoreContent {
+    const copy = super.copy()
+    for (const [id, chunks] of copy.chunksBySnapshot)
+      copy.chunksBySnapshot.set(
+        id,
+        chunks.map((chunk) => chunk && this.journal.withValues(chunk)),
+      )
+    return copy
   }
 
   override apply(write: DiskWrite): void {
@@ -75,6 +89,9 @@ export class ReplicaStore extends StoreContent {
       if (write.kind === 'cutSuffix' && write.setAsideFrom !== undefined)
         this.setAside = [...this.setAside, ...this.records.slice(this.positionOf(write.setAsideFrom))]
       super.apply(write)
+      // A real store removes values later, and fewer.
+      if (write.kind === 'snapshotCommit')
+        this.journal.reclaim(write.header, this.chunksBySnapshot.get(write.header.snapshotId) ?? [])
     } catch (error) {
       if (!(error instanceof InvariantError)) throw error
       throw new Violation('disk', `${this.meta.id}: invariant violated: ${error.message}`)

@@ -18,7 +18,7 @@ import type {
   Job,
 } from '@coppice/replica'
 import { KvMachine } from '@coppice/vkv/core'
-import { OperationCount, TWO_VERSIONS, versionBelow } from './operation-count.js'
+import { COUNT_BYTES, OperationCount, TWO_VERSIONS, versionBelow } from './operation-count.js'
 import { Endings, type PublishedChange } from '../oracle/expiry.js'
 
 export interface ApplyWitness {
@@ -160,11 +160,17 @@ export class WitnessedMachine implements StateMachine {
     const from = out.length
     const begun = this.#machine.slicing.read(buffer, start, end, out, position)
     const version = typeof begun === 'number' ? begun : yield* begun
-    this.#witness.answered(this.#bytes.latin1(out.buffer, from, out.length), version)
+    const answer = out.buffer.slice(from, out.length)
+    const { values } = this.#machine.keys
+    for (const gap of values?.reply.gaps ?? []) values!.peek(gap, answer, gap.at - from)
+    this.#witness.answered(this.#bytes.latin1(answer, 0, answer.length), version)
     return version
   }
   get journalUser(): JournalUser {
-    return this.#machine.journalUser
+    const { journalUser } = this.#machine
+    const values = journalUser.values!
+    const locate: typeof values.locate = (piece) => (piece.length === COUNT_BYTES ? [] : values.locate(piece))
+    return { ...journalUser, values: { ...values, locate } }
   }
   addHistory(piece: Uint8Array): void {
     this.#machine.addHistory(piece)

@@ -17,6 +17,7 @@ import { ENDING_MUTANTS } from './expiry.js'
 import { ETCD_MUTANTS } from './etcd.js'
 import { GRACE_MUTANTS } from './grace.js'
 import { JOURNAL_MUTANTS } from './journal.js'
+import { VALUE_MUTANTS } from './values.js'
 import { LEARN_MUTANTS } from './learn.js'
 import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
@@ -49,6 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MERGE_MUTANTS,
   ...PAST_MUTANTS,
   ...JOURNAL_MUTANTS,
+  ...VALUE_MUTANTS,
   ...ETCD_MUTANTS,
   ...GRACE_MUTANTS,
   ...COUNT_MUTANTS,

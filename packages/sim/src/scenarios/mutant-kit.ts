@@ -251,8 +251,8 @@ export class Scripted {
   }
 
   put(key: string, timeoutMs = 10_000, bytes = 0): Promise<Ending> {
-    const value = this.#script.fresh().padEnd(bytes, '.')
-    return this.calls.put(key, value, value, timeoutMs)
+    const tag = this.#script.fresh().padEnd(bytes, '.')
+    return this.calls.put(key, this.#script.c.sized(tag), tag, timeoutMs)
   }
 
   /** Makes `count` sequential puts, which must succeed. */

@@ -32,6 +32,7 @@ import { PAXOS_SCENARIOS } from './mutant-paxos.js'
 import { ETCD_SCENARIOS } from './mutant-etcd.js'
 import { GRACE_SCENARIOS } from './mutant-grace.js'
 import { JOURNAL_SCENARIOS } from './mutant-journal.js'
+import { VALUE_SCENARIOS } from './mutant-values.js'
 import { PAST_SCENARIOS } from './mutant-past.js'
 import { TOKEN_SCENARIOS } from './mutant-tokens.js'
 import { TXN_SCENARIOS } from './mutant-txns.js'
@@ -57,6 +58,7 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...MERGE_SCENARIOS,
   ...PAST_SCENARIOS,
   ...JOURNAL_SCENARIOS,
+  ...VALUE_SCENARIOS,
   ...ETCD_SCENARIOS,
   ...GRACE_SCENARIOS,
   ...COUNT_SCENARIOS,

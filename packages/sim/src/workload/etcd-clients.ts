@@ -104,7 +104,7 @@ export class EtcdClients {
     const writes = Array.from({ length: 1 + random.int(2) }, (_, i): ModelWrite => {
       const key = `${model.prefix}/${(first + i) % KEYS}`
       const lease = random.chance(0.3) ? model.lease : 0n
-      return random.chance(0.25) ? { key } : { key, value: `v${random.int(1_000)}`, lease }
+      return random.chance(0.25) ? { key } : { key, value: this.#tasks.cluster.sized(`v${random.int(1_000)}`), lease }
     })
     const guessed = model.versionOf(writes[0]!.key) + (random.chance(0.2) ? 1 : 0)
     const holds = guessed === model.versionOf(writes[0]!.key)

@@ -81,7 +81,7 @@ export class PastClients {
     const life = new Life(`past/${++this.#lives}/`)
     for (let written = 1; !this.#tasks.stopping; written++) {
       try {
-        await this.#write(life, host, kv, `v${written}`)
+        await this.#write(life, host, kv, this.#tasks.cluster.sized(`v${written}`))
       } catch (error) {
         if (outcomeOf(error) !== 'not-applied') return
       }

@@ -194,7 +194,7 @@ export class Workload {
   #fresh(client: Client): string {
     const { random } = client
     const padding = random.chance(0.05) ? 'x'.repeat(random.int(1_500)) : ''
-    return `${padding}<${++this.#seq}>`
+    return this.#cluster.sized(`${padding}<${++this.#seq}>`)
   }
   #tag(): string {
     return `<${this.#seq}>`

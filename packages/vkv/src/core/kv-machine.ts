@@ -26,7 +26,7 @@ import { queryDenial, watchDenial } from './access/query-denial.js'
 import { getDirectly } from './etcd/direct-get.js'
 import { eventViews } from './etcd/events.js'
 import { readEtcd } from './etcd/read.js'
-import { isTxnOverMerged } from './native/apply-txn.js'
+import { firstFailedSlowly, isTxnOverMerged } from './native/apply-txn.js'
 import { isPutOverMerged } from './native/apply-write.js'
 import { Merges } from './native/merges/apply-merge.js'
 import { readChanges } from './native/merges/read-changes.js'
@@ -43,6 +43,7 @@ import type { CacheLeases } from './store/cache-leases.js'
 import { endDue } from './store/expiry.js'
 import { captureHistory, HistoryImport } from './store/history/portable-history.js'
 import { KeyStore } from './store/key-store.js'
+import { largeValuesOf } from './store/large-values.js'
 import type { Lifetimes } from './store/lifetimes/lifetimes.js'
 import { returnsExpired } from './store/lifetimes/returns-expired.js'
 import type { SessionTable } from './store/lifetimes/session-table.js'
@@ -90,6 +91,9 @@ import {
   SINCE_USERS,
 } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
+
+/** A transaction with more comparisons is paused between them, because each may wait for the disk. */
+const MAX_READS_AT_ONCE = 8
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
 export class KvMachine implements StateMachine {
@@ -148,8 +152,17 @@ export class KvMachine implements StateMachine {
 
   /** @internal */
   readonly journalUser: JournalUser = {
-    attach: (journal) => this.#store.history.attach((this.#journal = journal)),
-    viewOf: eventViews(() => this.#store.etcd.offset),
+    attach: (journal) => {
+      const { history, keys } = this.#store
+      history.attach((this.#journal = journal))
+      // A state that has keys is about to be replaced.
+      if (journal.values !== undefined && keys.count === 0) keys.storeValuesIn(journal.values)
+    },
+    viewOf: eventViews(
+      () => this.#store.etcd.offset,
+      () => this.#store.history.journal,
+    ),
+    values: largeValuesOf(() => this.#store),
     importHistory: (changes) => {
       const history = this.#import
       this.#import = undefined
@@ -371,6 +384,9 @@ export class KvMachine implements StateMachine {
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
+    if ((op.kind === OP_TXN || op.kind === OP_TXN_TIMED) && op.txn.comparisons > MAX_READS_AT_ONCE)
+      if (store.keys.values?.isInUse === true && store.failedComparison === undefined)
+        return this.#compareFirst(index, elapsedMs, buffer, start, end, out, changes)
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
     if (!store.ttlUnbinds)
@@ -378,6 +394,15 @@ export class KvMachine implements StateMachine {
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
+  }
+
+  /** Applies the parsed transaction, with pauses between its comparisons. */
+  *#compareFirst(...entry: [Index, Millis, Uint8Array, number, number, Writer, ChangeSink]): Job {
+    const store = this.#store
+    store.failedComparison = yield* firstFailedSlowly(this.#op.txn, entry[2], store.keys)
+    const rest = this.#apply(...entry)
+    store.failedComparison = undefined
+    if (rest !== undefined) yield* rest
   }
 
   /** @internal */
@@ -443,6 +468,7 @@ export class KvMachine implements StateMachine {
         const start = out.length
         const result = OPERATIONS[op.kind]!.apply(op, index, b, store, out, changes, this.#merges)
         const isDone = result === undefined ? out.buffer[start] === WRITE_OK : result !== false
+        if (isDone && store.keys.values?.reply.gaps.length) finish(store.keys.values.completeReply())
         if (isDone) once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
         if (typeof result === 'object') return result
       }

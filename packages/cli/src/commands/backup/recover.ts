@@ -192,7 +192,7 @@ async function recover(
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
     const { loadMergeables } = await import('@coppice/server/internal/machines')
     const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
-    await rebuild.prepareRecovery(plan, { mergeables, createsCa: keepsCa === false })
+    await rebuild.prepareRecovery(plan, { mergeables, holdVersion: settings.holdVersion, createsCa: keepsCa === false })
   }
   const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
   const oldData = [survivor.configDir, survivor.replicaDir].map((dir) => join(dir, oldDataDir))

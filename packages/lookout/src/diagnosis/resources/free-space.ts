@@ -1,4 +1,4 @@
-// Finds servers that are out of disk space or memory, or will be within a few days.
+// Finds servers that are out of disk space or memory, or will be within a few days, and disks that have lost values.
 import { findCondition, shortageOf } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import type { ServerSummary } from '../view/server-summary.js'
@@ -11,6 +11,7 @@ const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 
 export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn, conditions }) => [
+    ...lostValues(conditions),
     ...(refusingDisk(conditions) ??
       freeSpaceIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs)),
     ...freeSpaceIn(
@@ -26,6 +27,14 @@ function refusingDisk(conditions: ServerSummary['conditions']): Finding[] | unde
   const refusal = findCondition({ conditions }, 'disk-refuses')
   const next = 'Check the inodes (df -i, du -x --inodes) and the quota there. Remove files, or raise the limit'
   return refusal && [{ name: 'disk', cause: refusal.message, effect: SHORT, next }]
+}
+
+function lostValues(conditions: ServerSummary['conditions']): Finding[] {
+  const loss = findCondition({ conditions }, 'values-lost')
+  const effect = 'Reads of their keys fail there, and that server can supply neither a backup nor a new member'
+  const next =
+    'Check the disk, and replace that server. If no other member has the values, put or delete the keys with the versions that its valueLost events name'
+  return loss === undefined ? [] : [{ name: 'disk', cause: loss.message, effect, next }]
 }
 
 const NEXT = {

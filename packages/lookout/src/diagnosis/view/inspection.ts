@@ -58,6 +58,8 @@ export interface ReplicaVitals {
   readonly diskMs?: number
   /** The group's data format, such as "vkv/6 log/4"; absent while the replica loads its state. */
   readonly format?: string | undefined
+  /** The format of this replica's store, if it limits a downgrade. */
+  readonly storeFormat?: string
   /** The release at which the replica holds the data formats, if any. */
   readonly holdVersion?: Release | undefined
   /** The number of watches, and the largest number on a single connection. */

@@ -3,10 +3,14 @@
 // checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, it is
 // dropped with everything before it.
 import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
+import { BlockReader } from './block-reader.js'
 import type { Journal } from './journal.js'
 import { encodeMark, type Block } from './mark.js'
 import { changeOf, type Position } from './record.js'
 import type { JournalDone, JournalEffect, JournalRequest } from './requests.js'
+import { crcWithGaps } from './values/checksum.js'
+import { pack } from './values/packing.js'
+import type { ValueMark } from './values/ports.js'
 import { JOURNAL } from '../tuning.js'
 
 type OnDone = (done: JournalDone) => void
@@ -26,6 +30,7 @@ export class JournalIo {
   onWork: (() => void) | undefined
   /** Called when the disk has failed or has returned damaged data. */
   onProblem: ((reason: string) => void) | undefined
+  readonly reader: BlockReader
   readonly #journal: Journal
   readonly #crc32: BytesPort['crc32']
   readonly #shareBytes: number
@@ -35,6 +40,8 @@ export class JournalIo {
   /** The newest written blocks, which stay in memory, and their size. */
   readonly #tail: Block[] = []
   #tailBytes = 0
+  /** The blocks up to this position leave memory as soon as they are written. */
+  #evictedTo: Position = -1
   /** The blocks of recent reads, oldest read first, and their size. */
   readonly #cache: (readonly Block[])[] = []
   #cacheBytes = 0
@@ -50,22 +57,27 @@ export class JournalIo {
   #pinnedFrom: Position = Infinity
   #pinnedUntil: Millis = -Infinity
   #isFailing = false
+  /** The position of an open block that lacks a damaged value, and so cannot be stored in a mark. */
+  #unmarkable: Position = -1
 
   /** The journal must have resumed from its mark, if it has one. `shareBytes` is its limit for watchers. */
   constructor(journal: Journal, shareBytes: number, { crc32 }: BytesPort) {
     this.#journal = journal
     this.#shareBytes = shareBytes
     this.#crc32 = crc32
+    this.reader = new BlockReader((request, then) => this.request(request, then), journal.values)
     if (journal.id === undefined) return
     journal.onChange = () => this.onWork?.()
+    if (journal.values !== undefined) journal.values.onRequest = journal.onChange
     this.request({ op: 'keep', id: journal.id })
   }
 
   /** Returns the requests that are due. */
   take(): readonly JournalEffect[] {
-    const { id, start } = this.#journal
+    const { id, start, values } = this.#journal
     if (id === undefined) return this.#effects
     this.#write(id)
+    for (const [request, then] of values?.requests.splice(0) ?? []) this.request(request, ({ error }) => then(error))
     const below = Math.min(start, this.#pinnedFrom)
     if (below > this.#droppedTo) this.request({ op: 'drop', id, below: (this.#droppedTo = below) })
     const effects = this.#effects
@@ -91,17 +103,27 @@ export class JournalIo {
   }
 
   /**
-   * Returns the journal's mark for a snapshot that is taken now, and calls `durable` when all that the mark names is
-   * durable. Returns undefined, and never calls it, if the journal has no disk.
+   * Marks the journal and the value files for a snapshot that is taken now. The journal must have a disk. `durable` is
+   * called in a later step, when all that the marks name is durable, or with undefined if the snapshot must begin again.
    */
-  mark(elapsedMs: Millis, durable: () => void): Uint8Array | undefined {
+  mark(elapsedMs: Millis, durable: (marks: { journal: Uint8Array; values?: ValueMark } | undefined) => void): void {
     const journal = this.#journal
-    const { id } = journal
-    if (id === undefined) return undefined
+    const id = journal.id!
     journal.completeIfFull()
+    journal.completeAt(this.#unmarkable)
     this.#write(id)
-    this.request({ op: 'sync', id }, durable)
-    return encodeMark(journal.mark(elapsedMs))
+    const mark = journal.mark(elapsedMs)
+    const { open } = mark
+    const values = journal.values?.mark(open?.stored?.gaps)
+    this.request({ op: 'sync', id }, () => {
+      if (values === undefined) return durable({ journal: encodeMark(mark) })
+      journal.values!.fill(open?.bytes ?? EMPTY_BYTES, open?.stored?.holes ?? [], (damaged) => {
+        if (damaged.length === 0)
+          return journal.values!.writer.sync(() => durable({ journal: encodeMark(mark), values }))
+        this.#unmarkable = open!.at
+        durable(undefined)
+      })
+    })
   }
 
   /** Reads the block at `position`, which must not be in memory. Calls `then` when it is loaded or has been dropped. */
@@ -127,6 +149,19 @@ export class JournalIo {
     this.copies?.repair(reason)
   }
 
+  /**
+   * Drops the blocks from memory that lack one of these damaged values. Their readers then go to the disk, where such a
+   * block is repaired or given up. Call it only between two entries.
+   */
+  evictLacking(addresses: ReadonlySet<number>): void {
+    const block = this.#journal.blocks.findLast(({ stored }) =>
+      stored?.holes.some((hole) => addresses.has(hole.address)),
+    )
+    if (block === undefined) return
+    this.#journal.completeAt((this.#evictedTo = block.at))
+    this.#trimTail()
+  }
+
   /** Gives up the history below `end`, because a part of it cannot be read. */
   lose(end: Position, reason: string): void {
     if (end <= this.#journal.start) return
@@ -143,6 +178,7 @@ export class JournalIo {
     this.#journal.fitInto(freeBytes - JOURNAL.reservedBytes)
     this.#quietSince ??= now
     if (now - this.#quietSince >= JOURNAL.cacheIdleMs) while (this.#cache.length > 0) this.#evictRead()
+    this.reader.trim(now)
     if (this.#pinnedFrom === Infinity || (now < this.#pinnedUntil && freeBytes >= JOURNAL.reservedBytes)) return
     this.#pinnedFrom = Infinity
     this.onWork?.()
@@ -156,9 +192,11 @@ export class JournalIo {
 
   #write(id: number): void {
     for (const block of this.#journal.unwritten.splice(0)) {
-      const bytes = block.bytes!.subarray(0, block.length)
-      block.crc = this.#crc32(bytes, 0, bytes.length)
-      this.request({ op: 'append', id, at: block.at, bytes }, () => this.#onWritten(block))
+      const { at, length, stored } = block
+      const whole = block.bytes!.subarray(0, length)
+      block.crc = crcWithGaps(this.#crc32, whole, length, stored?.gaps)
+      const bytes = stored === undefined ? whole : pack(whole, stored.gaps)
+      this.request({ op: 'append', id, at, bytes, holeBytes: length - bytes.length }, () => this.#onWritten(block))
     }
   }
 
@@ -167,12 +205,19 @@ export class JournalIo {
     this.#journal.writtenTo = block.at + block.length
     this.#tail.push(block)
     this.#tailBytes += block.length
-    while (this.#tailBytes > this.#shareBytes * JOURNAL.tailPart) {
+    this.#trimTail()
+  }
+
+  #trimTail(): void {
+    while (
+      this.#tailBytes > this.#shareBytes * JOURNAL.tailPart ||
+      (this.#tail[0]?.at ?? Infinity) <= this.#evictedTo
+    ) {
       const oldest = this.#tail.shift()!
       this.#tailBytes -= oldest.length
       // A queued message may point into a block that holds one large record.
       if (!isOneRecord(oldest)) this.#journal.recycle(oldest.bytes!)
-      oldest.bytes = undefined
+      oldest.bytes = oldest.stored = undefined
     }
   }
 
@@ -198,12 +243,11 @@ export class JournalIo {
       }
       for (const block of blocks) this.#reading.add(block)
       this.#readsInFlight++
-      const request = { op: 'read', id: journal.id!, at: first.at, length: end - first.at } as const
-      this.request(request, (done) => this.#onRead(blocks, done))
+      this.reader.read(journal.id!, blocks, (done) => this.#onRead(blocks, done))
     }
   }
 
-  #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error }: JournalDone): void {
+  #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error }: Pick<JournalDone, 'bytes' | 'error'>): void {
     this.#readsInFlight--
     this.#quietSince = undefined
     const [first] = blocks as [Block]

@@ -32,12 +32,17 @@ import {
   type Visit,
 } from './record.js'
 import { summarize } from './summary.js'
+import { crcWithGaps } from './values/checksum.js'
+import { gapAt, type Gap, type ValueRef } from './values/packing.js'
+import type { ValueStore } from './values/value-store.js'
 import { JOURNAL } from '../tuning.js'
 
 /** @internal */
 export class Journal implements ChangeSink {
   /** Names the journal's files. Undefined if it has no disk. */
   id: number | undefined
+  /** Undefined if the host or the state machine keeps all values in memory. */
+  readonly values: ValueStore | undefined
   /** The entry that is being applied. */
   index: Index = 0
   /** All changes from this index on are retained. It never decreases. */
@@ -59,6 +64,8 @@ export class Journal implements ChangeSink {
   /** Buffers that the next blocks reuse. */
   readonly #spare: Uint8Array[] = []
   readonly #filters = new BlockFilters(JOURNAL.filterBytes)
+  /** The blocks that have holes, by their buffers. A buffer may have been reused since. */
+  readonly #withHoles = new WeakMap<Uint8Array, Block>()
   #blocks: Block[] = []
   /** The newest block. It is not complete, so its last record can still be amended. */
   #newest: Block | undefined
@@ -76,8 +83,9 @@ export class Journal implements ChangeSink {
   #blockBytes = 0
 
   /** The journal keeps about `changeLimit` bytes of changes for watchers, even if it keeps no history. */
-  constructor(changeLimit: number = CHANGE_LOG_BYTES, id?: number) {
+  constructor(changeLimit: number = CHANGE_LOG_BYTES, id?: number, values?: ValueStore) {
     this.id = id
+    this.values = values
     this.setLimit(changeLimit)
   }
 
@@ -186,6 +194,45 @@ export class Journal implements ChangeSink {
     return at + UNDO.head + extensionBytes
   }
 
+  /** Completes the undo part that `openUndo` has begun. Its last bytes are this value, which the caller has left out. */
+  endUndoWith(value: ValueRef): void {
+    const block = this.#newest!
+    const at = block.length - this.#reserved - value.length
+    assert(this.#reserved > 0 && at > 0, 'a previous value belongs to an open undo part')
+    if (this.id === undefined) return this.values!.readInto(value, this.opened, at)
+    const { gaps, holes } = (block.stored ??= { gaps: [], holes: [] })
+    const gap = gapAt(at, value)
+    gaps.push(gap)
+    if (this.values!.fromMemory(value, this.opened, at)) return
+    if (holes.push(gap) === 1) this.#withHoles.set(this.opened, block)
+  }
+
+  /** Declares that the payload of the newest change is this value, so that it is not written again. */
+  endChangeWith(value: ValueRef): void {
+    const block = this.#newest!
+    assert(this.#reserved === 0 && block.lastIndex === this.index, 'a new value belongs to the newest change')
+    if (this.id === undefined) return
+    ;(block.stored ??= { gaps: [], holes: [] }).gaps.push(gapAt(block.length - value.length, value))
+  }
+
+  /** Returns the value that the undo part before the change at b[start] lacks, if it lacks one. */
+  holeBefore(b: Uint8Array, start: number): Gap | undefined {
+    const block = this.values?.isInUse === true ? this.#withHoles.get(b) : undefined
+    const holes = block?.bytes === b ? block.stored?.holes : undefined
+    const hole = holes?.[firstWhere(holes, ({ at, length }) => at + length >= start)]
+    return hole !== undefined && hole.at + hole.length === start ? hole : undefined
+  }
+
+  /** Reads the value of `holeBefore` into its place. Returns false if that would take long, or the value is damaged. */
+  fillHoleBefore(b: Uint8Array, start: number): boolean {
+    const hole = this.holeBefore(b, start)
+    if (hole === undefined) return true
+    if (!this.values!.fillUnlessSlow(b, hole)) return false
+    const { holes } = this.#withHoles.get(b)!.stored!
+    holes.splice(holes.indexOf(hole), 1)
+    return true
+  }
+
   /** Drops the oldest blocks that hold only entries below `index`, while the journal exceeds `keptBytes`. */
   dropBelow(index: Index, keptBytes: number): void {
     while (this.#exceeds(keptBytes) && this.#blocks[0]!.lastIndex < index) this.#drop()
@@ -275,11 +322,17 @@ export class Journal implements ChangeSink {
     if (this.#free === 0) this.#complete()
   }
 
+  /** Completes the block at this position, unless it is complete. Call it only between two entries. */
+  completeAt(position: Position): void {
+    if (this.#newest?.at === position) this.#complete()
+  }
+
   /** Describes the journal as it is now. Later appends do not affect the result. */
   mark(elapsedMs: Millis): JournalMark {
     const blocks = this.#blocks.map((block) => ({ ...block }))
     const open = this.#newest === undefined ? undefined : blocks.at(-1)!
     if (open !== undefined && this.#free > 0) open.bytes = open.bytes!.slice(0, open.length)
+    if (open?.stored !== undefined) open.stored = { gaps: [...open.stored.gaps], holes: [...open.stored.holes] }
     const { id = 0, floor, undoFloor, start } = this
     const budgets = { changeBudget: this.#changeLimit, undoBudget: this.#undoBudget }
     return { id, floor, undoFloor, elapsedMs, ...budgets, start, blocks, open }
@@ -305,7 +358,9 @@ export class Journal implements ChangeSink {
 
   /** Hashes all retained records. Members that have the same settings and have lost nothing agree at the same index. */
   hash({ crc32 }: BytesPort): string {
-    const sums = this.#blocks.map(({ bytes, length, crc }) => `${length}:${bytes ? crc32(bytes, 0, length) : crc}`)
+    const sums = this.#blocks.map(
+      ({ bytes, length, crc, stored }) => `${length}:${bytes ? crcWithGaps(crc32, bytes, length, stored?.holes) : crc}`,
+    )
     return `${this.floor}:${sums.join(',')}`
   }
 
@@ -346,6 +401,7 @@ export class Journal implements ChangeSink {
       undoTime,
       undoCount: 0,
       bytes,
+      stored: undefined,
       summary: undefined,
       filter: undefined,
     }
@@ -361,6 +417,7 @@ export class Journal implements ChangeSink {
     if (block.length < this.#free) {
       this.recycle(block.bytes!)
       block.bytes = block.bytes!.slice(0, block.length)
+      if (block.stored !== undefined) this.#withHoles.set(block.bytes, block)
     }
     this.describe(block, block.bytes!)
     this.#newest = undefined

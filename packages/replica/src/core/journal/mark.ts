@@ -7,6 +7,7 @@
 //           u53 first index · u53 last index · u53 undo index · u53 undo time
 import { DecodeError, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
 import type { Position } from './record.js'
+import type { Gap } from './values/packing.js'
 
 const FORMAT = 1
 
@@ -29,6 +30,11 @@ export interface Block {
   undoCount: number
   /** Undefined while the block is only on the disk. The buffer may be longer than the block. */
   bytes: Uint8Array | undefined
+  /**
+   * The values that are in the value files, until a new block leaves memory. `bytes` lack those that are also `holes`,
+   * which are previous values: an overwrite does not wait for the disk.
+   */
+  stored?: { readonly gaps: Gap[]; readonly holes: Gap[] } | undefined
   /** See summary.ts. A block that another replica or an earlier release has written gets it when it is first read. */
   summary?: Uint8Array | undefined
   /** See filter.ts. */
@@ -117,6 +123,7 @@ export function decodeMark(bytes: Uint8Array): JournalMark {
       undoTime,
       undoCount,
       bytes: undefined,
+      stored: undefined,
       summary: undefined,
       filter: undefined,
     })

@@ -1,11 +1,24 @@
 // Defines the requests of a replica's core to the journal's files (PROTOCOL 7). To the host, a journal is a sequence of
 // bytes with an id. The host executes all requests except reads in order.
 import type { Position } from './record.js'
+import type { ValueRequest } from './values/ports.js'
+
+/** @internal */
+export type JournalRequest = BlockRequest | ValueRequest
 
 /** @internal One operation on the files of the journal `id`. */
-export type JournalRequest =
-  /** Discards all bytes from `at` on, and writes `bytes` there. They need not survive a crash until the next `sync`. */
-  | { readonly op: 'append'; readonly id: number; readonly at: Position; readonly bytes: Uint8Array }
+export type BlockRequest =
+  /**
+   * Discards all bytes from `at` on, and writes `bytes` there. They need not survive a crash until the next `sync`. They
+   * are followed by `holeBytes` zeros, which need take no space.
+   */
+  | {
+      readonly op: 'append'
+      readonly id: number
+      readonly at: Position
+      readonly bytes: Uint8Array
+      readonly holeBytes?: number
+    }
   /** Writes consecutive blocks at `at` durably, and leaves all other bytes as they are. */
   | { readonly op: 'fill'; readonly id: number; readonly at: Position; readonly blocks: readonly Uint8Array[] }
   /**
@@ -20,8 +33,14 @@ export type JournalRequest =
       readonly to: Position
     }
   | { readonly op: 'sync'; readonly id: number }
-  /** Reads bytes whose append has completed. */
-  | { readonly op: 'read'; readonly id: number; readonly at: Position; readonly length: number }
+  /** Reads bytes whose append has completed. If they are blocks of these `lengths`, their holes may hold anything. */
+  | {
+      readonly op: 'read'
+      readonly id: number
+      readonly at: Position
+      readonly length: number
+      readonly lengths?: readonly number[]
+    }
   /** Allows the bytes below `below` to be removed. */
   | { readonly op: 'drop'; readonly id: number; readonly below: Position }
   /** Removes all other journals. */
@@ -34,7 +53,7 @@ export interface JournalEffect {
   readonly request: JournalRequest
 }
 
-/** @internal A failure does not stop the replica, because its state does not depend on the journal. */
+/** @internal The failure of a `BlockRequest` does not stop the replica, because its state depends on no block. */
 export interface JournalDone {
   readonly kind: 'journalDone'
   readonly token: number

@@ -3,6 +3,7 @@ import { assert, CHANGE_LOG_BYTES } from '@coppice/protocol'
 import type { BytesPort, Millis } from '@coppice/protocol'
 import type { KeptTime, Rebuilt, ReplicaMeta, ReplicaOptions, SnapshotHeader, UnfinishedSnapshot } from '../io.js'
 import { JournalIo } from '../journal/journal-io.js'
+import type { ValueStore } from '../journal/values/value-store.js'
 import { ReplicaNode } from './replica-node.js'
 import type { StateMachine } from '../state/state-machine.js'
 import { StoredState } from '../storage/stored-state.js'
@@ -57,13 +58,17 @@ export class ReplicaLoader {
     return (this.#journalIo ??= new JournalIo(this.#stored.changes, changeLogBytes, this.#bytes))
   }
 
+  get values(): ValueStore | undefined {
+    return this.#stored.changes.values
+  }
+
   /**
    * Completes recovery and returns the core. `unfinished` is the partial snapshot that an interrupted transfer left on
    * the disk. `time` is the log's time as the host last saved it.
    */
   finish(now: Millis, unfinished?: UnfinishedSnapshot, time?: KeptTime): ReplicaNode {
     this.#stored.begin()
-    const { machine, log, table, tokens, changes, applier, snapshotId } = this.#stored
+    const { machine, log, table, tokens, changes, applier, snapshotId, unfinishedValues } = this.#stored
     for (const [epoch, start] of this.#meta.lineage)
       assert(start <= log.nextIndex, `epoch ${epoch} began at ${start}, but the log ends at ${log.nextIndex}`)
     const { journalIo } = this
@@ -77,6 +82,7 @@ export class ReplicaLoader {
       applier,
       snapshotId,
       unfinished,
+      unfinishedValues,
       time,
     }
     return new ReplicaNode(this.#options, machine, this.#bytes, recovered, now)

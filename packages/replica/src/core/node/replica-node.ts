@@ -212,6 +212,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return parts.source.onSnapshotRead(input)
       case 'journalDone':
         return s.recovered.journalIo.onDone(input)
+      case 'valueDamaged':
+        return s.recovered.changes.values?.suspect(input.value)
       case 'apply':
         return this.#nextSlice()
       case 'leave':

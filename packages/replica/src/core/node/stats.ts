@@ -12,6 +12,7 @@ type Needs = Pick<
 
 export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts): ReplicaStats {
   const { counts, log } = s
+  const size = s.state.machineSize
   const leads = s.role.leading && s.role.running
   const { operations = {}, queries = {} } = s.rules.names ?? {}
   // A backup cannot tell whether its primary is idle, and sends only slow heartbeats.
@@ -28,7 +29,7 @@ export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts
     leaseMs: Math.round(lease.left(s.step.now)),
     logBytes: log.bytesKept,
     stateBytes: log.snapshotBytes,
-    machineBytes: s.state.machineSize?.bytes,
+    machineBytes: size && size.bytes + (s.recovered.changes.values?.storedBytes ?? 0),
     freeDiskBytes: s.space.freeDiskBytes,
     memory: s.space.memory,
     refusesForRoom: s.space.ofGroup === undefined ? 0 : 1,

@@ -57,6 +57,11 @@ function conditionsNow(s: Needs, copy: string | undefined): StatusCondition[] {
       code: diskRefusal === undefined ? 'no-space' : 'disk-refuses',
       message: `${s.options.id} ${shortage}`,
     })
+  const lost = s.recovered.changes.values?.lost.size ?? 0
+  if (lost > 0) {
+    const what = lost === 1 ? 'a damaged value' : `${lost} damaged values`
+    conditions.push({ code: 'values-lost', message: `${s.options.id} has ${what} that no other server could supply` })
+  }
   if (!s.role.leading) return conditions
   const { problem } = s.versions
   if (problem !== undefined) conditions.push({ code: 'upgrade-failed', message: problem })

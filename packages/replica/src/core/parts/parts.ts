@@ -31,6 +31,8 @@ import { CopyPace } from './transfer/copy-pace.js'
 import { Fetch } from './transfer/fetch.js'
 import { Snapshots } from './snapshots/snapshots.js'
 import { TransferSource } from './transfer/source.js'
+import { ValueConversion } from './values/conversion.js'
+import { ValueRepair } from './values/repair.js'
 import { Watches } from './watches/watches.js'
 import { Backup } from './writes/backup.js'
 import { ClerkUpkeep } from './writes/clerk-upkeep.js'
@@ -126,6 +128,8 @@ export function createParts(s: Services) {
     copyPace,
     timing,
     alarms: new SpaceAlarms(s),
+    conversion: new ValueConversion(s, snapshots),
+    repair: new ValueRepair(s, blocks, snapshots),
     backfill: new Backfill(s, blocks),
     blocks,
     // The journal is last, because any other part may make a request of it.

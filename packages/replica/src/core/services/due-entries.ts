@@ -71,6 +71,15 @@ export class DueEntries {
     this.any = true
   }
 
+  /** Queues a short step that needs the state, to run between two entries. */
+  between(run: () => void): void {
+    this.add(
+      (function* (): Job {
+        yield run()
+      })(),
+    )
+  }
+
   /** Queues the job that applies consecutive requests of this clerk. */
   run(clerkId: ClerkId, job: Job): void {
     this.add(job)

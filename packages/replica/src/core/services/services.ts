@@ -38,6 +38,8 @@ export interface Recovered {
   readonly applier: Applier
   readonly snapshotId: string
   readonly unfinished: UnfinishedSnapshot | undefined
+  /** The addresses of the values that `unfinished` may name. */
+  readonly unfinishedValues: { readonly from: number; readonly to: number }
   readonly time: KeptTime | undefined
 }
 

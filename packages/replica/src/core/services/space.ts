@@ -18,8 +18,10 @@ export function historyGrowthOf(memory: MemoryRoom): number {
 }
 
 export class Space implements Room {
-  /** The free disk space that would remain after the next snapshot. */
+  /** The free disk space that would remain beside a second copy of the state, such as one from another member. */
   freeDiskBytes = Number.MAX_SAFE_INTEGER
+  /** The free disk space that would remain after the next snapshot, which does not copy the value files. */
+  #besideSnapshot = Number.MAX_SAFE_INTEGER
   /** The reason why the disk takes no new data whatever its free space. */
   diskRefusal: string | undefined
   memory: MemoryRoom | undefined
@@ -34,10 +36,20 @@ export class Space implements Room {
   /** The host's latest measurement of free memory, and the memory that the state had when it arrived. */
   #measured = { freeBytes: -1, stateBytes: 0 }
 
-  /** Takes the host's measurements. `size` is the state's size, if the state machine reports it. */
-  look(freeDiskBytes: number, memory: MemoryRoom | undefined, log: Log, size: MachineSize | undefined): void {
+  /**
+   * Takes the host's measurements. `size` is the state's size in memory, if the state machine reports it, and a copy of
+   * the state needs `valueBytes` more.
+   */
+  look(
+    freeDiskBytes: number,
+    memory: MemoryRoom | undefined,
+    log: Log,
+    size: MachineSize | undefined,
+    valueBytes = 0,
+  ): void {
     const snapshotBytes = size?.bytes ?? log.snapshotBytes + log.bytesSinceSnapshot
-    this.freeDiskBytes = this.diskRefusal !== undefined ? 0 : Math.max(0, Math.floor(freeDiskBytes - snapshotBytes))
+    this.#besideSnapshot = this.diskRefusal !== undefined ? 0 : Math.max(0, Math.floor(freeDiskBytes - snapshotBytes))
+    this.freeDiskBytes = Math.max(0, this.#besideSnapshot - valueBytes)
     if (memory === undefined) this.memory = undefined
     else {
       const { limitBytes } = memory
@@ -53,7 +65,7 @@ export class Space implements Room {
 
   /** Whether the next snapshot, or the rest of one that is being written, fits on the disk. */
   get fitsSnapshot(): boolean {
-    return this.freeDiskBytes >= SPACE.minBesideSnapshot
+    return this.#besideSnapshot >= SPACE.minBesideSnapshot
   }
 
   /**

@@ -23,6 +23,7 @@ import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
 import type { Journal } from '../journal/journal.js'
+import { DamagedValueError, type ValueStore } from '../journal/values/value-store.js'
 import type { Slicing, Job } from './slicing.js'
 import type { Asker, StateMachine } from './state-machine.js'
 import type { Supervision } from './supervision.js'
@@ -68,7 +69,7 @@ export class Applier {
 
   /** The state machine's counter of work. It stays 0 for a machine that does not work in slices. */
   get work(): number {
-    return this.#slicing === undefined ? 0 : this.#slicing.work()
+    return this.#slicing === undefined ? 0 : this.#slicing.work() + (this.#changes.values?.work ?? 0)
   }
 
   /** Applies a whole record that directly follows the current state. The header has been validated. */
@@ -108,6 +109,7 @@ export class Applier {
                 firstIncomplete,
                 bytes,
                 opsStart,
+                false,
               )
             }
             break
@@ -160,7 +162,7 @@ export class Applier {
   /**
    * Executes a run (consecutive requests of one clerk) whose first request is the log entry at `index`. Returns the
    * stored replies of the executed requests. Returns undefined if no request was executed, in which case the entries
-   * change nothing.
+   * change nothing. Unless they `areSent`, replies that are too large to store may be dropped at once.
    */
   *requests(
     session: ClerkSession,
@@ -171,6 +173,7 @@ export class Applier {
     firstIncomplete: RequestId,
     buffer: Uint8Array,
     opsStart: number,
+    areSent = true,
   ): Job<Segment | undefined> {
     const split = this.#split
     session.split(first, count, firstIncomplete, split)
@@ -194,6 +197,8 @@ export class Applier {
     this.#machine.prefetch?.('operation', buffer, opsStart, newTo - first)
     const out = this.#out
     const slicing = this.#slicing
+    const { values } = this.#changes
+    if (values !== undefined) values.reply.out = out
     out.reset()
     let at = opsStart
     let tooLarge = false
@@ -211,9 +216,15 @@ export class Applier {
           if (rest !== undefined) yield* rest
         }
         const length = out.length - head - 5
-        if (length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES) {
-          // Drop this large reply, which would not be stored anyway. Otherwise a batch of small operations could
-          // produce more reply bytes than fit in memory, and crash every replica that applies the batch.
+        // Drop a large reply, which would not be stored anyway. Otherwise a batch of small operations could produce
+        // more reply bytes than fit in memory, and crash every replica that applies the batch.
+        let isDropped = length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES
+        if (values !== undefined && values.reply.gaps.length > 0) {
+          isDropped ||= length > MAX_STORED_REPLY_BYTES && !areSent
+          if (isDropped) values.reply.take()
+          else isDropped = !(yield* completeUnlessDamaged(values))
+        }
+        if (isDropped) {
           out.length = head + 5
           out.buffer[head] = REPLY_FORGOTTEN
           writeU32(out.buffer, head + 1, 0)
@@ -293,6 +304,18 @@ export class Applier {
     session.forgetBelow(firstIncomplete)
     const { knownTo, newTo } = split
     return stored(session, knownTo, newTo, index, 0, skippedReplies(newTo - knownTo))
+  }
+}
+
+/** V3: a damaged value that only a reply needs costs that reply, and is then repaired. */
+function* completeUnlessDamaged(values: ValueStore): Job<boolean> {
+  try {
+    yield* values.completeReply()
+    return true
+  } catch (error) {
+    if (!(error instanceof DamagedValueError)) throw error
+    values.suspect(error.value)
+    return false
   }
 }
 

@@ -4,6 +4,7 @@ import type { Index, Millis } from '@coppice/protocol'
 import type { Journal } from '../journal/journal.js'
 import type { PortableRecord } from '../journal/portable.js'
 import type { WatchView } from '../journal/record.js'
+import type { ValueTable } from '../journal/values/ports.js'
 import type {
   Allowed,
   ChangeSink,
@@ -208,6 +209,8 @@ export interface JournalUser {
   importHistory(changes: Iterable<PortableRecord>): Iterator<void, void> | undefined
   /** Decodes the view of a watch, or returns undefined if it is not valid. The bytes may be kept. */
   viewOf?(stream: number, bytes: Uint8Array): WatchView | undefined
+  /** Present if the state machine keeps its large values in `Journal.values`. */
+  readonly values?: ValueTable
 }
 
 /** Cheaper ways to detect that the members' states have diverged. */

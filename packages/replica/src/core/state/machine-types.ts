@@ -1,5 +1,6 @@
 // The values that a state machine exchanges with its replica.
 import type { Index, Millis, Scope } from '@coppice/protocol'
+import type { Gap } from '../journal/values/packing.js'
 
 /** A consistent image of the state at the moment of `getState`, which is read in pieces while `apply` continues. */
 export interface StateCapture {
@@ -8,6 +9,11 @@ export interface StateCapture {
    * The call must not take more than 5 ms. The bytes are valid until the next call.
    */
   next(maxBytes: number): Uint8Array | undefined
+  /**
+   * The values that the last piece leaves out because they are in the value files, at their offsets in the whole piece.
+   * @internal
+   */
+  readonly gaps?: readonly Gap[] | undefined
   /** Ends the capture, whether or not it is complete. Idempotent. */
   release(): void
 }
@@ -32,6 +38,11 @@ export interface StateLoader {
    * input.
    */
   add(piece: Uint8Array): void
+  /**
+   * Like `add`, for a piece that leaves out values (see `StateCapture.gaps`).
+   * @internal
+   */
+  addPacked?(piece: Uint8Array, gaps: readonly Gap[]): void
   finish(): void
 }
 

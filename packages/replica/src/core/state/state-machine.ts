@@ -131,4 +131,5 @@ export interface MachineRules extends Pick<
   | 'needsNoRoom'
   | 'names'
   | 'repeats'
+  | 'journalUser'
 > {}

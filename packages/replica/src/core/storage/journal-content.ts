@@ -3,22 +3,21 @@ import type { SnapshotHeader } from '../io.js'
 import { decodeMark, storedEnd } from '../journal/mark.js'
 import type { Position } from '../journal/record.js'
 import type { JournalRequest } from '../journal/requests.js'
+import { gapsOf, gapsOfBlock, unpackBlock, unpackChunk } from '../journal/values/packing.js'
+import { ValueContent, type Extent } from './value-content.js'
 
-/** @internal The bytes of one append. */
-export interface JournalExtent {
-  readonly at: Position
-  bytes: Uint8Array
-  /** False if a crash may lose or garble the bytes. */
-  isDurable: boolean
-}
+/** @internal */
+export type JournalExtent = Extent
 
 /** @internal */
 export class JournalContent {
   /** The extents of each journal, in ascending order. */
   readonly extentsById = new Map<number, JournalExtent[]>()
+  readonly values = new ValueContent()
 
   /** Executes a request. A read returns its bytes, or undefined if some are missing. */
   execute(request: JournalRequest): Uint8Array | undefined {
+    if (!('id' in request)) return void this.values.execute(request)
     const { id } = request
     const extents = this.extentsById.get(id) ?? []
     this.extentsById.set(id, extents)
@@ -26,11 +25,13 @@ export class JournalContent {
       case 'read':
         return read(extents, request.at, request.length)
       case 'append': {
-        const { at, bytes } = request
+        const { at, holeBytes = 0 } = request
+        const bytes = new Uint8Array(request.bytes.length + holeBytes)
+        bytes.set(request.bytes)
         while (extents.length > 0 && extents.at(-1)!.at >= at) extents.pop()
         const last = extents.at(-1)
         if (last !== undefined) last.bytes = last.bytes.subarray(0, at - last.at)
-        extents.push({ at, bytes: bytes.slice(), isDurable: false })
+        extents.push({ at, bytes, isDurable: false })
         break
       }
       case 'fill':
@@ -58,6 +59,28 @@ export class JournalContent {
         for (const other of this.extentsById.keys()) if (other !== id) this.extentsById.delete(other)
     }
     return undefined
+  }
+
+  /** Returns a block with the gaps that remain to be filled, or undefined if it is missing. */
+  readBlock(id: number, at: Position, length: number): ReturnType<typeof unpackChunk> | undefined {
+    const bytes = this.execute({ op: 'read', id, at, length })
+    return bytes && { bytes, gaps: unpackBlock(bytes) }
+  }
+
+  /** Returns a stored chunk of a snapshot with its values. */
+  withValues(chunk: Uint8Array): Uint8Array {
+    const { bytes, gaps } = unpackChunk(chunk)
+    this.values.execute({ op: 'readValues', into: bytes, gaps })
+    return bytes
+  }
+
+  /** Removes every value that a store with this snapshot may remove (V4). */
+  reclaim({ journal, values }: SnapshotHeader, chunks: readonly Uint8Array[]): void {
+    if (values === undefined) return
+    const { id = 0, blocks = [], open } = (journal && decodeMark(journal)) ?? {}
+    const stored = blocks.flatMap((block) => (block === open ? [] : (this.execute({ op: 'read', id, ...block }) ?? [])))
+    const named = [...chunks.flatMap(gapsOf), ...stored.flatMap(gapsOfBlock)]
+    this.values.keepOnly(values.end, new Map([...named.map((v) => [v.address, v.length] as const), ...values.open]))
   }
 
   /** Returns the position from which this has the journal that a snapshot names. */

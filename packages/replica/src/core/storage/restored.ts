@@ -73,12 +73,19 @@ export function restoredSnapshot(
   const snapshotId = `restored.${index}`
   function* writes(): Generator<DiskWrite, void, void> {
     let chunks = 0
-    let totalBytes = 0
-    for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) {
-      totalBytes += chunk.length
+    for (let chunk = image.next(); chunk !== undefined; chunk = image.next())
       yield { kind: 'snapshotChunk', snapshotId, chunk: chunks++, bytes: chunk }
+    const { totalBytes } = image
+    const values = state.changes.values?.mark()
+    const header = {
+      snapshotId,
+      index,
+      lineage: GENESIS_LINEAGE,
+      chunks,
+      totalBytes,
+      digest: versions.current,
+      ...(values && { values }),
     }
-    const header = { snapshotId, index, lineage: GENESIS_LINEAGE, chunks, totalBytes, digest: versions.current }
     yield { kind: 'snapshotCommit', header }
   }
   return { writes: writes(), giveBack: (chunk) => image.giveBack(chunk) }

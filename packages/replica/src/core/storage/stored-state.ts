@@ -12,12 +12,13 @@ import { finish } from '../state/slicing.js'
 import type { StateMachine } from '../state/state-machine.js'
 import { scanRecord } from '../state/supervision.js'
 import { Versions } from '../state/versions.js'
+import { valueStoreFor } from './snapshot/chunk-packer.js'
 import { SnapshotLoader } from './snapshot/snapshot-loader.js'
 
 /** The replica options that affect the state. */
 export type StateOptions = Pick<
   ReplicaOptions,
-  'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat' | 'holdVersion' | 'journalStart'
+  'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat' | 'holdVersion' | 'journalStart' | 'values'
 > & { readonly seed?: number }
 
 /**
@@ -33,6 +34,8 @@ export class StoredState {
   readonly versions: Versions
   readonly applier: Applier
   readonly log: Log
+  /** The addresses between the snapshot's values and the log's, which only a partly fetched snapshot can name. */
+  readonly unfinishedValues = { from: 0, to: 0 }
   readonly #lineage: Lineage
   readonly #bytes: BytesPort
   #snapshot: { header: SnapshotHeader; loader: SnapshotLoader; next: number } | undefined
@@ -55,8 +58,11 @@ export class StoredState {
     this.tokens = this.#rebuilt?.tokens ?? new TokenTable()
     const { changeLogBytes, journalStart, seed = 0 } = options
     this.#journalStart = journalStart ?? 0
+    const id = journalStart === undefined ? undefined : seed >>> 0
     this.changes =
-      this.#rebuilt?.changes ?? new Journal(changeLogBytes, journalStart === undefined ? undefined : seed >>> 0)
+      this.#rebuilt?.changes ?? new Journal(changeLogBytes, id, valueStoreFor(this.machine, options, bytes))
+    this.changes.values?.open()
+    this.unfinishedValues.to = this.changes.values?.writer.end ?? 0
     if (this.#rebuilt === undefined) this.machine.journalUser?.attach(this.changes)
     this.versions = new Versions(this.machine, options.newestLogFormat, options.holdVersion)
     this.applier = new Applier(this.machine, this.versions, this.table, this.tokens, this.changes, bytes)
@@ -134,6 +140,12 @@ export class StoredState {
 
   #startAt(header: SnapshotHeader, elapsedMs: Millis): void {
     const { log } = this
+    const { values } = this.changes
+    this.unfinishedValues.from = header.values?.end ?? 0
+    if (values !== undefined) {
+      values.atSnapshot = values.totals
+      values.incoming = { bytes: Math.max(0, this.unfinishedValues.to - this.unfinishedValues.from), until: Infinity }
+    }
     if (header.journal !== undefined) this.changes.intactFrom = this.#journalStart
     log.nextIndex = log.base = log.snapshotIndex = header.index
     this.versions.ofSnapshot = header.digest

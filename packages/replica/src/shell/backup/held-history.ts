@@ -2,12 +2,14 @@
 // therefore complete in itself, and every release since 0.2.0 can restore it.
 import { nodeBytes } from '@coppice/runtime'
 import { decodeMark, markFrom, storedEnd } from '../../core/journal/mark.js'
+import { unpackBlock } from '../../core/journal/values/packing.js'
 import { portableOffer } from '../../core/parts/transfer/offer.js'
 import type { JournalFiles } from '../store/journal-files.js'
 import type { HeldStore } from '../store/storage.js'
+import type { ValueFiles } from '../values/value-files.js'
 
 /** The result's chunks must be read in order. `held` is released if this throws. */
-export function withHistory(held: HeldStore, files: JournalFiles): HeldStore {
+export function withHistory(held: HeldStore, files: JournalFiles, values: ValueFiles): HeldStore {
   const { snapshot } = held
   if (snapshot?.journal === undefined) return held
   try {
@@ -21,8 +23,10 @@ export function withHistory(held: HeldStore, files: JournalFiles): HeldStore {
       async readSnapshot(chunk) {
         if (chunk < snapshot.chunks) return held.readSnapshot(chunk)
         const extent = offer.extentOf(chunk)
+        const block = extent && (await journal.read(extent.at, extent.length, [extent.length]))
+        if (block !== undefined) await values.execute({ op: 'readValues', into: block, gaps: unpackBlock(block) })
         // Damaged history must not prevent a backup of the state.
-        return offer.chunk(chunk, extent && (await journal.read(extent.at, extent.length))) ?? offer.without(chunk)
+        return offer.chunk(chunk, block) ?? offer.without(chunk)
       },
       release() {
         journal.release()

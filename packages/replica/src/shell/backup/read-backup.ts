@@ -43,7 +43,10 @@ export async function readBackup(
   group?: GroupName,
 ): Promise<BackupHead> {
   const reading = new Reading(taker)
-  for await (const block of readBlocks(streamOfGroup(source, group))) reading.take(block)
+  for await (const block of readBlocks(streamOfGroup(source, group))) {
+    reading.take(block)
+    await reading.pause()
+  }
   return reading.head!
 }
 
@@ -82,6 +85,10 @@ class Reading {
 
   constructor(taker: BackupTaker) {
     this.#taker = taker
+  }
+
+  pause(): Promise<void> | undefined {
+    return this.#sink.pause?.()
   }
 
   take(block: Block): void {

@@ -1,7 +1,7 @@
 // Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from that
 // replica.
 import { MIN_LOG_BYTES_KEPT } from '@coppice/protocol'
-import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, StoreId } from '@coppice/protocol'
+import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
 import type { ReplicaMeta } from '../../core/io.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
@@ -14,6 +14,7 @@ import type { MakeMachine } from '../options.js'
 import { BackupError } from './blocks.js'
 import { readBackup } from './read-backup.js'
 import { beginRestore, endRestore } from './restore-mark.js'
+import { RestoredValues } from './restored-values.js'
 
 /** The maximum number of bytes that are queued for the disk at a time. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
@@ -44,6 +45,8 @@ export interface RestoreReplicaOptions {
    * only if it is above 2^44.
    */
   readonly above?: Index | undefined
+  /** Creates a store that this release can open, if it can read the backup. Default: no limit. */
+  readonly holdVersion?: Release | undefined
   /** @internal */
   readonly placement?: Placement | undefined
 }
@@ -80,13 +83,19 @@ export interface RestoredReplica {
  * @internal
  */
 export async function restoreReplica(options: RestoreReplicaOptions): Promise<RestoredReplica> {
-  const { backup, state } = await loadBackup(options)
-  return createStore(backup, state, options).finally(() => closeMachine(state))
+  const values = new RestoredValues(options.dataDir)
+  try {
+    const { backup, state } = await loadBackup(options, values)
+    return await createStore(backup, state, values, options).finally(() => closeMachine(state))
+  } finally {
+    await values.discard()
+  }
 }
 
 async function createStore(
   backup: BackupHead,
   state: StoredState,
+  values: RestoredValues,
   options: RestoreReplicaOptions,
 ): Promise<RestoredReplica> {
   const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
@@ -96,6 +105,7 @@ async function createStore(
     throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
   makeDirectory(dataDir)
   beginRestore(dataDir)
+  await values.install(state.changes.values)
   const store = await openReplicaStore(dataDir, { id, group: as ?? backup.group, within })
   const restored = { ...store.meta, restored: { cluster: backup.cluster, index: backup.index } }
   const meta =
@@ -116,9 +126,10 @@ export const closeMachine = (state: StoredState | undefined): void => state?.mac
 
 /** Reads and checks the whole file, and returns the state of one group. The caller must call `closeMachine`. */
 export async function loadBackup(
-  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report' | 'onProgress'>,
+  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report' | 'onProgress' | 'holdVersion'>,
+  files?: RestoredValues,
 ): Promise<{ backup: BackupHead; state: StoredState }> {
-  const { machine, report = () => undefined } = options
+  const { machine, holdVersion, report = () => undefined } = options
   let state!: StoredState
   try {
     const backup = await readBackup(
@@ -127,13 +138,15 @@ export async function loadBackup(
         if (options.group !== undefined && group !== options.group)
           throw new BackupError(`holds group ${group}, not group ${options.group}`)
         const empty = machine(nodeBytes, report)
-        const made = new StoredState({ minLogBytesKept: MIN_LOG_BYTES_KEPT }, lineage, empty, nodeBytes)
+        const settings = { minLogBytesKept: MIN_LOG_BYTES_KEPT, holdVersion, values: files && { disk: files.files } }
+        const made = new StoredState(settings, lineage, empty, nodeBytes)
         state = made
         if (version !== UNKNOWN_VERSION && !made.versions.has(version))
           throw new UnknownVersionError(version, made.versions.names)
         return {
           snapshotChunk: (header, chunk, bytes) => made.addSnapshotChunk(header, chunk, bytes),
           record: (bytes) => made.addRecord(bytes),
+          ...files?.sinkInto(made),
           progress: (phrase) => options.onProgress?.(`reading group ${group}: ${phrase}`),
         }
       },

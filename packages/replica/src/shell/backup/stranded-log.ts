@@ -7,6 +7,7 @@ import { StoredState } from '../../core/storage/stored-state.js'
 import { openReplicaStore } from '../store/open-store.js'
 import type { RecoverySink } from '../store/storage.js'
 import { readBackup } from './read-backup.js'
+import { RestoredValues } from './restored-values.js'
 import type { StoppedStore } from './stopped-store.js'
 
 /** Large enough that replaying a log drops none of its changes. */
@@ -44,21 +45,29 @@ function isWrite(run: Run, bytes: Uint8Array): boolean {
 
 /**
  * Loads the store into the empty `machine`, and returns the changes from the index `from` on. The changes below
- * `completeFrom` are no longer known.
+ * `completeFrom` are no longer known. With a `scratchDir`, the machine's large values are in files there until `close`.
  * @internal
  */
 export async function loadChanges(
   stopped: StoppedStore,
   machine: StateMachine,
   from: Index,
-): Promise<{ readonly changes: readonly Change[]; readonly completeFrom: Index }> {
-  const options = { minLogBytesKept: MIN_LOG_BYTES_KEPT, changeLogBytes: CHANGE_LOG_BYTES }
+  scratchDir?: string,
+): Promise<{ readonly changes: readonly Change[]; readonly completeFrom: Index; close(): Promise<void> }> {
+  const scratch = scratchDir === undefined ? undefined : new RestoredValues(scratchDir)
+  const close = async (): Promise<void> => scratch?.discard()
+  const options = {
+    minLogBytesKept: MIN_LOG_BYTES_KEPT,
+    changeLogBytes: CHANGE_LOG_BYTES,
+    values: scratch && { disk: scratch.files },
+  }
   const state = new StoredState(options, stopped.meta.lineage, machine, nodeBytes)
   // Unlike the store's own snapshot, that of a backup holds the changes before it.
   await readBackup(stopped.backup(), () => ({
     snapshotChunk: (header, chunk, bytes) => state.addSnapshotChunk(header, chunk, bytes),
     record: (bytes) => state.addRecord(bytes),
-  }))
+    ...scratch?.sinkInto(state),
+  })).catch((error: unknown) => close().then(() => Promise.reject(error)))
   state.begin()
   const log = state.changes
   const changes: Change[] = []
@@ -68,7 +77,7 @@ export async function loadChanges(
     Infinity,
     (chunk, start, end) => changes.push(...readChanges(chunk, start, end)) > 0,
   )
-  return { changes, completeFrom: Math.max(from, log.floor) }
+  return { changes, completeFrom: Math.max(from, log.floor), close }
 }
 
 async function replay(dir: string, { meta }: StoppedStore, sink: RecoverySink): Promise<void> {

@@ -110,7 +110,7 @@ export class ReplicaProcess implements RunningServer {
    */
   restore(group: GroupName, spec: GroupSpec): Promise<void> {
     return this.#inTurn(async () => {
-      const { dataDir, id } = this.#options
+      const { dataDir, id, holdVersion } = this.#options
       if (!(await this.#isNew(group, spec))) throw new GroupRefused(`${id} already hosts group ${group}`)
       const directory = directoryOf(dataDir, group)
       let made: StateMachine | undefined
@@ -119,7 +119,14 @@ export class ReplicaProcess implements RunningServer {
         made = await parts.machine.prepareOne?.()
         const machine: MakeMachine = (...args) => made ?? parts.machine(...args)
         const placement = { as: group, within: this.#host.store.meta.storeId }
-        await restoreReplica({ backup: readUpload(dataDir, group), dataDir: directory, id, machine, placement })
+        await restoreReplica({
+          backup: readUpload(dataDir, group),
+          dataDir: directory,
+          id,
+          machine,
+          placement,
+          holdVersion,
+        })
       } catch (error) {
         clearUnborn(dataDir, group)
         throw error instanceof BackupError ? new GroupRefused(`the backup file ${error.message}`) : error
@@ -246,6 +253,7 @@ export class ReplicaProcess implements RunningServer {
       ...(zone === undefined ? {} : { zone }),
       ...(clockErrorMs === undefined ? {} : { clockErrorMs }),
       holdVersion: this.#options.holdVersion,
+      valueCacheBytes: this.#options.valueCacheBytes,
       ...(snapshotEveryBytes === undefined ? {} : { snapshotEveryBytes }),
       ...(minLogBytesKept === undefined ? {} : { minLogBytesKept }),
       ...parts,

@@ -1,4 +1,5 @@
 // Builds a core from the disk, at startup and again on `reload`.
+import { THIS_RELEASE } from '@coppice/protocol'
 import { monotonicMs, nextTurn, nodeBytes, systemClock } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
@@ -9,7 +10,7 @@ import { UnknownVersionError } from '../../core/state/versions.js'
 import { ReplicaLoader } from '../../index.js'
 import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
-import type { JournalStorage, RecoverySink, ReplicaStorage } from '../store/storage.js'
+import type { JournalStorage, RecoverySink, ReplicaStorage, ValueHost } from '../store/storage.js'
 import { damaged } from '../store/store-metadata.js'
 
 /** Progress of a long recovery is logged this often. */
@@ -37,6 +38,7 @@ export interface Loading {
   readonly time: () => KeptTime | undefined
   /** Returns the free disk space, including what the journal could give up. */
   readonly freeDiskBytes: () => number
+  readonly valueHost: ValueHost
   readonly logger: Logger
   /** Returns true once the core is no longer needed. */
   readonly given: () => boolean
@@ -59,8 +61,13 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
     thread === undefined
       ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
       : undefined
+  const disk = machine?.journalUser?.values && (await store.journal?.values?.restart(loading.valueHost))
+  const { holdVersion = THIS_RELEASE } = loading.options
+  if (holdVersion !== THIS_RELEASE && store.journal?.values?.isInUse() === true)
+    logger.warn(`${store.path} already has value files, which ${holdVersion} cannot read`)
   const options = {
     ...loading.options,
+    ...(disk && { values: { disk, cacheBytes: loading.valueHost.cacheBytes } }),
     storedCommitIndex: store.commitIndex,
     ...(store.journal && { journalStart: await store.journal.start() }),
   }
@@ -91,7 +98,7 @@ function sinkInto(
   loader: CoreLoader<HostedCore>,
   machine: StateMachine | undefined,
   cost: Cost,
-  { store, given, freeDiskBytes }: Loading,
+  { store, given, freeDiskBytes, valueHost }: Loading,
 ): RecoverySink {
   let measureAt = 0
   // Replaying the deletes that were made at the memory limit must need no more memory than they did then.
@@ -124,8 +131,10 @@ function sinkInto(
       for (let hasMore = true; hasMore;) {
         goOn()
         hasMore = refusing(store.path, () => loader.loadSome())
-        const { journalIo } = loader
-        journalIo.trim(systemClock.now(), freeDiskBytes() - cost.snapshotBytes)
+        const { journalIo, values } = loader
+        if (values !== undefined) values.freeDiskBytes = valueHost.space().freeBytes
+        const valueBytes = Math.max(0, (values?.storedBytes ?? 0) - (values?.incoming?.bytes ?? 0))
+        journalIo.trim(systemClock.now(), freeDiskBytes() - cost.snapshotBytes - valueBytes)
         const results = journalIo.take().map((effect) => executeJournal(store.journal!, effect))
         for (const result of results) journalIo.onDone(await result)
         if (hasMore) await nextTurn()

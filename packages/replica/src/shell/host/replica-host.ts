@@ -50,12 +50,13 @@ import { FinalSnapshot } from './final-snapshot.js'
 import { LoadingInbox, type ClientInput } from '../../core/parts/inbox/loading-inbox.js'
 import { internalDials } from './internal-dials.js'
 import { Leadership } from './leadership.js'
-import { HostMonitor, type MachineView } from '../monitor/host-monitor.js'
+import { HostMonitor, spaceOf, type MachineView } from '../monitor/host-monitor.js'
 import { executeJournal, loadCore } from './load-core.js'
 import { readAs } from './read-as.js'
 import type { SharedHost, GroupAccess, HostReplicaOptions } from '../options.js'
 import { whyNotReady } from './readiness.js'
 import { StallMeter } from '../monitor/stall-meter.js'
+import { VALUES_STORE_FORMAT } from '../store/store-metadata.js'
 import { TimeFile, TimeKeeper } from '../store/time-notes.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
@@ -348,7 +349,7 @@ export class ReplicaHost implements LivingServer {
       speaks: maxProtocolVersion,
     })
     const { knock } = transport ?? wsTransport
-    const watch = new HostMonitor(dataDir, () => store.heldBytes?.() ?? Promise.resolve(0))
+    const watch = new HostMonitor(dataDir, (free) => store.heldBytes?.(free) ?? Promise.resolve(0))
     return { wire, successors, watch, dialChecks: knock && new DialChecks(id, knock, wire) }
   }
 
@@ -526,6 +527,12 @@ export class ReplicaHost implements LivingServer {
       rebuilt,
       time: () => this.#times.time,
       freeDiskBytes: () => this.#machine.diskBytes,
+      valueHost: {
+        cacheBytes: this.#options.valueCacheBytes,
+        space: () => spaceOf(this.#machine),
+        onDamaged: (value) => this.#driver?.input({ kind: 'valueDamaged', value }),
+        warn: (message) => logger.warn(message),
+      },
       logger,
       given: () => this.life.ended,
     })
@@ -580,7 +587,8 @@ export class ReplicaHost implements LivingServer {
     const { watches = { count: 0, mostOfOne: 0 }, writes = [] } = this.#core?.counted ?? {}
     const diskMs = this.#machine.diskMs
     const formats = { format: this.#core?.format, holdVersion: this.#options.holdVersion }
-    return { watches, writes, ...formats, ...(diskMs === undefined ? {} : { diskMs }) }
+    const stored = this.store.journal?.values?.isInUse() === true && { storeFormat: `store/${VALUES_STORE_FORMAT}` }
+    return { watches, writes, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
   }
 
   #health(sleptMs: number, lateMs: number): ReplicaInput {
@@ -600,6 +608,7 @@ export class ReplicaHost implements LivingServer {
       cpuUsage: cpu.usage,
       cpuMs: cpuUsedMs(),
       freeDiskBytes: this.#machine.diskBytes,
+      bareDiskBytes: this.#machine.bareDiskBytes,
       diskRefusal: this.#machine.diskRefusal,
       memory: this.#machine.memory,
       diskMs: this.#machine.diskMs,

@@ -18,10 +18,12 @@ const MiB = 1024 * 1024
 const SEGMENT_BYTES = 16 * MiB
 const FIRST_SEGMENT_BYTES = MiB
 /**
- * The maximum number of obsolete segment files that are kept for reuse, which is about as many as one snapshot frees.
- * Any further obsolete files are deleted.
+ * This many obsolete segment files are kept for reuse, which is about as many as the snapshot of a small state frees. A
+ * store that reports ample free space keeps as many as its last snapshot has freed, up to a limit, because a new file must
+ * be filled with zeros first.
  */
 const MAX_IDLE_FILES = 8
+const AMPLE = { freeBytes: 4096 * MiB, idleFiles: 80 }
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
@@ -80,6 +82,7 @@ export class SegmentFiles {
   readonly #store: number
   readonly #idle: { readonly path: string; readonly bytes: number }[] = []
   #idleNumber = 0
+  #isAmple = false
   #closed = false
 
   constructor(dir: string, storeId: string) {
@@ -89,9 +92,9 @@ export class SegmentFiles {
     for (const name of readdirSync(dir)) if (IDLE.test(name)) rmSync(join(dir, name))
   }
 
-  /** The total size of the obsolete segment files that are kept for reuse, in bytes. */
+  /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
   get idleBytes(): number {
-    return this.#idle.reduce((sum, { bytes }) => sum + bytes, 0)
+    return this.#idle.slice(-MAX_IDLE_FILES).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** The numbers of the existing segments, in ascending order. */
@@ -191,15 +194,28 @@ export class SegmentFiles {
 
   /**
    * Deletes a segment, or keeps its file for reuse. The durable manifest must no longer reference the segment. The
-   * segment's number is never used again.
+   * segment's number is never used again. `together` is the number of segments that have become obsolete with it.
    */
-  async retire(segment: Segment): Promise<void> {
+  async retire(segment: Segment, together = 1): Promise<void> {
     segment.close()
+    const most = this.#isAmple ? Math.min(together + MAX_IDLE_FILES, AMPLE.idleFiles) : MAX_IDLE_FILES
+    while (this.#idle.length > most) await this.dropIdle()
     // Removing a file of this size takes milliseconds, so it must not run on the event loop.
-    if (this.#idle.length >= MAX_IDLE_FILES || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
+    if (this.#idle.length >= most || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
     const path = join(this.dir, `${++this.#idleNumber}.idle`)
     await rename(segment.path, path)
     this.#idle.push({ path, bytes: segment.capacity })
+  }
+
+  /** Takes a measurement of the free space, and deletes the obsolete files that are kept only while it is ample. */
+  async dropSurplus(freeBytes: number): Promise<void> {
+    this.#isAmple = freeBytes >= AMPLE.freeBytes
+    while (!this.#isAmple && this.#idle.length > MAX_IDLE_FILES) await this.dropIdle()
+  }
+
+  /** Deletes one of the files that are kept for reuse. The last one stays, so that the log can take deletes. */
+  async dropIdle(): Promise<void> {
+    if (this.#idle.length > 1) await rm(this.#idle.pop()!.path)
   }
 
   /** Deletes a segment file that is obsolete, or that an earlier process created but never used. */

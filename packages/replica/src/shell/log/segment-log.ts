@@ -142,7 +142,7 @@ export class SegmentLog {
     // reclaimed.
     for (const segment of dead) this.#segments.splice(this.#segments.indexOf(segment), 1)
     const retired = this.#retiring.then(async () => {
-      for (const segment of dead) await this.#files.retire(segment)
+      for (const segment of dead) await this.#files.retire(segment, dead.length)
     })
     this.#retiring = retired.catch(() => undefined)
     return retired

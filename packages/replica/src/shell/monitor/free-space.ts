@@ -19,14 +19,14 @@ export class FreeSpace {
   /** The free disk space, excluding the space that the store has reserved. */
   bareDiskBytes = Number.MAX_SAFE_INTEGER
   readonly #dir: string | undefined
-  readonly #heldBytes: () => Promise<number>
+  readonly #heldBytes: (freeBytes: number) => Promise<number>
   #timer: Housekeeping | undefined
   /** The unit of the file system's block counts, or undefined until it has been determined. */
   #unit: number | undefined
   #inodeShortage: string | undefined
 
   /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
-  constructor(dir: string | undefined, heldBytes = async (): Promise<number> => 0) {
+  constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number> = async () => 0) {
     this.#dir = dir
     this.#heldBytes = heldBytes
   }
@@ -62,7 +62,7 @@ export class FreeSpace {
       this.#inodeShortage = inodeShortageOf({ files, ffree })
       this.#unit ??= await unitOf(this.#dir!, blocks, bsize)
       this.bareDiskBytes = bavail * this.#unit
-      this.diskBytes = this.bareDiskBytes + (await this.#heldBytes())
+      this.diskBytes = this.bareDiskBytes + (await this.#heldBytes(this.bareDiskBytes))
     } catch {
       // Ignore the error and keep the last measurement, because the store reports disk failures.
     }

@@ -1,6 +1,7 @@
 // Monitors the replica's host: free disk space, free memory and disk latency. The groups of one process share the
 // measurements.
 import type { MemoryRoom } from '@coppice/protocol'
+import type { DiskSpace } from '../store/storage.js'
 import { DiskProbe } from './disk-probe.js'
 import { FreeMemory } from './free-memory.js'
 import { FreeSpace } from './free-space.js'
@@ -8,11 +9,17 @@ import { FreeSpace } from './free-space.js'
 /** @internal The latest measurements. */
 export interface MachineView {
   readonly diskBytes: number
+  /** The free disk space without any that the store has reserved. Default: `diskBytes`. */
+  readonly bareDiskBytes?: number
   /** The reason why the disk takes no new data whatever its free space, such as a quota. */
   readonly diskRefusal?: string | undefined
   readonly memory: MemoryRoom | undefined
   /** The duration of a small durable write. Undefined if it is not known yet, or if there is no disk. */
   readonly diskMs: number | undefined
+}
+
+export function spaceOf({ diskBytes, bareDiskBytes = diskBytes, diskRefusal }: MachineView): DiskSpace {
+  return { freeBytes: bareDiskBytes, isRefused: diskRefusal !== undefined }
 }
 
 export class HostMonitor implements MachineView {
@@ -21,7 +28,7 @@ export class HostMonitor implements MachineView {
   readonly #probe: DiskProbe
 
   /** `heldBytes` returns the disk space that the store has reserved and will reuse. */
-  constructor(dir: string | undefined, heldBytes: () => Promise<number>) {
+  constructor(dir: string | undefined, heldBytes: (freeBytes: number) => Promise<number>) {
     this.#freeSpace = new FreeSpace(dir, heldBytes)
     this.#memory = dir === undefined ? undefined : new FreeMemory()
     this.#probe = new DiskProbe(dir)
@@ -29,6 +36,10 @@ export class HostMonitor implements MachineView {
 
   get diskBytes(): number {
     return this.#freeSpace.diskBytes
+  }
+
+  get bareDiskBytes(): number {
+    return this.#freeSpace.bareDiskBytes
   }
 
   get diskRefusal(): string | undefined {

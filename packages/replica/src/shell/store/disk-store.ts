@@ -1,16 +1,14 @@
-// The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, the journal to its own
-// files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have their own queue, called
-// the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
+// The replica's store (PROTOCOL 7). Log records go to the segment files of the write-ahead log, the journal and the large
+// values to their own files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have
+// their own queue, called the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
 import { stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { assert, CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
+import { dirname } from 'node:path'
+import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
-import { StartupError, type Lmdb, type OpenFile } from '@coppice/runtime/server'
+import { StartupError, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/storage/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
-import { decodeMark, storedEnd } from '../../core/journal/mark.js'
-import { withHistory } from '../backup/held-history.js'
-import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
+import { DiskJournal } from './disk-journal.js'
 import { removeDead } from './dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
@@ -18,22 +16,17 @@ import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
 import { verifyChecksum } from './checksummed-bytes.js'
 import { setAside } from './set-aside.js'
+import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
-import type {
-  HeldStore,
-  JournalStorage,
-  LogSlice,
-  RecoveryProgress,
-  RecoverySink,
-  ReplicaStorage,
-  SnapshotPiece,
-} from './storage.js'
-import { headerOf, StoreImage, type StoreView } from './store-image.js'
-import { damaged, type LogMark } from './store-metadata.js'
+import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
+import { headerOf, storedBytesOf, StoreImage, type StoreView } from './store-image.js'
+import { damaged, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import type { StoreTables } from './store-tables.js'
 
 /** The maximum number of unreferenced snapshot chunks that one transaction removes. */
 const SWEEP_KEYS = 256
+/** lmdb's file is replaced if it exceeds this multiple of its snapshot by this many bytes. */
+const SHRINK = { snapshots: 6, bytes: 32 * 1024 * 1024 }
 const NO_PIECE: SnapshotPiece = { header: undefined, bytes: undefined }
 
 type RecordWrite = Extract<DiskWrite, { kind: 'record' }>
@@ -65,10 +58,10 @@ export class DiskStore implements ReplicaStorage {
   onWritten: (token: number) => void = () => undefined
   onFailed: (reason: string) => void = () => undefined
 
-  readonly #lmdb: Lmdb
+  readonly #lmdb: ShrinkableLmdb
   readonly tables: StoreTables
   readonly #files: SegmentFiles
-  readonly #journalFiles: JournalFiles
+  readonly journal: DiskJournal
   readonly #release: () => void
   #segments!: SegmentLog
   /** The store's state, including the lmdb writes that are queued or in flight. */
@@ -92,6 +85,9 @@ export class DiskStore implements ReplicaStorage {
   readonly #completed: Lanes = { log: 0, bulk: 0 }
   #waiting: Waiting[] = []
   #sweeping = false
+  #isRecovering = false
+  /** The manifest for which the size of lmdb's file has been checked. */
+  #checked: Manifest | undefined
   /**
    * The number of readers that have pinned an earlier durable state. No space is reclaimed until they have finished.
    */
@@ -99,16 +95,18 @@ export class DiskStore implements ReplicaStorage {
   #failure: string | undefined
   #closing = false
 
-  private constructor(
-    lmdb: Lmdb,
-    tables: StoreTables,
-    files: SegmentFiles,
-    journal: JournalFiles,
-    release: () => void,
-  ) {
+  private constructor(lmdb: ShrinkableLmdb, tables: StoreTables, files: SegmentFiles, release: () => void) {
     this.#lmdb = lmdb
     this.#files = files
-    this.#journalFiles = journal
+    this.journal = new DiskJournal(dirname(tables.path), {
+      snapshot: () => headerOf(this.#durable),
+      hold: () => (this.#holds > 0 || this.#closing ? undefined : this.#holdStored()),
+      unfinishedChunks: () => this.#image.unfinishedChunks(),
+      upkeep: (freeBytes) => files.dropSurplus(freeBytes).then(() => this.#shrink(freeBytes)),
+      giveUpSpace: () => files.dropIdle(),
+      hasValuesFormat: () => this.#image.format === VALUES_STORE_FORMAT,
+      fail: (reason) => this.fail(reason),
+    })
     this.tables = tables
     this.#release = release
     this.path = tables.path
@@ -117,8 +115,13 @@ export class DiskStore implements ReplicaStorage {
   }
 
   /** Opens the store. If it is corrupt, throws a StartupError that names the corrupt part. */
-  static async open(lmdb: Lmdb, tables: StoreTables, files: SegmentFiles, release: () => void): Promise<DiskStore> {
-    const store = new DiskStore(lmdb, tables, files, new JournalFiles(join(dirname(tables.path), JOURNAL_DIR)), release)
+  static async open(
+    lmdb: ShrinkableLmdb,
+    tables: StoreTables,
+    files: SegmentFiles,
+    release: () => void,
+  ): Promise<DiskStore> {
+    const store = new DiskStore(lmdb, tables, files, release)
     const { manifest, log } = store.#image
     store.#segments = await SegmentLog.open(
       store.path,
@@ -129,6 +132,10 @@ export class DiskStore implements ReplicaStorage {
         failed: (error) => store.fail(`writing to the log failed: ${error.message}`),
       },
     )
+    await store.journal.open().catch(async (error: unknown) => {
+      await Promise.all([store.#segments.close(), store.journal.close()])
+      throw error
+    })
     store.#end = store.#segments.end(manifest)
     // Finishes any cleanup that a crash interrupted.
     store.#maybeSweep()
@@ -147,22 +154,15 @@ export class DiskStore implements ReplicaStorage {
     return this.#image.unfinished
   }
 
-  readonly journal: JournalStorage = {
-    execute: (request) => this.#journalFiles.execute(request),
-    start: async () => {
-      await this.#journalFiles.drained()
-      const { journal } = this.#durable
-      if (journal === undefined) return 0
-      const mark = decodeMark(journal)
-      return this.#journalFiles.startOf(mark.id, storedEnd(mark))
-    },
-  }
-
-  async heldBytes(): Promise<number> {
+  async heldBytes(freeDiskBytes = Infinity): Promise<number> {
     const { size } = await stat(this.path)
-    const snapshotBytes = this.#durable.manifest.snapshot?.header.totalBytes ?? 0
-    const historyBytes = Math.max(0, this.#journalFiles.bytes - CHANGE_LOG_BYTES)
-    return Math.max(0, size - snapshotBytes) + this.#files.idleBytes + historyBytes
+    const snapshotBytes = storedBytesOf(this.#durable)
+    // Value files cannot use lmdb's free pages. Only the next snapshot can.
+    const unusedBytes = Math.min(
+      Math.max(0, size - snapshotBytes),
+      this.journal.values.isInUse() ? snapshotBytes : Infinity,
+    )
+    return unusedBytes + this.#files.idleBytes + this.journal.heldBytes(freeDiskBytes)
   }
 
   write(token: number, writes: readonly DiskWrite[]): void {
@@ -186,6 +186,7 @@ export class DiskStore implements ReplicaStorage {
   }
 
   async readSnapshot(snapshotId: string, chunk: number): Promise<SnapshotPiece> {
+    if (this.#lmdb.replacing !== undefined) await this.#lmdb.replacing
     if (this.#failure !== undefined) throw failed(this.#failure)
     return this.#reading(() => {
       const { snapshot } = this.#durable.manifest
@@ -196,14 +197,21 @@ export class DiskStore implements ReplicaStorage {
   }
 
   hold(): HeldStore {
+    return this.journal.portable(this.#holdStored())
+  }
+
+  #holdStored(): HeldStore {
     const { meta, manifest } = this.#durable
     const { snapshot } = manifest
     this.#holds++
     let held = true
-    const stored: HeldStore = {
+    return {
       meta,
       snapshot: headerOf(this.#durable),
-      readSnapshot: async (chunk) => this.#reading(() => this.#chunkOf(snapshot!, chunk)),
+      readSnapshot: async (chunk) => {
+        if (this.#lmdb.replacing !== undefined) await this.#lmdb.replacing
+        return this.#reading(() => this.#chunkOf(snapshot!, chunk))
+      },
       readLog: async (from, to, maxBytes) =>
         this.#reading(() => sliceLog(this.#segments, manifest, from, to, maxBytes)),
       release: () => {
@@ -213,7 +221,6 @@ export class DiskStore implements ReplicaStorage {
         if (!this.#closing && this.#failure === undefined) this.#giveBackDead()
       },
     }
-    return withHistory(stored, this.#journalFiles)
   }
 
   /** Resolves once all writes queued before this call are durable, regardless of later ones. */
@@ -239,8 +246,11 @@ export class DiskStore implements ReplicaStorage {
         {},
         () => undefined,
       )
+    this.#isRecovering = true
+    await this.journal.idle()
     await this.drained()
-    await recoverStore(this.tables, this.#segments, this.#durable, sink, known, onProgress)
+    await recoverStore(this.tables, this.#segments, this.journal, this.#durable, sink, known, onProgress)
+    this.#isRecovering = false
   }
 
   async close(): Promise<void> {
@@ -248,7 +258,7 @@ export class DiskStore implements ReplicaStorage {
     // A failure has been reported to onFailed. The files are closed anyway.
     await this.#markEnd().catch(() => undefined)
     await this.#segments.close()
-    await this.#journalFiles.close()
+    await this.journal.close()
     await this.#lmdb.close()
     this.#release()
   }
@@ -259,7 +269,7 @@ export class DiskStore implements ReplicaStorage {
     // No queued write is started any more.
     this.fail(`the store ${this.path} is no longer in use`)
     await this.#segments.close()
-    await this.#journalFiles.close()
+    await this.journal.close()
     await this.#lmdb.close()
     this.#release()
   }
@@ -435,6 +445,21 @@ export class DiskStore implements ReplicaStorage {
 
   #isDurable(log: number, bulk: number): boolean {
     return this.#completed.log >= log && this.#completed.bulk >= bulk
+  }
+
+  /** Replaces lmdb's file if it is far larger than its snapshots need. */
+  async #shrink(freeBytes: number): Promise<void> {
+    const { manifest } = this.#durable
+    const bytes = storedBytesOf(this.#durable)
+    const isUnchanged = (): boolean =>
+      this.#image.manifest === manifest && !this.#closing && !this.#isRecovering && this.#failure === undefined
+    // Without these, the table has the chunks of the committed snapshot and no others.
+    const isBusy = this.#sweeping || this.#holds > 0 || manifest.unfinished.length > 0
+    if (this.#checked === manifest || isBusy || !isUnchanged() || manifest.snapshot?.header.values === undefined) return
+    const neededBytes = SHRINK.snapshots * bytes + SHRINK.bytes
+    if (freeBytes < neededBytes / 2) return
+    this.#checked = manifest
+    if ((await stat(this.path)).size > neededBytes) await this.#lmdb.shrink(isUnchanged)
   }
 
   #maybeSweep(): void {

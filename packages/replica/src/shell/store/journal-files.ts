@@ -1,19 +1,23 @@
 // The files of the journal (PROTOCOL 7). A journal is a sequence of bytes, which is split into files so that its oldest
 // part can be removed. A file's name gives the journal's id and the position of its first byte. The files have no
-// structure of their own, because the snapshot holds the boundaries and the checksums of the blocks.
+// structure of their own, because the snapshot holds the boundaries and the checksums of the blocks. A packed
+// block (V1) is followed by a hole up to its original length, so the files may be sparse.
 import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
 import { link, mkdir, open, rename, rm, writeFile, type FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { retryWhileOutOfFiles, uninitialized } from '@coppice/runtime/server'
+import { retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { contiguousStart } from '../../core/storage/journal-content.js'
 import type { Position } from '../../core/journal/record.js'
-import type { JournalRequest } from '../../core/journal/requests.js'
+import type { BlockRequest } from '../../core/journal/requests.js'
+import { gather, readBlocks } from './journal-reads.js'
+import { writeAll } from './write-all.js'
 
 /** @internal The directory of the journal's files within a data directory. */
 export const JOURNAL_DIR = 'journal'
 
 const FILE_BYTES = 16 * 1024 * 1024
+const PAGE_BYTES = 4_096
 const NAME = /^([0-9a-f]{8})-(\d{16})\.journal$/
 /** The name of a file that fills a gap, until it is complete. */
 const UNFINISHED = 'fill.tmp'
@@ -23,21 +27,32 @@ interface JournalFile {
   readonly id: number
   readonly at: Position
   length: number
+  /** About the part of `length` that takes no space. */
+  holeBytes?: number | undefined
+  /** Whether the file is shorter than `length` for now. It is extended before it is synced. */
+  endsInHole?: boolean
 }
 
-/** Consecutive appends that are written with one system call. */
+/** Adjacent bytes. */
+interface Write {
+  readonly at: Position
+  end: Position
+  readonly buffers: Uint8Array[]
+}
+
+/** Consecutive appends that are written together. */
 interface Batch {
   readonly id: number
   readonly at: Position
   end: Position
-  readonly buffers: Uint8Array[]
+  readonly writes: Write[]
   readonly written: Promise<undefined>
 }
 
 /** Reads a part of a journal, whatever is removed meanwhile. */
 export interface HeldJournal {
   /** Resolves to undefined if some of the bytes are missing. */
-  read(at: Position, length: number): Promise<Uint8Array | undefined>
+  read(at: Position, length: number, lengths?: readonly number[]): Promise<Uint8Array | undefined>
   release(): void
 }
 
@@ -60,7 +75,9 @@ export class JournalFiles {
     this.#dir = dir
     this.#files = (existsSync(dir) ? readdirSync(dir).sort() : []).flatMap((name) => {
       const [, id, at] = NAME.exec(name) ?? []
-      return id === undefined ? [] : { id: parseInt(id, 16), at: Number(at), length: statSync(join(dir, name)).size }
+      if (id === undefined) return []
+      const { size, blocks } = statSync(join(dir, name))
+      return { id: parseInt(id, 16), at: Number(at), length: size, holeBytes: Math.max(0, size - 512 * blocks) }
     })
   }
 
@@ -69,9 +86,19 @@ export class JournalFiles {
     return this.#files.reduce((sum, file) => sum + file.length, 0)
   }
 
-  execute(request: JournalRequest): Promise<Uint8Array | undefined> {
-    if (request.op === 'read') return this.#read(request.id, request.at, request.length)
-    if (request.op === 'append') return this.#queueAppend(request.id, request.at, request.bytes)
+  /** About the part of `bytes` that takes no space. */
+  get holeBytes(): number {
+    return this.#files.reduce((sum, { holeBytes = 0, length }) => sum + Math.min(holeBytes, length), 0)
+  }
+
+  /** Returns the position of a journal's first file, or Infinity. */
+  firstOf(id: number): Position {
+    return this.#files.find((file) => file.id === id)?.at ?? Infinity
+  }
+
+  execute(request: BlockRequest): Promise<Uint8Array | undefined> {
+    if (request.op === 'read') return this.#read(request.id, request.at, request.length, request.lengths)
+    if (request.op === 'append') return this.#queueAppend(request)
     // An append may overtake only a request that cannot affect it.
     if (request.op !== 'drop' || request.below > (this.#batch?.at ?? 0)) this.#batch = undefined
     return this.#queued(async () => {
@@ -109,7 +136,11 @@ export class JournalFiles {
     }
     const readPart = async ({ fd }: (typeof held)[number], into: Uint8Array, offset: number): Promise<number> =>
       (await readAt(fd, into, 0, into.length, offset)).bytesRead
-    return { read: (at, length) => gather(held, at, length, readPart), release }
+    return {
+      read: (at, length, lengths) =>
+        readBlocks(at, length, lengths, (from, into) => gather(held, from, into, readPart)),
+      release,
+    }
   }
 
   /** Waits for the request that is running, and rejects all later ones. No snapshot names what they would write. */
@@ -129,37 +160,41 @@ export class JournalFiles {
   }
 
   /** A write takes a turn of the event loop, and a busy turn produces many blocks, so the waiting ones are joined. */
-  #queueAppend(id: number, at: Position, bytes: Uint8Array): Promise<undefined> {
-    const last = this.#batch
-    if (last?.id === id && last.end === at && at - last.at < FILE_BYTES) {
-      last.buffers.push(bytes)
-      last.end += bytes.length
-      return last.written
+  #queueAppend({ id, at, bytes, holeBytes = 0 }: Extract<BlockRequest, { op: 'append' }>): Promise<undefined> {
+    let batch = this.#batch
+    if (batch?.id !== id || batch.end !== at || at - batch.at >= FILE_BYTES) {
+      const written = this.#queued(async () => {
+        if (this.#batch === batch) this.#batch = undefined
+        await this.#append(batch!)
+        return undefined
+      })
+      batch = this.#batch = { id, at, end: at, writes: [], written }
     }
-    const buffers = [bytes]
-    const written = this.#queued(async () => {
-      if (this.#batch?.buffers === buffers) this.#batch = undefined
-      await this.#append(id, at, buffers)
-      return undefined
-    })
-    this.#batch = { id, at, end: at + bytes.length, buffers, written }
-    return written
+    if (batch.writes.at(-1)?.end !== at) batch.writes.push({ at, end: at, buffers: [] })
+    const write = batch.writes.at(-1)!
+    write.buffers.push(bytes)
+    write.end += bytes.length
+    batch.end = write.end + holeBytes
+    return batch.written
   }
 
-  async #read(id: number, at: Position, length: number): Promise<Uint8Array> {
-    const bytes = await gather(this.#filesWith(id, at, at + length), at, length, async (file, into, offset) => {
-      const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), 'r'))
-      try {
-        return (await handle.read(into, 0, into.length, offset)).bytesRead
-      } finally {
-        await handle.close()
-      }
-    })
+  async #read(id: number, at: Position, length: number, lengths?: readonly number[]): Promise<Uint8Array> {
+    const files = this.#filesWith(id, at, at + length)
+    const handles = new Map<JournalFile, FileHandle>()
+    const readPart = async (file: JournalFile, into: Uint8Array, offset: number): Promise<number> => {
+      const { endsInHole } = file
+      if (!handles.has(file)) handles.set(file, await retryWhileOutOfFiles(() => open(this.#pathOf(file), 'r')))
+      const { bytesRead } = await handles.get(file)!.read(into, 0, into.length, offset)
+      return endsInHole === true ? into.fill(0, bytesRead).length : bytesRead
+    }
+    const bytes = await readBlocks(at, length, lengths, (from, into) => gather(files, from, into, readPart)).finally(
+      () => Promise.all([...handles.values()].map((handle) => handle.close())),
+    )
     if (bytes === undefined) throw new Error(`${this.#dir} lacks some of the bytes from ${at} to ${at + length}`)
     return bytes
   }
 
-  async #append(id: number, at: Position, buffers: Uint8Array[]): Promise<void> {
+  async #append({ id, at, end, writes }: Batch): Promise<void> {
     await this.#remove((file) => file.id === id && file.at >= at)
     let file = this.#files.findLast((each) => each.id === id)
     if (file !== undefined && file.at + file.length > at) {
@@ -173,12 +208,12 @@ export class JournalFiles {
       this.#isDirectoryDurable = false
     }
     const handle = await this.#handleOf(file, 'r+')
-    while (buffers.length > 0) {
-      let { bytesWritten: done } = await handle.writev(buffers, file.length)
-      file.length += done
-      while (buffers.length > 0 && buffers[0]!.length <= done) done -= buffers.shift()!.length
-      if (done > 0) buffers[0] = buffers[0]!.subarray(done)
-    }
+    const calls = writes.map((write) => writeAll(handle, write.buffers, write.at - file.at))
+    for (const result of await Promise.allSettled(calls)) if (result.status === 'rejected') throw result.reason
+    file.length = end - file.at
+    file.endsInHole = writes.at(-1)!.end < end
+    const usedBytes = writes.reduce((sum, write) => sum + write.end - write.at + PAGE_BYTES, 0)
+    file.holeBytes = (file.holeBytes ?? 0) + Math.max(0, end - at - usedBytes)
   }
 
   /** Overwrites the files that overlap the bytes, and creates a file for each gap between them. */
@@ -211,7 +246,7 @@ export class JournalFiles {
   }
 
   /** Gives whole files a second name. A file that reaches beyond the range, or that may still grow, is copied. */
-  async #link({ id, source, from, to }: Extract<JournalRequest, { op: 'link' }>): Promise<void> {
+  async #link({ id, source, from, to }: Extract<BlockRequest, { op: 'link' }>): Promise<void> {
     await this.#remove((file) => file.id === id && file.at < to)
     const newest = this.#files.findLast((file) => file.id === source)
     // The newest come first, because a failure ends the request.
@@ -221,7 +256,7 @@ export class JournalFiles {
       if (length < file.length || file === newest) await this.#insert(id, at, await this.#read(source, at, length))
       else {
         await link(this.#pathOf(file), this.#pathOf({ id, at, length }))
-        this.#add({ id, at, length })
+        this.#add({ ...file, id })
       }
     }
   }
@@ -249,6 +284,7 @@ export class JournalFiles {
 
   async #handleOf(file: JournalFile, flags: 'r+' | 'w'): Promise<FileHandle> {
     if (this.#current?.file === file) return this.#current.handle
+    await this.#extend()
     this.#retire()
     const handle = await retryWhileOutOfFiles(() => open(this.#pathOf(file), flags, 0o600))
     this.#current = { file, handle }
@@ -271,7 +307,15 @@ export class JournalFiles {
     )
   }
 
+  async #extend(): Promise<void> {
+    const { file, handle } = this.#current ?? {}
+    if (file?.endsInHole !== true) return
+    await handle!.truncate(file.length)
+    file.endsInHole = false
+  }
+
   async #sync(): Promise<void> {
+    await this.#extend()
     const error = await this.#retired
     this.#retired = Promise.resolve(undefined)
     await this.#current?.handle.datasync()
@@ -305,20 +349,4 @@ export class JournalFiles {
   #pathOf({ id, at }: JournalFile): string {
     return join(this.#dir, `${id.toString(16).padStart(8, '0')}-${String(at).padStart(16, '0')}.journal`)
   }
-}
-
-/** Reads bytes that may span several files. `readPart` resolves to the number of bytes that it has read. */
-async function gather<F extends JournalFile>(
-  files: readonly F[],
-  at: Position,
-  length: number,
-  readPart: (file: F, into: Uint8Array, offset: number) => Promise<number>,
-): Promise<Uint8Array | undefined> {
-  const out = uninitialized(length)
-  let next = at
-  for (const file of files) {
-    const end = Math.min(at + length, file.at + file.length)
-    if (file.at <= next && next < end) next += await readPart(file, out.subarray(next - at, end - at), next - file.at)
-  }
-  return next === at + length ? out : undefined
 }

@@ -12,12 +12,14 @@ import {
   type StoreId,
 } from '@coppice/protocol'
 import { randomId } from '@coppice/runtime'
-import { STORE_NAMES, lockDataDir, openLmdb, StartupError } from '@coppice/runtime/server'
+import { STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.js'
 import { recordsIn, SegmentFiles } from '../log/segment-files.js'
+import { VALUES_DIR } from '../values/value-files.js'
 import { DiskStore } from './disk-store.js'
 import { JOURNAL_DIR } from './journal-files.js'
 import { FRESH_MANIFEST } from './manifest.js'
+import { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import {
   damaged,
   needMark,
@@ -27,6 +29,7 @@ import {
   STORE_FORMAT,
   STORE_KIND,
   SWITCHED_STORE_FORMAT,
+  VALUES_STORE_FORMAT,
 } from './store-metadata.js'
 import { TABLES, tablesOf, type StoreTables } from './store-tables.js'
 
@@ -37,7 +40,7 @@ export const LOG_DIR = 'log'
 
 /** Whether an entry of a group's directory belongs to its store. lmdb keeps further files beside its own. */
 export function isStoreFile(name: string): boolean {
-  return name === LOG_DIR || name === JOURNAL_DIR || name.startsWith(STORE_FILE)
+  return [LOG_DIR, JOURNAL_DIR, VALUES_DIR].includes(name) || name.startsWith(STORE_FILE)
 }
 
 /** @internal Identifies the replica whose store is opened. */
@@ -72,7 +75,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
     // Once the store is open, it reports its own failures.
     failed.catch(() => undefined)
     const logDir = join(dataDir, LOG_DIR)
-    const lmdb = openLmdb(path, { tables: TABLES, onFailure, used: () => recordsIn(logDir), remedy: REMEDY })
+    const lmdb = new ShrinkableLmdb(path, { tables: TABLES, onFailure, used: () => recordsIn(logDir), remedy: REMEDY })
     const tables = tablesOf(lmdb, path)
     try {
       if (isFresh(tables)) {
@@ -136,9 +139,9 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
   const found = readMark(t, 'format')
   if (found === undefined) throw damaged(t.path, 'the metadata entry "format" is missing')
   if (found.kind !== STORE_KIND) refuse(`holds a store of kind "${found.kind}", not the store of a replica`)
-  if (found.format !== STORE_FORMAT && found.format !== SWITCHED_STORE_FORMAT) {
+  if (![STORE_FORMAT, SWITCHED_STORE_FORMAT, VALUES_STORE_FORMAT].includes(found.format)) {
     refuse(
-      `has store format ${found.format}; this version of Coppice reads formats ${STORE_FORMAT} and ${SWITCHED_STORE_FORMAT}`,
+      `has store format ${found.format}; this version of Coppice reads formats ${STORE_FORMAT} to ${VALUES_STORE_FORMAT}`,
     )
   }
   const meta = needMark(t, 'meta')

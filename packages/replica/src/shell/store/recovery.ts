@@ -1,8 +1,9 @@
-// Reads the whole store and verifies every byte, in slices between which the process's sockets and timers can run.
+// Reads the snapshot and the log and verifies every byte, in slices between which sockets and timers can run.
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
 import type { SegmentLog } from '../log/segment-log.js'
 import { verifyChecksum } from './checksummed-bytes.js'
+import type { DiskJournal } from './disk-journal.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
 import { headerOf, type StoreView } from './store-image.js'
 import { damaged } from './store-metadata.js'
@@ -19,12 +20,13 @@ type OnProgress = (progress: RecoveryProgress) => void
 export async function recoverStore(
   t: StoreTables,
   log: SegmentLog,
+  journal: DiskJournal,
   view: StoreView,
   sink: RecoverySink,
   known: string | undefined,
   onProgress: OnProgress,
 ): Promise<void> {
-  if (known === undefined) await recoverSnapshot(t, view, sink, onProgress)
+  if (known === undefined) await recoverSnapshot(t, journal, view, sink, onProgress)
   else assert(view.manifest.snapshot?.header.snapshotId === known, `snapshot ${known} is the one on the disk`)
   await sink.pause?.()
   await recoverLog(log, view, sink, onProgress)
@@ -32,6 +34,7 @@ export async function recoverStore(
 
 async function recoverSnapshot(
   t: StoreTables,
+  journal: DiskJournal,
   view: StoreView,
   sink: RecoverySink,
   onProgress: OnProgress,
@@ -49,6 +52,7 @@ async function recoverSnapshot(
     const piece = verifyChecksum(sealed)
     if (piece === undefined)
       throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is damaged (its checksum does not match)`)
+    journal.checkValuesOf(piece)
     sink.snapshotChunk(header, chunk, piece)
     bytes += piece.length
     if (monotonicMs() < sliceEnd) continue

@@ -2,6 +2,8 @@
 import type { Index } from '@coppice/protocol'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
+import type { ValueRef } from '../../core/journal/values/packing.js'
+import type { ValueDisk } from '../../core/journal/values/ports.js'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
 
 /** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
@@ -27,10 +29,37 @@ export interface RecoverySink {
 
 /** @internal The files of a replica's journal. */
 export interface JournalStorage {
-  /** Resolves to the bytes of a read. A failure does not stop the store. */
+  /** Resolves to the bytes of a read. */
   execute(request: JournalRequest): Promise<Uint8Array | undefined>
   /** Resolves to the position from which the files have the journal that the committed snapshot names. */
   start(): Promise<Position>
+  /** Without it, all values stay in memory. */
+  readonly values?: ValueStorage
+}
+
+/** @internal The value files of a replica. */
+export interface ValueStorage {
+  /** Whether the store has value files, which earlier releases cannot read. */
+  isInUse(): boolean
+  /** Prepares the files for a new core. All writes of the store must be durable. */
+  restart(host: ValueHost): Promise<ValueDisk>
+}
+
+/** @internal The space of a store's disk. */
+export interface DiskSpace {
+  readonly freeBytes: number
+  /** Whether the disk takes no new data whatever its free space. */
+  readonly isRefused: boolean
+}
+
+/** @internal What the value files need from the replica that uses them. */
+export interface ValueHost {
+  readonly cacheBytes: number | undefined
+  /** Returns the latest measurement. Space that the store could give up does not count. */
+  space(): DiskSpace
+  /** Called when a backup cannot read a value. */
+  onDamaged(value: ValueRef): void
+  warn(message: string): void
 }
 
 /**
@@ -79,9 +108,9 @@ export interface ReplicaStorage {
   readonly journal?: JournalStorage
   /**
    * Returns the number of bytes in the store's files that the log and the next snapshot can claim: unused space, and
-   * history. Without this method, the number is taken to be 0.
+   * history. `freeDiskBytes` is the disk's free space. Without this method, the number is taken to be 0.
    */
-  heldBytes?(): Promise<number>
+  heldBytes?(freeDiskBytes?: number): Promise<number>
   /**
    * Called once per `write`, in the order of the calls, when the writes are durable. Set once,
    * before the first write.

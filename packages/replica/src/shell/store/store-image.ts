@@ -2,6 +2,7 @@
 // in order, and asserts the core's contract: truncations at record boundaries, and snapshots with all their chunks.
 import { assert, CHUNK_BYTES, unreachable, type Index } from '@coppice/protocol'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
+import { isPacked } from '../../core/journal/values/packing.js'
 import { SpareBytes } from '../../core/storage/snapshot/spare-bytes.js'
 import type { SegmentLog } from '../log/segment-log.js'
 import {
@@ -13,9 +14,9 @@ import {
   dropSnapshot,
   type Manifest,
 } from './manifest.js'
-import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
+import { SEAL_BYTES, verifyChecksum, withChecksum } from './checksummed-bytes.js'
 import { needMark, putJournalMark, putMark, readJournalMark, readManifest } from './store-metadata.js'
-import { STORE_KIND, SWITCHED_STORE_FORMAT, type LogMark } from './store-metadata.js'
+import { STORE_KIND, SWITCHED_STORE_FORMAT, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
 
 /** The part of the store's metadata that readers need. */
@@ -34,6 +35,12 @@ export function headerOf({ manifest, journal, summaries }: StoreView): SnapshotH
     : { ...manifest.snapshot.header, ...(journal && { journal }), ...(summaries && { summaries }) }
 }
 
+/** Returns about the size that the committed snapshot has in lmdb. */
+export function storedBytesOf({ manifest }: StoreView): number {
+  const { totalBytes = 0, values } = manifest.snapshot?.header ?? {}
+  return Math.max(0, totalBytes - (values?.bytes ?? 0))
+}
+
 export class StoreImage implements StoreView {
   readonly #tables: StoreTables
   meta: ReplicaMeta
@@ -41,6 +48,7 @@ export class StoreImage implements StoreView {
   journal: Uint8Array | undefined
   summaries: Uint8Array | undefined
   log: LogMark
+  format: number
   /**
    * The numbers of the chunks that have been written so far for each unfinished snapshot, keyed by the snapshot's slot
    * (its key prefix in lmdb).
@@ -54,6 +62,7 @@ export class StoreImage implements StoreView {
     this.manifest = readManifest(tables)
     this.journal = readJournalMark(tables, 'journal', this.manifest.snapshot?.header.snapshotId)
     this.summaries = readJournalMark(tables, 'summaries', this.manifest.snapshot?.header.snapshotId)
+    this.format = needMark(tables, 'format').format
     this.log = needMark(tables, 'log')
     for (const { slot } of this.manifest.unfinished) {
       for (const key of tables.chunks.keys({ start: [slot, 0], end: [slot + 1, 0] }))
@@ -72,13 +81,15 @@ export class StoreImage implements StoreView {
     for (const write of writes) this.#plan(write, segments, pieces)
     const end = segments.end(this.manifest)
     const lent = pieces.map(([key, bytes]) => {
-      const sealed = withChecksum(bytes, this.#memory.take(SEAL_BYTES + bytes.length))
+      // Packed chunks are small, and many are written together.
+      const sealed = withChecksum(bytes, isPacked(bytes) ? undefined : this.#memory.take(SEAL_BYTES + bytes.length))
       this.#tables.chunks.put(key, sealed)
       return sealed
     })
     if (this.meta !== before.meta) putMark(this.#tables, 'meta', this.meta)
-    if (this.meta.version !== undefined && before.meta.version === undefined)
-      putMark(this.#tables, 'format', { kind: STORE_KIND, format: SWITCHED_STORE_FORMAT })
+    if (this.meta.version !== undefined) this.#raiseFormat(SWITCHED_STORE_FORMAT)
+    if (this.manifest.snapshot?.header.values !== undefined || pieces.some(([, bytes]) => isPacked(bytes)))
+      this.#raiseFormat(VALUES_STORE_FORMAT)
     if (this.manifest !== before.manifest) putMark(this.#tables, 'manifest', this.manifest)
     for (const name of ['journal', 'summaries'] as const) {
       const bytes = this[name]
@@ -97,6 +108,16 @@ export class StoreImage implements StoreView {
     return { snapshotId, origin, have: [...this.#piecesOf(slot)] }
   }
 
+  /** Yields the intact chunks of `unfinished`. All writes must be durable. */
+  *unfinishedChunks(): Generator<Uint8Array> {
+    const slot = this.manifest.unfinished.findLast(({ origin }) => origin !== undefined)?.slot
+    if (slot === undefined) return
+    for (const { value } of this.#tables.chunks.range({ start: [slot, 0], end: [slot + 1, 0] })) {
+      const chunk = verifyChecksum(value)
+      if (chunk !== undefined) yield chunk
+    }
+  }
+
   giveBack(lent: readonly Uint8Array[]): void {
     for (const bytes of lent) this.#memory.giveBack(bytes)
   }
@@ -112,6 +133,10 @@ export class StoreImage implements StoreView {
 
   view(): StoreView {
     return { meta: this.meta, manifest: this.manifest, journal: this.journal, summaries: this.summaries }
+  }
+
+  #raiseFormat(format: number): void {
+    if (format > this.format) putMark(this.#tables, 'format', { kind: STORE_KIND, format: (this.format = format) })
   }
 
   #plan(write: DiskWrite, segments: SegmentLog, pieces: [ChunkKey, Uint8Array][]): void {

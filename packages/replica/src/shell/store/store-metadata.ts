@@ -14,6 +14,8 @@ import type { StoreTables } from './store-tables.js'
 export const STORE_FORMAT = 2
 /** The format of a store whose group has switched its version. Release 0.1.0 rejects this number. */
 export const SWITCHED_STORE_FORMAT = 3
+/** The format of a store whose snapshots name value files. Releases up to 0.6.0 reject this number. */
+export const VALUES_STORE_FORMAT = 4
 export const STORE_KIND = 'coppice-replica'
 
 /** The metadata about the log's segment files that is stored in lmdb. */

@@ -17,7 +17,15 @@ export interface StoreTables {
 export type ChunkKey = [slot: number, chunk: number]
 
 export function tablesOf(lmdb: Lmdb, path: string): StoreTables {
-  return { path, marks: lmdb.table('marks'), chunks: lmdb.table('chunks') }
+  return {
+    path,
+    get marks() {
+      return lmdb.table('marks')
+    },
+    get chunks() {
+      return lmdb.table('chunks')
+    },
+  }
 }
 
 /** Number of the piece in a key of `chunks`. */

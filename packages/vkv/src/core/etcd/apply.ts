@@ -22,7 +22,7 @@ const ALL_KEYS = spanOf(plainRange(Uint8Array.of(0), Uint8Array.of(0)))
 export function* writeReply(store: KeyStore, out: Writer, body: Job<number>): Job<number> {
   const head = out.grow(9)
   const status = yield* body
-  if (status !== EtcdStatus.OK) out.length = head + 9
+  if (status !== EtcdStatus.OK) store.keys.rewind(out, head + 9)
   out.buffer[head] = status
   writeU53(out.buffer, head + 1, store.etcd.revision)
   return status

@@ -18,7 +18,7 @@ export function getDirectly(request: EtcdRequest, store: KeyStore, out: Writer):
   const range = compare.length === 0 && success.length === 1 ? success[0]!.requestRange : undefined
   if (range === undefined || !isPlain(range)) return false
   const kv = currentKey(store, range.key)
-  const bytes = kv?.value.length ?? 0
+  const bytes = (kv?.stored ?? kv?.value)?.length ?? 0
   if (bytes > MAX_VALUE_BYTES) return false
   countWork(bytes >> COPIED_BYTES_SHIFT)
   const { revision } = store.etcd

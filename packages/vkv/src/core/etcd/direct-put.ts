@@ -5,7 +5,7 @@ import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import type { PutRequest, TxnRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_PUT, writeKeyValues } from '../wire/etcd/replies.js'
-import { holdsFor } from './txn.js'
+import { holdsFor } from './comparisons.js'
 import { currentKey } from './views.js'
 
 /**

@@ -13,11 +13,12 @@ import {
   type Index,
   type Writer,
 } from '@coppice/protocol'
-import { UNDO, type ChangeForm, type WatchView } from '@coppice/replica'
+import { UNDO, type ChangeForm, type Journal, type WatchView } from '@coppice/replica'
 import { readMeta } from '../store/etcd-state.js'
 import { KeyState } from '../store/history/key-state.js'
 import type { Searches } from '../store/history/searches.js'
 import type { KeyStore } from '../store/key-store.js'
+import { StoredValue } from '../store/stored-value.js'
 import { countWork, VISIT_WORK } from '../table/work.js'
 import { CHANGE_PUT, STREAM_KEYS } from '../wire/changes.js'
 import { CHANGE_EVENT, CHANGE_UNRESOLVED, decodeEventFilter, writeEvent } from '../wire/etcd/events.js'
@@ -34,8 +35,11 @@ const MAX_RECORDS_PER_PAGE = 32_768
 const state = new KeyState()
 
 /** Returns the decoder of watch views. `offsetOf` returns the difference between a revision and its index. */
-export function eventViews(offsetOf: () => number): (stream: number, view: Uint8Array) => WatchView | undefined {
-  const [plain, withPrevious] = [eventForm(offsetOf, false), eventForm(offsetOf, true)]
+export function eventViews(
+  offsetOf: () => number,
+  journalOf: () => Journal,
+): (stream: number, view: Uint8Array) => WatchView | undefined {
+  const [plain, withPrevious] = [eventForm(offsetOf, journalOf, false), eventForm(offsetOf, journalOf, true)]
   return (stream, view) => {
     const filter = stream === STREAM_KEYS ? decodeEventFilter(view) : undefined
     if (filter === undefined) return undefined
@@ -50,14 +54,15 @@ export function eventViews(offsetOf: () => number): (stream: number, view: Uint8
   }
 }
 
-function eventForm(offsetOf: () => number, withPrevious: boolean): ChangeForm {
+function eventForm(offsetOf: () => number, journalOf: () => Journal, withPrevious: boolean): ChangeForm {
   return (out, b, start, end, undoAt) => {
     const index = changeIndex(b, start)
     const revision = index + offsetOf()
     const isPut = changeKind(b, start) === CHANGE_PUT
-    const before = withPrevious && undoAt < start ? state.previous(b, undoAt, start) : undefined
-    // The record may lack its undo part, or the same transaction may have changed the key before.
-    const isResolved = undoAt < start ? before?.version !== index : !isPut && !withPrevious
+    const isCold = withPrevious && !journalOf().fillHoleBefore(b, start)
+    const before = withPrevious && undoAt < start ? state.previous(b, undoAt, start, undefined) : undefined
+    // The record may lack its undo part or its previous value, or the same transaction may have changed the key before.
+    const isResolved = undoAt < start ? !isCold && before?.version !== index : !isPut && !withPrevious
     const at = out.grow(CHANGE_HEADER_BYTES)
     out.u53(revision)
     const payloadAt = out.length
@@ -109,7 +114,8 @@ export function writeEvents(store: KeyStore, searches: Searches, query: EventsQu
     if (isWanted && !isReserved(b, keyStart, keyEnd)) {
       const key = b.subarray(keyStart, keyEnd)
       const after = isPut ? keyAfter(b, undoAt, key, b.subarray(keyEnd, end), found) : undefined
-      const before = query.prevKv ? stateBefore(searches, state.previous(b, undoAt, start), key, found, after) : null
+      const replaced = query.prevKv && state.previous(b, undoAt, start, StoredValue.before(journal, b, start))
+      const before = replaced ? stateBefore(searches, replaced, key, found, after) : null
       if (before === undefined) return false
       const previous = before === null ? undefined : pastKeyValue(before, key)
       out.u8((isPut ? 0 : EVENT_DELETE) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))

@@ -6,6 +6,7 @@ import { KeyState } from '../store/history/key-state.js'
 import type { RangeSearch } from '../store/history/range-search.js'
 import type { Searches } from '../store/history/searches.js'
 import type { KeyStore } from '../store/key-store.js'
+import { StoredKeyValue } from '../store/stored-value.js'
 import type { Table } from '../table/table.js'
 import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
@@ -66,9 +67,12 @@ export function pastView(
 
 /** Returns a previous state of a key as the etcd API shows it. */
 export function pastKeyValue(previous: KeyState, key: Uint8Array): KeyValue | undefined {
-  const { kind, version: index, bytes, metaStart } = previous
+  const { kind, version: index, bytes, metaStart, stored } = previous
   if (kind === KEY_MISSING) return undefined
-  const kv = { key, value: previous.value, createRevision: index, modRevision: index, version: 1, lease: 0n }
+  const kv =
+    stored !== undefined
+      ? Object.assign(new StoredKeyValue(key, stored), { createRevision: index, modRevision: index, version: 1 })
+      : { key, value: previous.value, createRevision: index, modRevision: index, version: 1, lease: 0n }
   if (metaStart >= 0) readMeta(bytes, metaStart, kv)
   return kv
 }

@@ -74,7 +74,7 @@ function* writeBody(
       out.u8(etcd.enabled ? 1 : 0)
       out.u53(oldestRevision(store))
       out.u53(etcd.compacted)
-      out.u53(store.tables.reduce((sum, table) => sum + table.usedBytes, 0))
+      out.u53(store.tables.reduce((sum, table) => sum + table.usedBytes, store.keys.values?.storedBytes ?? 0))
       return EtcdStatus.OK
   }
 }

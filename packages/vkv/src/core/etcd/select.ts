@@ -2,8 +2,9 @@
 import { writeU32, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import { comparatorOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import { comparatorOf, SortTarget, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
 import { KEY_VALUE_OVERHEAD, writeKeyValue, writeKeyValues } from '../wire/etcd/replies.js'
+import { sortSlowly } from './sort-by-value.js'
 import type { SpanScan } from './views.js'
 
 export interface Selection {
@@ -25,10 +26,12 @@ export function* select(parts: Iterable<SpanScan>, range: RangeRequest, maxBytes
   let count = 0
   let bytes = 0
   let more = false
+  const sizeOf = (kv: KeyValue): number =>
+    KEY_VALUE_OVERHEAD + kv.key.length + (range.keysOnly ? 0 : (kv.stored ?? kv.value).length)
   const write = (kv: KeyValue): boolean => {
     more = count === limit
     if (more) return false
-    const size = KEY_VALUE_OVERHEAD + kv.key.length + (range.keysOnly ? 0 : kv.value.length)
+    const size = sizeOf(kv)
     bytes += size
     if (bytes > maxBytes && count > 0) return false
     countWork(size >> COPIED_BYTES_SHIFT)
@@ -46,13 +49,26 @@ export function* select(parts: Iterable<SpanScan>, range: RangeRequest, maxBytes
   }
   // Any key may sort first, so all are visited. One key beyond the limit shows that there are more.
   const kvs: KeyValue[] = []
+  let readsDisk = false
+  let allBytes = 0
+  const add = (kv: KeyValue): boolean => {
+    readsDisk ||= kv.stored !== undefined && range.sortTarget === SortTarget.VALUE
+    allBytes += sizeOf(kv)
+    return kvs.push(kv) > 0
+  }
+  const sort = (): Iterable<void> => (readsDisk ? sortSlowly(kvs, comparator) : (kvs.sort(comparator), []))
   for (const part of parts) {
-    part.scan((kv) => !passesFilters(kv, range) || kvs.push(kv) > 0)
-    if (kvs.length > 2 * limit) kvs.sort(comparator).length = limit + 1
+    part.scan((kv) => !passesFilters(kv, range) || add(kv))
+    if (kvs.length > 2 * limit) {
+      yield* sort()
+      kvs.length = limit + 1
+    }
+    if (limit === Infinity && allBytes > Math.max(maxBytes, 0)) return { more, overflows: true }
     if (Math.min(kvs.length, limit) * KEY_VALUE_OVERHEAD > Math.max(maxBytes, 0)) return { more, overflows: true }
     yield
   }
-  for (const kv of kvs.sort(comparator)) {
+  yield* sort()
+  for (const kv of kvs) {
     if (!write(kv)) break
     yield
   }

@@ -1,41 +1,39 @@
 // Evaluates an etcd transaction. As in etcd, all comparisons (nested ones too) see the store as it was
 // before the transaction, and each step sees the writes of the steps before it.
-import { EMPTY_BYTES, MAX_ETCD_READ_BYTES, MAX_ETCD_WRITE_REPLY_BYTES, writeU53, type Writer } from '@coppice/protocol'
+import { MAX_ETCD_READ_BYTES, MAX_ETCD_WRITE_REPLY_BYTES, writeU53, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { compareKeys, CompareResult, CompareTarget, plainRange, spanOf } from '../wire/etcd/model.js'
-import type {
-  Compare,
-  DeleteRangeRequest,
-  KeyValue,
-  PutRequest,
-  RangeRequest,
-  Revision,
-  Span,
-  TxnRequest,
-} from '../wire/etcd/model.js'
+import { plainRange, SortTarget, spanOf } from '../wire/etcd/model.js'
+import type { DeleteRangeRequest, PutRequest, RangeRequest, Revision, Span, TxnRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '../wire/etcd/replies.js'
 import { writeDeferred, writeKeyValues } from '../wire/etcd/replies.js'
+import { Comparisons, MAX_QUERY_READS } from './comparisons.js'
 import type { Draft } from './draft.js'
 import { currentParts } from './parts.js'
 import { pastView } from './past-view.js'
 import { select } from './select.js'
 import { currentKey, currentView } from './views.js'
 
-const MISSING_KEY: KeyValue = {
-  key: EMPTY_BYTES,
-  value: EMPTY_BYTES,
-  createRevision: 0,
-  modRevision: 0,
-  version: 0,
-  lease: 0n,
-}
-
 /** Returns the status of a read at `revision`, given the oldest revision that can be read. */
 function checkRevision({ etcd }: KeyStore, revision: Revision, floor: Revision): number {
   if (revision === 0) return EtcdStatus.OK
   if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
   return revision < Math.max(floor, etcd.compacted) ? EtcdStatus.COMPACTED : EtcdStatus.OK
+}
+
+/**
+ * The gateway sorts many values from the disk, because its reads delay no entry. It holds the values of the result,
+ * which would be too many if the client asks only for all keys.
+ */
+function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<boolean> {
+  if (store.keys.values?.isInUse !== true || range.countOnly || (range.keysOnly && range.limit <= 0)) return false
+  let stored = 0
+  for (const part of currentParts(store, spanOf(range))) {
+    part.scan((kv) => kv.stored === undefined || ++stored <= MAX_QUERY_READS)
+    if (stored > MAX_QUERY_READS) return true
+    yield
+  }
+  return false
 }
 
 export class TxnEvaluation {
@@ -48,6 +46,7 @@ export class TxnEvaluation {
   /** The length of `out` up to which key-values are written into the reply. */
   #maxLength: number
   #overflows = 0
+  readonly #comparisons: Comparisons
 
   /**
    * `draft` collects the transaction's writes, and is undefined for a query. `floor` is the oldest revision that can be
@@ -56,6 +55,7 @@ export class TxnEvaluation {
   constructor(store: KeyStore, draft: Draft | undefined, floor: Revision, out: Writer, now = 0) {
     this.#now = now
     this.#store = store
+    this.#comparisons = new Comparisons(store, draft === undefined ? now : undefined)
     this.#draft = draft
     this.#floor = floor
     this.#out = out
@@ -69,7 +69,11 @@ export class TxnEvaluation {
   *run(txn: TxnRequest): Job<number> {
     const out = this.#out
     let succeeded = true
-    for (const compare of txn.compare) succeeded &&= yield* this.#holds(compare)
+    for (const compare of txn.compare) {
+      const holds = yield* this.#comparisons.hold(compare)
+      if (holds === undefined) return EtcdStatus.INDEXING
+      if (!(succeeded = holds)) break
+    }
     const steps = succeeded ? txn.success : txn.failure
     out.u8(succeeded ? 1 : 0)
     out.u32(steps.length)
@@ -88,16 +92,6 @@ export class TxnEvaluation {
     return EtcdStatus.OK
   }
 
-  *#holds(compare: Compare): Job<boolean> {
-    let holds: boolean | undefined
-    for (const part of currentParts(this.#store, spanOf(compare))) {
-      part.scan((kv) => (holds = satisfies(kv, compare)))
-      if (holds === false) break
-      yield
-    }
-    return holds ?? holdsFor(undefined, compare)
-  }
-
   *#range(range: RangeRequest): Job<number> {
     const store = this.#store
     const draft = this.#draft
@@ -112,6 +106,8 @@ export class TxnEvaluation {
     // In a transaction that writes, leave a read of an earlier revision to the gateway. The result of a log entry must
     // not depend on the history, which differs between replicas.
     if (isPast && draft !== undefined) return this.#deferRange(range.revision)
+    if (range.sortTarget === SortTarget.VALUE && draft === undefined && (yield* isSortedByGateway(store, range)))
+      return this.#deferRange(range.revision || etcd.revision)
     const index = range.revision - etcd.offset
     // The journal may have dropped blocks while this job was paused.
     if (isPast && index < store.history.oldest) return EtcdStatus.COMPACTED
@@ -125,7 +121,7 @@ export class TxnEvaluation {
     const selection = range.countOnly ? undefined : yield* select(parts, range, this.#maxLength - start, out)
     if (selection === undefined) writeKeyValues(out, [])
     else if (selection.overflows) {
-      out.length = start
+      store.keys.rewind(out, start)
       // A query with several large results leaves the further ones to the gateway too, without first copying each.
       if (draft === undefined && ++this.#overflows === 2) this.#maxLength = Math.min(this.#maxLength, start + 65_536)
       return seesDraft ? EtcdStatus.REPLY_TOO_LARGE : this.#deferRange(range.revision || etcd.revision)
@@ -172,7 +168,7 @@ export class TxnEvaluation {
       const { overflows } = yield* select(parts, plainRange(request.key, request.rangeEnd), maxBytes, out)
       if (overflows) {
         if (draft.mayHaveChanged(span)) return EtcdStatus.REPLY_TOO_LARGE
-        out.length = revisionAt + 8
+        this.#store.keys.rewind(out, revisionAt + 8)
         writeDeferred(out, this.#store.etcd.revision)
       }
     } else writeKeyValues(out, [])
@@ -180,39 +176,5 @@ export class TxnEvaluation {
     writeU53(out.buffer, revisionAt, draft.revision)
     out.u53(deleted)
     return EtcdStatus.OK
-  }
-}
-
-/** If the key is missing, a comparison of its value fails, and its version, revisions and lease count as 0. */
-export function holdsFor(kv: KeyValue | undefined, compare: Compare): boolean {
-  return (kv !== undefined || compare.target !== CompareTarget.VALUE) && satisfies(kv ?? MISSING_KEY, compare)
-}
-
-function satisfies(kv: KeyValue, compare: Compare): boolean {
-  const order = orderOf(kv, compare)
-  switch (compare.result) {
-    case CompareResult.EQUAL:
-      return order === 0
-    case CompareResult.GREATER:
-      return order > 0
-    case CompareResult.LESS:
-      return order < 0
-    default:
-      return order !== 0
-  }
-}
-
-function orderOf(kv: KeyValue, compare: Compare): number {
-  switch (compare.target) {
-    case CompareTarget.VERSION:
-      return kv.version - compare.version
-    case CompareTarget.CREATE:
-      return kv.createRevision - compare.createRevision
-    case CompareTarget.MOD:
-      return kv.modRevision - compare.modRevision
-    case CompareTarget.VALUE:
-      return compareKeys(kv.value, compare.value)
-    default:
-      return Number(kv.lease - compare.lease)
   }
 }

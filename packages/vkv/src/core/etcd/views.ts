@@ -1,6 +1,7 @@
 // Views of the keys as the etcd API shows them: now, at an earlier revision, or in the middle of a transaction. The
 // last two views are built by overlaying the current keys with a sorted list of differences.
 import type { KeyStore } from '../store/key-store.js'
+import { StoredKeyValue, StoredValue } from '../store/stored-value.js'
 import type { Table } from '../table/table.js'
 import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
 import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-keys.js'
@@ -86,7 +87,11 @@ export function scanTable(table: Table, span: Span, visit: (handle: number, key:
 }
 
 export function keyValueOf({ keys, etcd }: KeyStore, handle: number, key: Uint8Array): KeyValue {
-  const kv = { key, value: keys.valueOf(handle), createRevision: 0, modRevision: 0, version: 0, lease: 0n }
+  const stored = StoredValue.of(keys, handle)
+  const kv =
+    stored !== undefined
+      ? new StoredKeyValue(key, stored)
+      : { key, value: keys.valueOf(handle), createRevision: 0, modRevision: 0, version: 0, lease: 0n }
   etcd.describe(handle, key, 0, key.length, kv)
   return kv
 }

@@ -34,7 +34,7 @@ export function applyIncrement(
   }
   if (store.merges.has(b, keyStart, keyEnd)) return refuse(out, WRITE_MERGEABLE)
   const handle = keys.find(b, keyStart, keyEnd)
-  const before = handle === 0 ? 0 : numberIn(keys.valueOf(handle))
+  const before = handle === 0 ? 0 : keys.valueLengthOf(handle) > MAX_DIGITS ? undefined : numberIn(keys.valueOf(handle))
   if (before === undefined) return refuse(out, INCREMENT_NO_NUMBER)
   const sum = before + op.by
   if (!Number.isSafeInteger(sum)) return refuse(out, INCREMENT_OUT_OF_RANGE)
@@ -58,7 +58,7 @@ function refuse(out: Writer, status: number): false {
 function numberIn(value: Uint8Array): number | undefined {
   const start = value[0] === MINUS ? 1 : 0
   const digits = value.length - start
-  if (digits === 0 || value.length > MAX_DIGITS) return undefined
+  if (digits === 0) return undefined
   // Reject leading zeros (007) and -0.
   if (value[start] === ZERO && value.length > 1) return undefined
   let number = 0

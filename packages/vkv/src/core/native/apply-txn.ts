@@ -48,7 +48,7 @@ export function applyTxn(
     writeBroken(store.locks.table, b, txn.guardsAt, broken, out)
     return undefined
   }
-  const failed = firstFailed(txn, b, store.keys)
+  const failed = store.failedComparison ?? firstFailed(txn, b, store.keys)
   const branch = failed < 0 ? 'success' : 'failure'
   const start = out.length
   out.u8(TXN_DONE)
@@ -57,13 +57,13 @@ export function applyTxn(
   if (failed >= 0) writeU16(out, failed)
   writeU16(out, txn[branch])
   if (!writeResults(txn.stepsOf(branch), b, store.keys, out, start + MAX_STORED_REPLY_BYTES)) {
-    out.length = start
+    store.keys.rewind(out, start)
     out.u8(TXN_REPLY_TOO_LARGE)
     return undefined
   }
   if (txn.bindsKeys && sessionsRefuse(txn.stepsOf(branch), b, store, out, start)) return undefined
   if (store.merges.types.count > 0 && putsOverMerged(txn.stepsOf(branch), b, store.merges)) {
-    out.length = start
+    store.keys.rewind(out, start)
     out.u8(TXN_MERGEABLE)
     return undefined
   }
@@ -72,7 +72,7 @@ export function applyTxn(
     ? -1
     : caches.holdUp(index, elapsedMs, b, (visit) => eachWritten(txn.stepsOf(branch), b, keys, visit), changes)
   if (waitMs >= 0) {
-    out.length = start
+    store.keys.rewind(out, start)
     out.u8(TXN_BLOCKED)
     out.u32(Math.min(waitMs, 0xffff_ffff))
     return undefined
@@ -86,16 +86,33 @@ export function applyTxn(
 function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
   let at = txn.comparisonsAt
   for (let i = 0; i < txn.comparisons; i++) {
-    const relation = b[at]!
-    const afterKey = at + 3 + readU16(b, at + 1)
-    const isMet =
-      relation === RANGE_UNCHANGED
-        ? isUnchanged(b, at + 3, afterKey, keys)
-        : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
-    if (!isMet) return i
-    at = afterKey + operandBytes(relation, b, afterKey)
+    if ((at = compareAt(b, at, keys)) < 0) return i
   }
   return -1
+}
+
+/** Like `firstFailed`, for comparisons that may each wait for the disk. */
+export function* firstFailedSlowly(
+  { comparisons, comparisonsAt: at }: ParsedTxn,
+  b: Uint8Array,
+  keys: Table,
+): Job<number> {
+  for (let i = 0; i < comparisons; i++) {
+    if ((at = compareAt(b, at, keys)) < 0) return i
+    yield
+  }
+  return -1
+}
+
+/** Returns the offset of the next comparison if the one at `at` holds, and otherwise -1. */
+function compareAt(b: Uint8Array, at: number, keys: Table): number {
+  const relation = b[at]!
+  const afterKey = at + 3 + readU16(b, at + 1)
+  const isMet =
+    relation === RANGE_UNCHANGED
+      ? isUnchanged(b, at + 3, afterKey, keys)
+      : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
+  return isMet ? afterKey + operandBytes(relation, b, afterKey) : -1
 }
 
 /** Evaluates RANGE_UNCHANGED for the range whose lower bound is b[start, startEnd). */
@@ -167,14 +184,14 @@ function sessionsRefuse(steps: StepCursor, b: Uint8Array, store: KeyStore, out: 
     if (session === 0) continue
     // Reject the put if the session has ended, because a key bound to that session would never expire.
     if (!sessions.serves(session)) {
-      out.length = start
+      store.keys.rewind(out, start)
       refuseEnded(out, session)
       return true
     }
     if (lifetimes.sessionOf(b, steps.keyStart, steps.keyEnd) === session) continue
     const more = (added.get(session) ?? 0) + 1
     if (!sessions.hasSpace(session, more)) {
-      out.length = start
+      store.keys.rewind(out, start)
       refuseFull(out, FULL_SESSION_KEYS)
       return true
     }

@@ -3,7 +3,7 @@
 // notifies watchers.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
-import type { ChangeSink, Journal } from '@coppice/replica'
+import type { ChangeSink, Journal, ValueRef } from '@coppice/replica'
 import { ExpiryIndex } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT } from '../wire/changes.js'
@@ -49,6 +49,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   elapsedMs: Millis
   /** Whether a write with a TTL of its own unbinds a key from a sticky session (vkv/10). */
   ttlUnbinds = false
+  /** Set while a transaction is applied whose comparisons have been made: the first that fails, or -1. */
+  failedComparison: number | undefined
   #searches: Searches | undefined
 
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
@@ -56,6 +58,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     const table = (): Table => new Table()
     this.elapsedMs = elapsedMs
     this.keys = table()
+    if (journal?.values !== undefined) this.keys.storeValuesIn(journal.values)
     this.expiries = new ExpiryIndex(table())
     const settings = table()
     this.grace = new Grace(settings, this.expiries)
@@ -113,7 +116,7 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     }
     this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, b, valueStart, valueEnd, session !== 0, changes)
     this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
-    this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd)
+    this.keys.put(handle, index, b, keyStart, keyEnd, b, valueStart, valueEnd, this.#stored(b, valueStart, valueEnd))
     if (ttlMs !== 0 || session !== 0 || this.lifetimes.table.count > 0) {
       this.lifetimes.set(index, this.elapsedMs, ttlMs, session, b, keyStart, keyEnd)
     }
@@ -132,8 +135,15 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     const handle = this.keys.find(b, keyStart, keyEnd)
     this.history.record(index, CHANGE_PUT, handle, b, keyStart, keyEnd, value, 0, value.length, false, changes)
     this.etcd.beforePut(handle, index, b, keyStart, keyEnd)
-    this.keys.put(handle, index, b, keyStart, keyEnd, value, 0, value.length)
+    this.keys.put(handle, index, b, keyStart, keyEnd, value, 0, value.length, this.#stored(value, 0, value.length))
     this.history.afterPut(b, keyStart, keyEnd)
+  }
+
+  /** Adds the value of the newest change to the value files, if it belongs there. */
+  #stored(value: Uint8Array, start: number, end: number): ValueRef | undefined {
+    const stored = this.keys.store(value, start, end)
+    if (stored !== undefined) this.history.journal.endChangeWith(stored)
+    return stored
   }
 
   /** Deletes an existing key. `handle` must not be 0. */

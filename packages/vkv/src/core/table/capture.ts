@@ -3,13 +3,24 @@
 //
 // The capture walks through the records (table-walk.ts) and copies a record aside if it is about to change before the
 // walk reaches it. Nothing is copied up front, and memory grows only by the records overwritten ahead of the walk. A
-// deleted record is not copied but freed later, so that deleting needs no memory.
+// deleted record is not copied but freed later, so that deleting needs no memory. A value that is in the value files is
+// left out of its entry, and named in the piece's gaps.
 //
 //   piece:  (entry | header | u8 254) …      the header comes first; 254 pads a piece that would be empty
 //   entry:  u8 table · u53 version · u16 n · key · u32 n · value
 //   header: u8 255 · u8 format · u53 lastIndex · u53 elapsed · u53 bytes of idempotency keys · tables × (u53 count · u53 lastDelete)
-import { DecodeError, Reader, readU32, Writer, writeU32, writeU53, type Index, type Millis } from '@coppice/protocol'
-import type { StateCapture, StateLoader } from '@coppice/replica'
+import {
+  DecodeError,
+  Reader,
+  readU32,
+  readU53,
+  Writer,
+  writeU32,
+  writeU53,
+  type Index,
+  type Millis,
+} from '@coppice/protocol'
+import type { Gap, StateCapture, StateLoader, ValueRef } from '@coppice/replica'
 import { CopyOnWriteBuffer } from './copy-on-write-buffer.js'
 import { MAX_WORDWISE_BYTES } from './slab.js'
 import type { Table } from './table.js'
@@ -19,6 +30,12 @@ const HEADER = 255
 const NOTHING = 254
 /** The offset of the key in an entry. */
 const KEY_AT = 11
+/** The sizes of the header's parts. */
+const MARKS_BYTES = 24
+const TABLE_HEAD_BYTES = 16
+/** A gap counts for this fraction of its length in the size of a piece. It costs nothing until the piece is sent. */
+const GAP_WEIGHT = 1 / 4
+const NO_GAPS: readonly Gap[] = []
 /** The snapshot formats for the tables of vkv/3 and of vkv/4. */
 export const FIRST_FORMAT = 2
 export const MERGING_FORMAT = 3
@@ -34,6 +51,10 @@ export interface MachineMarks {
 }
 
 export class TableCapture implements StateCapture {
+  gaps: Gap[] = []
+  #gapBytes = 0
+  /** Like `#preserved`, for values in the value files: entry without its value · u53 address · u32 CRC · u32 size. */
+  readonly #preservedReferences = new Writer(0)
   readonly #tables: readonly Table[]
   readonly #walk: TableWalk
   /** The deleted records that have yet to be written and freed, each as u8 table · u32 handle. */
@@ -62,7 +83,7 @@ export class TableCapture implements StateCapture {
     this.#header = w.take()
     this.#tables = tables
     this.#walk = new TableWalk(tables, marks.lastIndex, (number, table, handle) => {
-      if (!table.keepRemoved()) return writeEntry(this.#preserved.out, number, table, handle)
+      if (!table.keepRemoved()) return this.#preserve(number, table, handle)
       this.#removed.u8(number)
       this.#removed.u32(handle)
     })
@@ -71,19 +92,18 @@ export class TableCapture implements StateCapture {
   next(maxBytes: number): Uint8Array | undefined {
     if (this.#released) return undefined
     const out = this.#out
+    const isFull = (): boolean => out.length + GAP_WEIGHT * this.#gapBytes >= maxBytes
     out.reset()
+    this.gaps = []
+    this.#gapBytes = 0
     if (this.#header !== undefined) {
       out.raw(this.#header)
       this.#header = undefined
     }
     this.#preserved.giveTo(out, maxBytes)
-    while (this.#removed.length > 0 && out.length < maxBytes) this.#freeRemoved(out)
-    if (out.length < maxBytes) {
-      this.#walk.go(
-        () => out.length >= maxBytes,
-        (number, table, handle) => this.#writeWalked(number, table, handle),
-      )
-    }
+    while (this.#preservedReferences.length > 0 && !isFull()) this.#writePreservedReference()
+    while (this.#removed.length > 0 && !isFull()) this.#freeRemoved(true)
+    if (!isFull()) this.#walk.go(isFull, (number, table, handle) => this.#write(number, table, handle))
     if (out.length > 0) return out.view()
     if (!this.#walk.isOver) return NOTHING_PIECE
     this.release()
@@ -95,12 +115,42 @@ export class TableCapture implements StateCapture {
     this.#released = true
     this.#walk.release()
     this.#preserved = new CopyOnWriteBuffer()
-    while (this.#removed.length > 0) this.#freeRemoved(undefined)
+    while (this.#removed.length > 0) this.#freeRemoved(false)
   }
 
-  /** The fast path of `writeEntry` for the small records that the walk visits. */
-  #writeWalked(number: number, table: Table, handle: number): void {
+  #preserve(number: number, table: Table, handle: number): void {
+    const stored = table.referenceOf(handle)
+    if (stored === undefined) return writeEntry(this.#preserved.out, number, table, handle)
+    const out = this.#preservedReferences
+    const start = out.length
+    writeHead(out, number, table, handle)
+    out.u53(stored.address)
+    out.u32(stored.crc)
+    out.u32(out.length - start)
+  }
+
+  #writePreservedReference(): void {
+    const from = this.#preservedReferences
+    const { buffer: b, length: end } = from
+    const headEnd = end - 16
+    from.length = end - 4 - readU32(b, end - 4)
+    this.#out.rawRange(b, from.length, headEnd)
+    this.#leaveGap({ length: readU32(b, headEnd - 4), address: readU53(b, headEnd), crc: readU32(b, headEnd + 8) })
+  }
+
+  #leaveGap({ address, length, crc }: ValueRef): void {
+    this.gaps.push({ at: this.#out.length + this.#gapBytes, address, length, crc })
+    this.#gapBytes += length
+  }
+
+  /** Adds an entry to the piece, with a fast path for small records. */
+  #write(number: number, table: Table, handle: number): void {
     const out = this.#out
+    const stored = table.referenceOf(handle)
+    if (stored !== undefined) {
+      writeHead(out, number, table, handle)
+      return this.#leaveGap(stored)
+    }
     const keyLength = table.keyLengthOf(handle)
     const valueLength = table.valueLengthOf(handle)
     if (keyLength + valueLength > MAX_WORDWISE_BYTES) return writeEntry(out, number, table, handle)
@@ -117,14 +167,14 @@ export class TableCapture implements StateCapture {
     writeU32(buffer, at + KEY_AT + keyLength, valueLength)
   }
 
-  /** Frees one deleted record, after writing it to `out`. */
-  #freeRemoved(out: Writer | undefined): void {
+  /** Frees one deleted record, after adding it to the piece if it `isWritten`. */
+  #freeRemoved(isWritten: boolean): void {
     const removed = this.#removed
     removed.length -= 5
     const number = removed.buffer[removed.length]!
     const table = this.#tables[number]!
     const handle = readU32(removed.buffer, removed.length + 1)
-    if (out !== undefined) writeEntry(out, number, table, handle)
+    if (isWritten) this.#write(number, table, handle)
     table.freeRemoved(handle)
   }
 }
@@ -132,6 +182,11 @@ export class TableCapture implements StateCapture {
 const NOTHING_PIECE = new Uint8Array([NOTHING])
 
 function writeEntry(out: Writer, number: number, table: Table, handle: number): void {
+  writeHead(out, number, table, handle)
+  table.writeValue(handle, out)
+}
+
+function writeHead(out: Writer, number: number, table: Table, handle: number): void {
   const keyLength = table.keyLengthOf(handle)
   out.u8(number)
   out.u53(table.versionOf(handle))
@@ -139,7 +194,27 @@ function writeEntry(out: Writer, number: number, table: Table, handle: number): 
   out.u8(keyLength >>> 8)
   table.writeKey(handle, out)
   out.u32(table.valueLengthOf(handle))
-  table.writeValue(handle, out)
+}
+
+/** Returns the places of the first table's values of at least `minBytes` in a piece that has no gaps. */
+export function locateValues(
+  piece: Uint8Array,
+  minBytes: number,
+  tablesIn: (format: number) => number,
+): Pick<Gap, 'at' | 'length'>[] {
+  const places = []
+  for (const r = new Reader(piece); r.at < r.end;) {
+    const number = r.u8()
+    if (number === HEADER) r.skip(MARKS_BYTES + TABLE_HEAD_BYTES * tablesIn(r.u8()))
+    else if (number !== NOTHING) {
+      r.skip(8)
+      r.skip(r.u8() | (r.u8() << 8))
+      const length = r.u32()
+      const at = r.skip(length)
+      if (number === 0 && length >= minBytes) places.push({ at, length })
+    }
+  }
+  return places
 }
 
 export class TableLoader implements StateLoader {
@@ -163,6 +238,12 @@ export class TableLoader implements StateLoader {
   }
 
   add(piece: Uint8Array): void {
+    this.addPacked(piece, NO_GAPS)
+  }
+
+  addPacked(piece: Uint8Array, gaps: readonly Gap[]): void {
+    let passed = 0
+    let gapBytes = 0
     const r = new Reader(piece)
     const view = new DataView(piece.buffer, piece.byteOffset, piece.length)
     while (r.at < r.end) {
@@ -179,10 +260,15 @@ export class TableLoader implements StateLoader {
       const keyLength = r.u8() | (r.u8() << 8)
       const keyStart = r.skip(keyLength)
       const valueLength = r.u32()
-      const valueStart = r.skip(valueLength)
-      if (!table.load(version, piece, view, keyStart, keyStart + keyLength, valueStart, valueStart + valueLength))
+      const stored = passed < gaps.length && gaps[passed]!.at === r.at + gapBytes ? gaps[passed++] : undefined
+      if (stored !== undefined) gapBytes += valueLength
+      const valueStart = r.skip(stored === undefined ? valueLength : 0)
+      if (
+        !table.load(version, piece, view, keyStart, keyStart + keyLength, valueStart, valueStart + valueLength, stored)
+      )
         throw new DecodeError('the stored state has a duplicate key')
     }
+    if (passed < gaps.length) throw new DecodeError('the stored state names a value that belongs to no key')
     for (const table of this.#tables) table.indexLoaded()
   }
 

@@ -1,10 +1,12 @@
 // A slab allocator for a table's records (PROTOCOL 7: state in memory). Each 64 KiB page is divided into slots of one
 // size class. The garbage collector does not trace the pages' contents, so a million keys cost it nothing. A value too
-// large for a slot gets its own buffer.
+// large for a slot gets its own buffer, and a record whose value is in the value files holds a reference to it.
 //
-//   record: u53 version · u32 value length · u16 key length · u8 class · u8 large · key · (value | u32 index of the large value)
+//   record: u53 version · u32 value length · u16 key length · u8 class · u8 form · key · rest
+//   rest:   value | u32 index of the value's own buffer | u53 address · u32 CRC
 //   handle: page << 12 | granule        a granule is 16 bytes; handle 0 means no record
-import { assert, copyOfRange, copyRange } from '@coppice/protocol'
+import { assert, copyOfRange, copyRange, readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
+import type { ValueRef } from '@coppice/replica'
 
 const PAGE_BITS = 16
 const PAGE_BYTES = 1 << PAGE_BITS
@@ -17,6 +19,9 @@ const WORD_MASK = PAGE_BYTES / 4 - 1
 const LINE_WORDS = 16
 
 export const RECORD_HEADER = 16
+const OWN_BUFFER = 1
+const REFERENCE = 2
+const reference = new Uint8Array(12)
 const TWO_32 = 0x1_0000_0000
 
 /** A record up to this size fits in a slot. The value of a larger record gets its own buffer. */
@@ -65,6 +70,8 @@ export class Slab {
   /** Page 0 is never used, so that handle 0 means "none". */
   readonly #pages: Page[] = [NO_PAGE]
   readonly #idlePages: number[] = []
+  /** The numbers of the pages whose memory has been freed. */
+  readonly #vacant: number[] = []
   readonly #pagesWithSpaceByClass: number[][] = CLASS_BYTES.map(() => [])
   readonly #large: (Uint8Array | undefined)[] = []
   readonly #largeFree: number[] = []
@@ -88,7 +95,7 @@ export class Slab {
   }
 
   get #allocatedBytes(): number {
-    return (this.#pages.length - 1) * PAGE_BYTES + this.#largeBytes
+    return (this.#pages.length - 1 - this.#vacant.length) * PAGE_BYTES + this.#largeBytes
   }
 
   bytesOf(handle: number): Uint8Array {
@@ -153,11 +160,49 @@ export class Slab {
     const at = RECORD_HEADER + same
     return this.bytesOf(left)[this.offsetOf(left) + at]! < this.bytesOf(right)[this.offsetOf(right) + at]!
   }
-  /** Returns the buffer of a large value, or undefined if the value follows the key in the slot. */
+  /** Returns the buffer of a large value, or undefined if it has none of its own. */
   largeOf(handle: number): Uint8Array | undefined {
     const page = this.#pages[handle >>> GRANULES_BITS]!
     const at = (handle & GRANULE_MASK) << GRANULE_BITS
     return isLarge(page, at) ? this.#large[this.#largePlace(page, at)] : undefined
+  }
+
+  /** Returns the place of a value that is in the value files. */
+  referenceOf(handle: number): ValueRef | undefined {
+    const { words, bytes } = this.#pages[handle >>> GRANULES_BITS]!
+    const word = (handle & GRANULE_MASK) << 2
+    if (words[word + 3]! >>> 24 !== REFERENCE) return undefined
+    const at = (word << 2) + RECORD_HEADER + (words[word + 3]! & 0xffff)
+    return { address: readU53(bytes, at), length: words[word + 2]!, crc: readU32(bytes, at + 8) }
+  }
+
+  /** Like `add`, for a value in the value files. */
+  addReference(version: number, key: Uint8Array, keyStart: number, keyEnd: number, value: ValueRef): number {
+    const handle = this.add(version, key, keyStart, keyEnd, reference, 0, reference.length)
+    this.#pages[handle >>> GRANULES_BITS]!.words[((handle & GRANULE_MASK) << 2) + 3]! |= REFERENCE << 24
+    assert(this.replaceReference(handle, version, value), 'a key and a reference fit into a slot')
+    return handle
+  }
+
+  /** Like `replace`, for a value in the value files. Returns false unless the old value is there too. */
+  replaceReference(handle: number, version: number, { address, length, crc }: ValueRef): boolean {
+    const { words, bytes } = this.#pages[handle >>> GRANULES_BITS]!
+    const word = (handle & GRANULE_MASK) << 2
+    if (words[word + 3]! >>> 24 !== REFERENCE) return false
+    const at = (word << 2) + RECORD_HEADER + (words[word + 3]! & 0xffff)
+    this.setVersion(handle, version)
+    words[word + 2] = length
+    writeU53(bytes, at, address)
+    writeU32(bytes, at + 8, crc)
+    return true
+  }
+
+  /** Frees the pages that have no records. */
+  trim(): void {
+    for (const number of this.#idlePages.splice(0)) {
+      this.#pages[number] = NO_PAGE
+      this.#vacant.push(number)
+    }
   }
 
   /** Allocates a record and copies the key and the value into it. */
@@ -181,7 +226,7 @@ export class Slab {
     page.words[word] = version >>> 0
     page.words[word + 1] = Math.floor(version / TWO_32)
     page.words[word + 2] = valueLength
-    page.words[word + 3] = keyLength | (slotClass << 16) | ((large ? 1 : 0) << 24)
+    page.words[word + 3] = keyLength | (slotClass << 16) | ((large ? OWN_BUFFER : 0) << 24)
     copyRange(key, keyStart, keyEnd, page.bytes, at + RECORD_HEADER)
     const valueAt = at + RECORD_HEADER + keyLength
     if (large) {
@@ -242,7 +287,7 @@ export class Slab {
     const valueLength = valueEnd - valueStart
     const keyLength = page.words[(at >>> 2) + 3]! & 0xffff
     const large = RECORD_HEADER + keyLength + valueLength > MAX_SLOT_BYTES
-    if (large !== isLarge(page, at)) return false
+    if (page.words[(at >>> 2) + 3]! >>> 24 !== (large ? OWN_BUFFER : 0)) return false
     if (large) {
       this.#peakBytes = Math.max(this.#peakBytes, this.#allocatedBytes)
       this.#largeBytes += valueLength - page.words[(at >>> 2) + 2]!
@@ -338,9 +383,10 @@ export class Slab {
       page.fresh = 0
       return idle
     }
-    assert(this.#pages.length < MAX_PAGES, 'a table holds at most 64 GiB of records')
+    const number = this.#vacant.pop() ?? this.#pages.length
+    assert(number < MAX_PAGES, 'a table holds at most 64 GiB of records')
     const buffer = new ArrayBuffer(PAGE_BYTES)
-    this.#pages.push({
+    this.#pages[number] = {
       bytes: new Uint8Array(buffer),
       words: new Uint32Array(buffer),
       slotClass,
@@ -348,13 +394,13 @@ export class Slab {
       fresh: 0,
       live: 0,
       place: -1,
-    })
-    return this.#pages.length - 1
+    }
+    return number
   }
 }
 
 function isLarge(page: Page, at: number): boolean {
-  return page.words[(at >>> 2) + 3]! >>> 24 !== 0
+  return page.words[(at >>> 2) + 3]! >>> 24 === OWN_BUFFER
 }
 
 function classFor(bytes: number): number {

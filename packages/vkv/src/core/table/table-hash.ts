@@ -46,7 +46,7 @@ export class TableHash implements StateHashing {
 
   // The table's number distinguishes equal records in different tables.
   readonly #add = (number: number, table: Table, handle: number): void => {
-    this.#sliceBytes += table.keyLengthOf(handle) + table.valueLengthOf(handle)
+    this.#sliceBytes += table.keyLengthOf(handle) + (table.referenceOf(handle) ? 0 : table.valueLengthOf(handle))
     const sums = this.#sums
     const crc = table.crcOf(handle, this.#bytes)
     const version = table.versionOf(handle)

@@ -1,17 +1,21 @@
 // A versioned map from bytes to bytes, with records in a slab, a hash index for lookups and a B+tree for ranges. The
 // table also tracks the versions of deletes, because a read of a missing key depends on them. Before a record changes,
-// the table notifies any snapshot or hash computation in progress.
-import { copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
+// the table notifies any snapshot or hash computation in progress. The table of keys may keep its large values in the
+// value files (PROTOCOL 7 V1), which changes no result of any method.
+import { assert, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
+import type { ValueRef, ValueStore } from '@coppice/replica'
 import { HashIndex, hashKey } from './hash-index.js'
 import { compareBytes } from './compare-bytes.js'
 import { KeyOrder } from './key-order.js'
-import { RECORD_HEADER, Slab } from './slab.js'
+import { MAX_SLOT_BYTES, RECORD_HEADER, Slab } from './slab.js'
 import { CHANGE_WORK, COMPARED_BYTES_SHIFT, COPIED_BYTES_SHIFT, countWork, FIND_WORK } from './work.js'
 
 /** The number of hash bits that select a bucket of `#deletedByHash`. */
 const DELETED_BITS = 12
 /** The number of loaded records that are added to the hash index together. */
 const LOAD_BATCH = 512
+/** No value has this length. */
+const NEVER_STORED = 2 ** 30 - 1
 /** Takes the results of prefetching reads, which the compiler would otherwise remove. */
 const touched = new Int32Array(1)
 
@@ -19,6 +23,9 @@ const touched = new Int32Array(1)
 export type ChangeListener = (handle: number) => void
 
 export class Table {
+  #values: ValueStore | undefined
+  /** The length from which a value belongs in the value files. */
+  #minStoredBytes = NEVER_STORED
   readonly #slab = new Slab()
   readonly #index = new HashIndex(this.#slab)
   readonly #order = new KeyOrder(this.#slab)
@@ -40,6 +47,55 @@ export class Table {
   #hash = 0
   /** The hashes and handles of loaded records that are not in the hash index yet, as pairs of signed integers. */
   #loaded: number[] = []
+
+  get values(): ValueStore | undefined {
+    return this.#values
+  }
+
+  /** Lets an empty table keep its large values in the value files. */
+  storeValuesIn(values: ValueStore): void {
+    assert(this.count === 0 && values.storedBytes + values.residentBytes === 0, 'the value files serve one table')
+    this.#values = values
+    this.#minStoredBytes = values.minBytes
+  }
+
+  /** Adds a value to the value files if it belongs there. The result must be passed to `put`. */
+  store(value: Uint8Array, start: number, end: number): ValueRef | undefined {
+    if (end - start < this.#minStoredBytes) return undefined
+    const values = this.#values!
+    return values.accepts(values.residentBytes + end - start) ? values.add(value, start, end) : undefined
+  }
+
+  /** Returns the place of the record's value if it is in the value files. */
+  referenceOf(handle: number): ValueRef | undefined {
+    return this.#slab.referenceOf(handle)
+  }
+
+  /** Writes the unchanged value of a key to a new place in the value files. Listeners see no change. */
+  relocate(key: Uint8Array, value?: Uint8Array): void {
+    const values = this.#values!
+    const handle = this.find(key, 0, key.length)
+    assert(handle !== 0, 'only an existing value is relocated')
+    value ??= this.valueOf(handle)
+    countWork(CHANGE_WORK + (value.length >> COPIED_BYTES_SHIFT))
+    const stored = values.add(value, 0, value.length)
+    const { crc } = this.referenceOf(handle) ?? stored
+    assert(stored.length === this.valueLengthOf(handle) && stored.crc === crc, 'relocating does not change a value')
+    this.#release(handle)
+    values.storedBytes += stored.length
+    this.#move(handle, this.#slab.addReference(this.versionOf(handle), key, 0, key.length, stored))
+  }
+
+  /** Frees the memory that relocated values have left. */
+  trim(): void {
+    this.#slab.trim()
+  }
+
+  /** Discards a reply from the offset `length` on. A writer that `writeValue` has used is shortened in no other way. */
+  rewind(out: Writer, length: number): void {
+    out.length = length
+    if (out === this.#values?.reply.out) this.#values.reply.rewind()
+  }
 
   get count(): number {
     return this.#index.count
@@ -109,22 +165,54 @@ export class Table {
     value: Uint8Array,
     valueStart: number,
     valueEnd: number,
+    stored?: ValueRef,
   ): void {
     // The count includes the copy of the old value that the history takes.
     const bytes = valueEnd - valueStart + (handle === 0 ? 0 : this.#slab.valueLengthOf(handle))
     countWork(CHANGE_WORK + (bytes >> COPIED_BYTES_SHIFT))
-    if (handle === 0) {
-      const added = this.#slab.add(version, key, keyStart, keyEnd, value, valueStart, valueEnd)
-      this.#index.add(this.#hash, added)
-      this.#order.add(added)
-      return
+    const slab = this.#slab
+    if (bytes >= this.#minStoredBytes) {
+      if (handle !== 0) this.#release(handle)
+      this.#count(valueEnd - valueStart, stored)
     }
-    this.#onChange?.(handle)
-    if (this.#slab.replace(handle, version, value, valueStart, valueEnd)) return
-    const moved = this.#slab.add(version, key, keyStart, keyEnd, value, valueStart, valueEnd)
+    if (handle !== 0) {
+      this.#onChange?.(handle)
+      const isReplaced =
+        stored === undefined
+          ? slab.replace(handle, version, value, valueStart, valueEnd)
+          : slab.replaceReference(handle, version, stored)
+      if (isReplaced) return
+    }
+    const added =
+      stored === undefined
+        ? slab.add(version, key, keyStart, keyEnd, value, valueStart, valueEnd)
+        : slab.addReference(version, key, keyStart, keyEnd, stored)
+    if (handle !== 0) return this.#move(handle, added)
+    this.#index.add(this.#hash, added)
+    this.#order.add(added)
+  }
+
+  #move(handle: number, moved: number): void {
     this.#index.move(this.#hash, handle, moved)
     this.#order.move(handle, moved)
     this.#slab.free(handle)
+  }
+
+  /** Counts a new value among the large ones, if it is one. */
+  #count(length: number, stored: ValueRef | undefined): void {
+    assert(stored === undefined || stored.length === length, 'a reference has the length of its value')
+    if (stored !== undefined) this.#values!.storedBytes += length
+    else if (length >= this.#minStoredBytes) this.#values!.residentBytes += length
+  }
+
+  /** The inverse of `#count`. */
+  #release(handle: number): void {
+    const length = this.#slab.valueLengthOf(handle)
+    if (length < this.#minStoredBytes) return
+    const stored = this.#slab.referenceOf(handle)
+    if (stored !== undefined) return this.#values!.release(stored)
+    this.#values!.residentBytes -= length
+    assert(this.#values!.residentBytes >= 0, 'every large value in memory has been counted')
   }
 
   /** Prepares an empty table for `count` calls of `load`. */
@@ -134,7 +222,8 @@ export class Table {
 
   /**
    * Inserts a record of a snapshot, but not into the hash index. Call `indexLoaded` before any other method. Returns
-   * false if the key exists already, in which case the table must be discarded. `view` covers `b`.
+   * false if the key exists already, in which case the table must be discarded. `view` covers `b`, which lacks a
+   * `stored` value.
    */
   load(
     version: Index,
@@ -144,9 +233,14 @@ export class Table {
     keyEnd: number,
     valueStart: number,
     valueEnd: number,
+    stored?: ValueRef,
   ): boolean {
     const hash = hashKey(b, keyStart, keyEnd)
-    const handle = this.#slab.load(version, b, view, keyStart, keyEnd, valueStart, valueEnd)
+    this.#count(valueEnd - valueStart, stored)
+    const handle =
+      stored !== undefined
+        ? this.#slab.addReference(version, b, keyStart, keyEnd, stored)
+        : this.#slab.load(version, b, view, keyStart, keyEnd, valueStart, valueEnd)
     if (!this.#order.load(handle)) return false
     if (this.#loaded.push(hash | 0, handle | 0) >= 2 * LOAD_BATCH) this.indexLoaded()
     return true
@@ -167,6 +261,7 @@ export class Table {
    */
   remove(handle: number, version: Index): void {
     countWork(CHANGE_WORK + (this.#slab.valueLengthOf(handle) >> COPIED_BYTES_SHIFT))
+    this.#release(handle)
     this.#mayKeep = true
     this.#onChange?.(handle)
     this.#order.remove(handle, version)
@@ -207,7 +302,10 @@ export class Table {
     out.rawRange(this.#slab.bytesOf(handle), at, at + this.#slab.keyLengthOf(handle))
   }
 
+  /** In a reply, a value from the value files is filled in later. All other methods wait for the disk. */
   writeValue(handle: number, out: Writer): void {
+    const stored = this.#slab.referenceOf(handle)
+    if (stored !== undefined) return this.#values!.writeTo(stored, out)
     const large = this.#slab.largeOf(handle)
     if (large !== undefined) return out.raw(large)
     const n = this.#slab.valueLengthOf(handle)
@@ -216,22 +314,23 @@ export class Table {
     copyRange(this.#slab.bytesOf(handle), from, from + n, out.buffer, to)
   }
 
-  /** See `Slab.copyWords`. The value must not be large. */
+  /** See `Slab.copyWords`. The value must be in the record's slot. */
   copyWords(handle: number, length: number, to: DataView, at: number): void {
     this.#slab.copyWords(handle, length, to, at)
   }
 
   /** Returns a view of the value, which the table's next change may overwrite. A large value is never overwritten. */
   valueOf(handle: number): Uint8Array {
-    const large = this.#slab.largeOf(handle)
+    const large = this.largeOf(handle)
     if (large !== undefined) return large
     const at = this.valueOffset(handle)
     return this.#slab.bytesOf(handle).subarray(at, at + this.#slab.valueLengthOf(handle))
   }
 
-  /** Returns the value if it is large and has its own buffer, which is never overwritten. */
+  /** Returns the value unless it is in the record's slot. Its buffer is never overwritten. */
   largeOf(handle: number): Uint8Array | undefined {
-    return this.#slab.largeOf(handle)
+    const stored = this.#slab.referenceOf(handle)
+    return stored === undefined ? this.#slab.largeOf(handle) : this.#values!.read(stored)
   }
 
   keyOf(handle: number): Uint8Array {
@@ -257,7 +356,9 @@ export class Table {
     const length = end - start
     if (this.#slab.valueLengthOf(handle) !== length) return false
     countWork(length >> COMPARED_BYTES_SHIFT)
-    const large = this.#slab.largeOf(handle)
+    const stored = this.#slab.referenceOf(handle)
+    if (stored !== undefined && !this.#values!.matches(stored, other, start)) return false
+    const large = this.largeOf(handle)
     const bytes = large ?? this.#slab.bytesOf(handle)
     const at = (large === undefined ? this.valueOffset(handle) : 0) - start
     let i = start
@@ -319,8 +420,12 @@ export class Table {
     const large = this.#slab.largeOf(handle)
     const at = this.#slab.offsetOf(handle) + RECORD_HEADER
     const valueLength = this.#slab.valueLengthOf(handle)
-    const inSlot = this.#slab.keyLengthOf(handle) + (large === undefined ? valueLength : 0)
+    const keyLength = this.#slab.keyLengthOf(handle)
+    const stored = this.#slab.referenceOf(handle)
+    const inSlot = keyLength + ((large ?? stored) === undefined ? valueLength : 0)
     const crc = bytes.crc32(this.#slab.bytesOf(handle), at, at + inSlot)
-    return large === undefined ? crc : Math.imul(crc, 31) ^ bytes.crc32(large, 0, valueLength)
+    if (RECORD_HEADER + keyLength + valueLength > MAX_SLOT_BYTES)
+      return Math.imul(crc, 31) ^ (stored?.crc ?? bytes.crc32(large!, 0, valueLength))
+    return stored === undefined ? crc : this.#values!.extendCrc(crc, stored)
   }
 }

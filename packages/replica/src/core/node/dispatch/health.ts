@@ -10,10 +10,20 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   const { now } = s.step
   const { wallMs, wallAfter = now, doubtMs = 0, sleptMs, lateMs = sleptMs, cpuUsage = 0, cpuMs } = health
   s.space.diskRefusal = health.diskRefusal
-  s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize)
+  const { storedBytes = 0, incoming } = s.recovered.changes.values ?? {}
+  const incomingBytes = incoming !== undefined && now < incoming.until ? incoming.bytes : 0
+  s.space.look(
+    health.freeDiskBytes,
+    health.memory,
+    s.log,
+    s.state.machineSize,
+    Math.max(0, storedBytes - incomingBytes),
+  )
   s.state.limitHistory(s.space.historyGrowthBytes)
   s.space.forecast.look(now, s.space)
   s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
+  parts.conversion.onHealth(health.bareDiskBytes ?? health.freeDiskBytes)
+  parts.fetch.onHealth()
   parts.timing.onHealth(lateMs, cpuUsage, cpuMs ?? 0, health.diskMs)
   if (cpuMs !== undefined) parts.primary.onHealth(cpuMs)
   s.time.trueTime.onHealth(wallMs, wallAfter, now)

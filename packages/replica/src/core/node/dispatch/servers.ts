@@ -8,7 +8,10 @@ import type { Parts } from '../../parts/parts.js'
 import type { Services } from '../../services/services.js'
 import { TROUBLE } from '../../tuning.js'
 
-type Needs = Pick<Services, 'activity' | 'bytes' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<
+  Services,
+  'activity' | 'bytes' | 'due' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'rules' | 'state' | 'step'
+>
 
 export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToReplicaServer): void {
   // Drop a message that is for another group, or that arrives while the state is about to be replaced. The sender

@@ -69,8 +69,8 @@ export class Backfill implements Task {
     const { changeLogBytes = CHANGE_LOG_BYTES } = this.#s.options
     if (span.at <= journal.start || span.top - span.at > changeLogBytes * HISTORY.spanPart) return this.#store(span)
     const block = journal.blockAt(span.at - 1)
-    const { at, length, crc } = block
-    journalIo.request({ op: 'read', id: journal.id!, at, length }, ({ bytes }) => {
+    const { length, crc } = block
+    journalIo.reader.read(journal.id!, [block], ({ bytes }) => {
       if (bytes !== undefined && this.#s.bytes.crc32(bytes, 0, length) === crc) return this.#add(span, block, bytes)
       this.#fetcher.fetch(block, false, (copy) => {
         span.fetchedBytes += copy?.length ?? 0

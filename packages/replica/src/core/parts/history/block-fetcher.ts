@@ -1,5 +1,6 @@
 // Fetches blocks of the journal from other replicas (PROTOCOL 7 H1). The journal's mark has the checksum of every block,
-// so any server of the group may supply one, whatever its role, its epoch and the block's position in its files.
+// so any server of the group may supply one, whatever its role, its epoch and the block's position in its files. A
+// damaged value (V3) is fetched in the same way.
 import { assert, backoffMs, CHUNK_BYTES } from '@coppice/protocol'
 import type { Millis, NodeId, SnapshotChunkMessage } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
@@ -15,8 +16,11 @@ export const BLOCK_SNAPSHOT_ID = 'journal-block'
 /** Receives the verified bytes of a block, or undefined if no server supplies it. */
 type OnBlock = (bytes: Uint8Array | undefined) => void
 
+/** A block, or the value that `key` has had since the entry `firstIndex`. */
+type Wanted = Block | (Pick<Block, 'firstIndex' | 'length' | 'crc'> & { readonly key: string })
+
 interface Request {
-  readonly block: Block
+  readonly block: Wanted
   readonly waiters: OnBlock[]
   /** The servers that have no intact copy. */
   readonly refusers: Set<NodeId>
@@ -47,7 +51,7 @@ export class BlockFetcher implements Task {
   }
 
   /** Calls `then` after it has returned. Unless a reader waits for the block, silent servers are asked for ever. */
-  fetch(block: Block, isNeeded: boolean, then: OnBlock): void {
+  fetch(block: Wanted, isNeeded: boolean, then: OnBlock): void {
     const { now } = this.#s.step
     let request = this.#requests.find((each) => each.block === block)
     if (request === undefined) {
@@ -140,7 +144,8 @@ export class BlockFetcher implements Task {
     const sources = [...new Set([this.#last.id, ...known])].filter(
       (id) => known.includes(id) && id !== options.id && !refusers.has(id),
     )
-    if (sources.length === 0 || block.at < recovered.changes.start) return this.#end(request, undefined)
+    if (sources.length === 0 || ('at' in block && block.at < recovered.changes.start))
+      return this.#end(request, undefined)
     if (request.token === 0) {
       this.#token ||= Math.floor(random() * 2 ** 32) * 2 ** 16
       request.token = ++this.#token
@@ -155,7 +160,12 @@ export class BlockFetcher implements Task {
       token: request.token,
       snapshotId: BLOCK_SNAPSHOT_ID,
       chunk: request.senders.length,
-      block: { firstIndex: block.firstIndex, length: block.length, crc: block.crc },
+      block: {
+        firstIndex: block.firstIndex,
+        length: block.length,
+        crc: block.crc,
+        ...('key' in block && { key: block.key }),
+      },
     })
   }
 

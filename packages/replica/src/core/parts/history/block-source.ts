@@ -1,13 +1,17 @@
-// Sends a chunk of one of the journal's blocks to a replica that lacks it (PROTOCOL 7 H1).
+// Sends a chunk of one of the journal's blocks, or of a value, to a replica that lacks it (PROTOCOL 7 H1, V3).
 import { CHUNK_BYTES } from '@coppice/protocol'
 import type { NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
 import type { Journal } from '../../journal/journal.js'
 import type { Block } from '../../journal/mark.js'
+import { gapAt } from '../../journal/values/packing.js'
 import type { Services } from '../../services/services.js'
 import type { CopyPace } from '../transfer/copy-pace.js'
 
-type Needs = Pick<Services, 'bytes' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'role' | 'rules' | 'state' | 'step'>
 type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
+type Name = NonNullable<FetchSnapshot['block']>
+/** Receives bytes that begin with the requested chunk, or nothing if this replica has no intact copy. */
+type Answer = (bytes?: Uint8Array) => void
 
 /** Only the local copy is offered, because two replicas that lack a block would otherwise wait for each other. */
 export function onFetchBlock(
@@ -16,42 +20,62 @@ export function onFetchBlock(
   to: NodeId,
   { token, snapshotId, chunk, block: name }: FetchSnapshot,
 ): void {
-  const { changes: journal, journalIo } = s.recovered
-  const refuse = (): void =>
-    s.step.send(to, { kind: 'fetchRefused', group: s.role.meta.group, token, reason: 'noSnapshot' })
-  const block = name && find(journal, name)
-  const from = chunk * CHUNK_BYTES
-  if (block === undefined || journal.id === undefined || from >= block.length) return refuse()
-  // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
-  const length = chunk === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
-  const answer = (read: Uint8Array | undefined, error?: string): void => {
-    if (read?.length !== length || (chunk === 0 && s.bytes.crc32(read, 0, length) !== block.crc)) {
-      journalIo.suspect(block, error)
-      return refuse()
-    }
-    // The buffer of a block in memory may be reused before the message is sent.
+  const answer: Answer = (read) => {
+    if (read === undefined || name === undefined)
+      return s.step.send(to, { kind: 'fetchRefused', group: s.role.meta.group, token, reason: 'noSnapshot' })
+    // A buffer in memory may be reused before the message is sent.
     const bytes = new Uint8Array(read.subarray(0, CHUNK_BYTES))
-    const crc = bytes.length === block.length ? block.crc : s.bytes.crc32(bytes, 0, bytes.length)
-    const sizes = { chunks: Math.ceil(block.length / CHUNK_BYTES), totalBytes: block.length }
-    pace.send(to, {
-      kind: 'snapshotChunk',
-      token,
-      snapshotId,
-      index: block.firstIndex,
-      lineage: [],
-      chunk,
-      ...sizes,
-      crc,
-      bytes,
-    })
+    const crc = bytes.length === name.length ? name.crc : s.bytes.crc32(bytes, 0, bytes.length)
+    const sizes = { chunks: Math.ceil(name.length / CHUNK_BYTES), totalBytes: name.length }
+    const origin = { snapshotId, index: name.firstIndex, lineage: [], ...sizes }
+    pace.send(to, { kind: 'snapshotChunk', token, ...origin, chunk, crc, bytes })
   }
-  if (block.bytes !== undefined) return answer(block.bytes.subarray(from, from + length))
-  journalIo.request({ op: 'read', id: journal.id, at: block.at + from, length }, (done) =>
-    answer(done.bytes, done.error),
-  )
+  const from = chunk * CHUNK_BYTES
+  if (name === undefined || from >= name.length) answer()
+  else if (name.key === undefined) readBlock(s, name, from, answer)
+  else s.due.between(() => readValue(s, name, from, answer))
 }
 
-function find(journal: Journal, { firstIndex, length, crc }: NonNullable<FetchSnapshot['block']>): Block | undefined {
+function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
+  const { changes: journal, journalIo } = s.recovered
+  const block = find(journal, name)
+  if (block === undefined || journal.id === undefined) return answer()
+  // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
+  const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
+  const verify = (read: Uint8Array | undefined, error?: string): void => {
+    if (read?.length === length && (from > 0 || s.bytes.crc32(read, 0, length) === block.crc)) return answer(read)
+    if (block.at < journal.writtenTo) journalIo.suspect(block, error)
+    answer()
+  }
+  const { bytes, stored: { holes = [] } = {} } = block
+  if (bytes === undefined)
+    journalIo.reader.readPart(journal.id, [block], { at: block.at + from, length }, (done) =>
+      verify(done.bytes, done.error),
+    )
+  else if (holes.length === 0) verify(bytes.subarray(from, from + length))
+  else {
+    const copy = bytes.slice(0, block.length)
+    journal.values!.fill(copy, holes, () => verify(copy.subarray(from, from + length)))
+  }
+}
+
+function readValue(s: Needs, { key = '', firstIndex, length }: Name, from: number, answer: Answer): void {
+  const name = new Uint8Array(key.length)
+  s.bytes.writeLatin1(name, key, 0)
+  const value = s.state.stateless ? undefined : s.rules.journalUser?.values?.find(name, firstIndex)
+  if (value?.length !== length) return answer()
+  if (value instanceof Uint8Array) return answer(value.subarray(from))
+  const values = s.recovered.changes.values!
+  const bytes = new Uint8Array(length)
+  const then = (damaged: readonly unknown[]): void => {
+    // Two replicas that have lost a value must not keep waking each other.
+    if (damaged.length > 0 && !values.lost.has(value.address)) values.suspect(value)
+    answer(damaged.length > 0 ? undefined : bytes.subarray(from))
+  }
+  values.fill(bytes, values.fillQuickly(bytes, [gapAt(0, value)], true), then, true)
+}
+
+function find(journal: Journal, { firstIndex, length, crc }: Name): Block | undefined {
   const from = journal.findBlock((block) => block.firstIndex >= firstIndex)
   const to = journal.findBlock((block) => block.firstIndex > firstIndex)
   return journal.blocks.slice(from, to).find((block) => block.length === length && block.crc === crc)

@@ -28,7 +28,9 @@ import { refusedMessage } from '../writes/replies.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { LogPosition } from '../../state/state-machine.js'
-import { READS } from '../../tuning.js'
+import { gapAt, type Gap, type ValueRef } from '../../journal/values/packing.js'
+import { DamagedValueError } from '../../journal/values/value-store.js'
+import { READS, VALUES } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
@@ -93,6 +95,8 @@ export class Reads implements Task {
   #waiting: Waiting[] = []
   #waitingReads = 0
   #waitingBytes = 0
+  /** The size of the answers that wait for values. They have their own limit, so that scans displace no other read. */
+  #coldBytes = 0
   /**
    * The last time at which this replica knew that its state was up to date. The age that is reported for a stale read
    * is measured from this time.
@@ -312,6 +316,8 @@ export class Reads implements Task {
     }
     const { machine, changes: journal } = s.state
     const { slicing } = machine
+    const { values } = journal
+    if (values !== undefined) values.reply.out = ready
     const overdueAt = m.stale ? undefined : s.time.overdueAt(READS.overdueMs)
     let at = m.ops.start
     let hasPaused = false
@@ -351,18 +357,29 @@ export class Reads implements Task {
       }
       if (at > start) queries[m.ops.buffer[start]!]!++
       const head = ready.grow(8)
-      let version = (slicing ?? machine).read(m.ops.buffer, start, at, ready, this.#position, permit)
-      while (typeof version !== 'number') {
-        const step: IteratorResult<void, Index> = version.next()
-        if (step.done === true) version = step.value
-        else if (s.due.isSpent) {
-          // The receive buffer is valid for only one step.
-          if (!hasPaused) m = { ...m, ops: ownOps({ ...m.ops, start: at }) }
-          hasPaused = true
-          at = 0
-          yield
+      let version: Job<Index> | Index
+      try {
+        version = (slicing ?? machine).read(m.ops.buffer, start, at, ready, this.#position, permit)
+        while (typeof version !== 'number') {
+          const step: IteratorResult<void, Index> = version.next()
+          if (step.done === true) version = step.value
+          else if (s.due.isSpent) {
+            // The receive buffer is valid for only one step.
+            if (!hasPaused) m = { ...m, ops: ownOps({ ...m.ops, start: at }) }
+            hasPaused = true
+            at = 0
+            yield
+          }
         }
+      } catch (error) {
+        if (!(error instanceof DamagedValueError)) throw error
+        ready.length = head
+        values!.reply.rewind()
+        journal.wanted = undefined
+        this.#refuseDamaged(connection, firstReadId + i, [error.value])
+        continue
       }
+      const gaps = values !== undefined && values.reply.gaps.length > 0 ? values.reply.take() : undefined
       // The epoch has ended during a long query, so its entries may never be committed.
       if (s.role.meta.epoch !== epoch || s.role.reloading) {
         ready.length = head
@@ -381,6 +398,18 @@ export class Reads implements Task {
       writeU32(ready.buffer, head + 4, ready.length - head - 8)
       bytes += ready.length - head
       const dep = Math.max(1 + version, atLeast) // dep = 1 + version: the entry itself must be committed
+      if (gaps !== undefined) {
+        const isCached = gaps.length <= VALUES.maxCachedPerQuery
+        const cold = values!.fillQuickly(ready.buffer, gaps, isCached).map((gap) => gapAt(gap.at - head, gap))
+        if (cold.length > 0) {
+          const minIndex = Math.max(dep, Math.min(s.role.commitIndex, stateEnd))
+          const answers = ready.buffer.slice(head, ready.length)
+          const one = { connection, firstReadId, count: 1, epoch, minIndex, ageMs, askedAt, answers, dep, offsets: [i] }
+          this.#awaitValues(one, cold, isCached)
+          ready.length = head
+          continue
+        }
+      }
       if (s.role.commitIndex >= dep) {
         readyCount++
         if (dep > readyDep) readyDep = dep
@@ -420,6 +449,37 @@ export class Reads implements Task {
       this.onReads(connection, own, askedAt, true)
     })
     return true
+  }
+
+  /** V3: completes an answer with values from the disk. It still shows the state at the time of the query. */
+  #awaitValues(answer: Omit<Waiting, 'deadline'>, gaps: readonly Gap[], isCached: boolean): void {
+    const { access, recovered, role, step } = this.#s
+    const { connection, firstReadId, offsets, dep } = answer
+    if (this.#coldBytes > MAX_WAITING_READ_BYTES)
+      return this.#refuseSome(connection, firstReadId, offsets, 'overloaded')
+    const bytes = Math.max(answer.answers.length, READS.minColdBytes)
+    this.#coldBytes += bytes
+    const then = (damaged: readonly Gap[]): void => {
+      this.#coldBytes -= bytes
+      const isValid = role.meta.epoch === answer.epoch && !role.reloading
+      if (damaged.length > 0) this.#refuseDamaged(connection, firstReadId + offsets[0]!, damaged)
+      else if (!isValid || access.permitOf(connection).refusal !== undefined)
+        this.#refuseSome(connection, firstReadId, offsets, 'retry')
+      else if (role.commitIndex >= dep) this.#send(answer)
+      else this.#wait({ ...answer, deadline: step.now + role.params.failMs })
+    }
+    recovered.changes.values!.fill(answer.answers, gaps, then, isCached)
+  }
+
+  /** The client tries another replica while this one repairs the values, unless there is none to try. */
+  #refuseDamaged(connection: ConnectionId, readId: number, damaged: readonly ValueRef[]): void {
+    const s = this.#s
+    const { lost, suspect } = s.recovered.changes.values!
+    damaged.forEach(suspect)
+    const isLost = s.role.members.length === 1 && damaged.some(({ address }) => lost.has(address))
+    if (!isLost) return this.#refuseSome(connection, readId, [0], 'retry')
+    const problem = `a value is damaged on ${s.options.id}, and no other server could supply it: put or delete its key`
+    s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', problem))
   }
 
   /**

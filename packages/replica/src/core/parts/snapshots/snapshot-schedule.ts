@@ -14,11 +14,18 @@ export interface Replay {
 
 /**
  * Returns the log growth after which the next snapshot is due, in bytes. That is the size of the state, or less if the
- * entries are so small that replaying them would take longer than loading the state.
+ * entries are so small that replaying them would take longer than loading the state. `stateBytes` excludes the
+ * `valueBytes` in the value files, which a snapshot does not write.
  */
-export function intervalBytes(options: Intervals, stateBytes: number, { bytes, entries }: Replay): number {
+export function intervalBytes(
+  options: Intervals,
+  stateBytes: number,
+  { bytes, entries }: Replay,
+  valueBytes = 0,
+): number {
   const every = options.snapshotEveryBytes
-  const interval = Math.max(every, Math.min(stateBytes, SNAPSHOT.maxWait * every))
+  const withValues = Math.min(valueBytes, SNAPSHOT.logPerWrittenByte * stateBytes, SNAPSHOT.maxWaitWithValues * every)
+  const interval = Math.max(every, Math.min(stateBytes, SNAPSHOT.maxWait * every), withValues)
   return entries > 0 ? Math.min(interval, (intervalEntries(options, stateBytes) * bytes) / entries) : interval
 }
 

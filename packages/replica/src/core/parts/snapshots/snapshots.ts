@@ -2,8 +2,9 @@
 // snapshot is usable once its index is committed in the same epoch, so it never contains entries that may be discarded.
 import type { Index, Lineage, Millis } from '@coppice/protocol'
 import { CapturePace } from './capture-pace.js'
-import type { DiskWrite } from '../../io.js'
+import type { DiskWrite, SnapshotHeader } from '../../io.js'
 import { encodeSummaries } from '../../journal/summary.js'
+import { isPacked } from '../../journal/values/packing.js'
 import { lineageBelow } from '../../storage/log/lineage.js'
 import type { Replication } from '../writes/replication.js'
 import type { Task } from '../../services/scheduler.js'
@@ -35,6 +36,8 @@ type Needs = Pick<
 /** No snapshot is due before the log has grown by this fraction of `snapshotEveryBytes`. */
 const SOONEST = SPACE.shortestLog * (1 - SNAPSHOT.stagger / 2)
 
+const NO_VALUES = { storedBytes: 0, releasedBytes: 0 }
+
 interface Running {
   readonly snapshotId: string
   readonly index: Index
@@ -43,16 +46,17 @@ interface Running {
   readonly version: string
   readonly bytesWritten: number
   readonly image: StateImage
-  /** The journal's mark at `index`, if the journal has a disk, and whether what it names is still being written. */
-  readonly journal: Uint8Array | undefined
+  readonly valueTotals: typeof NO_VALUES
+  /** The marks at `index`, if the journal has a disk, and whether what they name is still being written. */
+  marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'>
   awaitsJournal: boolean
-  readonly summaries: Uint8Array
   readonly pace: CapturePace
   captured: boolean
   chunks: number
-  totalBytes: number
-  /** Chunks that wait to be written together. */
+  writtenBytes: number
+  /** Chunks that wait to be written together, and their weight in whole pieces. */
   gathered: SnapshotChunk[]
+  weight: number
   /** The number of chunks that are being written. */
   inFlight: number
 }
@@ -70,6 +74,8 @@ export class Snapshots implements Task {
   #stagger = 1
   /** Whether a snapshot must begin regardless of the interval, because the process is about to stop. */
   #isFinalDue = false
+  /** Whether the committed snapshot should be replaced promptly, because values have other addresses now. */
+  #isOutdated = false
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
 
@@ -79,15 +85,30 @@ export class Snapshots implements Task {
     this.#replication = replication
   }
 
+  get isRunning(): boolean {
+    return this.#running !== undefined
+  }
+
+  /** Takes a new snapshot promptly, because the present ones may name a damaged value. */
+  replace(): void {
+    this.discard('it may name a damaged value')
+    this.#isOutdated = true
+  }
+
+  /** A snapshot that holds many values which are now in the value files is replaced, so that a restart is quick. */
+  onValuesMoved(bytes: number): void {
+    this.#isOutdated ||= Math.min(bytes, this.#stateBytes) > SNAPSHOT.earlyFraction * this.#s.options.snapshotEveryBytes
+  }
+
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
-    const { log, options, supervision } = this.#s
+    const { options, supervision } = this.#s
     const { quiescent } = this.#s.activity
-    const isShort = log.bytesSinceSnapshot < SOONEST * options.snapshotEveryBytes
+    const isShort = !this.#isOutdated && this.#grownBytes < SOONEST * options.snapshotEveryBytes
     if (isShort && supervision === undefined && !quiescent && !this.#isFinalDue) return false
     if (!this.#mayBegin) return false
-    if (this.#isFinalDue || this.#isRequired || log.bytesSinceSnapshot >= this.#dueBytes) return true
+    if (this.#isFinalDue || this.#isRequired || this.#grownBytes >= this.#dueBytes) return true
     return quiescent && !this.#shipping && this.#isWorthEarly
   }
 
@@ -99,16 +120,31 @@ export class Snapshots implements Task {
     return role.running && space.fitsSnapshot && versions.poisonedEntry === undefined
   }
 
+  /** The size of the committed snapshot, without the values that it only names. */
+  get #stateBytes(): number {
+    return this.#s.log.snapshotBytes - this.#committedValues.storedBytes
+  }
+
+  get #committedValues(): typeof NO_VALUES {
+    return this.#s.recovered.changes.values?.atSnapshot ?? NO_VALUES
+  }
+
+  /** What a new snapshot would free: the log, or the replaced and deleted values if they are larger (V4). */
+  get #grownBytes(): number {
+    const { releasedBytes } = this.#s.recovered.changes.values ?? NO_VALUES
+    return Math.max(this.#s.log.bytesSinceSnapshot, releasedBytes - this.#committedValues.releasedBytes)
+  }
+
   /** The log after the newest snapshot, which may be the one in progress. */
   get #replay(): Replay {
     const { log } = this.#s
     const run = this.#running
-    if (run === undefined) return { bytes: log.bytesSinceSnapshot, entries: log.nextIndex - log.snapshotIndex }
+    if (run === undefined) return { bytes: this.#grownBytes, entries: log.nextIndex - log.snapshotIndex }
     return { bytes: log.bytesWritten - run.bytesWritten, entries: log.nextIndex - run.index }
   }
 
   get #isWorthEarly(): boolean {
-    return isWorthEarlySnapshot(this.#s.options, this.#s.log.snapshotBytes, this.#replay)
+    return isWorthEarlySnapshot(this.#s.options, this.#stateBytes, this.#replay)
   }
 
   /** Whether a stop should send `stop` first, because a snapshot would shorten the restart. */
@@ -156,12 +192,12 @@ export class Snapshots implements Task {
   }
 
   /**
-   * Whether a joining or diverged server needs a newer snapshot than the current one. The next snapshot is then taken
-   * at full speed.
+   * Whether this replica, or a joining or diverged server, needs a newer snapshot than the current one. The next
+   * snapshot is then taken at full speed.
    */
   get #isRequired(): boolean {
     const s = this.#s
-    return s.supervision !== undefined && s.log.snapshotIndex < s.retention.requiredSnapshot
+    return this.#isOutdated || (s.supervision !== undefined && s.log.snapshotIndex < s.retention.requiredSnapshot)
   }
 
   get isActive(): boolean {
@@ -189,7 +225,7 @@ export class Snapshots implements Task {
 
   #mayCapture(run: Running): boolean {
     if (run.captured || !this.#s.space.fitsSnapshot) return false
-    return run.inFlight === 0 || run.gathered.length < this.#speedOf(run) * SNAPSHOT.chunksPerWrite - 1
+    return run.inFlight === 0 || run.weight < this.#speedOf(run) * SNAPSHOT.chunksPerWrite - 1
   }
 
   /** Whether no client would notice a snapshot at full speed, and waiting would cost wake-ups or delay a stop. */
@@ -201,21 +237,22 @@ export class Snapshots implements Task {
   #speedOf(run: Running): number {
     // Larger writes need more memory.
     if (this.#s.space.historyGrowthBytes === 0) return 1
-    const isBehind = run.pace.isBehind(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
+    const isBehind = run.pace.isBehind(run.writtenBytes, this.#s.log.bytesWritten - run.bytesWritten)
     return isBehind || this.#isUrgent ? SNAPSHOT.hurryFactor : 1
   }
 
   #pieceDueAt(run: Running): Millis {
     // A snapshot in progress keeps deleted and overwritten data in memory, so it hurries when memory is scarce.
     if (this.#isUrgent || this.#isRequired || this.#s.space.historyGrowthBytes === 0) return -Infinity
-    return run.pace.dueAt(run.totalBytes, this.#s.log.bytesWritten - run.bytesWritten)
+    return run.pace.dueAt(run.writtenBytes, this.#s.log.bytesWritten - run.bytesWritten)
   }
 
   /** The log growth after which the next snapshot is due. */
   get #dueBytes(): number {
-    const { log, options, space } = this.#s
-    if (this.#shipping) return SNAPSHOT.maxPin * options.snapshotEveryBytes
-    return space.logPart * this.#stagger * intervalBytes(options, log.snapshotBytes, this.#replay)
+    const { options, space } = this.#s
+    const { storedBytes } = this.#committedValues
+    if (this.#shipping) return Math.max(SNAPSHOT.maxPin * options.snapshotEveryBytes, space.logPart * storedBytes)
+    return space.logPart * this.#stagger * intervalBytes(options, this.#stateBytes, this.#replay, storedBytes)
   }
 
   /**
@@ -237,26 +274,32 @@ export class Snapshots implements Task {
     if (this.#running === undefined) return this.startIfDue()
     const run = this.#running
     let pieces = this.#speedOf(run)
-    do this.#capturePiece(run)
-    while (--pieces > 0 && this.#mayCapture(run))
+    do pieces -= this.#capturePiece(run)
+    while (pieces > 0 && this.#mayCapture(run))
   }
 
-  #capturePiece(run: Running): void {
+  /** Returns the weight of the piece. */
+  #capturePiece(run: Running): number {
     const bytes = run.image.next()
     if (bytes === undefined) {
       run.captured = true
       this.#writeGathered(run)
-      return this.maybeCommit()
+      this.maybeCommit()
+      return 1
     }
-    run.totalBytes += bytes.length
+    const weight = isPacked(bytes) ? Math.max(SNAPSHOT.minPieceWeight, bytes.length / SNAPSHOT.pieceBytes) : 1
+    run.weight += weight
+    run.writtenBytes += bytes.length
     run.gathered.push({ kind: 'snapshotChunk', snapshotId: run.snapshotId, chunk: run.chunks++, bytes })
-    if (run.gathered.length >= this.#speedOf(run) * SNAPSHOT.chunksPerWrite) this.#writeGathered(run)
+    if (run.weight >= this.#speedOf(run) * SNAPSHOT.chunksPerWrite) this.#writeGathered(run)
+    return weight
   }
 
   #writeGathered(run: Running): void {
     const { gathered } = run
     if (gathered.length === 0) return
     run.gathered = []
+    run.weight = 0
     run.inFlight += gathered.length
     this.#s.disk.write(gathered, -1, () => {
       run.inFlight -= gathered.length
@@ -279,16 +322,12 @@ export class Snapshots implements Task {
     // The condition is checked again whenever the commit index advances.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
-    const { snapshotId, index, lineage, chunks, totalBytes, version, journal, summaries } = run
-    const header = {
-      snapshotId,
-      index,
-      lineage,
-      chunks,
-      totalBytes,
-      digest: version,
-      ...(journal && { journal, summaries }),
-    }
+    this.#isOutdated = false
+    const { snapshotId, index, lineage, chunks, version } = run
+    const { totalBytes } = run.image
+    const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }
+    const { values } = s.recovered.changes
+    if (values !== undefined) [values.atSnapshot, values.incoming] = [run.valueTotals, undefined]
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
     // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
     const { sealed, configuration, meta } = s.role
@@ -312,7 +351,7 @@ export class Snapshots implements Task {
     } else {
       s.disk.write([{ kind: 'snapshotCommit', header }], -1, onStored)
     }
-    s.step.event('snapshotCommitted', { index, chunks, bytes: totalBytes })
+    s.step.event('snapshotCommitted', { index, chunks, bytes: run.writtenBytes })
   }
 
   /**
@@ -346,26 +385,34 @@ export class Snapshots implements Task {
     const index = s.log.nextIndex
     const word = Math.floor(s.random() * 2 ** 32).toString(36)
     const image = new StateImage(s.state, index, s.log.elapsedMs, s.bytes)
-    const journal = s.recovered.journalIo.mark(s.log.elapsedMs, () => {
-      run.awaitsJournal = false
-      if (this.#running === run) this.maybeCommit()
-    })
+    const { changes: journal, journalIo } = s.recovered
+    if (journal.id !== undefined)
+      journalIo.mark(s.log.elapsedMs, (marks) => {
+        if (this.#running !== run) return
+        if (marks === undefined) return this.discard('a value of its newest changes is damaged')
+        run.marks = { ...marks, summaries }
+        run.awaitsJournal = false
+        this.maybeCommit()
+      })
+    const summaries = encodeSummaries(journal.blocks)
+    const pacedPart = this.#committedValues.storedBytes > 0 ? SNAPSHOT.pacedPartWithValues : 1
     const run: Running = {
       snapshotId: `s${s.role.meta.epoch}.${index}.${word}`,
       index,
       lineage: lineageBelow(s.role.meta.lineage, index),
       bytesWritten: s.log.bytesWritten,
       image,
-      journal,
-      awaitsJournal: journal !== undefined,
-      summaries: encodeSummaries(s.recovered.changes.blocks),
+      valueTotals: journal.values?.totals ?? NO_VALUES,
+      marks: {},
+      awaitsJournal: journal.id !== undefined,
       // This is the version at `index`, because creating the image has applied all pending entries.
       version: s.versions.current,
-      pace: new CapturePace(s.step.now, Math.max(s.log.snapshotBytes, dueBytes), dueBytes),
+      pace: new CapturePace(s.step.now, Math.max(this.#stateBytes, pacedPart * dueBytes), dueBytes),
       captured: false,
       chunks: 0,
-      totalBytes: 0,
+      writtenBytes: 0,
       gathered: [],
+      weight: 0,
       inFlight: 0,
     }
     this.#running = run

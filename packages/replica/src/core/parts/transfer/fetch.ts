@@ -17,6 +17,8 @@ import { IncomingJournal } from './incoming-journal.js'
 import { haveSameState } from './offer.js'
 import { PIECE_JOURNAL } from '../../journal/pieces.js'
 import { IncomingSnapshot } from './incoming-snapshot.js'
+import { IncomingValues } from './incoming-values.js'
+import { valueStoreFor } from '../../storage/snapshot/chunk-packer.js'
 import type { DiskWrite, Rebuilt, UnfinishedSnapshot } from '../../io.js'
 import { reportFork, truncation } from '../epochs/divergence.js'
 import { agreeBelow, commonEnd, lineageBelow, lineageWith } from '../../storage/log/lineage.js'
@@ -41,6 +43,7 @@ type Needs = Pick<
   | 'random'
   | 'recovered'
   | 'role'
+  | 'rules'
   | 'scheduler'
   | 'space'
   | 'state'
@@ -108,6 +111,8 @@ export class Fetch implements Task {
   #incoming: IncomingSnapshot | undefined
   /** The journal that arrives with `#incoming`, once its first piece has. */
   #journal: IncomingJournal | undefined
+  /** The large values of `#incoming`. */
+  #values: IncomingValues | undefined
   /** The part of a snapshot that the previous process had fetched when it exited. */
   #left: UnfinishedSnapshot | undefined
   /** The state built from the chunks of `#incoming` that have arrived. */
@@ -287,8 +292,13 @@ export class Fetch implements Task {
       const journal = (this.#journal ??= new IncomingJournal(journalIo, changes, this.#newJournalId, maxBytes))
       if (!this.#isSound(() => journal.add(m.bytes, written))) return
     } else {
-      if (!this.#isSound(() => this.#rebuild?.add(m.chunk, m.bytes))) return
-      s.disk.write([{ kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes: m.bytes }], -1, written)
+      let { bytes } = m
+      if (!this.#isSound(() => (bytes = this.#values!.pack(bytes, m.totalBytes)))) return
+      if (!this.#isSound(() => this.#rebuild?.add(m.chunk, bytes))) return
+      const chunk = { kind: 'snapshotChunk', snapshotId: incoming.ownId, chunk: m.chunk, bytes } as const
+      const write = (done: () => void): void =>
+        this.#incoming === incoming ? s.disk.write([chunk], -1, done) : undefined
+      this.#values!.store(bytes !== m.bytes, write, written)
     }
     this.#progress.add(s.step.now, m.bytes.length)
     this.#refusals = 0
@@ -308,8 +318,8 @@ export class Fetch implements Task {
     const left = this.#left
     const resumed = left !== undefined && haveSameState(left.origin.snapshotId, snapshotId) ? left : undefined
     this.#left = undefined
-    if (left !== undefined && resumed === undefined)
-      s.disk.write([{ kind: 'snapshotDrop', snapshotId: left.snapshotId }], -1)
+    if (left !== undefined && resumed === undefined) this.#drop(left.snapshotId, new IncomingValues(s, true))
+    this.#values = new IncomingValues(s, resumed !== undefined)
     const word = Math.floor(s.random() * 2 ** 32).toString(36)
     const ownId = `${goal.name}.${index}.${word}`
     const resumes = resumed === undefined ? {} : { resumes: resumed.snapshotId }
@@ -327,7 +337,7 @@ export class Fetch implements Task {
         s.state.giveUpState(),
         version,
         s.bytes,
-        new Journal(changeLogBytes, this.#newJournalId),
+        new Journal(changeLogBytes, this.#newJournalId, valueStoreFor(s.rules, s.options, s.bytes)),
         newestLogFormat,
       )
     }
@@ -335,9 +345,11 @@ export class Fetch implements Task {
 
   #goOnOrInstall(goal: Goal, incoming: IncomingSnapshot): void {
     if (!incoming.complete) return this.#goOn(goal)
-    if (this.#journal === undefined) return this.#install(incoming)
     this.#retryAt = Infinity
-    this.#journal.sync(() => (this.#incoming === incoming ? this.#install(incoming) : undefined))
+    const values = this.#values!
+    const install = (): void => values.sync(() => (this.#incoming === incoming ? this.#install(incoming) : undefined))
+    if (this.#journal === undefined) install()
+    else this.#journal.sync(install)
   }
 
   /** The id of the journal that will follow the snapshot, or undefined if this replica keeps no journal on disk. */
@@ -368,6 +380,12 @@ export class Fetch implements Task {
     this.#retryLater()
   }
 
+  /** A snapshot that does not fit is given up, so that it does not keep the disk full. */
+  onHealth(): void {
+    const failure = this.#incoming && this.#s.recovered.changes.values?.writer.failure
+    if (failure !== undefined) this.#fail(INVALID, `the disk has no space for the snapshot: ${failure}`)
+  }
+
   get isActive(): boolean {
     return this.#retryAt !== Infinity && !this.#s.role.reloading
   }
@@ -391,10 +409,13 @@ export class Fetch implements Task {
   }
 
   #dropIncoming(): void {
-    if (this.#incoming !== undefined)
-      this.#s.disk.write([{ kind: 'snapshotDrop', snapshotId: this.#incoming.ownId }], -1)
+    if (this.#incoming !== undefined) this.#drop(this.#incoming.ownId, this.#values!)
     this.#journal?.discard()
     this.#incoming = this.#journal = this.#rebuild = undefined
+  }
+
+  #drop(snapshotId: string, values: IncomingValues): void {
+    this.#s.disk.write([{ kind: 'snapshotDrop', snapshotId }], -1, () => values.discard())
   }
 
   /** Runs `load`. If the fetched data is malformed, fails the transfer and returns false. */
@@ -530,7 +551,9 @@ export class Fetch implements Task {
     const { mark: journal, chunks: journalChunks = 0, bytes: journalBytes = 0 } = this.#journal ?? {}
     const lineage = lineageBelow(origin.lineage, index)
     const sizes = { chunks: origin.chunks - journalChunks, totalBytes: origin.totalBytes - journalBytes }
-    const header = { snapshotId: ownId, index, lineage, ...sizes, digest: version, ...(journal && { journal }) }
+    const values = this.#values!.mark()
+    const marks = { ...(journal && { journal }), ...(values && { values }) }
+    const header = { snapshotId: ownId, index, lineage, ...sizes, digest: version, ...marks }
     let rebuilt: Rebuilt | undefined
     if (!this.#isSound(() => (rebuilt = this.#rebuild?.finish(header)))) return
     this.#incoming = this.#journal = undefined

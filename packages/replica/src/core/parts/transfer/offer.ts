@@ -1,17 +1,12 @@
 // A stored snapshot together with its history, as one sequence of chunks (PROTOCOL 5, 7). The stored chunks come first.
 // The others are made from the journal when they are requested.
-import { CHUNK_BYTES, Writer, type BytesPort } from '@coppice/protocol'
+import { CHUNK_BYTES, firstWhere, Writer, type BytesPort } from '@coppice/protocol'
 import type { SnapshotHeader } from '../../io.js'
+import type { Extent } from '../../journal/block-reader.js'
 import { encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '../../journal/mark.js'
 import { PortableHistory } from '../../journal/portable.js'
 import type { Position } from '../../journal/record.js'
 import { PIECE_JOURNAL } from '../../journal/pieces.js'
-
-/** Bytes of the journal's files. */
-export interface Extent {
-  readonly at: Position
-  readonly length: number
-}
 
 export interface Offer {
   /** The snapshot on the disk. */
@@ -25,6 +20,8 @@ export interface Offer {
   readonly start: Position
   /** Returns what must be read for a chunk after the stored ones, if anything. */
   extentOf(chunk: number): Extent | undefined
+  /** Returns the blocks that an extent touches. */
+  blocksOf(extent: Extent): readonly Extent[]
   /** Returns that chunk, given the bytes of its extent. Returns undefined if they are missing or damaged. */
   chunk(chunk: number, bytes: Uint8Array | undefined): Uint8Array | undefined
 }
@@ -38,8 +35,7 @@ export function haveSameState(id: string, other: string): boolean {
 }
 
 /**
- * Offers the journal's mark, and its bytes from `from` on as they are on the disk. The receiver verifies a block when it
- * reads it.
+ * Offers the journal's mark, and its bytes from `from` on. The receiver verifies a block when it reads it.
  */
 export function journalOffer(stored: SnapshotHeader, mark: JournalMark, from: Position, bytes: BytesPort): Offer {
   const { start } = markFrom(mark, from)
@@ -54,10 +50,15 @@ export function journalOffer(stored: SnapshotHeader, mark: JournalMark, from: Po
   return {
     stored,
     header: headerOf(stored, suffix, chunks, encoded.length + end - start, bytes),
-    loadedBytes: stored.totalBytes,
+    loadedBytes: Math.max(0, stored.totalBytes - (stored.values?.bytes ?? 0)),
     journalId: mark.id,
     start,
     extentOf,
+    blocksOf: ({ at, length }) =>
+      mark.blocks.slice(
+        firstWhere(mark.blocks, (block) => block.at + block.length > at),
+        firstWhere(mark.blocks, (block) => block.at >= at + length),
+      ),
     chunk(chunk, read) {
       const extent = extentOf(chunk)
       if (extent !== undefined && read?.length !== extent.length) return undefined
@@ -87,6 +88,7 @@ export function portableOffer(
     journalId: mark.id,
     start: history.start,
     extentOf: (chunk) => (blockOf(chunk) === mark.open ? undefined : blockOf(chunk)),
+    blocksOf: (block) => [block],
     chunk(chunk, read) {
       const block = blockOf(chunk)
       if (block === undefined || block === mark.open) return history.piece(chunk - stored.chunks, block?.bytes)

@@ -12,6 +12,7 @@ import {
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { ReplicaInput, SnapshotHeader } from '../../io.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
+import { isPacked, unpackChunk } from '../../journal/values/packing.js'
 import type { CopyPace } from './copy-pace.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
 import { sendProbes } from '../health/timing.js'
@@ -144,8 +145,7 @@ export class TransferSource {
       this.#refuse(q.peer, q.token, 'noSnapshot')
     }
     if (extent === undefined) return answer(undefined)
-    const { at, length } = extent
-    journalIo.request({ op: 'read', id: offer.journalId, at, length }, (done) => answer(done.bytes, done.error))
+    journalIo.reader.readPart(offer.journalId, offer.blocksOf(extent), extent, (done) => answer(done.bytes, done.error))
   }
 
   /** Offers a snapshot with the part of its journal that this replica still has. */
@@ -183,6 +183,14 @@ export class TransferSource {
   }
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
+    if (input.bytes !== undefined && isPacked(input.bytes)) {
+      const values = this.#s.recovered.changes.values!
+      const { bytes, gaps } = unpackChunk(input.bytes)
+      return values.fill(bytes, gaps, (damaged) => {
+        damaged.forEach(values.suspect)
+        this.onSnapshotRead({ ...input, bytes: damaged.length === 0 ? bytes : undefined })
+      })
+    }
     const q = this.#take(input.token)
     if (q === undefined) return
     const { header, chunk, bytes } = input

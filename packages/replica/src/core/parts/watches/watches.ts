@@ -115,7 +115,7 @@ export class Watches implements Task {
     const s = this.#s
     this.#drop(connection, m.watchId)
     if (!this.#mayServe()) return this.#refuse(connection, m.watchId, 'moved')
-    const view = m.view && s.state.machine.journalUser?.viewOf?.(m.stream, copyOf(m.view))
+    const view = m.view && s.rules.journalUser?.viewOf?.(m.stream, copyOf(m.view))
     if (m.view !== undefined && view === undefined) return this.#refuse(connection, m.watchId, 'unsupported')
     if (this.#open.size === 0) this.#fineAt = this.#progressAt = s.step.now
     const watch = new Watch(connection, m, view, s.bytes)

@@ -6,7 +6,7 @@ import type { Services } from '../../services/services.js'
 import { TROUBLE } from '../../tuning.js'
 import type { Replication } from './replication.js'
 
-type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'state' | 'step' | 'time'>
+type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'recovered' | 'role' | 'state' | 'step' | 'time'>
 
 export class Trouble implements Task {
   readonly #s: Needs
@@ -16,6 +16,8 @@ export class Trouble implements Task {
   #cause: TroubleCause = 'epoch'
   /** The time of the oldest unanswered probe, for each backup that has one. */
   readonly #unanswered = new Map<NodeId, Millis>()
+  /** Since when entries have waited behind one that reads values from a slow disk. */
+  #readingSince: Millis = Infinity
   #probedAt: Millis = -Infinity
   #committedAt: Millis = -Infinity
   /** When this replica last logged or reported trouble. */
@@ -37,7 +39,10 @@ export class Trouble implements Task {
   }
 
   onHealth(sleptMs: Millis, hasBacklog: boolean): void {
-    const { options, role, state, step } = this.#s
+    const { due, options, recovered, role, state, step } = this.#s
+    const isReading = role.leading && due.any && recovered.changes.values?.isSlow === true
+    this.#readingSince = isReading ? Math.min(this.#readingSince, step.now) : Infinity
+    if (step.now - this.#readingSince >= TROUBLE.stallMs) this.#note('stall', step.now - this.#readingSince)
     const hasSlept = sleptMs >= TROUBLE.stallMs
     // The primary's own stall has ended only when the backups answer.
     if (hasSlept && role.leading && (state.holders || state.detectsOutagesFrom < Infinity))

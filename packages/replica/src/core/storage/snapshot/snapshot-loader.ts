@@ -8,6 +8,7 @@ import type { Journal } from '../../journal/journal.js'
 import { decodeMark } from '../../journal/mark.js'
 import { appendPortable, PortableChunks, type PortableRecord } from '../../journal/portable.js'
 import { restoreSummaries } from '../../journal/summary.js'
+import { gapAt, gapsOf, isPacked, restOf } from '../../journal/values/packing.js'
 import type { ClerkTable } from '../../state/exactly-once.js'
 import type { StateLoader, StateMachine } from '../../state/state-machine.js'
 import { PIECE_CHANGES, PIECE_MACHINE, PIECE_PRELUDE, PIECE_TABLE, PIECE_TOKENS } from '../../journal/pieces.js'
@@ -34,6 +35,7 @@ export class SnapshotLoader {
   }
 
   add(chunk: Uint8Array): void {
+    if (isPacked(chunk)) return this.#addPacked(chunk)
     const piece = chunk.subarray(1)
     switch (chunk[0]) {
       case PIECE_PRELUDE:
@@ -65,6 +67,15 @@ export class SnapshotLoader {
     this.#machine.finish()
     const changes = this.#changes.take(journal.floor)
     return this.#state.journalUser?.importHistory(changes) ?? appendAll(journal, changes)
+  }
+
+  #addPacked(chunk: Uint8Array): void {
+    if (this.#journal.values === undefined)
+      throw new DecodeError('a snapshot names value files, which are not available')
+    this.#machine.addPacked!(
+      restOf(chunk).subarray(1),
+      gapsOf(chunk).map((gap) => gapAt(gap.at - 1, gap)),
+    )
   }
 
   #prelude(r: Reader): void {

@@ -1,7 +1,7 @@
 // An image of the whole replicated state at one index, which is read in pieces while entries continue to be applied. It
 // contains the log's time, the clerks, the tokens and the state machine. If the journal has no disk, the image also
 // holds its history. snapshot-loader.ts loads the pieces.
-import { EMPTY_BYTES, Writer } from '@coppice/protocol'
+import { assert, EMPTY_BYTES, Writer } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { TokenCapture } from '../../state/tokens/token-image.js'
 import type { TokenTable } from '../../state/tokens/token-table.js'
@@ -10,6 +10,7 @@ import { PortableHistory } from '../../journal/portable.js'
 import type { ClerkTable, TableCapture } from '../../state/exactly-once.js'
 import type { StateCapture, StateMachine } from '../../state/state-machine.js'
 import { PIECE_MACHINE, PIECE_TABLE, PIECE_TOKENS, writePrelude } from '../../journal/pieces.js'
+import { bytesIn, gapAt, listBytesOf, withList } from '../../journal/values/packing.js'
 import { SpareBytes } from './spare-bytes.js'
 import { SNAPSHOT } from '../../tuning.js'
 
@@ -28,6 +29,10 @@ export interface WholeState {
 type Part = () => Uint8Array | undefined
 
 export class StateImage {
+  /** The size of the pieces so far, with the values that they name. */
+  totalBytes = 0
+  /** The end of the value files when the image was taken. */
+  readonly #valuesEnd: number
   readonly #memory = new SpareBytes(USUAL_PIECE_BYTES)
   readonly #table: TableCapture
   readonly #history: StateCapture | undefined
@@ -50,6 +55,7 @@ export class StateImage {
       out.raw(rest)
       return out.view()
     }
+    this.#valuesEnd = changes.values?.writer.end ?? 0
     this.#table = table.capture(end)
     if (machine.journalUser === undefined) this.#history = (machine.getMemories ?? machine.getHistory)?.call(machine)
     this.#machine = machine.getState()
@@ -61,7 +67,7 @@ export class StateImage {
       () => this.#tagged(PIECE_TABLE, this.#table.next(SNAPSHOT.pieceBytes)),
       () => this.#tagged(PIECE_TOKENS, ownTokens.next(SNAPSHOT.pieceBytes)),
       () => prelude(this.#history?.next(SNAPSHOT.pieceBytes)),
-      () => this.#tagged(PIECE_MACHINE, this.#machine.next(SNAPSHOT.pieceBytes)),
+      () => this.#machinePiece(),
       () => (piece < (history?.pieces ?? 0) ? history!.piece(piece, history!.blockOf(piece++)?.bytes) : undefined),
     ]
   }
@@ -70,6 +76,7 @@ export class StateImage {
   next(): Uint8Array | undefined {
     for (let part = this.#parts[0]; part !== undefined; part = this.#parts[0]) {
       const piece = part()
+      this.totalBytes += piece?.length ?? 0
       if (piece !== undefined) return piece
       this.#parts.shift()
     }
@@ -87,6 +94,25 @@ export class StateImage {
     this.#table.release()
     this.#history?.release()
     this.#machine.release()
+  }
+
+  #machinePiece(): Uint8Array | undefined {
+    const piece = this.#machine.next(SNAPSHOT.pieceBytes)
+    const { gaps = [] } = this.#machine
+    if (piece === undefined || gaps.length === 0) return this.#tagged(PIECE_MACHINE, piece)
+    assert(
+      gaps.every(({ address }) => address < this.#valuesEnd),
+      'a snapshot names only values that are older than it',
+    )
+    const chunk = withList(
+      gaps.map((gap) => gapAt(1 + gap.at, gap)),
+      1 + piece.length,
+    )
+    const at = listBytesOf(chunk)
+    chunk[at] = PIECE_MACHINE
+    chunk.set(piece, at + 1)
+    this.totalBytes += bytesIn(gaps) - at
+    return chunk
   }
 
   #tagged(kind: number, piece: Uint8Array | undefined): Uint8Array | undefined {

@@ -37,6 +37,9 @@ export class Merges {
   readonly #context: Context
   readonly #texts: TextCache
 
+  /** The error of a value that could not be read. It is local to this replica, and must not become an answer. */
+  #unreadable: unknown
+
   constructor(store: KeyStore, registry: MergeRegistry, bytes: BytesPort) {
     this.#store = store
     this.#texts = new TextCache(bytes)
@@ -97,6 +100,7 @@ export class Merges {
     const verdicts = this.#context.registry.isLegacy
       ? withLegacyRules(() => judgeAll(judgeLegacy, MAX_STEPS))
       : judgeAll(judgeEdit, MAX_STEPS + READING_STEPS)
+    if (this.#unreadable !== undefined) throw this.#unreadable
     for (const { valueIfRead } of cases) if (valueIfRead !== undefined) this.#texts.used(valueIfRead)
     return { cases, verdicts }
   }
@@ -117,6 +121,7 @@ export class Merges {
       return found
     }
     const textAt = (found: number): Utf8Text => this.#textAt(found)
+    const bytesAt = (found: number): Uint8Array => this.#largeAt(found) ?? keys.valueOf(found)
     return {
       edit,
       key,
@@ -125,7 +130,7 @@ export class Merges {
       version: handle === 0 ? 0 : keys.versionOf(handle),
       get text() {
         if (text !== undefined) return text
-        const stored = keys.valueOf(read())
+        const stored = bytesAt(read())
         return (text = bytes.utf8(stored, 0, stored.length))
       },
       get value() {
@@ -138,9 +143,17 @@ export class Merges {
     }
   }
 
+  #largeAt(handle: number): Uint8Array | undefined {
+    try {
+      return this.#store.keys.largeOf(handle)
+    } catch (error) {
+      throw (this.#unreadable = error)
+    }
+  }
+
   #textAt(handle: number): Utf8Text {
     const { keys } = this.#store
-    const large = keys.largeOf(handle)
+    const large = this.#largeAt(handle)
     return large === undefined ? Utf8Text.of(this.#context.bytes, keys.valueOf(handle)) : this.#texts.of(large)
   }
 

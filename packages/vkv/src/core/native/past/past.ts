@@ -24,7 +24,7 @@ export function readPast(store: KeyStore, b: Uint8Array, start: number, position
   out.u8(PAST_OK)
   const result = writeResult(store, b, start, position, out)
   if (typeof result === 'number') return result
-  out.length = head
+  store.keys.rewind(out, head)
   out.u8(result?.status ?? PAST_LOOKING)
   if (result !== undefined) out.u53(result.index)
   else if (store.searches.isQueued) out.u8(QUEUED_PAUSE_MS)

@@ -62,6 +62,8 @@ export function writeChanged(store: KeyStore, range: PastRange, now: Millis, out
       else search.read(collected, was)
       compared += was.valueLength
       differs = !was.equals(readCurrent(store, current, is))
+      // The comparison may have waited for the disk.
+      if ((was.stored ?? is.stored) !== undefined && !keys.values!.isFast) compared = Infinity
     }
     if (!differs) {
       page.pass(table, handle)

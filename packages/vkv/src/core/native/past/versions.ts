@@ -40,9 +40,9 @@ export function writeVersions(
   }
   // Each change ends the key's previous version and starts the next one. Some changes of the oldest entry may be gone.
   const changes = found.changes.filter(({ index }) => index > oldest)
-  for (const { index, undo } of changes) {
+  for (const { index, undo, stored } of changes) {
     if (!add(index, readU53(undo, UNDO.time))) break
-    state.previous(undo, 0, undo.length)
+    state.previous(undo, 0, undo.length, stored)
   }
   more ||= !found.isComplete && changes.length === found.changes.length
   // For the oldest version only the index is known, not the time.

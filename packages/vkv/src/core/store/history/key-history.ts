@@ -25,7 +25,7 @@ import { META_BYTES, writeMeta } from '../etcd-state.js'
 import { KeyState, type Keys } from './key-state.js'
 import { SideKeys } from './side-keys.js'
 
-/** The journal holds each value twice: when it is written, and when it is replaced. */
+/** The journal's blocks have each value twice: when it is written, and when it is replaced. */
 const COPIES = 2
 /** This many bytes of the journal may be only in memory, however little memory is free. */
 const MIN_PENDING_BYTES = 4 * 1024 * 1024
@@ -151,6 +151,7 @@ export class KeyHistory {
       sideKeys.exist ||
       isBound ||
       handle === 0 ||
+      keys.referenceOf(handle) !== undefined ||
       lifetimes.table.count + merges.types.count > 0
     )
       this.#writeUndo(index, kind === CHANGE_PUT, isBound, handle, b, start, end, valueBytes)
@@ -222,5 +223,6 @@ export class KeyHistory {
       writeMeta(this.#meta, to, isInPayload ? at : at - META_BYTES)
     }
     before.encode(to, isInPayload ? at + META_BYTES : at)
+    if (before.stored !== undefined) this.journal.endUndoWith(before.stored.reference)
   }
 }

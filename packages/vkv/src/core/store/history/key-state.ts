@@ -1,9 +1,10 @@
 // The state of a key at some index: its value, expiry time and session. Instances are reused, so that scanning many
 // keys allocates nothing.
-import { copyRange, EMPTY_BYTES, readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
+import { assert, copyRange, EMPTY_BYTES, readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
 import type { Index, Millis, Writer } from '@coppice/protocol'
 import { UNDO } from '@coppice/replica'
 import { compareBytes } from '../../table/compare-bytes.js'
+import { StoredValue } from '../stored-value.js'
 import type { Table } from '../../table/table.js'
 import { readU16 } from '../../wire/operation-parts.js'
 import { KEY_LASTING, KEY_MERGEABLE, KEY_MISSING, KEY_PLAIN } from '../../wire/past-replies.js'
@@ -46,6 +47,8 @@ export class KeyState {
   bytes: Uint8Array = EMPTY_BYTES
   valueStart = 0
   valueEnd = 0
+  /** Set if the value is not in `bytes`, but in the value files. */
+  stored: StoredValue | undefined
   /** The offset in `bytes` of the etcd fields of a previous state, or -1 if none were recorded. */
   metaStart = -1
 
@@ -55,8 +58,10 @@ export class KeyState {
     if (handle === 0) return this
     this.kind = KEY_PLAIN
     this.version = keys.versionOf(handle)
-    const large = keys.largeOf(handle)
-    if (large !== undefined) {
+    this.stored = StoredValue.of(keys, handle)
+    const large = this.stored === undefined ? keys.largeOf(handle) : undefined
+    if (this.stored !== undefined) this.valueEnd = this.stored.length
+    else if (large !== undefined) {
       this.bytes = large
       this.valueEnd = large.length
     } else {
@@ -78,11 +83,16 @@ export class KeyState {
     return this
   }
 
-  /** Loads the previous state that the undo part b[at, end) of a journal's record holds (key-history.ts). */
-  previous(b: Uint8Array, at: number, end: number): this {
+  /**
+   * Loads the previous state that the undo part b[at, end) of a journal's record holds (key-history.ts). `stored` is the
+   * result of `StoredValue.before` for that record.
+   */
+  previous(b: Uint8Array, at: number, end: number, stored: StoredValue | undefined): this {
     const payloadAt = at + UNDO.head + b[at + UNDO.extensionLength]!
     this.decode(b[at + UNDO.kind]!, b[at + UNDO.flags]!, readU53(b, at + UNDO.version), b, payloadAt, end)
     if (b[at + UNDO.extensionLength] === 2 * META_BYTES) this.metaStart = payloadAt - META_BYTES
+    assert(stored === undefined || stored.length === this.valueLength, 'a hole has the length of its value')
+    this.stored = stored
     return this
   }
 
@@ -114,7 +124,7 @@ export class KeyState {
     return kind === KEY_LASTING ? LASTING_BYTES + valueLength : valueLength
   }
 
-  /** Writes the payload of an undo part, apart from the etcd fields. */
+  /** Writes the payload of an undo part, apart from the etcd fields and a `stored` value. */
   encode(to: Uint8Array, at: number): void {
     const { kind, type } = this
     if (kind === KEY_LASTING) {
@@ -126,6 +136,7 @@ export class KeyState {
       to[at + 5] = type.length >>> 8
       to.set(type, at + TYPE_HEAD_BYTES)
     }
+    if (this.stored !== undefined) return
     copyRange(this.bytes, this.valueStart, this.valueEnd, to, at + this.encodedLength - this.valueLength)
   }
 
@@ -139,6 +150,7 @@ export class KeyState {
     this.bytes = EMPTY_BYTES
     this.valueStart = 0
     this.valueEnd = 0
+    this.stored = undefined
     this.metaStart = -1
   }
 
@@ -147,10 +159,11 @@ export class KeyState {
   }
 
   get value(): Uint8Array {
-    return this.bytes.subarray(this.valueStart, this.valueEnd)
+    return this.stored?.read() ?? this.bytes.subarray(this.valueStart, this.valueEnd)
   }
 
   writeValue(out: Writer): void {
+    if (this.stored !== undefined) return this.stored.writeTo(out)
     out.rawRange(this.bytes, this.valueStart, this.valueEnd)
   }
 
@@ -159,8 +172,7 @@ export class KeyState {
     const endsAlike = Math.abs(this.expiry - other.expiry) < SAME_END_MS
     if (this.kind !== other.kind || !endsAlike || this.session !== other.session) return false
     if (this.typeVersion !== other.typeVersion || compare(this.type, other.type) !== 0) return false
-    const { bytes, valueStart, valueEnd } = other
-    return compareBytes(this.bytes, this.valueStart, this.valueEnd, bytes, valueStart, valueEnd) === 0
+    return this.valueLength === other.valueLength && compare(this.value, other.value) === 0
   }
 }
 

@@ -155,7 +155,8 @@ export class HistoryImport {
       writeMeta(handle !== 0 ? this.#meta : this.#metaOf(after, key), journal.opened, at - extensionBytes)
     }
     const changed = kind ?? (after.kind === KEY_MISSING ? CHANGE_DELETE : CHANGE_PUT)
-    journal.change(STREAM_KEYS, changed, key, 0, key.length, after.bytes, after.valueStart, after.valueEnd)
+    journal.change(STREAM_KEYS, changed, key, 0, key.length, after.value, 0, after.valueLength)
+    if (after.stored !== undefined) journal.endChangeWith(after.stored.reference)
     this.#buffers[number] = EMPTY_BYTES
   }
 

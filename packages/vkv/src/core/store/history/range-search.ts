@@ -3,6 +3,7 @@
 // missing.
 import { CHANGE_HEADER_BYTES, changeKind, changeTopicEnd, readU53, type Index } from '@coppice/protocol'
 import { UNDO, type Journal, type Position } from '@coppice/replica'
+import { StoredValue } from '../stored-value.js'
 import { Table } from '../../table/table.js'
 import { CHANGE_PUT } from '../../wire/changes.js'
 import { compareKeys } from '../../wire/etcd/model.js'
@@ -46,6 +47,8 @@ export class RangeSearch {
   /** The numbers of such keys at that entry from `start` on, as readers have counted them. The starts ascend. */
   readonly counts: { readonly start: Uint8Array; readonly keys: number }[] = []
   readonly #journal: Journal
+  /** The values that the collected undo parts lack, by their handles. */
+  readonly #stored = new Map<number, StoredValue>()
   #position: Position
 
   constructor(journal: Journal, at: Index, { start, end }: Bounds, reverse: boolean) {
@@ -91,6 +94,8 @@ export class RangeSearch {
       if (this.window !== this.bounds && !contains(this.window, b, start)) return true
       maxBytes ??= shareOf()
       keys.put(keys.find(b, keyStart, keyEnd), 1, b, keyStart, keyEnd, b, undoAt, start)
+      const stored = StoredValue.before(this.#journal, b, start)
+      if (stored !== undefined) this.#stored.set(keys.find(b, keyStart, keyEnd), stored)
       scanner.left -= RECORDS_PER_KEY + (start - undoAt) / BYTES_PER_RECORD
       while (keys.usedBytes > maxBytes && keys.count > 1) this.#shrink()
       return true
@@ -111,7 +116,7 @@ export class RangeSearch {
   /** Reads the state of a collected key. */
   read(handle: number, into: KeyState): KeyState {
     const undo = this.keys.valueOf(handle)
-    return into.previous(undo, 0, undo.length)
+    return into.previous(undo, 0, undo.length, this.#stored.get(handle))
   }
 
   #shrink(): void {
@@ -121,7 +126,9 @@ export class RangeSearch {
     if (reverse) keys.scan(bounds.start, 0, 0, false, collect)
     else keys.scanBack(bounds.start, 0, 0, collect)
     const [dropped, kept] = last as [Uint8Array, Uint8Array]
-    keys.remove(keys.find(dropped, 0, dropped.length), 1)
+    const handle = keys.find(dropped, 0, dropped.length)
+    keys.remove(handle, 1)
+    this.#stored.delete(handle)
     this.window = reverse ? { start: kept, end: bounds.end } : { start: bounds.start, end: keyAfter(kept) }
   }
 }

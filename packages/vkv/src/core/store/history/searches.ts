@@ -3,8 +3,10 @@
 import { EMPTY_BYTES, GENESIS_NEXT, MAX_PAGE_BYTES, readU53, type Index, type Millis } from '@coppice/protocol'
 import { UNDO, type Position } from '@coppice/replica'
 import { hashKey } from '../../table/hash-index.js'
+import { StoredValue } from '../stored-value.js'
 import { compareKeys, type Span } from '../../wire/etcd/model.js'
 import { KEY_MISSING } from '../../wire/past-replies.js'
+import { ValueOrders } from '../value-orders.js'
 import { KeptSearches } from './kept-searches.js'
 import type { KeyHistory } from './key-history.js'
 import { KeyScanner } from './key-scanner.js'
@@ -30,6 +32,7 @@ const ticketOf = (key: Uint8Array, index: Index): number => hashKey(key, 0, key.
 export interface KeyChange {
   readonly index: Index
   readonly undo: Uint8Array
+  readonly stored: StoredValue | undefined
 }
 
 /** The newest changes of a key below an index, newest first. */
@@ -59,6 +62,8 @@ export class Searches {
   askedAt: Millis = 0
   /** Whether the newest query has found no place for its search. Its reader should pause before it asks again. */
   isQueued = false
+  /** Comparisons of current values, which are continued and freed like searches. */
+  readonly valueOrders = new ValueOrders()
   readonly #store: Keys
   readonly #history: KeyHistory
   readonly #scanner: KeyScanner
@@ -95,7 +100,7 @@ export class Searches {
     let isFound = false
     search.position = this.#scanner.scan(search.position, journal.end, only(key), (b, undoAt, start, index) => {
       isFound = index > at
-      if (isFound) into.previous(b, undoAt, start)
+      if (isFound) into.previous(b, undoAt, start, StoredValue.before(journal, b, start))
       return !isFound
     })
     if (!isFound && search.position < journal.end) return void this.#states.keep(search, this.askedAt, false)
@@ -154,7 +159,7 @@ export class Searches {
       const stop = this.#scanner.scan(from, to, only(key), (b, undoAt, start, index) => {
         if (index >= before) return true
         search.bytes += UNDO.head + start - undoAt
-        return found.push({ index, undo: b.slice(undoAt, start) }) > 0
+        return found.push({ index, undo: b.slice(undoAt, start), stored: StoredValue.before(journal, b, start) }) > 0
       })
       return [found.reverse(), stop]
     }

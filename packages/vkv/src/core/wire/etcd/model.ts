@@ -1,6 +1,6 @@
 // The requests and results of etcd's key-value API, as the state machine sees them. Field names and
 // enum numbers are those of etcd's protobuf messages, so a gateway can pass decoded messages on.
-import { EMPTY_BYTES } from '@coppice/protocol'
+import { EMPTY_BYTES, type Writer } from '@coppice/protocol'
 import { compareBytes } from '../../table/compare-bytes.js'
 
 /** An etcd revision. It equals a log index plus an offset, which is 0 unless the keys were imported. */
@@ -19,6 +19,8 @@ export interface KeyMeta {
 export interface KeyValue extends KeyMeta {
   key: Uint8Array
   value: Uint8Array
+  /** @internal Set within a replica if reading `value` may wait for the disk. */
+  readonly stored?: { readonly length: number; writeTo(out: Writer): void }
 }
 
 /** An empty `rangeEnd` selects `key` alone, and a single zero byte selects all keys from `key` on. */

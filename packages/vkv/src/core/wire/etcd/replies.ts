@@ -52,7 +52,9 @@ export function writeKeyValue(out: Writer, kv: KeyValue, keysOnly = false): void
   out.u53(kv.version)
   writeInt64(out, kv.lease)
   out.bytes(kv.key)
-  out.bytes(keysOnly ? EMPTY_BYTES : kv.value)
+  if (keysOnly || kv.stored === undefined) return out.bytes(keysOnly ? EMPTY_BYTES : kv.value)
+  out.u32(kv.stored.length)
+  kv.stored.writeTo(out)
 }
 
 export function writeKeyValues(out: Writer, kvs: readonly KeyValue[], keysOnly = false): void {

@@ -1,0 +1,81 @@
+// What the store of large values needs from its host and from the state machine (PROTOCOL 7 V1 to V5).
+import type { Index } from '@coppice/protocol'
+import type { Gap, ValueRef } from './packing.js'
+
+/** @internal One operation on the value files. The host executes all except reads in order. */
+export type ValueRequest =
+  /** Appends whole values. It may fail for lack of space, and is then repeated. Any other failure stops the replica. */
+  | { readonly op: 'appendValues'; readonly address: number; readonly parts: readonly Uint8Array[] }
+  /** A failure stops the replica. */
+  | { readonly op: 'syncValues' }
+  /** Copies each value into its gap. A gap whose value cannot be read keeps arbitrary bytes. */
+  | { readonly op: 'readValues'; readonly into: Uint8Array; readonly gaps: readonly Gap[] }
+  /** Allows the values with addresses in [from, to) to be removed. */
+  | { readonly op: 'dropValues'; readonly from: number; readonly to: number }
+
+/** Queues a request. `then` runs in a later step. */
+export type SendRequest = (request: ValueRequest, then: (error: string | undefined) => void) => void
+
+/**
+ * Synchronous access to the value files. A verified read is a pure function of its reference, so no result depends on
+ * whether a value came from here or from a request.
+ * @internal
+ */
+export interface ValueDisk {
+  /** The address at which a new core appends. */
+  readonly end: number
+  /** Whether a read is expected to take so little time that the core should wait for it. */
+  readonly isFast: boolean
+  /** Like `!isFast`, but false if reads have only used up their time in this turn of the event loop. */
+  readonly isSlow: boolean
+  /** Like `readValues`, for one value. */
+  read(value: ValueRef, into: Uint8Array, at: number): void
+}
+
+/** @internal */
+export interface ValueOptions {
+  readonly disk: ValueDisk
+  /** Default: VALUES.cacheBytes. */
+  readonly cacheBytes?: number | undefined
+  /** Defaults: those of VALUES. The simulator uses small values. */
+  readonly minBytes?: number | undefined
+  readonly startBytes?: number | undefined
+  readonly bufferBytes?: number | undefined
+}
+
+/** @internal What a snapshot needs of the value files, beside the values that its chunks and its journal name. */
+export interface ValueMark {
+  /** The values that were added after the snapshot have addresses from here on. */
+  readonly end: number
+  /** About the size of the values that the chunks name. */
+  readonly bytes: number
+  /** The values of the journal's open block, which is written later. */
+  readonly open: readonly (readonly [address: number, length: number])[]
+}
+
+/** @internal A value, with the name by which other members find it. */
+export interface NamedValue extends ValueRef {
+  readonly key: Uint8Array
+  readonly version: Index
+}
+
+/** @internal The last key that a walk has visited; undefined before the first step, and again after the last. */
+export type ValueCursor = Uint8Array | undefined
+
+/**
+ * The large values of a state machine. No method changes the replicated state, and each does a bounded amount of work.
+ * Only `locate` may be called while an entry or a query is paused.
+ * @internal
+ */
+export interface ValueTable {
+  /** Moves the next large values from memory to the value files. */
+  move(after: ValueCursor): ValueCursor
+  /** Adds the next values whose addresses are in [from, to) to `found`. */
+  list(after: ValueCursor, from: number, to: number, found: NamedValue[]): ValueCursor
+  /** Returns the value of a key if it has this version. */
+  find(key: Uint8Array, version: Index): ValueRef | Uint8Array | undefined
+  /** Stores the unchanged value of a key at a new address. */
+  rewrite(key: Uint8Array, value: Uint8Array): void
+  /** Returns the places of the large values in a piece of a state. Throws a DecodeError if it is malformed. */
+  locate(piece: Uint8Array): readonly Pick<Gap, 'at' | 'length'>[]
+}

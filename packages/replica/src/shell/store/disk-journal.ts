@@ -1,0 +1,142 @@
+// The journal's files and the value files of a store on disk (PROTOCOL 7), which depend on each other: blocks name values,
+// and dropping blocks makes values obsolete.
+import { join } from 'node:path'
+import { CHANGE_LOG_BYTES } from '@coppice/protocol'
+import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
+import { decodeMark, storedEnd } from '../../core/journal/mark.js'
+import type { Position } from '../../core/journal/record.js'
+import type { JournalRequest } from '../../core/journal/requests.js'
+import { gapsOf } from '../../core/journal/values/packing.js'
+import { withHistory } from '../backup/held-history.js'
+import { withValues } from '../backup/held-values.js'
+import { Reclaimer, type ReclaimedStore } from '../values/reclaimer.js'
+import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
+import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
+import type { HeldStore, JournalStorage, ValueHost, ValueStorage } from './storage.js'
+import { damaged } from './store-metadata.js'
+
+const UPKEEP_MS = 1_000
+
+interface Store extends Pick<ReclaimedStore, 'snapshot' | 'hold'> {
+  /** The stored chunks of a snapshot that was being fetched. */
+  unfinishedChunks(): Iterable<Uint8Array>
+  /** Returns the space of its other files that it does not need, given this much free space. */
+  upkeep(freeBytes: number): Promise<void>
+  /** Removes a file that the log would have reused, if there is one. */
+  giveUpSpace(): Promise<void>
+  hasValuesFormat(): boolean
+  fail(reason: string): void
+}
+
+export class DiskJournal implements JournalStorage {
+  readonly #store: Store
+  readonly #blocks: JournalFiles
+  readonly #values: ValueFiles
+  /** Only a running replica reclaims space. */
+  #reclaimer: Reclaimer | undefined
+  #host: ValueHost | undefined
+  #timer: Housekeeping | undefined
+  #upkeep: Promise<void> | undefined
+  #isClosed = false
+
+  constructor(dataDir: string, store: Store) {
+    this.#store = store
+    this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR))
+    this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
+  }
+
+  readonly values: ValueStorage = {
+    isInUse: () => this.#values.end > 0 || this.#store.hasValuesFormat(),
+    restart: async (host) => {
+      const store = this.#store
+      await this.idle()
+      let end = store.snapshot()?.values?.end ?? 0
+      for (const chunk of store.hasValuesFormat() ? store.unfinishedChunks() : []) {
+        this.checkValuesOf(chunk)
+        for (const { address, length } of gapsOf(chunk)) end = Math.max(end, address + length)
+      }
+      await this.#values.restart(end)
+      this.#host = host
+      this.#reclaimer ??= new Reclaimer(this.#values, this.#blocks, { ...store, ...host })
+      if (end > 0) this.#scheduleUpkeep()
+      return this.#values
+    },
+  }
+
+  open(): Promise<void> {
+    return this.#values.open()
+  }
+
+  async execute(request: JournalRequest): Promise<Uint8Array | undefined> {
+    if ('id' in request) return this.#blocks.execute(request)
+    this.#scheduleUpkeep()
+    await this.#values.execute(request).catch(async (error: Error) => {
+      const isRepeated = request.op === 'appendValues' && noSpaceCodeOf(error) !== undefined
+      // Until these values are written, no snapshot is committed, and so no space is freed.
+      if (isRepeated) await this.#store.giveUpSpace()
+      else if (!this.#isClosed) this.#store.fail(`${this.#values.dir}: ${error.message}`)
+      throw error
+    })
+    return undefined
+  }
+
+  async start(): Promise<Position> {
+    await this.#blocks.drained()
+    const journal = this.#store.snapshot()?.journal
+    if (journal === undefined) return 0
+    const mark = decodeMark(journal)
+    return this.#blocks.startOf(mark.id, storedEnd(mark))
+  }
+
+  /** Resolves when the store's `upkeep` is not running. */
+  async idle(): Promise<void> {
+    await this.#upkeep
+  }
+
+  /** A store without value files has no timer. */
+  #scheduleUpkeep(): void {
+    const host = this.#host
+    if (this.#timer !== undefined || host === undefined || this.#isClosed) return
+    this.#timer = new Housekeeping(() => {
+      this.#timer = undefined
+      this.#scheduleUpkeep()
+      this.#reclaimer!.look()
+      const { freeBytes, isRefused } = host.space()
+      this.#upkeep ??= this.#store
+        .upkeep(isRefused ? 0 : freeBytes)
+        .catch((error: Error) => host.warn(`unused space of the store cannot be freed: ${error.message}`))
+        .finally(() => (this.#upkeep = undefined))
+    }, UPKEEP_MS)
+  }
+
+  /** Returns the space that is given up before a write is refused. */
+  heldBytes(freeDiskBytes: number): number {
+    const holeBytes = this.values.isInUse() ? this.#blocks.holeBytes : 0
+    const blockBytes = Math.max(0, this.#blocks.bytes - holeBytes - CHANGE_LOG_BYTES)
+    return blockBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
+  }
+
+  /** Throws a StartupError if a file is missing or too short for a value that this chunk names. No value is read. */
+  checkValuesOf(chunk: Uint8Array): void {
+    const missing = gapsOf(chunk).find((value) => !this.#values.has(value))
+    if (missing !== undefined) throw damaged(this.#values.dir, `the value at byte ${missing.address} is missing`)
+  }
+
+  /** Returns a held store whose snapshot is complete in itself. */
+  portable(held: HeldStore): HeldStore {
+    return withHistory(
+      withValues(held, this.#values, (value) => this.#host?.onDamaged(value)),
+      this.#blocks,
+      this.#values,
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    await this.#reclaimer?.stop()
+    await this.#upkeep
+    await this.#blocks.close()
+    await this.#values.close()
+  }
+}

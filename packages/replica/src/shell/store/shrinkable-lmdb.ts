@@ -1,0 +1,123 @@
+// The lmdb environment of a store, whose file can be replaced by a compact copy while it is in use (PROTOCOL 7 V5). lmdb
+// never shortens its file, and after a conversion the snapshots are too small to use that space again.
+import { renameSync, rmSync } from 'node:fs'
+import { open, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { openLmdb, retryWhileOutOfFiles, syncDirectory, type Lmdb, type LmdbTable } from '@coppice/runtime/server'
+import { TABLES } from './store-tables.js'
+
+const COMMIT_BYTES = 2 * 1024 * 1024
+const COPY_SUFFIXES = ['.copy', '.copy-lock', '.copy-written']
+
+type Options = Parameters<typeof openLmdb>[1]
+
+export class ShrinkableLmdb implements Lmdb {
+  /** Set while the file is being replaced, during which no table may be read. It never rejects. */
+  replacing: Promise<void> | undefined
+  readonly #path: string
+  readonly #options: Options
+  #lmdb: Lmdb
+  /** The commits that wait for the new file. */
+  #held: Parameters<Lmdb['commit']>[] | undefined
+
+  constructor(path: string, options: Options) {
+    this.#path = path
+    this.#options = options
+    // A crash may have left a copy.
+    for (const suffix of COPY_SUFFIXES) rmSync(path + suffix, { force: true })
+    this.#lmdb = openLmdb(path, options)
+  }
+
+  get wasWritten(): boolean {
+    return this.#lmdb.wasWritten
+  }
+
+  get file(): Lmdb['file'] {
+    return this.#lmdb.file
+  }
+
+  table(name: string): LmdbTable {
+    return this.#lmdb.table(name)
+  }
+
+  commit(...commit: Parameters<Lmdb['commit']>): void {
+    if (this.#held === undefined) this.#lmdb.commit(...commit)
+    else this.#held.push(commit)
+  }
+
+  close(): Promise<void> {
+    return this.#lmdb.close()
+  }
+
+  /**
+   * Copies the chunks, and then holds back commits for as long as it takes to copy the metadata and to replace the file.
+   * It gives up as soon as `isUnchanged` says that the chunks have changed. After a rejection, the old file stays in use.
+   */
+  async shrink(isUnchanged: () => boolean): Promise<void> {
+    const path = `${this.#path}.copy`
+    const removeCopy = () => Promise.all(COPY_SUFFIXES.map((suffix) => rm(this.#path + suffix, { force: true })))
+    await removeCopy()
+    try {
+      if (!(await this.#copyTo(path, isUnchanged))) return
+      // The copy has fewer transactions than the record of the last durable one. An empty record demands none.
+      const written = await open(`${this.#path}-written`, 'r+')
+      // Freeing a large file takes long, and happens when its last handle is closed.
+      const old = await open(this.#path, 'r')
+      const replace = async (): Promise<void> => {
+        await this.#lmdb.close()
+        await written.truncate(0)
+        await written.sync()
+        renameSync(path, this.#path)
+        this.#lmdb = openLmdb(this.#path, this.#options)
+        await retryWhileOutOfFiles(() => syncDirectory(dirname(path)))
+      }
+      await (this.replacing = replace().then(
+        () => this.#release(),
+        (error: Error) => this.#options.onFailure(`its file could not be replaced: ${error.message}`),
+      ))
+      await Promise.all([written.close(), old.close()])
+    } finally {
+      if (this.replacing === undefined) this.#release()
+      this.replacing = undefined
+      await removeCopy()
+    }
+  }
+
+  #release(): void {
+    for (const commit of this.#held?.splice(0) ?? []) this.#lmdb.commit(...commit)
+    this.#held = undefined
+  }
+
+  async #copyTo(path: string, isUnchanged: () => boolean): Promise<boolean> {
+    let fail: (error: Error) => void = () => undefined
+    const copy = openLmdb(path, { tables: TABLES, onFailure: (reason) => fail(new Error(reason)) })
+    const copyTable = async (name: (typeof TABLES)[number]): Promise<void> => {
+      const keys = [...this.table(name).keys()].reverse()
+      const copySome = (): void => {
+        for (let bytes = 0; keys.length > 0 && bytes < COMMIT_BYTES;) {
+          const value = this.table(name).get(keys.at(-1)!)!
+          copy.table(name).put(keys.pop()!, value)
+          bytes += value.length
+        }
+      }
+      while (keys.length > 0 && isUnchanged())
+        await new Promise<void>((resolve, reject) => {
+          fail = reject
+          copy.commit(copySome, resolve)
+        })
+    }
+    try {
+      await copyTable('chunks')
+      this.#held = []
+      await this.#lmdb.idle()
+      await copyTable('marks')
+      return isUnchanged()
+    } finally {
+      await copy.close()
+    }
+  }
+
+  idle(): Promise<void> {
+    return this.#lmdb.idle()
+  }
+}

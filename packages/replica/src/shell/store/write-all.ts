@@ -1,0 +1,11 @@
+// Writes buffers to a file, continuing after a short write.
+import type { FileHandle } from 'node:fs/promises'
+
+export async function writeAll(handle: FileHandle, buffers: readonly Uint8Array[], offset: number): Promise<void> {
+  for (const left = buffers.filter(({ length }) => length > 0); left.length > 0;) {
+    let { bytesWritten: done } = await handle.writev(left, offset)
+    offset += done
+    while (left.length > 0 && left[0]!.length <= done) done -= left.shift()!.length
+    if (done > 0) left[0] = left[0]!.subarray(done)
+  }
+}

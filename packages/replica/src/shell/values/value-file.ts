@@ -1,0 +1,124 @@
+// One value file (PROTOCOL 7 V4). It holds the values of a range of addresses, and has one of two forms:
+//
+//   FROM.values       the appended bytes, and nothing else
+//   FROM-TO.values    what compaction has kept: u32 CRC of the index · index · the bytes of the runs
+//   index:            u32 n · n × (u53 address · u32 length), one entry for each run of adjacent values
+import { readSync } from 'node:fs'
+import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promises'
+import { crc32 } from 'node:zlib'
+import { readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
+import { syncDirectory } from '@coppice/runtime/server'
+import { bytesIn } from '../../core/journal/values/packing.js'
+import { writeAll } from '../store/write-all.js'
+
+/** All calls that the value files make. Tests replace them to cut the power. */
+export const NODE_FILES = { mkdir, open, readdir, readSync, rename, rm, syncDirectory }
+export type FileSystem = typeof NODE_FILES
+
+const NAME = /^(\d{16})(?:-(\d{16}))?\.values$/
+const HEAD_BYTES = 8
+const RUN_BYTES = 12
+
+/** Adjacent bytes with adjacent addresses. */
+export interface Run {
+  readonly address: number
+  length: number
+}
+
+export function nameOf(from: number, to?: number): string {
+  const digits = (address: number): string => String(address).padStart(16, '0')
+  return `${digits(from)}${to === undefined ? '' : `-${digits(to)}`}.values`
+}
+
+export const isValueFile = (name: string): boolean => NAME.test(name)
+
+export function encodeIndex(runs: readonly Run[]): Uint8Array {
+  const index = new Uint8Array(HEAD_BYTES + RUN_BYTES * runs.length)
+  writeU32(index, 4, runs.length)
+  for (const [i, { address, length }] of runs.entries()) {
+    writeU53(index, HEAD_BYTES + RUN_BYTES * i, address)
+    writeU32(index, HEAD_BYTES + RUN_BYTES * i + 8, length)
+  }
+  writeU32(index, 0, crc32(index.subarray(4)))
+  return index
+}
+
+export class ValueFile {
+  readonly name: string
+  readonly handle: FileHandle
+  readonly from: number
+  size: number
+  readonly #to: number | undefined
+  /** The address and the offset of each run of a compacted file. A last offset marks the end. */
+  #addresses = new Float64Array(0)
+  #offsets = new Uint32Array(1)
+
+  constructor(name: string, handle: FileHandle, size: number) {
+    const [, from, to] = NAME.exec(name)!
+    this.name = name
+    this.handle = handle
+    this.size = size
+    this.from = Number(from)
+    this.#to = to === undefined ? undefined : Number(to)
+  }
+
+  get isCompacted(): boolean {
+    return this.#to !== undefined
+  }
+
+  /** The end of the file's range of addresses. */
+  get to(): number {
+    return this.#to ?? this.from + this.size
+  }
+
+  /** Reads the index of a compacted file. Returns false if it is damaged; the file then has no values. */
+  async loadIndex(): Promise<boolean> {
+    const head = new Uint8Array(HEAD_BYTES)
+    await this.handle.read(head, 0, HEAD_BYTES, 0)
+    const count = readU32(head, 4)
+    if (HEAD_BYTES + RUN_BYTES * count > this.size) return false
+    const index = new Uint8Array(HEAD_BYTES + RUN_BYTES * count)
+    await this.handle.read(index, 0, index.length, 0)
+    if (crc32(index.subarray(4)) !== readU32(index, 0)) return false
+    this.#addresses = new Float64Array(count)
+    this.#offsets = new Uint32Array(count + 1).fill(index.length, 0, 1)
+    for (let i = 0, at = HEAD_BYTES; i < count; i++, at += RUN_BYTES) {
+      this.#addresses[i] = readU53(index, at)
+      this.#offsets[i + 1] = this.#offsets[i]! + readU32(index, at + 8)
+    }
+    return true
+  }
+
+  /** Returns the offset of a value, or -1 if the file does not have all of it. */
+  offsetOf({ address, length }: Readonly<Run>): number {
+    if (!this.isCompacted) return address >= this.from && address + length <= this.to ? address - this.from : -1
+    const run = lastUpTo(this.#addresses, address)
+    if (run < 0) return -1
+    const offset = this.#offsets[run]! + address - this.#addresses[run]!
+    return offset + length <= Math.min(this.#offsets[run + 1]!, this.size) ? offset : -1
+  }
+
+  /** The inverse of `offsetOf`. */
+  addressAt(offset: number): number {
+    if (!this.isCompacted) return this.from + offset
+    const run = lastUpTo(this.#offsets, offset)
+    return this.#addresses[run]! + offset - this.#offsets[run]!
+  }
+
+  /** Appends to the file. After a failure, `size` is unchanged, and the next call overwrites what was written. */
+  async append(parts: readonly Uint8Array[]): Promise<void> {
+    await writeAll(this.handle, parts, this.size)
+    this.size += bytesIn(parts)
+  }
+}
+
+/** Returns the position of the last of the ascending numbers that is at most `limit`, or -1. */
+function lastUpTo(numbers: Float64Array | Uint32Array, limit: number): number {
+  let low = 0
+  for (let high = numbers.length; low < high;) {
+    const middle = (low + high) >>> 1
+    if (numbers[middle]! <= limit) low = middle + 1
+    else high = middle
+  }
+  return low - 1
+}

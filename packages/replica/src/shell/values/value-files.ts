@@ -1,0 +1,217 @@
+// The directory of a replica's value files (PROTOCOL 7 V2, V4). All files stay open, so that a read is one system call and
+// cannot fail for lack of file descriptors.
+import { dirname, join } from 'node:path'
+import { assert, firstWhere } from '@coppice/protocol'
+import { retryWhileOutOfFiles } from '@coppice/runtime/server'
+import type { ValueRef } from '../../core/journal/values/packing.js'
+import type { ValueDisk, ValueRequest } from '../../core/journal/values/ports.js'
+import { isValueFile, nameOf, NODE_FILES, ValueFile, type FileSystem, type Run } from './value-file.js'
+import { ValueReads } from './value-reads.js'
+
+/** The directory of the value files within a data directory. */
+export const VALUES_DIR = 'values'
+
+/** Compacting a file needs at most this much free space. */
+const FILE_BYTES = 32 * 1024 * 1024
+/** The name of a compacted file until it is durable. */
+const UNFINISHED = 'compaction.tmp'
+
+export class ValueFiles implements ValueDisk {
+  readonly dir: string
+  readonly fileBytes: number
+  end = 0
+  /** Invariant: their ranges ascend and do not overlap. */
+  files: readonly ValueFile[] = []
+  /** The file that takes the next values. */
+  current: ValueFile | undefined
+  readonly #fs: FileSystem
+  readonly #reads: ValueReads
+  /** Settles when all requests so far, except reads, have ended. */
+  #queue: Promise<unknown> = Promise.resolve()
+  /** Resolves when the files before the current one are durable, to the first error if there was one. */
+  #retired: Promise<Error | undefined> = Promise.resolve(undefined)
+  #isDirectoryDurable = true
+  #isClosed = false
+
+  constructor(dir: string, fs = NODE_FILES, fileBytes = FILE_BYTES) {
+    this.dir = dir
+    this.fileBytes = fileBytes
+    this.#fs = fs
+    this.#reads = new ValueReads((value) => this.fileAt(value.address), fs)
+  }
+
+  /** Opens the existing files, and completes a compaction that a crash has interrupted. */
+  async open(): Promise<void> {
+    const names = await this.#fs.readdir(this.dir).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+      return []
+    })
+    if (names.length === 0) return
+    // The name of a compacted file must be durable before its sources are removed.
+    await this.#fs.syncDirectory(this.dir)
+    await this.#fs.rm(join(this.dir, UNFINISHED), { force: true })
+    const found: ValueFile[] = (this.files = [])
+    for (const name of names.filter(isValueFile)) {
+      const file = await this.#openFile(name, name, 'r+')
+      found.push(file)
+      file.size = (await file.handle.stat()).size
+      if (file.isCompacted) await file.loadIndex()
+    }
+    found.sort((a, b) => a.from - b.from || Number(b.isCompacted) - Number(a.isCompacted) || b.to - a.to)
+    const replaced: ValueFile[] = []
+    let last: ValueFile | undefined
+    for (const file of found) {
+      if (last?.isCompacted === true && file.from < last.to) replaced.push(file)
+      else {
+        // A failed write may have left bytes after the last value.
+        if (last !== undefined && last.to > file.from) last.size = file.from - last.from
+        last = file
+      }
+    }
+    this.end = last?.to ?? 0
+    await this.remove(replaced)
+  }
+
+  /** The size of the files with addresses below `end`. */
+  bytesBelow(end: number): number {
+    return this.files.reduce((sum, { from, size, to }) => sum + (to <= end ? size : Math.max(0, end - from)), 0)
+  }
+
+  fileAt(address: number): ValueFile | undefined {
+    return this.files[firstWhere(this.files, ({ from }) => from > address) - 1]
+  }
+
+  has(value: Run): boolean {
+    return (this.fileAt(value.address)?.offsetOf(value) ?? -1) >= 0
+  }
+
+  get isFast(): boolean {
+    return this.#reads.isFast
+  }
+
+  get isSlow(): boolean {
+    return this.#reads.isSlow
+  }
+
+  read(value: ValueRef, into: Uint8Array, at: number): void {
+    this.#reads.readNow(value, into, at)
+  }
+
+  execute(request: ValueRequest): Promise<void> {
+    switch (request.op) {
+      case 'readValues':
+        return this.#reads.fill(request.into, request.gaps)
+      case 'appendValues':
+        return this.#queued(() => this.#append(request.address, request.parts))
+      case 'syncValues':
+        return this.#queued(() => this.#sync())
+      case 'dropValues':
+        return this.#queued(() => this.remove(this.files.filter((f) => f.from >= request.from && f.to <= request.to)))
+    }
+  }
+
+  /**
+   * Prepares the files for a new core, whose snapshots name values below `end`. Replaying the log adds the later ones
+   * again, so they are discarded.
+   */
+  restart(end: number): Promise<void> {
+    return this.#queued(async () => {
+      await this.#sync()
+      this.current = undefined
+      this.end = end
+      const later = this.files.filter(({ from }) => from >= this.end)
+      await this.remove(later)
+      // A file that came back after a crash would claim the addresses of new values.
+      if (later.length > 0) await this.#fs.syncDirectory(this.dir)
+      const last = this.files.at(-1)
+      if (last === undefined || last.to <= this.end) return
+      assert(!last.isCompacted, 'only the values before a snapshot are compacted')
+      await last.handle.truncate((last.size = this.end - last.from))
+    })
+  }
+
+  /** Replaces adjacent files with a compacted one, which `write` fills. At any moment, one of the two is durable. */
+  async replace(sources: readonly ValueFile[], write: (file: ValueFile) => Promise<void>): Promise<void> {
+    const file = await this.#openFile(UNFINISHED, nameOf(sources[0]!.from, sources.at(-1)!.to), 'w+')
+    const overlaps = ({ from }: ValueFile): boolean => from >= file.from && from < file.to
+    try {
+      await write(file)
+      await file.handle.datasync()
+      if (!(await file.loadIndex())) throw new Error(`the index of ${file.name} cannot be read back`)
+      assert(
+        this.files.every((each) => !overlaps(each) || (sources.includes(each) && each !== this.current)),
+        'a compacted file replaces only its sources',
+      )
+      await this.#fs.rename(join(this.dir, UNFINISHED), join(this.dir, file.name))
+    } catch (error) {
+      await file.handle.close()
+      await this.#fs.rm(join(this.dir, UNFINISHED), { force: true })
+      throw error
+    }
+    this.files = [...this.files.filter((each) => !overlaps(each)), file].sort((a, b) => a.from - b.from)
+    for (const { handle } of sources) await handle.close()
+    await retryWhileOutOfFiles(() => this.#fs.syncDirectory(this.dir))
+    await this.remove(sources.filter(({ name }) => name !== file.name))
+  }
+
+  async remove(files: readonly ValueFile[]): Promise<void> {
+    const removed = new Set(files)
+    this.files = this.files.filter((file) => !removed.has(file))
+    if (this.current !== undefined && removed.has(this.current)) this.current = undefined
+    for (const { handle, name } of files) {
+      // Closing waits for the reads and the sync that are in flight.
+      await handle.close()
+      await this.#fs.rm(join(this.dir, name), { force: true })
+    }
+  }
+
+  /** Waits for the request that is running, and rejects all later ones. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#queue
+    const { files } = this
+    this.files = []
+    for (const { handle } of files) await handle.close()
+  }
+
+  #queued(run: () => Promise<void>): Promise<void> {
+    const result = this.#queue.then(() => (this.#isClosed ? Promise.reject(new Error('it is closed')) : run()))
+    // The caller receives the error.
+    this.#queue = result.catch(() => undefined)
+    return result
+  }
+
+  async #append(address: number, parts: readonly Uint8Array[]): Promise<void> {
+    assert(address === this.end, 'values are appended at the end of the files')
+    if (this.current === undefined) {
+      // The parent is not created, because a data directory that was deleted must not come back.
+      await this.#fs.mkdir(this.dir, 0o700).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'EEXIST') throw error
+      })
+      this.current = await this.#openFile(nameOf(address), nameOf(address), 'w+')
+      this.files = [...this.files, this.current]
+      this.#isDirectoryDurable = false
+    }
+    const file = this.current
+    await file.append(parts)
+    this.end = file.to
+    if (file.size < this.fileBytes) return
+    // A full file is made durable in the background, so that little is left for the next sync.
+    this.current = undefined
+    const synced = file.handle.datasync().catch((error: Error) => error)
+    this.#retired = this.#retired.then(async (earlier) => earlier ?? (await synced) ?? undefined)
+  }
+
+  async #sync(): Promise<void> {
+    const error = await this.#retired
+    if (error !== undefined) throw error
+    await this.current?.handle.datasync()
+    if (this.#isDirectoryDurable) return
+    for (const dir of [this.dir, dirname(this.dir)]) await retryWhileOutOfFiles(() => this.#fs.syncDirectory(dir))
+    this.#isDirectoryDurable = true
+  }
+
+  async #openFile(entry: string, name: string, flags: 'r+' | 'w+'): Promise<ValueFile> {
+    return new ValueFile(name, await retryWhileOutOfFiles(() => this.#fs.open(join(this.dir, entry), flags, 0o600)), 0)
+  }
+}

@@ -1,0 +1,93 @@
+// Reads values from their files (PROTOCOL 7 V3). A read from the page cache takes a fraction of the time of a trip to the
+// thread pool, so reads run on the event loop while they are fast, for a limited time in each turn.
+//
+// A read that fails leaves its target as it is. The caller verifies every value, and so treats it as damaged.
+import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
+import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
+import type { FileSystem, ValueFile } from './value-file.js'
+
+/** The time that reads may take of one turn of the event loop. */
+const TURN_MS = 5
+/** A read is slow if it takes longer than this, plus the time to copy its bytes. */
+const SLOW_MS = 1
+const COPIED_BYTES_PER_MS = 256 * 1024
+/** A busy CPU also delays a read now and then. The disk counts as slow after one stall, or if slow reads are frequent. */
+const STALL_MS = 50
+const SLOW_READ_DEBT = 16
+const MAX_DEBT = 2 * SLOW_READ_DEBT
+/** Reads then use the thread pool for this multiple of the last read's duration. */
+const POOL_FACTOR = 100
+const MAX_POOL_MS = 60_000
+/** More reads would take the threads that the log writes with. */
+const MAX_POOL_READS = 2
+
+export class ValueReads {
+  readonly #fileOf: (value: ValueRef) => ValueFile | undefined
+  readonly #fs: FileSystem
+  #turnMs = 0
+  /** Rises with each slow read, and falls by one with each fast one. */
+  #debt = 0
+  /** Zero while the disk is fast. */
+  #slowUntil = 0
+  #poolReads = 0
+  readonly #waiting: (() => void)[] = []
+
+  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
+    this.#fileOf = fileOf
+    this.#fs = fs
+  }
+
+  get isFast(): boolean {
+    return !this.isSlow && this.#turnMs < TURN_MS
+  }
+
+  get isSlow(): boolean {
+    if (this.#slowUntil !== 0 && monotonicMs() >= this.#slowUntil) this.#slowUntil = 0
+    return this.#slowUntil !== 0
+  }
+
+  readNow(value: ValueRef, into: Uint8Array, at: number): void {
+    const file = this.#fileOf(value)
+    const offset = file?.offsetOf(value) ?? -1
+    if (offset < 0) return
+    const begunAt = monotonicMs()
+    try {
+      this.#fs.readSync(file!.handle.fd, into, at, value.length, offset)
+    } catch (error) {
+      expectSystemError(error)
+    }
+    const tookMs = monotonicMs() - begunAt
+    if (this.#turnMs === 0) setImmediate(() => (this.#turnMs = 0))
+    this.#turnMs += tookMs
+    const waitedMs = tookMs - value.length / COPIED_BYTES_PER_MS
+    if (waitedMs <= SLOW_MS) return void (this.#debt = Math.max(0, this.#debt - 1))
+    if (this.#debt + SLOW_READ_DEBT > MAX_DEBT || waitedMs > STALL_MS)
+      this.#slowUntil = begunAt + Math.min(POOL_FACTOR * tookMs, MAX_POOL_MS)
+    this.#debt = Math.min(MAX_DEBT, this.#debt + SLOW_READ_DEBT)
+  }
+
+  async fill(into: Uint8Array, gaps: readonly Gap[]): Promise<void> {
+    for (let next = 0; next < gaps.length;) {
+      if (this.isFast) this.readNow(gaps[next]!, into, gaps[next++]!.at)
+      else if (!this.isSlow) await nextTurn()
+      else await Promise.all(gaps.slice(next, (next += MAX_POOL_READS)).map((gap) => this.#readInPool(gap, into)))
+    }
+  }
+
+  /** Reads take turns, so a get does not wait for the whole of a scan. */
+  async #readInPool(gap: Gap, into: Uint8Array): Promise<void> {
+    if (this.#poolReads++ >= MAX_POOL_READS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+    const file = this.#fileOf(gap)
+    const offset = file?.offsetOf(gap) ?? -1
+    try {
+      if (offset >= 0) await file!.handle.read(into, gap.at, gap.length, offset).catch(expectSystemError)
+    } finally {
+      this.#poolReads--
+      this.#waiting.shift()?.()
+    }
+  }
+}
+
+function expectSystemError(error: unknown): void {
+  if (!(error instanceof Error && 'syscall' in error)) throw error
+}

@@ -1,0 +1,54 @@
+// Mutants of the value files: when values are durable, that they are verified, and which of them are kept.
+import type { MutantDefinition } from './mutant.js'
+
+const STORE = 'journal/values/value-store'
+const REPAIR = 'values-are-repaired'
+const HISTORY = 'journal-arrives-with-a-snapshot-with-values'
+
+function mutant(
+  rule: string,
+  name: string,
+  scenario: string,
+  [file, find, replace]: [string, string, string],
+): MutantDefinition {
+  return { name, rule, edits: [{ file: `replica/dist/core/${file}.js`, find, replace }], scenario, seeds: 3 }
+}
+
+export const VALUE_MUTANTS: readonly MutantDefinition[] = [
+  mutant('V1', 'the open block of a snapshot lacks its previous values', 'values-wait-for-a-full-disk', [
+    'journal/journal-io',
+    'open?.stored?.holes ?? []',
+    '[]',
+  ]),
+  mutant('V2', 'values are never synced', 'values-are-torn-by-crashes', [
+    'journal/values/value-writer',
+    "{ op: 'syncValues' }",
+    "{ op: 'dropValues', from: 0, to: 0 }",
+  ]),
+  mutant('V2', 'a fetched chunk is stored before its values', 'values-arrive-with-a-snapshot', [
+    'parts/transfer/incoming-values',
+    'this.sync(',
+    '((then) => then())(',
+  ]),
+  mutant('V2', 'unwritten values are not written again', 'values-wait-for-a-full-disk', [
+    'parts/values/conversion',
+    'values.writer.flush();',
+    '',
+  ]),
+  mutant('V3', 'values that are read at once are not verified', REPAIR, [
+    STORE,
+    'SLICE.work;',
+    'SLICE.work; return true;',
+  ]),
+  mutant('V3', 'values that are read in the background are not verified', REPAIR, [
+    STORE,
+    '!this.matches(gap, into, gap.at)',
+    'false',
+  ]),
+  mutant('V3', 'repaired values get no snapshot', REPAIR, ['parts/values/repair', 'this.#snapshots.replace();', ';']),
+  mutant('V4', 'the values of the open block are reclaimed', HISTORY, [
+    'journal/journal-io',
+    'mark(open?.stored?.gaps)',
+    'mark()',
+  ]),
+]

@@ -1,0 +1,171 @@
+// Directed scenarios about the value files: crashes, transfers, conversion, and disks that are damaged, full or slow.
+import type { ReplicaHost } from '../hosts/replica-host.js'
+import { check } from '../kernel/violation.js'
+import { damagedValuesOf } from '../oracle/journals.js'
+import { JOURNAL_SCENARIOS } from './mutant-journal.js'
+import { scripted, type Script } from './mutant-kit.js'
+import type { Scenario } from './scenarios.js'
+
+const PLAN = { valueFiles: true, changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 30_000 }
+const KEYS = Array.from({ length: 12 }, (_, i) => `k${i}`)
+const SLOW = 100
+
+const writers = new WeakMap<Script, ReturnType<Script['client']>>()
+
+async function fill(s: Script, rounds: number): Promise<void> {
+  if (!writers.has(s)) writers.set(s, s.client('writer'))
+  for (let round = 0; round < rounds; round++) for (const key of KEYS) await writers.get(s)!.put(key)
+}
+
+const valuesOf = (host: ReplicaHost) => host.view!.journal.values!
+
+function expectIntact(host: ReplicaHost): void {
+  check(damagedValuesOf(host) === 0, 'journal', () => `${host.id} has lost a value of its state`)
+}
+
+async function restart(s: Script, host: ReplicaHost): Promise<void> {
+  host.crash()
+  await s.sleep(20)
+  host.start()
+}
+
+async function expectSoon(s: Script, what: string, condition: () => boolean): Promise<void> {
+  check(await s.until(condition, 8_000), 'I10', () => `it does not happen that ${what}`)
+}
+
+function damage(s: Script, { store }: ReplicaHost): void {
+  s.c.oracle.journals.mayBeDamaged = true
+  for (const { bytes } of store.journal.values.extents) bytes[bytes.length - 1]! ^= 1
+}
+
+/** Returns how many keys the replica has served. The history checks their values. */
+async function readAll(reader: ReturnType<Script['reader']>): Promise<number> {
+  let served = 0
+  for (const key of KEYS) if ((await reader.read(key, 1_000)) !== undefined) served++
+  return served
+}
+
+export const VALUE_SCENARIOS: readonly Scenario[] = [
+  // Longer values need a longer journal.
+  ...JOURNAL_SCENARIOS.map((each) => ({
+    ...each,
+    name: `${each.name}-with-values`,
+    plan: { ...each.plan, valueFiles: true, changeLogBytes: 40_000 },
+  })),
+  // A backup whose disk is slow crashes right after each of its snapshots.
+  scripted(
+    'values-are-torn-by-crashes',
+    async (s) => {
+      const backup = s.members[1]!
+      backup.journalDisk.slowness = SLOW
+      for (let round = 0; round < 4; round++) {
+        const before = backup.store.snapshot
+        // New keys leave the snapshot's values in use.
+        const client = s.client(`writer${round}`)
+        for (let i = 0; i < 40; i++) await client.put(`${round}/${i}`)
+        await s.until(() => backup.store.snapshot !== before, 3_000)
+        await restart(s, backup)
+        expectIntact(backup)
+      }
+    },
+    PLAN,
+  ),
+  // A spare crashes when it has stored the chunk with the keys, and continues its copy afterwards.
+  scripted(
+    'values-arrive-with-a-snapshot',
+    async (s) => {
+      await fill(s, 1)
+      await s.client('other').puts('x', 80)
+      const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+      spare.journalDisk.slowness = SLOW
+      s.c.requestReconfiguration([spare, ...s.members.slice(1)])
+      const hasValues = (): boolean => [...spare.store.chunksBySnapshot.values()].flat().some(([kind]) => kind === 0xff)
+      await expectSoon(s, 'the spare receives values', hasValues)
+      await restart(s, spare)
+      await expectSoon(s, 'the spare joins', () => spare.view?.activated === true)
+      expectIntact(spare)
+    },
+    { ...PLAN, spares: 1 },
+  ),
+  // A member of an earlier release is upgraded, and crashes at ever later moments of its conversion.
+  scripted(
+    'values-are-converted',
+    async (s) => {
+      const backup = s.members[1]!
+      backup.hasValueFiles = false
+      await restart(s, backup)
+      await fill(s, 1)
+      const other = s.client('other')
+      await other.puts('x', 80)
+      backup.hasValueFiles = true
+      for (let ms = 0; backup.store.snapshot?.values === undefined; ms += 0.5) {
+        await restart(s, backup)
+        expectIntact(backup)
+        await expectSoon(s, 'the values are moved', () => valuesOf(backup).residentBytes === 0)
+        await s.sleep(ms ** 2)
+      }
+      await restart(s, backup)
+      expectIntact(backup)
+      await other.puts('x', 2)
+    },
+    // Moving these few values must be worth a snapshot.
+    { ...PLAN, snapshotEveryBytes: 2_000 },
+  ),
+  // Only the primary's values are intact. One backup reads them at once, and the other in the background.
+  scripted(
+    'values-are-repaired',
+    async (s) => {
+      await fill(s, 4)
+      for (const [i, backup] of s.members.slice(1).entries()) {
+        const reader = s.reader(backup)
+        await s.sleep(200)
+        const before = backup.store.snapshot
+        damage(s, backup)
+        backup.store.journal.values.isFast = i === 0
+        await readAll(reader)
+        await expectSoon(s, 'a new snapshot is taken', () => backup.store.snapshot !== before)
+        check((await readAll(reader)) === KEYS.length, 'I10', () => 'a repaired value is not served')
+        await restart(s, backup)
+        expectIntact(backup)
+      }
+    },
+    PLAN,
+  ),
+  // No member has the values. They are never served, and writing their keys ends the trouble.
+  scripted(
+    'values-are-lost',
+    async (s) => {
+      await fill(s, 4)
+      const { members } = s
+      const reader = s.reader(members[0]!)
+      await s.sleep(200)
+      for (const member of members) damage(s, member)
+      check((await readAll(reader)) < KEYS.length, 'journal', () => 'no value is damaged')
+      await expectSoon(s, 'the loss is known', () => valuesOf(members[0]!).lost.size > 0)
+      await fill(s, 4)
+      for (const member of members) check(valuesOf(member).lost.size === 0, 'journal', () => 'a value stays lost')
+      check((await readAll(reader)) === KEYS.length, 'I10', () => 'a new value is not served')
+    },
+    PLAN,
+  ),
+  scripted(
+    'values-wait-for-a-full-disk',
+    async (s) => {
+      await fill(s, 3)
+      const backup = s.members[1]!
+      const reader = s.reader(backup)
+      backup.journalDisk.isFull = true
+      await fill(s, 4)
+      check((await readAll(reader)) === KEYS.length, 'I10', () => 'an unwritten value is not served')
+      const before = backup.store.snapshot
+      backup.journalDisk.isFull = false
+      await expectSoon(s, 'a snapshot is committed', () => backup.store.snapshot !== before)
+      for (let round = 0; round < 3; round++) {
+        await restart(s, backup)
+        expectIntact(backup)
+        await fill(s, 3)
+      }
+    },
+    PLAN,
+  ),
+]
