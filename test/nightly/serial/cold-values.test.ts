@@ -1,0 +1,60 @@
+// Scans of values on a slow disk, beside a lease that is shorter than any of them (V3).
+import { fileURLToPath } from 'node:url'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { expect, onTestFinished, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { runCommand } from '../../kit/command.mjs'
+import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
+import { upTo, ValueModel } from '../../process/support/large-values.js'
+
+const SLOW = fileURLToPath(new URL('../../process/support/slow-values-replica.mjs', import.meta.url))
+const KEYS = 240
+/** Numbers of etcd's enumerations. */
+const [GREATER, NOT_EQUAL, VALUE, BY_VALUE] = [1, 3, 3, 4]
+
+test('scans of cold values on a slow disk cause no failover, and expire no lease', { timeout: 300_000 }, async () => {
+  const scripts = { r1: SLOW, r2: SLOW, r3: SLOW }
+  const cluster = await Cluster.start({
+    configServers: 1,
+    replicas: 3,
+    scripts,
+    replicaFlags: ['--value-cache', '64KiB'],
+  })
+  onTestFinished(() => cluster.stop())
+  const db = await cluster.connect()
+  const etcd = grpcClient((await cluster.primary()).address)
+  onTestFinished(() => etcd.close())
+  const model = new ValueModel(4_000)
+  await etcd.call('put', { key: b64('first') })
+  await model.write(db, upTo(KEYS))
+  const lock = await db.lock('held', { ttl: 3_000 })
+  const epoch = await cluster.whole()
+  const all = { key: b64('big/'), range_end: b64('big0') }
+
+  let puts = 0
+  const scan = Promise.all([model.check(db), etcd.call('range', all)])
+  for (; (await Promise.race([scan, sleep(10)])) === undefined; puts++) await db.kv.put('small', 'x')
+  expect((await scan)[1].kvs).toHaveLength(KEYS)
+  expect(puts).toBeGreaterThan(20)
+  expect((await etcd.call('range', { ...all, sort_target: BY_VALUE, limit: 2 })).kvs).toHaveLength(2)
+  const compare = [{ ...all, target: VALUE, result: NOT_EQUAL, value: b64('other') }]
+  expect((await etcd.call('txn', { compare })).succeeded).toBe(true)
+  expect(await runCommand(['--config', cluster.addresses.join(), 'verify'])).toMatchObject({ code: 0 })
+  await model.write(db, upTo(KEYS))
+  await model.checkHistory(db)
+  const above = (value: string) =>
+    etcd.call('txn', { compare: [{ ...all, target: VALUE, result: GREATER, value: b64(value) }] })
+  expect(await above('0')).toMatchObject({ succeeded: true })
+  await db.kv.put(model.keyOf(KEYS / 2), '/'.repeat(4_000))
+  await model.write(db, upTo(40))
+  expect(Object.keys(await above('0'))).toEqual(['header'])
+  expect(lock.signal.reason).toBeUndefined()
+
+  // This entry reads every value before the next one is applied, and so counts as a stall.
+  const { ID } = await etcd.call('grant', { TTL: 3 })
+  const stalls = etcd.call('deleteRange', { ...all, prev_kv: true })
+  while ((await Promise.race([stalls, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
+  expect(await stalls).toMatchObject({ deleted: String(KEYS) })
+  expect(await etcd.call('timeToLive', { ID })).toMatchObject({ grantedTTL: '3' })
+  expect(await cluster.whole()).toBe(epoch)
+})

@@ -1,0 +1,76 @@
+// The space of the value files of a real server, through overwrites, kills and a full disk (V4).
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { until } from '../../kit/index.mjs'
+import { seeded } from '../../kit/random.mjs'
+import { countOf, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
+
+const ONE = { configServers: 1, replicas: 1, wanted: 1 }
+const VALUE_BYTES = 2 ** 15
+const PER_MIB = 2 ** 20 / VALUE_BYTES
+const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
+
+test(
+  'after ten overwrites with kills, the disk holds at most twice the data, plus the history and the log',
+  { timeout: 600_000 },
+  async () => {
+    const [liveMib, historyMib] = [128, 48]
+    const cluster = await Cluster.start({ ...ONE, replicaFlags: ['--history', `${historyMib}MiB`] })
+    onTestFinished(() => cluster.stop())
+    const [r1] = cluster.replicas as [(typeof cluster.replicas)[0]]
+    const db = await cluster.connect()
+    const model = new ValueModel(VALUE_BYTES)
+    const random = seeded(1)
+    const keys = upTo(liveMib * PER_MIB)
+    await model.write(db, keys)
+    // Each round leaves half of the keys alone, so that files must be rewritten rather than removed.
+    for (let round = 1; round <= 20; round++) {
+      await model.write(
+        db,
+        keys.filter(() => random() < 0.5),
+      )
+      if (round % 6 === 0) await r1.kill().then(() => r1.start())
+    }
+    await until('the space to be reclaimed', () => mibOf(r1, '.') - mibOf(r1, 'log') <= 2 * liveMib + historyMib)
+    model.history.splice(0, model.history.length - (historyMib - 4) * PER_MIB)
+    // These reads need the values that the newest writes have replaced.
+    const at = Math.min(...model.history.map(({ version }) => version)) - 1
+    let count = 0
+    for await (const { value } of db.kv.range({ prefix: 'big/', at }))
+      count += Number(value === model.valueOf(parseInt(value)))
+    expect(count).toBe(keys.length)
+    await model.check(db)
+    expect(countOf(r1, 'historyDamaged') + countOf(r1, 'valueLost')).toBe(0)
+  },
+)
+
+test.runIf(canMount)(
+  'on a nearly full disk, scattered deletes free space without a command',
+  { timeout: 600_000 },
+  async () => {
+    const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1100m,mode=700', 'none', parent])
+    onTestFinished(() => {
+      execFileSync('umount', ['-l', parent])
+      rmSync(parent, { recursive: true })
+    })
+    const cluster = await Cluster.start({ ...ONE, parent })
+    onTestFinished(() => cluster.stop())
+    const db = await cluster.connect()
+    const model = new ValueModel(VALUE_BYTES)
+    await expect(model.write(db, upTo(1_100 * PER_MIB))).rejects.toMatchObject({ code: 'NO_SPACE' })
+    // Another program takes all but 30 MiB of the rest.
+    const { bavail, bsize } = statfsSync(parent)
+    execFileSync('fallocate', ['-l', String(bavail * bsize - 30 * 2 ** 20), join(parent, 'other')])
+    const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
+    for (const key of deleted) model.current.delete(key)
+    await Promise.all(deleted.map((key) => db.kv.delete(key)))
+    await until('a write', () => model.write(db, [0]).then(() => true))
+    await until('the space to be reclaimed', () => mibOf(cluster.replicas[0]!, 'values') < 150)
+    await model.check(db)
+  },
+)

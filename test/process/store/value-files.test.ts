@@ -1,0 +1,182 @@
+// Large values on real servers, compared with a plain map and its history: an upgrade from 0.6.0 with and without a hold,
+// kills, damage, transfers between the releases, and backups. The tests run in order, and share a cluster.
+import { closeSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Db } from '@coppice/vkv'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { COMMAND, runNode } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import type { ServerProcess } from '../../kit/server-process.mjs'
+import { unpackPackages } from '../../released/archive.mjs'
+import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../support/large-values.js'
+
+/** 46 MiB, so that an idle replica takes a snapshot after each round of writes. */
+const KEYS = upTo(1_200)
+const model = new ValueModel(40_000)
+/** Its records are longer than a chunk of a transfer. */
+const long = new ValueModel(700_000, 'long/')
+const dir = mkdtempSync(join(tmpdir(), 'coppice-values-'))
+const file = join(dir, 'backup')
+
+let released: string
+let cluster: Cluster
+let db: Db
+let r1: ServerProcess
+let r2: ServerProcess
+
+beforeAll(async () => {
+  released = join(unpackPackages(dir, '0.6.0'), '@coppice/cli/dist/main.js')
+  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, command: released })
+  ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
+  db = await cluster.connect()
+  await model.write(db, KEYS)
+  await until('the snapshots', () => [r1, r2].every((each) => countOf(each, 'snapshotCommitted') > 0))
+})
+afterAll(async () => {
+  await cluster?.stop()
+  rmSync(dir, { recursive: true, force: true })
+})
+
+async function coppice(...args: string[]): Promise<string> {
+  const { code, out, err } = await runNode([COMMAND, '--config', cluster.addresses.join(), ...args])
+  expect(code, out + err).toBe(0)
+  return out
+}
+
+function use(server: ServerProcess, command: string, ...flags: string[]): ServerProcess {
+  server.command = [command, ...server.command.slice(1, server.command.indexOf('--data') + 2), ...flags]
+  return server
+}
+
+async function restart(server: ServerProcess, command: string, ...flags: string[]): Promise<void> {
+  await server.kill()
+  await use(server, command, ...flags).start()
+  await cluster.whole()
+}
+
+async function wipe(server: ServerProcess, command: string): Promise<void> {
+  await makeMembers(cluster, (server === r1 ? r2 : r1).id)
+  await server.kill()
+  rmSync(server.dataDir, { recursive: true })
+  server.events.length = 0
+  await use(server, command).start()
+  await makeMembers(cluster, server.id, (server === r1 ? r2 : r1).id)
+  expect(server.events).toContainEqual(expect.objectContaining({ event: 'transferDone', how: 'full' }))
+}
+
+/** Overwrites a few bytes in every megabyte of the value files. */
+function damage({ dataDir }: ServerProcess): void {
+  for (const path of readdirSync(join(dataDir, 'values')).map((name) => join(dataDir, 'values', name))) {
+    const fd = openSync(path, 'r+')
+    for (let at = statSync(path).size - 100; at > 100_000; at -= 1_000_000) writeSync(fd, 'damage', at)
+    closeSync(fd)
+  }
+}
+
+test('a held replica keeps its values in memory, and 0.6.0 opens its store again', async () => {
+  await restart(r1, COMMAND, '--hold-version', '0.6.0')
+  const snapshots = countOf(r1, 'snapshotCommitted')
+  await model.write(db, KEYS)
+  await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
+  expect(mibOf(r1, 'values')).toBe(0)
+  expect(await coppice('status')).toContain('downgrade: possible to 0.6.0')
+  await restart(r1, released)
+})
+
+test('a store of 0.6.0 is converted while it serves, whenever it is killed, and gives up its old space', async () => {
+  await r1.kill()
+  use(r1, COMMAND, '--value-cache', '256KiB')
+  const writes = model.write(db, KEYS.slice(0, 100))
+  for (const step of ['recovered', 'valuesMoved', 'snapshotCommitted']) {
+    r1.onEvent = ({ event }) => event === step && r1.signal('SIGKILL')
+    expect((await r1.runToEnd()).signal).toBe('SIGKILL')
+  }
+  r1.onEvent = undefined
+  await Promise.all([r1.start(), writes])
+  await makeMembers(cluster, 'r1', 'r2')
+  await until('a small lmdb file', () => mibOf(r1, 'replica.lmdb') < 5)
+  expect(mibOf(r1, 'values')).toBeGreaterThan(45)
+  const snapshots = countOf(r1, 'snapshotCommitted')
+  for (let i = 0; i < 3; i++) await long.write(db, [0])
+  await model.write(db, KEYS.slice(50, 1_000))
+  await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
+  await restart(r1, COMMAND, '--value-cache', '256KiB')
+  await makeMembers(cluster, 'r1', 'r2')
+  await model.check(db)
+  await model.checkHistory(db)
+  await coppice('verify')
+  expect(await coppice('status')).toContain('downgrade: not possible, because 0.6.0 cannot read store/4')
+})
+
+test('0.6.0 refuses a converted store, but copies the state and the history from it', async () => {
+  await r1.kill()
+  expect((await use(r1, released).runToEnd()).messages).toContain('has store format 4')
+  await restart(r1, COMMAND, '--value-cache', '256KiB')
+  await wipe(r2, released)
+  await long.checkHistory(db)
+  await model.check(db)
+  await model.checkHistory(db)
+})
+
+test('a new member writes the values that it receives to its files', async () => {
+  await wipe(r2, COMMAND)
+  await long.check(db)
+  await model.check(db)
+  await model.checkHistory(db)
+  await until('all values in files', () => mibOf(r2, 'values') > 45)
+})
+
+test('damaged values are never served, and are repaired from the other member', async () => {
+  await makeMembers(cluster, 'r1', 'r2')
+  damage(r1)
+  await model.check(db)
+  await until('the repair', () => countOf(r1, 'valuesRepaired') > 0)
+  await coppice('verify')
+  expect(countOf(r1, 'valueLost')).toBe(0)
+})
+
+test('a backup is restored into value files, unless the version is held, and by 0.6.0', async () => {
+  await until('a backup', () => coppice('backup', file))
+  const [old, held] = [join(dir, 'old'), join(dir, 'held')]
+  expect(await runNode([released, 'restore', file, old])).toMatchObject({ code: 0 })
+  await coppice('restore', file, held, '--hold-version', '0.6.0')
+  expect(readdirSync(held)).not.toContain('values')
+  await cluster.beginAnew(r1, () => coppice('restore', file, r1.dataDir))
+  expect(mibOf(r1, 'values')).toBeGreaterThan(25)
+  await model.check((db = await cluster.connect()))
+})
+
+test('a replica that lacks a value file refuses to start', async () => {
+  await makeMembers(cluster, 'r1')
+  await r2.kill()
+  rmSync(join(r2.dataDir, 'values'), { recursive: true })
+  expect((await r2.runToEnd()).messages).toMatch(/the value at byte \d+ is missing.*move this data directory/)
+})
+
+test('a lone replica reports a value that it has lost, keeps running, and recovers when the key is written', async () => {
+  await cluster.stop()
+  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '0'] })
+  ;[r1, db] = [cluster.replicas[0]!, await cluster.connect()]
+  const keys = upTo(60)
+  model.current.clear()
+  await model.write(db, keys)
+  damage(r1)
+  const read = (n: number) =>
+    db.kv.get(model.keyOf(n)).then(
+      () => undefined,
+      (error: Error) => ({ n, error }),
+    )
+  let failed
+  for (let n = 0; failed === undefined && n < keys.length; n++) failed = await read(n)
+  expect(failed?.error.message).toContain('put or delete its key')
+  const swap = db.kv.condPut(model.keyOf(failed!.n), 'other', 'next', { timeout: 500 })
+  await expect(swap).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const { out } = await runNode([COMMAND, '--config', cluster.addresses.join(), 'doctor'])
+  expect(out).toMatch(/r1 has .*damaged value/)
+  await model.write(db, keys)
+  await model.check(db)
+  expect((await cluster.admin.status(r1.address, 'replica')).note).toBe('')
+  await until('a backup', () => coppice('backup', `${file}-lone`))
+})

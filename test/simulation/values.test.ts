@@ -1,0 +1,16 @@
+// The simulator with large values in value files, behind a cache that holds two or three of them (V1 to V5).
+import { MUTANT_SCENARIOS } from '@coppice/sim'
+import { expect, test } from 'vitest'
+import { rounds } from '../kit/index.mjs'
+import { runCleanScenario, runCleanSeed } from './clean-run.js'
+
+test.each(Array.from({ length: rounds(3, 300) }, (_, i) => i + 1))('seed %i holds every invariant', async (seed) => {
+  expect((await runCleanSeed(seed, { valueFiles: true })).journalReads).toBeGreaterThan(0)
+})
+
+test.each(MUTANT_SCENARIOS.filter(({ name, plan }) => plan.valueFiles && name.startsWith('values-')))(
+  '$name holds every invariant',
+  async (each) => {
+    expect((await runCleanScenario(each, 1)).epochs).toBeGreaterThan(0)
+  },
+)

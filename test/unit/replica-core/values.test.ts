@@ -1,0 +1,92 @@
+// The parts of the store of large values: checksums, packing, the cache, and when the files come into use.
+import { crc32 } from 'node:zlib'
+import { nodeBytes } from '@coppice/runtime'
+import { expect, test } from 'vitest'
+import { crcWithGaps, joinCrcs } from '../../../packages/replica/src/core/journal/values/checksum.js'
+import { pack, unpackBlock, unpackChunk } from '../../../packages/replica/src/core/journal/values/packing.js'
+import { ValueCache } from '../../../packages/replica/src/core/journal/values/value-cache.js'
+import { ValueStore } from '../../../packages/replica/src/core/journal/values/value-store.js'
+import { Space } from '../../../packages/replica/src/core/services/space.js'
+import { Log } from '../../../packages/replica/src/core/storage/log/log.js'
+import { ValueContent } from '../../../packages/replica/src/core/storage/value-content.js'
+import fc from '../seeded-fast-check.js'
+
+const MiB = 2 ** 20
+
+test.each([0, 1, 255, 256, 257, 65_536, 70_001, 16 * MiB + 3])(
+  'the CRC of two parts, the second of %i bytes, is that of the whole',
+  (length) => {
+    const [first, second] = [Buffer.from('a key'), Buffer.alloc(length, 'value')]
+    expect(joinCrcs(crc32(first), crc32(second), length)).toBe(crc32(Buffer.concat([first, second])))
+  },
+)
+
+const parts = fc.array(fc.tuple(fc.uint8Array(), fc.uint8Array({ minLength: 32 })), { minLength: 1 }).map((pairs) => {
+  let end = 0
+  const gaps = pairs.map(([before, value], i) => ({
+    at: (end += before.length + value.length) - value.length,
+    address: 2 ** 40 + i,
+    length: value.length,
+    crc: crc32(value),
+  }))
+  return { whole: new Uint8Array(Buffer.concat([...pairs.flat(), pairs[0]![0]])), gaps }
+})
+
+test('packed bytes have the checksum of their original, and unpack to it', () => {
+  const check = fc.property(parts, ({ whole, gaps }) => {
+    const block = new Uint8Array(whole.length)
+    block.set(pack(whole, gaps))
+    for (const unpacked of [unpackChunk(pack(whole, gaps)), { bytes: block, gaps: unpackBlock(block) }]) {
+      expect(unpacked.gaps).toEqual(gaps)
+      expect(crcWithGaps(nodeBytes.crc32, unpacked.bytes, whole.length, gaps)).toBe(crc32(whole))
+      for (const { at, length } of gaps) unpacked.bytes.set(whole.subarray(at, at + length), at)
+      expect(Buffer.compare(unpacked.bytes, whole)).toBe(0)
+    }
+  })
+  fc.assert(check, { numRuns: 50 })
+})
+
+test('a packed block with any flipped bit names no place outside itself', () => {
+  const check = fc.property(parts, ({ whole, gaps }) => {
+    const packed = pack(whole, gaps)
+    const ends = Array.from({ length: 8 * packed.length }, (_, bit) => {
+      const block = new Uint8Array(whole.length)
+      block.set(packed)
+      block[bit >> 3]! ^= 1 << (bit & 7)
+      return unpackBlock(block).map(({ at, length }) => at + length)
+    })
+    expect(Math.max(...ends.flat())).toBeLessThanOrEqual(whole.length)
+  })
+  fc.assert(check, { numRuns: 5 })
+})
+
+test('the cache stays within its size, and keeps a value that is read again and again', () => {
+  const cache = new ValueCache(20_000)
+  for (let address = 0; address < 100; address++) {
+    cache.set(address, new Uint8Array(1_000))
+    expect(cache.get(0)).toBeDefined()
+  }
+  expect(cache.get(99)).toBeDefined()
+  expect(cache.get(80)).toBeUndefined()
+  cache.resize(0)
+  expect(cache.get(0)).toBeUndefined()
+})
+
+test.each([
+  ['16 MiB of large values', false, { residentBytes: 16 * MiB }],
+  ['more than 16 MiB', true, { residentBytes: 17 * MiB }],
+  ['more than its cache', true, { residentBytes: 2 * MiB, cacheBytes: MiB }],
+  ['a held version', false, { residentBytes: 900 * MiB, isHeld: true }],
+  ['no space for a copy', false, { residentBytes: 900 * MiB, freeDiskBytes: 1_200 * MiB }],
+])('whether a store with %s begins to use value files is %s', (_, expected, given) => {
+  const { cacheBytes, isHeld, ...sizes } = { cacheBytes: undefined, isHeld: false, ...given }
+  const values = new ValueStore({ disk: new ValueContent(), cacheBytes }, nodeBytes, isHeld)
+  expect(Object.assign(values, sizes).accepts()).toBe(expected)
+})
+
+test('writes leave space for a copy of the value files, which a snapshot does not need', () => {
+  const space = new Space()
+  space.look(1_100 * MiB, undefined, new Log(0), { bytes: 10 * MiB, spareBytes: 0 }, 2_000 * MiB)
+  expect(space.shortage).toBeDefined()
+  expect(space.fitsSnapshot).toBe(true)
+})

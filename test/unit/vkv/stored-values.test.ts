@@ -1,0 +1,142 @@
+// A machine with value files beside one that keeps everything in memory. Their replies, hashes, journals and snapshots
+// must be the same (V1), and damage must never become a result (V3).
+import { EMPTY_BYTES } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
+import * as kv from '@coppice/vkv/core'
+import * as etcd from '@coppice/vkv/etcd'
+import * as wire from '@coppice/vkv/internal'
+import { expect, test } from 'vitest'
+import { rounds } from '../../kit/index.mjs'
+import fc from '../seeded-fast-check.js'
+import { JournaledMachine } from './journaled-machine.js'
+import { bytes, text } from './machine-help.js'
+
+const KEYS = ['a', 'b', 'c', 'd'].map(bytes)
+/** With its key, a value of 16,367 bytes is the longest that fits into a slot. */
+const VALUES = ['7', ...[31, 32, 40, 16_367, 16_368, 70_000].map((n) => 'v'.repeat(n)), 'w'.repeat(40)].map(bytes)
+const ALL = etcd.plainRange(bytes('a'), bytes('z'))
+const key = fc.constantFrom(...KEYS)
+const value = fc.constantFrom(...VALUES)
+
+const merge = (member: string) =>
+  wire.encodeMerge([
+    {
+      key: bytes('m'),
+      type: bytes('set'),
+      typeVersion: 1,
+      rule: EMPTY_BYTES,
+      lca: { version: 0 },
+      incoming: { value: bytes(JSON.stringify([member.padEnd(40)])) },
+    },
+  ])
+const etcdWrite = (...success: etcd.RequestOp[]) =>
+  etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
+
+const txn = fc
+  .tuple(key, key, value, fc.nat(12), fc.constantFrom(wire.VALUE_EQUAL, wire.VALUE_NOT_EQUAL))
+  .map(([key, other, value, length, relation]) => {
+    const gets = [key, other].map((each) => ({ kind: wire.STEP_GET, key: each }) as const)
+    const comparisons = Array.from({ length }, () => ({ relation, key, value })) as wire.Comparison[]
+    return wire.encodeTxn({
+      guards: [],
+      comparisons,
+      success: [...gets, { kind: wire.STEP_PUT, key, value }],
+      failure: gets,
+    })
+  })
+const put = fc.record({ key, value, lease: fc.constant(0n), prevKv: fc.boolean(), ignoreLease: fc.constant(false) })
+const operation = fc.oneof(
+  { weight: 4, arbitrary: fc.tuple(key, value).map((each) => kv.encodePut(...each)) },
+  fc.tuple(key, value, value).map((each) => kv.encodeCondPut(...each)),
+  key.map((each) => kv.encodeDelete(each)),
+  key.map((each) => wire.encodeIncrement(each, 1)),
+  txn,
+  fc.tuple(fc.nat(20), txn).map(([n, each]) => kv.encodeOnce({ key: bytes(`once${n}`), keepMs: 100_000 }, each)),
+  fc.nat(9).map((n) => merge(String(n))),
+  put.map((each) => etcdWrite({ requestPut: { ...each, value: EMPTY_BYTES, ignoreValue: true } })),
+  fc
+    .tuple(put, fc.nat(2), fc.nat(2))
+    .map(([each, limit, sortOrder]) =>
+      etcdWrite(
+        { requestPut: { ...each, ignoreValue: false } },
+        { requestRange: { ...ALL, limit, sortOrder, sortTarget: etcd.SortTarget.VALUE } },
+      ),
+    ),
+  key.map((each) => etcdWrite({ requestDeleteRange: { key: each, rangeEnd: bytes('d'), prevKv: true } })),
+)
+const QUERIES = [
+  kv.encodeGetMany(KEYS),
+  kv.encodeRange({ table: kv.TABLE_KEYS, limit: 9 }),
+  wire.encodeGetMergeable(bytes('m')),
+]
+
+function machines(): [JournaledMachine, JournaledMachine] {
+  const both = [false, true].map((hasValueFiles) => new JournaledMachine(1_000_000, 1_000_000, hasValueFiles))
+  for (const m of both) m.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_ENABLE }))
+  return both as never
+}
+
+test('where a value lies changes no reply, no hash and no block of the journal', () => {
+  const batches = fc.array(fc.tuple(fc.array(operation, { minLength: 3 }), fc.nat(2)), { minLength: 5 })
+  const check = fc.property(batches, (all) => {
+    const [plain, stored] = machines()
+    const expectSame = (run: (m: JournaledMachine) => Uint8Array) =>
+      expect(Buffer.compare(run(stored), run(plain))).toBe(0)
+    for (const [operations, how] of all) {
+      const apply = () => operations.forEach((each) => expectSame((m) => m.apply(each)))
+      if (how === 0) apply()
+      else stored.snapshot(apply)
+      if (how === 2) stored.crash()
+      for (const query of QUERIES) expectSame((m) => m.readOnce(query))
+      expect(stored.machine.hash()).toBe(plain.machine.hash())
+      expect(stored.journal.hash(nodeBytes)).toBe(plain.journal.hash(nodeBytes))
+    }
+    expect(stored.disk.values.end).toBeGreaterThan(0)
+  })
+  fc.assert(check, { numRuns: rounds(10, 2_000) })
+})
+
+test.each([
+  ['a merge', merge('other')],
+  ['a comparison', kv.encodeCondPut(KEYS[0]!, VALUES[4], VALUES[0])],
+])('%s that depends on a damaged value has no result', (_, entry) => {
+  const [, m] = machines()
+  m.apply(kv.encodePut(KEYS[0]!, VALUES[4]!))
+  expect(text(m.apply(merge('first')))).toContain('"ok":true')
+  m.snapshot()
+  m.crash()
+  for (const extent of m.disk.values.extents) extent.bytes[5]! ^= 1
+  expect(() => m.apply(entry)).toThrow('of the value files is damaged')
+})
+
+function withManyValues() {
+  const m = new JournaledMachine(1_000_000, 1_000_000, true)
+  m.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_ENABLE }))
+  const overwrite = () => {
+    for (let n = 100; n < 200; n++) m.apply(kv.encodePut(bytes(`k${n}`), VALUES[3]!))
+  }
+  overwrite()
+  const ask = (compare: etcd.Compare[], ...success: etcd.RequestOp[]) =>
+    m.readOnce(etcd.encodeEtcdRequest({ kind: etcd.QUERY_ETCD_TXN, floor: 0, txn: { compare, success, failure: [] } }))
+  return { overwrite, ask }
+}
+
+test('a comparison of many values ends although all of them keep being overwritten', () => {
+  const { overwrite, ask } = withManyValues()
+  const unused = { version: 0, createRevision: 0, modRevision: 0, lease: 0n }
+  const test = { target: etcd.CompareTarget.VALUE, result: etcd.CompareResult.GREATER, value: bytes('a') }
+  const compare = { key: ALL.key, rangeEnd: ALL.rangeEnd, ...unused, ...test }
+  expect(ask([compare])).not.toEqual(ask([]))
+  overwrite()
+  expect(ask([compare])).toEqual(ask([]))
+})
+
+test('only a sort that the gateway can complete, of many values, is left to it', () => {
+  const isDeferred = (range: Partial<etcd.RangeRequest>) => {
+    const requestRange = { ...ALL, sortTarget: etcd.SortTarget.VALUE, ...range }
+    return !text(withManyValues().ask([], { requestRange })).includes('k100')
+  }
+  expect(isDeferred({})).toBe(true)
+  expect(isDeferred({ rangeEnd: bytes('k110') })).toBe(false)
+  expect(isDeferred({ keysOnly: true })).toBe(false)
+})
