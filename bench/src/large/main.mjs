@@ -6,16 +6,19 @@
 //   --mib 2048               the size of all values
 //   --bytes 8000             the size of one value, of which half is random and half is text
 //   --runs 1
+//   --part comparison        or capacity: a failover, a replacement and a restore of Coppice alone, such as with --mib 10240
 import { markdownTable, short } from '../../dist/base/markdown.js'
 import { median, pairRatios } from '../../dist/base/stats.js'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { measureCapacity } from './capacity.mjs'
 import { measure } from './measure.mjs'
 import { SYSTEMS } from './systems.mjs'
 
 await runTool(async (atEnd) => {
-  const defaults = { systems: 'etcd,coppice', release: '', mib: '2048', bytes: '8000', runs: '1' }
+  const defaults = { systems: 'etcd,coppice', release: '', mib: '2048', bytes: '8000', runs: '1', part: 'comparison' }
   const options = optionsOf('See npm run bench -- large --help.', defaults)
-  const names = namesOf('systems', options.systems, Object.keys(SYSTEMS))
+  const isCapacity = namesOf('part', options.part, ['comparison', 'capacity']).includes('capacity')
+  const names = isCapacity ? ['coppice'] : namesOf('systems', options.systems, Object.keys(SYSTEMS))
   if (names.includes('release') && options.release === '')
     throw new UsageError('the system release needs --release DIR')
   const [mib, bytes, runs] = ['mib', 'bytes', 'runs'].map((name) => numberOf(name, options[name]))
@@ -27,7 +30,7 @@ await runTool(async (atEnd) => {
   for (let run = 0; run < runs; run++) {
     for (const name of names) {
       system = await SYSTEMS[name](options.release)
-      for await (const [row, figure] of measure(system, settings)) {
+      for await (const [row, figure] of (isCapacity ? measureCapacity : measure)(system, settings)) {
         note(`${name}: ${row}: ${short(figure)}`)
         ;((results[row] ??= {})[name] ??= []).push(figure)
       }

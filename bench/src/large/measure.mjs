@@ -12,7 +12,7 @@ const CALLERS = 24
 const TXN = { bytes: 32_000, puts: 100 }
 const CALL_TIMEOUT_MS = 20_000
 const PUT_PAUSE_MS = 20
-const keyOf = (n) => `/registry/pods/ns-${n % 100}/pod-${n}`
+export const keyOf = (n) => `/registry/pods/ns-${n % 100}/pod-${n}`
 
 /** Yields the name and the figure of each row. */
 export async function* measure(system, { keys, bytes, dir }) {
@@ -31,11 +31,8 @@ export async function* measure(system, { keys, bytes, dir }) {
     return Promise.all(Array.from({ length: CALLERS }, caller))
   }
   const read = (call) => eventually('a read', async () => (await call('Range', { 1: keyOf(keys - 1) }, 1_000))?.[2])
-  const perMember = (file, field) => {
-    const figureOf = (pid) =>
-      new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))[1]
-    return system.pids().reduce((sum, pid) => sum + Number(figureOf(pid)), 0) / clients.length
-  }
+  const perMember = (file, field) =>
+    system.pids().reduce((sum, pid) => sum + figureOf(pid, file, field), 0) / clients.length
 
   yield ['load, s', await secondsOf(() => write(keys, 1))]
   const [written, half] = [perMember('io', 'write_bytes'), Math.ceil(keys / 2)]
@@ -72,7 +69,17 @@ async function* besidePuts(name, call, work) {
   yield [`${name}: longest put, ms`, Math.max(...puts)]
 }
 
-async function secondsOf(work) {
+/** Reads a figure of a process from /proc. That of a process which has ended is 0. */
+export function figureOf(pid, file, field) {
+  try {
+    return Number(new RegExp(`^${field}:\\s*(\\d+)`, 'm').exec(readFileSync(`/proc/${pid}/${file}`, 'utf8'))?.[1] ?? 0)
+  } catch (error) {
+    if (error.code === 'ENOENT' || error.code === 'ESRCH') return 0
+    throw error
+  }
+}
+
+export async function secondsOf(work) {
   const begunAt = performance.now()
   await work()
   return (performance.now() - begunAt) / 1_000

@@ -1,5 +1,6 @@
 // The clusters that hold a large store. Members are numbered in the order of `addresses`.
-import { renameSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { existsSync, renameSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connectAdmin } from '@coppice/clerk'
@@ -63,7 +64,7 @@ async function etcd() {
 
 async function coppice(bin) {
   const { dev, dir, addresses, pids, start, close } = await startCoppice({ bin })
-  const admin = connectAdmin(dev.url)
+  let admin = connectAdmin(dev.url)
   const replicas = () => dev.clusterJson.replicas
   const wholeAfter = (epoch) =>
     eventually('three members', async () => {
@@ -73,7 +74,13 @@ async function coppice(bin) {
   return {
     addresses,
     dir,
-    pids: () => replicas().map(({ pid }) => pid),
+    url: () => dev.url,
+    pids: () => (existsSync(join(dev.dataDir, 'cluster.json')) ? replicas().map(({ pid }) => pid) : []),
+    killed: (member) => allGone([replicas()[member].pid]),
+    async lead(member) {
+      const ids = [...new Set([replicas()[member], ...replicas()].map(({ id }) => id))]
+      await eventually('the new primary', async () => (await admin.reconfigure(ids, randomUUID())).ok)
+    },
     async leader() {
       const [primary] = (await wholeAfter(0)).members
       return replicas().findIndex(({ id }) => id === primary)
@@ -94,6 +101,14 @@ async function coppice(bin) {
       await wholeAfter(epoch)
     },
     backup: (file) => run(process.execPath, [bin, '--data', dev.dataDir, 'backup', file]),
+    async restore(file) {
+      await admin.close()
+      await dev.remove()
+      await run(process.execPath, [bin, '--data', dev.dataDir, 'restore', file])
+      await start(TIMEOUT_MS)
+      admin = connectAdmin(dev.url)
+      await wholeAfter(0)
+    },
     close: () => Promise.all([admin.close(), close()]),
   }
 }
