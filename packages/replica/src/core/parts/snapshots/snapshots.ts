@@ -103,12 +103,14 @@ export class Snapshots implements Task {
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
-    const { options, supervision } = this.#s
+    const { log, options, recovered, supervision } = this.#s
     const { quiescent } = this.#s.activity
-    const isShort = !this.#isOutdated && this.#grownBytes < SOONEST * options.snapshotEveryBytes
+    // This runs after every step, so a store without value files takes the shortest way.
+    const grownBytes = recovered.changes.values?.isInUse === true ? this.#grownBytes : log.bytesSinceSnapshot
+    const isShort = !this.#isOutdated && grownBytes < SOONEST * options.snapshotEveryBytes
     if (isShort && supervision === undefined && !quiescent && !this.#isFinalDue) return false
     if (!this.#mayBegin) return false
-    if (this.#isFinalDue || this.#isRequired || this.#grownBytes >= this.#dueBytes) return true
+    if (this.#isFinalDue || this.#isRequired || grownBytes >= this.#dueBytes) return true
     return quiescent && !this.#shipping && this.#isWorthEarly
   }
 
