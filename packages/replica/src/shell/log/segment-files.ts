@@ -19,11 +19,11 @@ const SEGMENT_BYTES = 16 * MiB
 const FIRST_SEGMENT_BYTES = MiB
 /**
  * This many obsolete segment files are kept for reuse, which is about as many as the snapshot of a small state frees. A
- * store that reports ample free space keeps as many as its last snapshot has freed, up to a limit, because a new file must
- * be filled with zeros first.
+ * store that reports ample free space keeps as many as a recent snapshot has freed, up to a limit, because a new file must
+ * be filled with zeros first. The intervals vary, so that number falls only by `decay` for each obsolete file.
  */
 const MAX_IDLE_FILES = 8
-const AMPLE = { freeBytes: 4096 * MiB, idleFiles: 80 }
+const AMPLE = { freeBytes: 4096 * MiB, idleFiles: 80, decay: 0.05 }
 const NAME = /^(\d{8})\.log$/
 const IDLE = /\.idle$/
 
@@ -83,6 +83,7 @@ export class SegmentFiles {
   readonly #idle: { readonly path: string; readonly bytes: number }[] = []
   #idleNumber = 0
   #isAmple = false
+  #mostFreed = 0
   #closed = false
 
   constructor(dir: string, storeId: string) {
@@ -198,7 +199,8 @@ export class SegmentFiles {
    */
   async retire(segment: Segment, together = 1): Promise<void> {
     segment.close()
-    const most = this.#isAmple ? Math.min(together + MAX_IDLE_FILES, AMPLE.idleFiles) : MAX_IDLE_FILES
+    this.#mostFreed = Math.max(together, this.#mostFreed - AMPLE.decay)
+    const most = this.#isAmple ? Math.min(Math.ceil(this.#mostFreed) + MAX_IDLE_FILES, AMPLE.idleFiles) : MAX_IDLE_FILES
     while (this.#idle.length > most) await this.dropIdle()
     // Removing a file of this size takes milliseconds, so it must not run on the event loop.
     if (this.#idle.length >= most || segment.capacity > SEGMENT_BYTES) return rm(segment.path)
