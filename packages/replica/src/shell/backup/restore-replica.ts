@@ -138,7 +138,7 @@ export async function loadBackup(
         if (options.group !== undefined && group !== options.group)
           throw new BackupError(`holds group ${group}, not group ${options.group}`)
         const empty = machine(nodeBytes, report)
-        const settings = { minLogBytesKept: MIN_LOG_BYTES_KEPT, holdVersion, values: files && { disk: files.files } }
+        const settings = { minLogBytesKept: MIN_LOG_BYTES_KEPT, holdVersion, values: files && { disk: files.disk } }
         const made = new StoredState(settings, lineage, empty, nodeBytes)
         state = made
         if (version !== UNKNOWN_VERSION && !made.versions.has(version))

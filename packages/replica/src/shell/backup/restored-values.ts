@@ -5,6 +5,7 @@ import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { syncDirectory } from '@coppice/runtime/server'
+import type { ValueDisk } from '../../core/journal/values/ports.js'
 import type { ValueStore } from '../../core/journal/values/value-store.js'
 import { ChunkPacker } from '../../core/storage/snapshot/chunk-packer.js'
 import type { StoredState } from '../../core/storage/stored-state.js'
@@ -12,16 +13,20 @@ import type { RecoverySink } from '../store/storage.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 
 export class RestoredValues {
-  readonly files: ValueFiles
+  readonly #files: ValueFiles
   readonly #dataDir: string
   #hasBegun = false
 
   constructor(dataDir: string) {
     this.#dataDir = dataDir
-    this.files = new ValueFiles(join(dataDir, `${VALUES_DIR}.restoring`))
+    this.#files = new ValueFiles(join(dataDir, `${VALUES_DIR}.restoring`))
   }
 
-  /** Returns the sink that loads a backup into `state`, which must use `files`. */
+  get disk(): ValueDisk {
+    return this.#files
+  }
+
+  /** Returns the sink that loads a backup into `state`, which must use `disk`. */
   sinkInto(state: StoredState): RecoverySink {
     const { values } = state.changes
     const packer = values && new ChunkPacker(values, state.machine.journalUser!.values!)
@@ -37,11 +42,11 @@ export class RestoredValues {
     for (let next = values?.requests.shift(); next !== undefined; next = values!.requests.shift()) {
       if (!this.#hasBegun) {
         makeDirectory(this.#dataDir)
-        await rm(this.files.dir, { recursive: true, force: true })
+        await rm(this.#files.dir, { recursive: true, force: true })
         this.#hasBegun = true
       }
       const [request, then] = next
-      await this.files.execute(request)
+      await this.#files.execute(request)
       then(undefined)
     }
   }
@@ -50,15 +55,15 @@ export class RestoredValues {
   async install(values: ValueStore | undefined): Promise<void> {
     values?.writer.sync(() => undefined)
     await this.#write(values)
-    await this.files.close()
+    await this.#files.close()
     if (!this.#hasBegun) return
-    await rename(this.files.dir, join(this.#dataDir, VALUES_DIR))
+    await rename(this.#files.dir, join(this.#dataDir, VALUES_DIR))
     await syncDirectory(this.#dataDir)
   }
 
   /** Removes what has not been installed. */
   async discard(): Promise<void> {
-    await this.files.close()
-    if (existsSync(this.files.dir)) await rm(this.files.dir, { recursive: true })
+    await this.#files.close()
+    if (existsSync(this.#files.dir)) await rm(this.#files.dir, { recursive: true })
   }
 }

@@ -59,7 +59,7 @@ export async function loadChanges(
   const options = {
     minLogBytesKept: MIN_LOG_BYTES_KEPT,
     changeLogBytes: CHANGE_LOG_BYTES,
-    values: scratch && { disk: scratch.files },
+    values: scratch && { disk: scratch.disk },
   }
   const state = new StoredState(options, stopped.meta.lineage, machine, nodeBytes)
   // Unlike the store's own snapshot, that of a backup holds the changes before it.

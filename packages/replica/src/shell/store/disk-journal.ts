@@ -9,15 +9,15 @@ import type { JournalRequest } from '../../core/journal/requests.js'
 import { gapsOf } from '../../core/journal/values/packing.js'
 import { withHistory } from '../backup/held-history.js'
 import { withValues } from '../backup/held-values.js'
-import { Reclaimer, type ReclaimedStore } from '../values/reclaimer.js'
+import { Reclaimer } from '../values/reclaimer.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
-import type { HeldStore, JournalStorage, ValueHost, ValueStorage } from './storage.js'
+import type { CommittedSnapshot, HeldStore, JournalStorage, ValueHost, ValueStorage } from './storage.js'
 import { damaged } from './store-metadata.js'
 
 const UPKEEP_MS = 1_000
 
-interface Store extends Pick<ReclaimedStore, 'snapshot' | 'hold'> {
+interface Store extends CommittedSnapshot {
   /** The stored chunks of a snapshot that was being fetched. */
   unfinishedChunks(): Iterable<Uint8Array>
   /** Returns the space of its other files that it does not need, given this much free space. */

@@ -152,3 +152,9 @@ export interface ReplicaStorage {
   /** Stops the store as a crash would: writes that are not durable yet may be lost, and nothing more is reported. */
   abandon(): Promise<void>
 }
+
+export interface CommittedSnapshot {
+  snapshot(): SnapshotHeader | undefined
+  /** Pins it as it is stored. Returns undefined while a reader may have pinned an older one. */
+  hold(): HeldStore | undefined
+}

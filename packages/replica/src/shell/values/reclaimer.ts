@@ -8,7 +8,7 @@ import { decodeMark, type Block, type JournalMark } from '../../core/journal/mar
 import { gapsOf, gapsOfBlock, isPacked, listBytesOf } from '../../core/journal/values/packing.js'
 import { JOURNAL } from '../../core/tuning.js'
 import type { JournalFiles } from '../store/journal-files.js'
-import type { DiskSpace, HeldStore } from '../store/storage.js'
+import type { CommittedSnapshot, DiskSpace } from '../store/storage.js'
 import { Compaction } from './compaction.js'
 import type { ValueFiles } from './value-files.js'
 
@@ -28,10 +28,7 @@ const RETRY_MS = 10_000
 const LIST_BYTES = 8_192
 const BLOCKS_AT_ONCE = 64
 
-export interface ReclaimedStore {
-  snapshot(): SnapshotHeader | undefined
-  /** Pins the committed snapshot as it is stored. Returns undefined while a reader may have pinned an older one. */
-  hold(): HeldStore | undefined
+interface ReclaimedStore extends CommittedSnapshot {
   warn(message: string): void
   space(): DiskSpace
 }
