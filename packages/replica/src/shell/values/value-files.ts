@@ -89,6 +89,10 @@ export class ValueFiles implements ValueDisk {
     return this.#reads.isFast
   }
 
+  get blockedMs(): number {
+    return this.#reads.blockedMs
+  }
+
   get isSlow(): boolean {
     return this.#reads.isSlow
   }

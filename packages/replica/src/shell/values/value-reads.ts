@@ -22,6 +22,7 @@ const MAX_POOL_MS = 60_000
 const MAX_POOL_READS = 2
 
 export class ValueReads {
+  blockedMs = 0
   readonly #fileOf: (value: ValueRef) => ValueFile | undefined
   readonly #fs: FileSystem
   #turnMs = 0
@@ -61,6 +62,7 @@ export class ValueReads {
     this.#turnMs += tookMs
     const waitedMs = tookMs - value.length / COPIED_BYTES_PER_MS
     if (waitedMs <= SLOW_MS) return void (this.#debt = Math.max(0, this.#debt - 1))
+    this.blockedMs += waitedMs
     if (this.#debt + SLOW_READ_DEBT > MAX_DEBT || waitedMs > STALL_MS)
       this.#slowUntil = begunAt + Math.min(POOL_FACTOR * tookMs, MAX_POOL_MS)
     this.#debt = Math.min(MAX_DEBT, this.#debt + SLOW_READ_DEBT)

@@ -28,6 +28,8 @@ export interface ValueDisk {
   readonly isFast: boolean
   /** Like `!isFast`, but false if reads have only used up their time in this turn of the event loop. */
   readonly isSlow: boolean
+  /** The total time for which slow reads have blocked the event loop. */
+  readonly blockedMs?: number
   /** Like `readValues`, for one value. */
   read(value: ValueRef, into: Uint8Array, at: number): void
 }

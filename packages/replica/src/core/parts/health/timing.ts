@@ -28,11 +28,13 @@ export class Timing {
   readonly #idleStalls = new Stalls()
   /** For each health check, 1 if the resource was occupied and otherwise 0. */
   readonly #load = { cpu: new Recent(), link: new Recent(), disk: new Recent() }
+  /** For each health check, the time for which reads of values have blocked the process. */
+  readonly #reads = new Recent()
   readonly #transfers = new Set<NodeId>()
   /** The last time at which a copy, or a slow message of the primary, occupied the link. */
   #sendingAt: Millis = -Infinity
   #copiedAt: Millis = -Infinity
-  #checked = { at: -Infinity, cpuMs: 0 }
+  #checked = { at: -Infinity, cpuMs: 0, blockedMs: 0 }
   #reportedAt: Millis = -Infinity
 
   constructor(s: Needs, replication: Replication, backup: Backup) {
@@ -53,14 +55,16 @@ export class Timing {
   }
 
   onHealth(lateMs: Millis, cpuUsage: number, cpuMs: Millis, diskMs: Millis | undefined): void {
-    const { disk, due } = this.#s
+    const { disk, due, options } = this.#s
     const { now } = this.#s.step
     this.diskMs = diskMs
     const hasWorked = cpuMs - this.#checked.cpuMs >= HEALTH.loadedPart * (now - this.#checked.at)
     this.#stalls.add(now, lateMs)
     this.#idleStalls.add(now, hasWorked ? 0 : lateMs)
     const isSending = this.#sendingAt > this.#checked.at
-    this.#checked = { at: now, cpuMs }
+    const blockedMs = options.values?.disk.blockedMs ?? 0
+    if (blockedMs > 0 && this.#checked.at > -Infinity) this.#reads.add(now, blockedMs - this.#checked.blockedMs)
+    this.#checked = { at: now, cpuMs, blockedMs }
     this.#load.cpu.add(now, Number(cpuUsage >= HEALTH.loadedPart))
     const { tail, sizes } = this.#replication
     const hasBulk = tail.bytes >= HEALTH.loadedBytes || sizes.over(now, CURRENT_MS).max >= HEALTH.largeEntryBytes
@@ -98,11 +102,15 @@ export class Timing {
     const writeMs = Math.round(Math.max(writes.mean, now - disk.oldestBegunAt))
     this.#stalls.onWrite(now, writeMs)
     const lateMs = Math.round(this.#stalls.recent.over(now).max)
-    const stallMs = this.#stalls.recent.typical(now)?.ms ?? 0
+    // S7: reading many values is the replica's own work, although it takes no CPU time.
+    const reads = this.#reads.over(now, TYPICAL_MS)
+    const isReading = reads.count * reads.mean >= HEALTH.loadedPart * TYPICAL_MS
+    const stallMs = Math.max(this.#stalls.recent.typical(now)?.ms ?? 0, isReading ? Math.round(reads.max) : 0)
     const isStopped = 2 * (this.#idleStalls.recent.typical(now)?.ms ?? 0) > stallMs
     const load = (['cpu', 'link', 'disk'] as const).filter(
       (resource) =>
-        this.#load[resource].over(now, TYPICAL_MS).mean >= HEALTH.loadedPart && !(resource === 'cpu' && isStopped),
+        (resource === 'cpu' && isReading) ||
+        (this.#load[resource].over(now, TYPICAL_MS).mean >= HEALTH.loadedPart && !(resource === 'cpu' && isStopped)),
     )
     const { count, max } = recent.over(now)
     const roundTrips = [...waits].flatMap(([id, each]) => {
