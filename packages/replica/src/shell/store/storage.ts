@@ -153,6 +153,7 @@ export interface ReplicaStorage {
   abandon(): Promise<void>
 }
 
+/** @internal The committed snapshot of a store. */
 export interface CommittedSnapshot {
   snapshot(): SnapshotHeader | undefined
   /** Pins it as it is stored. Returns undefined while a reader may have pinned an older one. */
