@@ -1,6 +1,8 @@
 // The simulator with large values in value files, behind a cache that holds two or three of them (V1 to V5).
 import { MUTANT_SCENARIOS } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { JOURNAL_SCENARIOS } from '../../packages/sim/dist/scenarios/mutant-journal.js'
+import { withValueFiles } from '../../packages/sim/dist/scenarios/mutant-values.js'
 import { rounds } from '../kit/index.mjs'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
@@ -8,9 +10,8 @@ test.each(Array.from({ length: rounds(3, 300) }, (_, i) => i + 1))('seed %i hold
   expect((await runCleanSeed(seed, { valueFiles: true })).journalReads).toBeGreaterThan(0)
 })
 
-test.each(MUTANT_SCENARIOS.filter(({ name, plan }) => plan.valueFiles && name.startsWith('values-')))(
-  '$name holds every invariant',
-  async (each) => {
-    expect((await runCleanScenario(each, 1)).epochs).toBeGreaterThan(0)
-  },
-)
+const directed = MUTANT_SCENARIOS.filter(({ name, plan }) => plan.valueFiles && name.startsWith('values-'))
+
+test.each([...directed, ...JOURNAL_SCENARIOS.map(withValueFiles)])('$name holds every invariant', async (each) => {
+  expect((await runCleanScenario(each, 1)).epochs).toBeGreaterThan(0)
+})

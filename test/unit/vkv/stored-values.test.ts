@@ -117,7 +117,7 @@ function withManyValues() {
   }
   overwrite()
   const ask = (compare: etcd.Compare[], ...success: etcd.RequestOp[]) =>
-    m.readOnce(etcd.encodeEtcdRequest({ kind: etcd.QUERY_ETCD_TXN, floor: 0, txn: { compare, success, failure: [] } }))
+    m.readOnce(etcd.encodeEtcdRequest({ kind: etcd.QUERY_ETCD_TXN, txn: { compare, success, failure: [] } }))
   return { overwrite, ask }
 }
 
@@ -134,7 +134,7 @@ test('a comparison of many values ends although all of them keep being overwritt
 test('only a sort that the gateway can complete, of many values, is left to it', () => {
   const isDeferred = (range: Partial<etcd.RangeRequest>) => {
     const requestRange = { ...ALL, sortTarget: etcd.SortTarget.VALUE, ...range }
-    return !text(withManyValues().ask([], { requestRange })).includes('k100')
+    return !text(withManyValues().ask([], { requestRange }))!.includes('k100')
   }
   expect(isDeferred({})).toBe(true)
   expect(isDeferred({ rangeEnd: bytes('k110') })).toBe(false)

@@ -46,9 +46,15 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'false',
   ]),
   mutant('V3', 'repaired values get no snapshot', REPAIR, ['parts/values/repair', 'this.#snapshots.replace();', ';']),
+  mutant('V3', 'an overwritten value stays lost', 'values-are-lost', [STORE, 'this.lost.delete(address)', 'false']),
   mutant('V4', 'the values of the open block are reclaimed', HISTORY, [
     'journal/journal-io',
     'mark(open?.stored?.gaps)',
     'mark()',
+  ]),
+  mutant('V5', 'moved values get no snapshot', 'values-are-converted', [
+    'parts/values/conversion',
+    'this.#snapshots.onValuesMoved(pass.bytes);',
+    '',
   ]),
 ]

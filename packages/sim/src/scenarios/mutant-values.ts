@@ -45,13 +45,14 @@ async function readAll(reader: ReturnType<Script['reader']>): Promise<number> {
   return served
 }
 
+/** Returns a scenario of the journal with value files. Its longer values need a longer journal. */
+export function withValueFiles(scenario: Scenario): Scenario {
+  const plan = { ...scenario.plan, valueFiles: true, changeLogBytes: 40_000 }
+  return { ...scenario, name: `${scenario.name}-with-values`, plan }
+}
+
 export const VALUE_SCENARIOS: readonly Scenario[] = [
-  // Longer values need a longer journal.
-  ...JOURNAL_SCENARIOS.map((each) => ({
-    ...each,
-    name: `${each.name}-with-values`,
-    plan: { ...each.plan, valueFiles: true, changeLogBytes: 40_000 },
-  })),
+  ...JOURNAL_SCENARIOS.filter(({ name }) => name === 'journal-arrives-with-a-snapshot').map(withValueFiles),
   // A backup whose disk is slow crashes right after each of its snapshots.
   scripted(
     'values-are-torn-by-crashes',
