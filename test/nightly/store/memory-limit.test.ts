@@ -25,9 +25,15 @@ function anonymousBytesOf(pid: number | undefined): number {
   }
 }
 
-async function startCapped(limitBytes: number) {
+async function startCapped(limitBytes: number, replicaFlags: string[] = []) {
   const script = fileURLToPath(new URL('../../process/support/capped-replica.mjs', import.meta.url))
-  const cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, scripts: { r1: script } })
+  const cluster = await Cluster.start({
+    configServers: 1,
+    replicas: 1,
+    wanted: 1,
+    scripts: { r1: script },
+    replicaFlags,
+  })
   onTestFinished(() => cluster.stop())
   writeFileSync(join(cluster.dir, 'memory.max'), String(limitBytes))
   const replica = cluster.byId('r1')
@@ -69,9 +75,9 @@ const DELETES = {
   'the end of a lease': (db: Db) => submit(db, { kind: etcd.OP_ETCD_REVOKE, id: LEASE }),
 }
 const ALL_CASES = (Object.keys(DELETES) as (keyof typeof DELETES)[]).flatMap((how) =>
-  [8_000, 400_000].map((valueBytes) => ({ how, valueBytes })),
+  [500, 8_000, 400_000].map((valueBytes) => ({ how, valueBytes })),
 )
-const CASES = isSoak ? ALL_CASES : [ALL_CASES[2]!, ALL_CASES[5]!]
+const CASES = isSoak ? ALL_CASES : [ALL_CASES[0]!, ALL_CASES[4]!, ALL_CASES[8]!]
 
 // Only Linux reports the memory of a cgroup.
 if (process.platform === 'linux')
@@ -80,14 +86,16 @@ if (process.platform === 'linux')
       'stays below its limit when $how removes values of $valueBytes bytes that fill its memory',
       async ({ how, valueBytes }) => {
         const limitBytes = 384 * MiB
-        const { replica, memory, db } = await startCapped(limitBytes)
+        // Large values fill the memory only while the version is held.
+        const flags = valueBytes < 512 ? [] : ['--hold-version', '0.6.0']
+        const { replica, memory, db } = await startCapped(limitBytes, flags)
         await submit(db, { kind: etcd.OP_ETCD_GRANT, id: LEASE, ttlSeconds: 3_600 })
         const put = { value: new Uint8Array(valueBytes).fill(1), lease: LEASE, prevKv: false }
         let count = 0
         const putMore = () => {
           const key = (): Uint8Array => bytes(`k/${count++}`)
           const step = () => ({ requestPut: { ...put, key: key(), ignoreValue: false, ignoreLease: false } })
-          return submit(db, writing(...Array.from({ length: 800_000 / valueBytes }, step)))
+          return submit(db, writing(...Array.from({ length: Math.min(100, 800_000 / valueBytes) }, step)))
         }
         const fill = async (): Promise<void> => {
           for (;;) {
