@@ -11,7 +11,9 @@ test.each(Array.from({ length: rounds(3, 300) }, (_, i) => i + 1))('seed %i hold
 })
 
 const directed = MUTANT_SCENARIOS.filter(({ name, plan }) => plan.valueFiles && name.startsWith('values-'))
+// The type checker resolves the package to its sources, whose classes differ from the built ones.
+const ofJournal = JOURNAL_SCENARIOS.map(withValueFiles) as unknown as typeof directed
 
-test.each([...directed, ...JOURNAL_SCENARIOS.map(withValueFiles)])('$name holds every invariant', async (each) => {
+test.each([...directed, ...ofJournal])('$name holds every invariant', async (each) => {
   expect((await runCleanScenario(each, 1)).epochs).toBeGreaterThan(0)
 })
