@@ -72,7 +72,7 @@ export class UnreliableDisk {
       read: async (into: Uint8Array, at: number, length: number, offset: number) => ({
         bytesRead: handle.fd!.bytes.subarray(offset, offset + length).copy(into, at),
       }),
-      // It is always a short write: the first buffer, or half of it on a full disk.
+      // Every write is short: the first buffer, or half of it on a full disk.
       writev: async ([buffer]: Uint8Array[], offset: number) => {
         const isFull = this.beforeChange()
         const part = buffer!.subarray(0, isFull ? buffer!.length >> 1 : undefined)

@@ -425,7 +425,7 @@ assert(BULK.quietMs < BULK.rateWindowMs, 'progress stays visible when a window e
 export const SNAPSHOT = {
   /** Values in the value files are not rewritten, so the log may grow by this multiple of what a snapshot writes. */
   logPerWrittenByte: 10,
-  /** They may lengthen the interval beyond `maxWait`, up to this multiple of `snapshotEveryBytes`. */
+  /** Value files may lengthen the interval beyond `maxWait`, up to this multiple of `snapshotEveryBytes`. */
   maxWaitWithValues: 8,
   /** The snapshot of a state with value files is paced as if it had at least this fraction of the interval's size. */
   pacedPartWithValues: 1 / 3,

@@ -46,7 +46,7 @@ export class ValueContent implements ValueDisk {
     if (extent !== undefined) into.set(extent.bytes.subarray(address - extent.at, address - extent.at + length), to)
   }
 
-  /** Of the values below `end`, keeps only those with these addresses and lengths. */
+  /** Removes the values below `end`, except those with these addresses and lengths. */
   keepOnly(end: number, kept: ReadonlyMap<number, number>): void {
     const earlier = [...kept].map(([at, length]) => {
       assert(at + length <= end, 'a snapshot names only values that are older than it')

@@ -1,4 +1,4 @@
-// What the store of large values needs from its host and from the state machine (PROTOCOL 7 V1 to V5).
+// The interfaces of the value store to its host and to the state machine (PROTOCOL 7 V1 to V5).
 import type { Index } from '@coppice/protocol'
 import type { Gap, ValueRef } from './packing.js'
 

@@ -131,7 +131,7 @@ export class Snapshots implements Task {
     return this.#s.recovered.changes.values?.atSnapshot ?? NO_VALUES
   }
 
-  /** What a new snapshot would free: the log, or the replaced and deleted values if they are larger (V4). */
+  /** The bytes that a new snapshot would free: the log, or the replaced and deleted values if larger (V4). */
   get #grownBytes(): number {
     const { releasedBytes } = this.#s.recovered.changes.values ?? NO_VALUES
     return Math.max(this.#s.log.bytesSinceSnapshot, releasedBytes - this.#committedValues.releasedBytes)
