@@ -2,12 +2,14 @@
 import { crc32 } from 'node:zlib'
 import { nodeBytes } from '@coppice/runtime'
 import { expect, test } from 'vitest'
+import { PIECE_MACHINE } from '../../../packages/replica/src/core/journal/pieces.js'
 import { crcWithGaps, joinCrcs } from '../../../packages/replica/src/core/journal/values/checksum.js'
-import { pack, unpackBlock, unpackChunk } from '../../../packages/replica/src/core/journal/values/packing.js'
+import { isPacked, pack, unpackBlock, unpackChunk } from '../../../packages/replica/src/core/journal/values/packing.js'
 import { ValueCache } from '../../../packages/replica/src/core/journal/values/value-cache.js'
 import { ValueStore } from '../../../packages/replica/src/core/journal/values/value-store.js'
 import { Space } from '../../../packages/replica/src/core/services/space.js'
 import { Log } from '../../../packages/replica/src/core/storage/log/log.js'
+import { ChunkPacker } from '../../../packages/replica/src/core/storage/snapshot/chunk-packer.js'
 import { ValueContent } from '../../../packages/replica/src/core/storage/value-content.js'
 import fc from '../seeded-fast-check.js'
 
@@ -77,7 +79,8 @@ test.each([
   ['more than 16 MiB', true, { residentBytes: 17 * MiB }],
   ['more than its cache', true, { residentBytes: 2 * MiB, cacheBytes: MiB }],
   ['a held version', false, { residentBytes: 900 * MiB, isHeld: true }],
-  ['no space for a copy', false, { residentBytes: 900 * MiB, freeDiskBytes: 1_200 * MiB }],
+  ['no space for a copy', false, { residentBytes: 900 * MiB, freeDiskBytes: 2_183 * MiB }],
+  ['space for the values, a copy and 384 MiB', true, { residentBytes: 900 * MiB, freeDiskBytes: 2_184 * MiB }],
 ])('whether a store with %s begins to use value files is %s', (_, expected, given) => {
   const { cacheBytes, isHeld, ...sizes } = { cacheBytes: undefined, isHeld: false, ...given }
   const values = new ValueStore({ disk: new ValueContent(), cacheBytes }, nodeBytes, isHeld)
@@ -89,4 +92,18 @@ test('writes leave space for a copy of the value files, which a snapshot does no
   space.look(1_100 * MiB, undefined, new Log(0), { bytes: 10 * MiB, spareBytes: 0 }, 2_000 * MiB)
   expect(space.shortage).toBeDefined()
   expect(space.fitsSnapshot).toBe(true)
+})
+
+test('the part of a copy that has arrived needs no further space, until it has been removed', () => {
+  const values = new ValueStore({ disk: new ValueContent() }, nodeBytes, false)
+  Object.assign(values, { storedBytes: 900, incoming: { bytes: 600, until: 50 } })
+  expect([49, 50].map((now) => values.copyBytes(now))).toEqual([300, 900])
+})
+
+test('on a tight disk, arriving values stay in their chunks only while those fit into the space of old snapshots', () => {
+  const values = new ValueStore({ disk: new ValueContent(), startBytes: 0 }, nodeBytes, false)
+  values.freeDiskBytes = MiB
+  const packer = new ChunkPacker(values, { locate: () => [{ at: 0, length: 1_000 }] } as never)
+  const chunk = new Uint8Array(1_001).fill(PIECE_MACHINE)
+  expect([1, 2, 3].map(() => isPacked(packer.pack(chunk, 3_000, 2_000)))).toEqual([false, false, true])
 })

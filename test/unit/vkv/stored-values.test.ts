@@ -1,11 +1,11 @@
 // A machine with value files beside one that keeps everything in memory. Their replies, hashes, journals and snapshots
 // must be the same (V1), and damage must never become a result (V3).
-import { EMPTY_BYTES } from '@coppice/protocol'
+import { EMPTY_BYTES, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import * as kv from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
 import { JournaledMachine } from './journaled-machine.js'
@@ -18,17 +18,17 @@ const ALL = etcd.plainRange(bytes('a'), bytes('z'))
 const key = fc.constantFrom(...KEYS)
 const value = fc.constantFrom(...VALUES)
 
-const merge = (member: string) =>
-  wire.encodeMerge([
-    {
-      key: bytes('m'),
+const merge = (member: string, keys = [bytes('m')]) =>
+  wire.encodeMerge(
+    keys.map((key) => ({
+      key,
       type: bytes('set'),
       typeVersion: 1,
       rule: EMPTY_BYTES,
       lca: { version: 0 },
       incoming: { value: bytes(JSON.stringify([member.padEnd(40)])) },
-    },
-  ])
+    })),
+  )
 const etcdWrite = (...success: etcd.RequestOp[]) =>
   etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
 
@@ -107,6 +107,44 @@ test.each([
   m.crash()
   for (const extent of m.disk.values.extents) extent.bytes[5]! ^= 1
   expect(() => m.apply(entry)).toThrow('of the value files is damaged')
+})
+
+const MANY = Array.from({ length: 100 }, (_, n) => bytes(`m${n}`))
+const manyTxn = (comparisons: wire.Comparison[], kind: typeof wire.STEP_GET | typeof wire.STEP_DELETE) =>
+  wire.encodeTxn({
+    guards: [],
+    comparisons,
+    success: [...MANY.map((key) => ({ kind, key })), { kind: wire.STEP_PUT, key: KEYS[0]!, value: VALUES[0]! }],
+    failure: [],
+  })
+const first = bytes(JSON.stringify(['first'.padEnd(40)]))
+
+test.each([
+  ['a merge', merge('other', MANY)],
+  [
+    'a transaction',
+    manyTxn(
+      MANY.map((key) => ({ relation: wire.VALUE_EQUAL, key, value: first })),
+      wire.STEP_DELETE,
+    ),
+  ],
+  ['a stored reply', kv.encodeOnce({ key: bytes('once'), keepMs: 1_000 }, manyTxn([], wire.STEP_GET))],
+])('%s that needs many values is paused after each read', (_, entry) => {
+  const [plain, m] = machines()
+  for (const each of [plain, m]) each.apply(merge('first', MANY))
+  m.snapshot()
+  m.crash()
+  const read = vi.spyOn(m.disk.values, 'read')
+  const out = (m.journal.values!.reply.out = new Writer())
+  const index = (m.journal.index = m.log.length + 1)
+  const job = m.machine.slicing.apply(index, 10 * index, entry, 0, entry.length, out, m.journal)
+  let reads = 0
+  do expect(-reads + (reads = read.mock.calls.length)).toBeLessThanOrEqual(1)
+  while (job?.next().done === false)
+  expect(read).toHaveBeenCalledTimes(reads)
+  expect(reads).toBeGreaterThan(90)
+  expect(out.take()).toEqual(plain.apply(entry))
+  expect(m.machine.hash()).toBe(plain.machine.hash())
 })
 
 function withManyValues() {

@@ -564,6 +564,8 @@ export const VALUES = {
   readWork: 48,
   /** A query with more values than this is a scan, and does not displace the cache. */
   maxCachedPerQuery: 16,
+  /** The memory for the values that one operation reads ahead. */
+  maxAheadBytes: 64 * MiB,
   /** A repair verifies the values within this distance of a damaged one, which covers its file. */
   verifiedBytes: 64 * MiB,
   /** The pause of a conversion that cannot proceed, and between two repairs. */

@@ -26,10 +26,11 @@ import { queryDenial, watchDenial } from './access/query-denial.js'
 import { getDirectly } from './etcd/direct-get.js'
 import { eventViews } from './etcd/events.js'
 import { readEtcd } from './etcd/read.js'
-import { firstFailedSlowly, isTxnOverMerged } from './native/apply-txn.js'
+import { isTxnOverMerged } from './native/apply-txn.js'
 import { isPutOverMerged } from './native/apply-write.js'
 import { Merges } from './native/merges/apply-merge.js'
 import { readChanges } from './native/merges/read-changes.js'
+import { valuesToReadAhead } from './native/read-ahead.js'
 import { writeMergeable } from './native/merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
 import { readPast } from './native/past/past.js'
@@ -91,9 +92,6 @@ import {
   SINCE_USERS,
 } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
-
-/** A transaction with more comparisons is paused between them, because each may wait for the disk. */
-const MAX_READS_AT_ONCE = 8
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
 export class KvMachine implements StateMachine {
@@ -384,9 +382,10 @@ export class KvMachine implements StateMachine {
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
-    if ((op.kind === OP_TXN || op.kind === OP_TXN_TIMED) && op.txn.comparisons > MAX_READS_AT_ONCE)
-      if (store.keys.values?.isInUse === true && store.failedComparison === undefined)
-        return this.#compareFirst(index, elapsedMs, buffer, start, end, out, changes)
+    const { values } = store.keys
+    const ahead = values?.isInUse === true && !values.hasReadAhead && valuesToReadAhead(op, buffer, store.keys)
+    if (ahead)
+      return values.readAhead(ahead, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
     if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
     if (!store.ttlUnbinds)
@@ -394,15 +393,6 @@ export class KvMachine implements StateMachine {
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
-  }
-
-  /** Applies the parsed transaction, with pauses between its comparisons. */
-  *#compareFirst(...entry: [Index, Millis, Uint8Array, number, number, Writer, ChangeSink]): Job {
-    const store = this.#store
-    store.failedComparison = yield* firstFailedSlowly(this.#op.txn, entry[2], store.keys)
-    const rest = this.#apply(...entry)
-    store.failedComparison = undefined
-    if (rest !== undefined) yield* rest
   }
 
   /** @internal */

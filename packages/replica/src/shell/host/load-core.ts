@@ -133,8 +133,8 @@ function sinkInto(
         hasMore = refusing(store.path, () => loader.loadSome())
         const { journalIo, values } = loader
         if (values !== undefined) values.freeDiskBytes = valueHost.space().freeBytes
-        const valueBytes = Math.max(0, (values?.storedBytes ?? 0) - (values?.incoming?.bytes ?? 0))
-        journalIo.trim(systemClock.now(), freeDiskBytes() - cost.snapshotBytes - valueBytes)
+        const now = systemClock.now()
+        journalIo.trim(now, freeDiskBytes() - cost.snapshotBytes - (values?.copyBytes(now) ?? 0))
         const results = journalIo.take().map((effect) => executeJournal(store.journal!, effect))
         for (const result of results) journalIo.onDone(await result)
         if (hasMore) await nextTurn()

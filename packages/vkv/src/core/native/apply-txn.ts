@@ -48,7 +48,7 @@ export function applyTxn(
     writeBroken(store.locks.table, b, txn.guardsAt, broken, out)
     return undefined
   }
-  const failed = store.failedComparison ?? firstFailed(txn, b, store.keys)
+  const failed = firstFailed(txn, b, store.keys)
   const branch = failed < 0 ? 'success' : 'failure'
   const start = out.length
   out.u8(TXN_DONE)
@@ -86,33 +86,16 @@ export function applyTxn(
 function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
   let at = txn.comparisonsAt
   for (let i = 0; i < txn.comparisons; i++) {
-    if ((at = compareAt(b, at, keys)) < 0) return i
+    const relation = b[at]!
+    const afterKey = at + 3 + readU16(b, at + 1)
+    const isMet =
+      relation === RANGE_UNCHANGED
+        ? isUnchanged(b, at + 3, afterKey, keys)
+        : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
+    if (!isMet) return i
+    at = afterKey + operandBytes(relation, b, afterKey)
   }
   return -1
-}
-
-/** Like `firstFailed`, for comparisons that may each wait for the disk. */
-export function* firstFailedSlowly(
-  { comparisons, comparisonsAt: at }: ParsedTxn,
-  b: Uint8Array,
-  keys: Table,
-): Job<number> {
-  for (let i = 0; i < comparisons; i++) {
-    if ((at = compareAt(b, at, keys)) < 0) return i
-    yield
-  }
-  return -1
-}
-
-/** Returns the offset of the next comparison if the one at `at` holds, and otherwise -1. */
-function compareAt(b: Uint8Array, at: number, keys: Table): number {
-  const relation = b[at]!
-  const afterKey = at + 3 + readU16(b, at + 1)
-  const isMet =
-    relation === RANGE_UNCHANGED
-      ? isUnchanged(b, at + 3, afterKey, keys)
-      : holds(relation, keys.find(b, at + 3, afterKey), b, afterKey, keys)
-  return isMet ? afterKey + operandBytes(relation, b, afterKey) : -1
 }
 
 /** Evaluates RANGE_UNCHANGED for the range whose lower bound is b[start, startEnd). */

@@ -49,8 +49,6 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   elapsedMs: Millis
   /** Whether a write with a TTL of its own unbinds a key from a sticky session (vkv/10). */
   ttlUnbinds = false
-  /** Set while a transaction is applied whose comparisons have been made: the first that fails, or -1. */
-  failedComparison: number | undefined
   #searches: Searches | undefined
 
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */

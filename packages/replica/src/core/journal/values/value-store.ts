@@ -54,6 +54,8 @@ export class ValueStore {
   readonly #cache: ValueCache
   readonly #cacheBytes: number
   readonly #startBytes: number
+  /** The values that `readAhead` has read for the running operation, by address. */
+  #ahead: ReadonlyMap<number, Uint8Array> | undefined
 
   /** With `isHeld`, the files are used only if the store has some already. */
   constructor(options: ValueOptions, { crc32 }: BytesPort, isHeld: boolean) {
@@ -75,6 +77,12 @@ export class ValueStore {
 
   get totals(): ValueStore['atSnapshot'] {
     return { storedBytes: this.storedBytes, releasedBytes: this.releasedBytes }
+  }
+
+  /** Returns the space that a copy of the stored values needs, beyond the part of it that has arrived (R4). */
+  copyBytes(now: Millis): number {
+    const { incoming } = this
+    return Math.max(0, this.storedBytes - (incoming !== undefined && now < incoming.until ? incoming.bytes : 0))
   }
 
   /** Continues at the end of the files. Call it before the first value is added. */
@@ -151,6 +159,30 @@ export class ValueStore {
     if (!this.fromMemory(value, into, at) && !this.#fromDisk(value, into, at)) throw new DamagedValueError(value)
   }
 
+  get hasReadAhead(): boolean {
+    return this.#ahead !== undefined
+  }
+
+  /**
+   * Reads values with a pause after each, and then calls `run`, which finds them in memory. If they do not all fit, the
+   * few largest are left out. So are damaged ones, which `run` may not need.
+   */
+  *readAhead(values: readonly ValueRef[], run: () => Iterable<void> | void): Generator<void, void, void> {
+    const ahead = new Map<number, Uint8Array>()
+    let total = 0
+    for (const value of values.toSorted((a, b) => a.length - b.length)) {
+      if (ahead.has(value.address)) continue
+      if ((total += value.length) > VALUES.maxAheadBytes) break
+      const bytes = new Uint8Array(value.length)
+      if (this.fromMemory(value, bytes, 0) || this.#fromDisk(value, bytes, 0)) ahead.set(value.address, bytes)
+      yield
+    }
+    this.#ahead = ahead
+    const rest = run()
+    this.#ahead = undefined
+    if (rest !== undefined) yield* rest
+  }
+
   /** Copies a value for an observer, without the cache and without any effect. Returns whether it is intact. */
   peek(value: ValueRef, into: Uint8Array, at: number): boolean {
     if (!this.writer.copy(value, into, at)) this.#disk.read(value, into, at)
@@ -202,7 +234,7 @@ export class ValueStore {
 
   /** Copies a value if it is in memory. */
   fromMemory(value: ValueRef, into: Uint8Array, at: number): boolean {
-    const cached = this.#cache.get(value.address)
+    const cached = this.#cache.get(value.address) ?? this.#ahead?.get(value.address)
     if (cached === undefined) return this.writer.copy(value, into, at)
     assert(cached.length === value.length, 'an address names one value')
     into.set(cached, at)

@@ -10,15 +10,8 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   const { now } = s.step
   const { wallMs, wallAfter = now, doubtMs = 0, sleptMs, lateMs = sleptMs, cpuUsage = 0, cpuMs } = health
   s.space.diskRefusal = health.diskRefusal
-  const { storedBytes = 0, incoming } = s.recovered.changes.values ?? {}
-  const incomingBytes = incoming !== undefined && now < incoming.until ? incoming.bytes : 0
-  s.space.look(
-    health.freeDiskBytes,
-    health.memory,
-    s.log,
-    s.state.machineSize,
-    Math.max(0, storedBytes - incomingBytes),
-  )
+  const copyBytes = s.recovered.changes.values?.copyBytes(now)
+  s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize, copyBytes)
   s.state.limitHistory(s.space.historyGrowthBytes)
   s.space.forecast.look(now, s.space)
   s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
