@@ -47,6 +47,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V3', 'repaired values get no snapshot', REPAIR, ['parts/values/repair', 'this.#snapshots.replace();', ';']),
   mutant('V3', 'an overwritten value stays lost', 'values-are-lost', [STORE, 'this.lost.delete(address)', 'false']),
+  mutant('V3', 'an open block that lacks a damaged value is ended early', 'values-are-damaged-and-overwritten', [
+    'parts/history/block-source',
+    'block.length < length',
+    'true',
+  ]),
   mutant('V4', 'the values of the open block are reclaimed', HISTORY, [
     'journal/journal-io',
     'mark(open?.stored?.gaps)',

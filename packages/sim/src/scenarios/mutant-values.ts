@@ -132,6 +132,26 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // A backup's damaged values are overwritten, so only its history needs them.
+  scripted(
+    'values-are-damaged-and-overwritten',
+    async (s) => {
+      await fill(s, 4)
+      const backup = s.members[1]!
+      const blocksOf = (host: ReplicaHost): string => host.view!.journal.hash(s.c.bytes)
+      for (let round = 0; round < 3; round++) {
+        const before = backup.store.snapshot
+        await s.sleep(200)
+        damage(s, backup)
+        await fill(s, 4)
+        await expectSoon(s, 'a new snapshot is taken', () => backup.store.snapshot !== before)
+      }
+      await restart(s, backup)
+      // Only equal blocks can be repaired (H1).
+      await expectSoon(s, 'the members have equal blocks', () => blocksOf(backup) === blocksOf(s.members[0]!))
+    },
+    { ...PLAN, changeLogBytes: 100_000 },
+  ),
   // No member has the values. They are never served, and writing their keys ends the trouble.
   scripted(
     'values-are-lost',

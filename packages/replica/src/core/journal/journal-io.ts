@@ -2,7 +2,7 @@
 // background, and only the newest stay in memory. An older block is read when a watcher or a query needs it, and its
 // checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, it is
 // dropped with everything before it.
-import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
+import { changeEnd, EMPTY_BYTES, firstWhere, type BytesPort, type Millis } from '@coppice/protocol'
 import { BlockReader } from './block-reader.js'
 import type { Journal } from './journal.js'
 import { encodeMark, type Block } from './mark.js'
@@ -57,7 +57,7 @@ export class JournalIo {
   #pinnedFrom: Position = Infinity
   #pinnedUntil: Millis = -Infinity
   #isFailing = false
-  /** The position of an open block that lacks a damaged value, and so cannot be stored in a mark. */
+  /** The position of an open block that lacks a value which no replica supplies, and so cannot be stored in a mark. */
   #unmarkable: Position = -1
 
   /** The journal must have resumed from its mark, if it has one. `shareBytes` is its limit for watchers. */
@@ -117,13 +117,38 @@ export class JournalIo {
     const values = journal.values?.mark(open?.stored?.gaps)
     this.request({ op: 'sync', id }, () => {
       if (values === undefined) return durable({ journal: encodeMark(mark) })
-      journal.values!.fill(open?.bytes ?? EMPTY_BYTES, open?.stored?.holes ?? [], (damaged) => {
-        if (damaged.length === 0)
-          return journal.values!.writer.sync(() => durable({ journal: encodeMark(mark), values }))
-        this.#unmarkable = open!.at
-        durable(undefined)
-      })
+      const onFilled = (isFilled: boolean): void =>
+        isFilled
+          ? journal.values!.writer.sync(() => durable({ journal: encodeMark(mark), values }))
+          : durable(undefined)
+      journal.values!.fill(open?.bytes ?? EMPTY_BYTES, open?.stored?.holes ?? [], (damaged) =>
+        damaged.length === 0 ? onFilled(true) : this.#fillFromCopy(open!, onFilled),
+      )
     })
+  }
+
+  /**
+   * Fills the holes of the open block from another replica. Only if none supplies it is the block ended early, because the
+   * later blocks then differ from those of the other replicas, which can no longer repair them.
+   */
+  #fillFromCopy(block: Block, then?: (isFilled: boolean) => void): void {
+    const onCopy = (copy: Uint8Array | undefined): void => {
+      const { bytes, stored } = block
+      if (copy === undefined) this.#unmarkable = this.#evictedTo = Math.max(block.at, this.#unmarkable)
+      else if (bytes !== undefined && stored !== undefined) {
+        bytes.set(copy)
+        stored.holes.splice(
+          0,
+          firstWhere(stored.holes, ({ at }) => at >= copy.length),
+        )
+      }
+      then?.(copy !== undefined)
+    }
+    if (this.copies === undefined) return onCopy(undefined)
+    this.copies.fetch(
+      { ...block, crc: crcWithGaps(this.#crc32, block.bytes!, block.length, block.stored!.holes) },
+      onCopy,
+    )
   }
 
   /** Reads the block at `position`, which must not be in memory. Calls `then` when it is loaded or has been dropped. */
@@ -158,7 +183,11 @@ export class JournalIo {
       stored?.holes.some((hole) => addresses.has(hole.address)),
     )
     if (block === undefined) return
-    this.#journal.completeAt((this.#evictedTo = block.at))
+    this.#journal.completeIfFull()
+    this.#journal.completeAt(this.#unmarkable)
+    const isOpen = this.#journal.isOpen(block)
+    this.#evictedTo = Math.max(this.#evictedTo, isOpen ? block.at - 1 : block.at)
+    if (isOpen) this.#fillFromCopy(block)
     this.#trimTail()
   }
 

@@ -317,6 +317,10 @@ export class Journal implements ChangeSink {
     if (buffer.length === this.#blockBytes && this.#spare.length < JOURNAL.maxSpareBuffers) this.#spare.push(buffer)
   }
 
+  isOpen(block: Block): boolean {
+    return block === this.#newest
+  }
+
   /** Completes the newest block if it accepts no more records. Call it only between two entries. */
   completeIfFull(): void {
     if (this.#free === 0) this.#complete()

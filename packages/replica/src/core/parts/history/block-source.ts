@@ -1,6 +1,6 @@
 // Sends a chunk of one of the journal's blocks, or of a value, to a replica that lacks it (PROTOCOL 7 H1, V3).
 import { CHUNK_BYTES } from '@coppice/protocol'
-import type { NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
+import type { Index, NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
 import type { Journal } from '../../journal/journal.js'
 import type { Block } from '../../journal/mark.js'
 import { gapAt } from '../../journal/values/packing.js'
@@ -12,6 +12,7 @@ type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
 type Name = NonNullable<FetchSnapshot['block']>
 /** Receives bytes that begin with the requested chunk, or nothing if this replica has no intact copy. */
 type Answer = (bytes?: Uint8Array) => void
+type OnRead = (bytes: Uint8Array | undefined, error?: string) => void
 
 /** Only the local copy is offered, because two replicas that lack a block would otherwise wait for each other. */
 export function onFetchBlock(
@@ -38,24 +39,39 @@ export function onFetchBlock(
 
 function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
   const { changes: journal, journalIo } = s.recovered
-  const block = find(journal, name)
-  if (block === undefined || journal.id === undefined) return answer()
+  if (journal.id === undefined) return answer()
+  const blocks = beginningAt(journal, name.firstIndex)
+  const block = blocks.find(({ length, crc }) => length === name.length && crc === name.crc)
+  if (block === undefined) return from === 0 ? readStart(s, name, blocks.at(-1), answer) : answer()
   // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
   const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
-  const verify = (read: Uint8Array | undefined, error?: string): void => {
+  const verify: OnRead = (read, error) => {
     if (read?.length === length && (from > 0 || s.bytes.crc32(read, 0, length) === block.crc)) return answer(read)
     if (block.at < journal.writtenTo) journalIo.suspect(block, error)
     answer()
   }
+  readPart(s, block, from, length, verify)
+}
+
+/** A replica asks for its open block if that lacks a damaged value (V3). Here, the block may have grown further. */
+function readStart(s: Needs, { length, crc }: Name, block: Block | undefined, answer: Answer): void {
+  if (block === undefined || block.length < length) return answer()
+  readPart(s, block, 0, length, (read) =>
+    answer(read?.length === length && s.bytes.crc32(read, 0, length) === crc ? read : undefined),
+  )
+}
+
+function readPart(s: Needs, block: Block, from: number, length: number, then: OnRead): void {
+  const { changes: journal, journalIo } = s.recovered
   const { bytes, stored: { holes = [] } = {} } = block
   if (bytes === undefined)
-    journalIo.reader.readPart(journal.id, [block], { at: block.at + from, length }, (done) =>
-      verify(done.bytes, done.error),
+    journalIo.reader.readPart(journal.id!, [block], { at: block.at + from, length }, (done) =>
+      then(done.bytes, done.error),
     )
-  else if (holes.length === 0) verify(bytes.subarray(from, from + length))
+  else if (holes.length === 0) then(bytes.subarray(from, from + length))
   else {
     const copy = bytes.slice(0, block.length)
-    journal.values!.fill(copy, holes, () => verify(copy.subarray(from, from + length)))
+    journal.values!.fill(copy, holes, () => then(copy.subarray(from, from + length)))
   }
 }
 
@@ -75,8 +91,8 @@ function readValue(s: Needs, { key = '', firstIndex, length }: Name, from: numbe
   values.fill(bytes, values.fillQuickly(bytes, [gapAt(0, value)], true), then, true)
 }
 
-function find(journal: Journal, { firstIndex, length, crc }: Name): Block | undefined {
+function beginningAt(journal: Journal, firstIndex: Index): Block[] {
   const from = journal.findBlock((block) => block.firstIndex >= firstIndex)
   const to = journal.findBlock((block) => block.firstIndex > firstIndex)
-  return journal.blocks.slice(from, to).find((block) => block.length === length && block.crc === crc)
+  return journal.blocks.slice(from, to)
 }
