@@ -52,3 +52,11 @@ test('a change of members shows the progress of a slow new member', async () => 
   }
   expect(await added).toMatch(new RegExp(`${id} is copying the (log|state) of r\\d: ${PROGRESS}`))
 })
+
+test('a group that is restored from a slow pipe shows its progress', async () => {
+  const out = await onTerminal(
+    '{ head -c 9000000; sleep 2; cat; } < file.backup | coppice group create copy --restore -',
+  )
+  expect(out).toMatch(new RegExp(`sending group copy to r\\d: ${PROGRESS}.*r\\d is loading group copy`, 's'))
+  expect(await dev.succeed('--group', 'copy', 'kv', 'ls', 'key199')).toContain('key199')
+})

@@ -1,6 +1,7 @@
 // The progress and the time left of a copy, a backup or a restore.
 import { findCondition } from '@coppice/protocol'
 import { expect, test } from 'vitest'
+import { Backfill } from '../../../packages/replica/src/core/parts/history/backfill.js'
 import { BulkProgress } from '../../../packages/replica/src/core/services/bulk-progress.js'
 import { packed } from './harness/clerk.js'
 import { addAll, startCluster, type Setup } from './harness/setup.js'
@@ -62,4 +63,31 @@ test('a replica that copies a snapshot has the progress in its status', () => {
   const s = startCluster({ ...withSpare, snapshotEveryBytes: 500 })
   for (let key = 0; key < 256; key++) addAll(s, [key])
   expect(progressOfCopy(s)).toContain('copying the state of b: 0 of 1 MiB, about 1 s left')
+})
+
+test('the copy of the history describes its progress until it is complete', () => {
+  const changes = {
+    start: 0,
+    intactFrom: 30 * MiB,
+    get missingBytes() {
+      return this.intactFrom
+    },
+    blockAt: (last: number) => ({ at: last + 1 - 10 * MiB, length: 10 * MiB }),
+    describe: () => undefined,
+  }
+  const answer =
+    (result: object) =>
+    (...args: unknown[]) =>
+      (args.at(-1) as (result: object) => void)(result)
+  const journalIo = { reader: { read: answer({}) }, request: answer({}) }
+  const step = { now: 0, event: () => undefined }
+  const commits = { totals: () => ({ count: 0, waitedMs: 0, pendingMs: 0 }) }
+  const s = { commits, options: {}, recovered: { changes, journalIo }, role: {}, step }
+  const backfill = new Backfill(s as never, { fetch: answer(new Uint8Array(10 * MiB)) } as never)
+  const shown = [1_000, 5_000, 9_000].map((now) => {
+    step.now = now
+    backfill.tick()
+    return backfill.progress
+  })
+  expect(shown).toEqual([undefined, 'copying the history: 20 of 30 MiB, about 2 s left', undefined])
 })

@@ -1,10 +1,11 @@
 // Creates a group on the servers that the cluster has, and waits until it runs.
 import type { AdminClient, GroupView } from '@coppice/clerk'
 import { MAX_MEMBERS, type ConfigState, type GroupHere, type GroupToHost } from '@coppice/protocol'
-import { ExitError, EXIT, messageOf } from '@coppice/server/internal/base'
+import { endProgress, ExitError, EXIT, messageOf, showProgress } from '@coppice/server/internal/base'
 import { withAdmin } from '../base/context.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
+import { showingCopies } from '../change/copy-progress.js'
 import { allGroups, groupsAt, groupsEver, host, restore, type Place } from './ask-groups.js'
 import { nameProblem } from './name-problem.js'
 
@@ -50,11 +51,17 @@ export function createGroup(
     const spec = { group, ...(followsSize ? {} : { wanted }), ...(machine === undefined ? {} : { machine }) }
     if (upload !== undefined) await restoreAtFirst(settings, places, spec, upload)
     await hostAt(settings, places, spec)
-    return until(
+    const started = until(
       { ...settings, timeoutMs: settings.timeoutMs ?? startTimeoutMs },
       group,
       (formed) => formed.members.length > 0,
     )
+    if (upload === undefined) return started
+    const ids = places.map(({ id }) => id)
+    const shown = withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (own) =>
+      showingCopies(own, state, ids, started),
+    )
+    return (await Promise.all([started, shown]))[0]
   })
 }
 
@@ -146,8 +153,14 @@ async function restoreAtFirst(
   upload: (place: Place) => Promise<void>,
 ): Promise<void> {
   await each(places, (place) => host(settings, place, { ...spec, check: true }))
-  await upload(places[0]!)
-  await restore(settings, places[0]!, spec)
+  const first = places[0]!
+  try {
+    await upload(first)
+    showProgress(`${first.id} is loading group ${spec.group}`)
+    await restore(settings, first, spec)
+  } finally {
+    endProgress()
+  }
   await until(settings, spec.group, ({ servers }) => servers.length > 0)
 }
 

@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
-import { compactBackup, type GroupSection } from '@coppice/replica/server'
+import { compactBackup, withProgress, type GroupSection } from '@coppice/replica/server'
 import { inParts } from '@coppice/server/internal/backup'
-import { ExitError, EXIT } from '@coppice/server/internal/base'
+import { ExitError, EXIT, showProgress } from '@coppice/server/internal/base'
 import { bundlesIn, codeInUse, loadMachine, writeArchive } from '@coppice/server/internal/machines'
 import type { OpenedBackup } from '../backup/open-backup.js'
 import { withBackups } from '../backup/read-backups.js'
@@ -42,8 +42,11 @@ export function withGroupInFile<T>(
     const section = await sectionOf(file!, name, source)
     const { machine, wanted } = section.settings
     const upload = async (place: Place): Promise<void> => {
+      const show = (phrase: string): void => showProgress(`sending group ${name} to ${place.id}: ${phrase}`)
+      // The progress is that of the decompressed data, which costs CPU time.
+      const bytes = process.stderr.isTTY === true ? withProgress(loadable(section), show) : loadable(section)
       let isFirst = true
-      for await (const piece of inParts(loadable(section), PIECE_BYTES)) {
+      for await (const piece of inParts(bytes, PIECE_BYTES)) {
         await uploadPiece(settings, place, name, isFirst, piece)
         isFirst = false
       }

@@ -47,7 +47,8 @@ function unsettled(
 ): string[] {
   const who = `${kind === 'config' ? 'config server' : 'member'} ${id}`
   if (status === undefined) return [`${who} does not answer`]
-  const conditions = conditionsOf(status).filter(({ code }) => !CURED_BY_RESTART.has(code))
+  // The findings and the checks below decide whether a copy blocks a restart.
+  const conditions = conditionsOf(status).filter(({ code }) => code !== 'copying' && !CURED_BY_RESTART.has(code))
   if (conditions.length > 0) return [`${who}: ${conditions.map(({ message }) => message).join('; ')}`]
   if (kind === 'config') return []
   const role = id === members[0] ? 'primary' : 'backup'

@@ -16,7 +16,7 @@ export type ConditionCode =
   | 'disk-refuses' // the disk has free blocks, but no inodes or quota are left
   | 'values-lost' // a replica has damaged values that no other server could supply
   | 'rebuilding' // a replica is loading its state
-  | 'copying' // a replica is copying the state from another; the message has the progress
+  | 'copying' // a replica is copying the state or the history from another; the message has the progress
   | 'leaving' // a replica waits to be replaced before it stops
   | 'sealed' // a replica is sealed for the next epoch
   | 'draining' // a replica takes part in a handover

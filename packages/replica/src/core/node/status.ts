@@ -8,7 +8,10 @@ type Needs = Pick<
   'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'supervision' | 'versions'
 >
 
-export function statusOf(s: Needs, { fetch, lease }: Pick<Parts, 'fetch' | 'lease'>): ProcessStatus {
+export function statusOf(
+  s: Needs,
+  { backfill, fetch, lease }: Pick<Parts, 'backfill' | 'fetch' | 'lease'>,
+): ProcessStatus {
   const left = lease.left(s.step.now)
   const upgradesTo = s.versions.awaitedUpgrade
   const code = s.supervision?.code?.()
@@ -33,7 +36,7 @@ export function statusOf(s: Needs, { fetch, lease }: Pick<Parts, 'fetch' | 'leas
     logBytes: s.log.bytesKept,
     fullBytes:
       s.log.snapshotBytes + s.log.bytesSinceSnapshot + (journal.id === undefined ? 0 : journal.end - journal.start),
-    ...remarksOf(conditionsNow(s, fetch.progress)),
+    ...remarksOf(conditionsNow(s, fetch.progress ?? backfill.progress)),
     version: s.options.version,
     machine: s.versions.machine,
     ...(upgradesTo === undefined ? {} : { upgradesTo }),

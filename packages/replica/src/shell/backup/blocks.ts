@@ -120,12 +120,14 @@ export function parseBlock<T>(
 }
 
 /** Yields the verified blocks of a format 1 stream in order. Throws a BackupError that names the problem. */
-export async function* readBlocks(source: AsyncIterable<Uint8Array>): AsyncGenerator<Block, void, void> {
+export async function* readBlocks(
+  source: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Block & Pick<StoredBlock, 'raw'>, void, void> {
   const bytes = new ByteQueue(source)
   if ((await readFormat(bytes)) !== 1) throw new BackupError('holds a whole cluster, but a single group was expected')
   for (let number = 0; ; number++) {
     const block = await readBlock(bytes, number)
-    yield { kind: block.kind, number, content: block.content() }
+    yield { kind: block.kind, number, content: block.content(), raw: block.raw }
     if (block.kind === BLOCK_END) return expectEnd(bytes)
   }
 }

@@ -72,6 +72,19 @@ export async function* packBackup(
   for (const packed of packing) yield await packed
 }
 
+/** @internal Yields one group's backup as it is, and reports how much of it has passed. */
+export async function* withProgress(
+  source: AsyncIterable<Uint8Array>,
+  progress: (phrase: string) => void,
+): AsyncGenerator<Uint8Array, void, void> {
+  const reading = new Reading(() => ({ progress }))
+  yield firstLine()
+  for await (const block of readBlocks(source)) {
+    reading.take(block)
+    yield* block.raw
+  }
+}
+
 /** Checks each block against the header and the blocks before it. */
 class Reading {
   head: BackupHead | undefined

@@ -5,6 +5,7 @@ import { assert, CHANGE_LOG_BYTES, type Millis } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
 import type { Position } from '../../journal/record.js'
 import { BulkPace } from '../../services/bulk-pace.js'
+import { BulkProgress } from '../../services/bulk-progress.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
@@ -30,6 +31,7 @@ export class Backfill implements Task {
   #nextAt: Millis
   /** R11: the receiver yields too, because the source may be a former member, which sees no commits. */
   #pace: BulkPace | undefined
+  #progress: BulkProgress | undefined
   #fetchedBytes = 0
   /** Whether damage was found. Otherwise, a block that no server has may have been dropped to save space. */
   #isRepair = false
@@ -56,9 +58,17 @@ export class Backfill implements Task {
     return this.#nextAt
   }
 
+  /** Describes the progress of a long copy or repair. */
+  get progress(): string | undefined {
+    const { recovered, step } = this.#s
+    const progress = this.isActive ? this.#progress?.describe(step.now, recovered.changes.missingBytes) : undefined
+    return progress && `${this.#isRepair ? 'repairing' : 'copying'} the history: ${progress}`
+  }
+
   tick(): void {
     if (this.#s.step.now < this.#nextAt) return
     this.#nextAt = Infinity
+    this.#progress ??= new BulkProgress(this.#s.step.now)
     const top = this.#s.recovered.changes.intactFrom
     this.#extend({ top, at: top, blocks: [], fetchedBytes: 0 })
   }
@@ -111,11 +121,12 @@ export class Backfill implements Task {
     assert(at <= top && this.#nextAt === Infinity, 'one span at a time is copied, towards the oldest block')
     // Newer damage may have been found meanwhile.
     if (journal.intactFrom === top) journal.intactFrom = at
+    this.#progress!.add(step.now, top - at)
     this.#pace ??= new BulkPace(step.now, commits.totals)
     this.#pace.spend(step.now, Math.max(fetchedBytes, (top - at) * HISTORY.verifiedPart))
     this.#nextAt = Math.max(step.now, this.#pace.dueAt)
     if (journal.missingBytes > 0) return
-    this.#pace = undefined
+    this.#pace = this.#progress = undefined
     if (this.#fetchedBytes > 0) step.event('historyCopied', { bytes: this.#fetchedBytes, floor: journal.floor })
     this.#fetchedBytes = 0
     this.#isRepair = false
