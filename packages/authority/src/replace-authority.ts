@@ -62,7 +62,8 @@ export async function replaceAuthority(
   const leftOut = [...new Set([...present.texts.leftOut, ...without])]
   const isIn = ({ id }: Server): boolean => !leftOut.includes(id)
   const configServers = state.configServers.filter(isIn)
-  const servers = [...configServers, ...state.servers.filter(isIn)]
+  const replicas = state.servers.filter(isIn)
+  const servers = [...configServers, ...replicas]
   if (step.do === 'drop-old' && isUnderWay(present)) {
     const behind = await Promise.all(servers.map((each) => whyBehind(each, present.texts, credentials)))
     const message = behind.filter((each) => each !== undefined)
@@ -73,7 +74,10 @@ export async function replaceAuthority(
     await exchange(address, credentials, next)
     report(`${id} has the ${step.do === 'begin' ? 'new' : 'remaining'} CA`)
   }
-  const missing = await Promise.all(servers.map((each) => follow(each, next, credentials, report)))
+  // A config server that drops the old CA closes its connections, so no replica may be renewing its certificate then.
+  const missing: (string | undefined)[] = []
+  for (const some of [configServers, replicas])
+    missing.push(...(await Promise.all(some.map((each) => follow(each, next, credentials, report)))))
   const { roots } = await readAuthorityTexts(next)
   return { cas: roots.map(fingerprintOf), missing: missing.filter((each) => each !== undefined) }
 }

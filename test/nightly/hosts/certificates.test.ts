@@ -167,7 +167,9 @@ test('certs rotate-ca keeps the old URL valid until --drop-old', async () => {
   for (const url of [old, newest]) expect(await put(url)).toMatchObject({ code: 0 })
   expect((await host.coppice(['status'])).out).toContain('the CA is being replaced: all servers have the new one')
 
-  expect(await host.coppice(['certs', 'rotate-ca', '--drop-old'])).toMatchObject({ code: 0, out: begun.out })
+  const dropped = await host.coppice(['certs', 'rotate-ca', '--drop-old'])
+  expect(dropped, dropped.err).toMatchObject({ code: 0, out: begun.out })
+  expect(dropped.err).toContain('c1 has a new certificate\nr1 has a new certificate')
   expect(await put(newest)).toMatchObject({ code: 0 })
   expect((await put(old)).err).toContain('is from a CA that is not trusted here')
   const listed = JSON.parse((await host.coppice(['certs', 'ls', '-o', 'json'])).out) as {
