@@ -1,6 +1,6 @@
 // A machine with value files beside one that keeps everything in memory. Their replies, hashes, journals and snapshots
 // must be the same (V1), and damage must never become a result (V3).
-import { EMPTY_BYTES, Writer } from '@coppice/protocol'
+import { EMPTY_BYTES, MAX_ETCD_READ_BYTES, Writer } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import * as kv from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
@@ -147,11 +147,11 @@ test.each([
   expect(m.machine.hash()).toBe(plain.machine.hash())
 })
 
-function withManyValues() {
+function withManyValues(last = VALUES[3]!) {
   const m = new JournaledMachine(1_000_000, 1_000_000, true)
   m.apply(etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_ENABLE }))
   const overwrite = () => {
-    for (let n = 100; n < 200; n++) m.apply(kv.encodePut(bytes(`k${n}`), VALUES[3]!))
+    for (let n = 100; n < 200; n++) m.apply(kv.encodePut(bytes(`k${n}`), n === 199 ? last : VALUES[3]!))
   }
   overwrite()
   const ask = (compare: etcd.Compare[], ...success: etcd.RequestOp[]) =>
@@ -170,11 +170,13 @@ test('a comparison of many values ends although all of them keep being overwritt
 })
 
 test('only a sort that the gateway can complete, of many values, is left to it', () => {
-  const isDeferred = (range: Partial<etcd.RangeRequest>) => {
+  const isDeferred = (range: Partial<etcd.RangeRequest>, last?: Uint8Array) => {
     const requestRange = { ...ALL, sortTarget: etcd.SortTarget.VALUE, ...range }
-    return !text(withManyValues().ask([], { requestRange }))!.includes('k100')
+    return !text(withManyValues(last).ask([], { requestRange }))!.includes('k100')
   }
   expect(isDeferred({})).toBe(true)
   expect(isDeferred({ rangeEnd: bytes('k110') })).toBe(false)
-  expect(isDeferred({ keysOnly: true })).toBe(false)
+  expect(isDeferred({ keysOnly: true })).toBe(true)
+  const large = bytes('w'.repeat(MAX_ETCD_READ_BYTES / 50))
+  expect([0, 50, 51].map((limit) => isDeferred({ keysOnly: true, limit }, large))).toEqual([false, true, false])
 })

@@ -1,9 +1,36 @@
-// Sorts keys whose comparison may read their values from the disk (PROTOCOL 7 V3). It is a stable merge sort that can be
-// paused after each comparison, and holds no values.
+// Sorts keys whose comparison may read their values from the disk (PROTOCOL 7 V3).
+import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
 import { countWork, FIND_WORK } from '../table/work.js'
-import type { KeyValue } from '../wire/etcd/model.js'
+import { spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import { MAX_QUERY_READS } from './comparisons.js'
+import { currentParts } from './parts.js'
 
+/**
+ * The gateway sorts many values from the disk, because its reads delay no entry. It must hold the values of the result,
+ * so it gets a request for keys alone only if their values would fit into a reply.
+ */
+export function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<boolean> {
+  if (store.keys.values?.isInUse !== true || range.countOnly) return false
+  let [count, stored, largest] = [0, 0, 0]
+  for (const part of currentParts(store, spanOf(range))) {
+    part.scan((kv) => {
+      count++
+      if (kv.stored !== undefined) stored++
+      largest = Math.max(largest, (kv.stored ?? kv.value).length)
+      return true
+    })
+    if (stored > MAX_QUERY_READS && !range.keysOnly) return true
+    yield
+  }
+  return (
+    stored > MAX_QUERY_READS &&
+    Math.min(count, range.limit > 0 ? range.limit : Infinity) * largest <= MAX_ETCD_READ_BYTES
+  )
+}
+
+/** A stable merge sort that can be paused after each comparison, and holds no values. */
 export function* sortSlowly(kvs: KeyValue[], comparator: (a: KeyValue, b: KeyValue) => number): Job {
   if (kvs.length < 2) return
   const right = kvs.splice(kvs.length >> 1)

@@ -7,11 +7,12 @@ import { plainRange, SortTarget, spanOf } from '../wire/etcd/model.js'
 import type { DeleteRangeRequest, PutRequest, RangeRequest, Revision, Span, TxnRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '../wire/etcd/replies.js'
 import { writeDeferred, writeKeyValues } from '../wire/etcd/replies.js'
-import { Comparisons, MAX_QUERY_READS } from './comparisons.js'
+import { Comparisons } from './comparisons.js'
 import type { Draft } from './draft.js'
 import { currentParts } from './parts.js'
 import { pastView } from './past-view.js'
 import { select } from './select.js'
+import { isSortedByGateway } from './sort-by-value.js'
 import { currentKey, currentView } from './views.js'
 
 /** Returns the status of a read at `revision`, given the oldest revision that can be read. */
@@ -19,21 +20,6 @@ function checkRevision({ etcd }: KeyStore, revision: Revision, floor: Revision):
   if (revision === 0) return EtcdStatus.OK
   if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
   return revision < Math.max(floor, etcd.compacted) ? EtcdStatus.COMPACTED : EtcdStatus.OK
-}
-
-/**
- * The gateway sorts many values from the disk, because its reads delay no entry. It holds the values of the result,
- * which would be too many if the client asks only for all keys.
- */
-function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<boolean> {
-  if (store.keys.values?.isInUse !== true || range.countOnly || (range.keysOnly && range.limit <= 0)) return false
-  let stored = 0
-  for (const part of currentParts(store, spanOf(range))) {
-    part.scan((kv) => kv.stored === undefined || ++stored <= MAX_QUERY_READS)
-    if (stored > MAX_QUERY_READS) return true
-    yield
-  }
-  return false
 }
 
 export class TxnEvaluation {
