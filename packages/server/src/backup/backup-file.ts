@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { whenAborted } from '@coppice/protocol'
 import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
+import { inParts } from './parts.js'
 import type { S3Location } from './s3.js'
 
 /** Receives the bytes of a backup file. The file is complete when `write` has resolved. */
@@ -143,13 +144,18 @@ async function writeFile(path: string, parts: AsyncIterable<Uint8Array>): Promis
     return fail(error)
   }
   try {
-    let unflushed = 0
-    for await (const part of parts) {
-      await file.appendFile(part).catch(fail)
-      if ((unflushed += part.length) < FLUSH_BYTES) continue
-      unflushed = 0
-      await file.datasync().catch(fail)
+    // The next step is gathered while one is written.
+    let flushed = Promise.resolve()
+    for await (const part of inParts(parts, FLUSH_BYTES)) {
+      await flushed
+      flushed = file
+        .appendFile(part)
+        .then(() => file.datasync())
+        .catch(fail)
+      // The failure is thrown at the next step.
+      flushed.catch(() => undefined)
     }
+    await flushed
     await file.sync().catch(fail)
     await file.close()
     await rename(unfinished, path).catch(fail)

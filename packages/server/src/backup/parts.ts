@@ -1,4 +1,4 @@
-// Cuts a stream into pieces for uploads.
+// Cuts a stream into pieces for uploads and for writes to a file.
 
 /** Yields parts of exactly `size` bytes, and a smaller last one. */
 export async function* inParts(source: AsyncIterable<Uint8Array>, size: number): AsyncGenerator<Uint8Array> {

@@ -9,11 +9,12 @@
 //        4   end        JSON; the last block
 //   packing  0: none; 1: raw deflate
 import { promisify } from 'node:util'
-import { crc32, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { constants, crc32, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { uninitialized } from '@coppice/runtime/server'
 import { ByteQueue } from './byte-queue.js'
+import { deflateIfRandom } from './quick-deflate.js'
 
 const MAGIC = 'coppice backup '
 const HEAD_BYTES = 10
@@ -25,9 +26,7 @@ const CRC_BYTES = 4
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
 /** The compression level. Higher levels save too little space for the CPU time that they cost. */
 const LEVEL = 1
-/** Random or compressed data is the slowest to deflate and does not shrink, so a sample is tried first. */
-const SAMPLE_BYTES = 8 * 1024
-const MAX_SAMPLE_RATIO = 0.9
+const deflateInPool = promisify(deflateRaw)
 
 export const BLOCK_HEAD = 1
 export const BLOCK_SNAPSHOT = 2
@@ -70,18 +69,14 @@ export function encodeBlock(block: Block, pack = false): Uint8Array {
   return framed(block, pack ? deflateRawSync(block.content, { level: LEVEL }) : block.content)
 }
 
-/** Like `encodeBlock` with `pack`, for large blocks. They are compressed in the thread pool. */
+/** Like `encodeBlock` with `pack`, for large blocks. zlib runs in the thread pool. */
 export async function packBlock(block: Block): Promise<Uint8Array> {
-  const { content } = block
-  const from = (content.length - SAMPLE_BYTES) >>> 1
-  const sample = content.length > SAMPLE_BYTES ? await deflated(content.subarray(from, from + SAMPLE_BYTES)) : undefined
-  const shrinks = sample === undefined || sample.length < SAMPLE_BYTES * MAX_SAMPLE_RATIO
-  return framed(block, shrinks ? await deflated(content) : content)
+  return framed(block, deflateIfRandom(block.content) ?? (await deflated(block.content)))
 }
 
 function deflated(bytes: Uint8Array): Promise<Uint8Array> {
   // With space for the whole result, the thread does not return to the event loop in between.
-  return promisify(deflateRaw)(bytes, { level: LEVEL, chunkSize: Math.max(bytes.length, SAMPLE_BYTES) })
+  return deflateInPool(bytes, { level: LEVEL, chunkSize: Math.max(bytes.length, constants.Z_MIN_CHUNK) })
 }
 
 function framed({ kind, number, content }: Block, packed: Uint8Array): Uint8Array {
