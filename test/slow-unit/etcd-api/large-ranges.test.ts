@@ -2,6 +2,7 @@
 import * as etcd from '@coppice/vkv/etcd'
 import { workDone } from '@coppice/vkv/internal'
 import { expect, onTestFinished, test } from 'vitest'
+import { CompactedRevision } from '../../../packages/etcd-api/src/errors.js'
 import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
 import { runTxn } from '../../../packages/etcd-api/src/store/run-txn.js'
 import { checked, type Store } from '../../../packages/etcd-api/src/store/store.js'
@@ -155,4 +156,17 @@ test('the sorted results of all calls share 256 MiB until their calls end', asyn
   ends[0]!()
   ends[2]!()
   await sort(large.store())
+})
+
+test('a large read of the present begins again when its revision leaves the history, but not for ever', async () => {
+  const subject = new Subject()
+  subject.write(Array.from({ length: 10 }, (_, n) => [`k${n}`, 'v'.repeat(500_000)]))
+  const { read } = subject.store()
+  const readDespite = (losses: number) => {
+    const losing = (request: etcd.EtcdRequest) =>
+      request.kind === etcd.QUERY_ETCD_PAGE && losses-- > 0 ? Promise.reject(new CompactedRevision(1)) : read(request)
+    return runTxn({ read: losing } as unknown as Store, txnOf([{ requestRange: ALL }]))
+  }
+  expect([...(await readDespite(2)).largeResults.values()]).toMatchObject([{ count: 10 }])
+  await expect(readDespite(3)).rejects.toThrow(CompactedRevision)
 })

@@ -4,7 +4,7 @@
 import { mayWrite, OP_ETCD_TXN, plainRange, QUERY_ETCD_TXN, readTxnResult, RESULT_TXN } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyRange, RequestOp, Revision } from '@coppice/vkv/etcd'
 import type { StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
-import { Code, EtcdError } from '../errors.js'
+import { Code, CompactedRevision, EtcdError } from '../errors.js'
 import type { Call } from '../services/method.js'
 import { checkTxn, MAX_UNCOUNTED_SCANS, readsPast, scansOf } from './check-txn.js'
 import { readRange, type RangeResult, type ResponseBudget } from './read-range.js'
@@ -21,6 +21,8 @@ const MAX_TXN_BYTES = 256 * MiB
 const MAX_SORTED_BYTES = 256 * MiB
 /** A call may always sort this much, so that large results cannot make a lock or an election fail. */
 const SMALL_SORTED_BYTES = 64 * 1024
+/** A query begins again if its revision leaves the history while the gateway reads its pages. */
+const MAX_READ_ATTEMPTS = 3
 
 let sortedBytes = 0
 
@@ -63,7 +65,13 @@ export function loneStep(step: RequestOp): TxnRequest {
 }
 
 /** Decodes the successful reply to a transaction, and measures the results that it has left out. */
-export async function completeTxn(store: Store, txn: TxnRequest, reply: EtcdReply, caller?: Caller) {
+export async function completeTxn(
+  store: Store,
+  txn: TxnRequest,
+  reply: EtcdReply,
+  caller?: Caller,
+  attempt = 1,
+): Promise<TxnOutcome> {
   const result = readTxnResult(reply.body)
   const deferred = [...deferredSteps(txn, result)]
   const largeResults = new Map<StepResult, RangeResult>()
@@ -74,11 +82,14 @@ export async function completeTxn(store: Store, txn: TxnRequest, reply: EtcdRepl
       const range = requestRange ?? plainRange(deletion!.key, deletion!.rangeEnd)
       largeResults.set(step, await readRange(read, { ...range, revision: step.deferredAt }, budget))
     }
-  } finally {
-    if (caller === undefined) budget.release()
-    else caller.atEnd(budget.release)
+  } catch (error) {
+    budget.release()
+    if (!(error instanceof CompactedRevision) || mayWrite(txn) || attempt === MAX_READ_ATTEMPTS) throw error
+    return completeTxn(store, txn, await read({ kind: QUERY_ETCD_TXN, txn }), caller, attempt + 1)
   }
-  return { revision: reply.revision, result, largeResults } satisfies TxnOutcome
+  if (caller === undefined) budget.release()
+  else caller.atEnd(budget.release)
+  return { revision: reply.revision, result, largeResults }
 }
 
 function* deferredSteps(txn: TxnRequest, { succeeded, results }: TxnResult): Generator<[RequestOp, StepResult]> {
