@@ -21,7 +21,7 @@ test('a match is found at the limits of each distance code, and not beyond the w
   const limits = Array.from({ length: 11 }, (_, n) => [24 << n, 32 << n]).flat()
   for (const distance of limits.flatMap((limit) => [limit - 1, limit, limit + 1])) {
     const start = random(20, 1)
-    const bytes = Buffer.concat([start, Buffer.alloc(distance - 20), start, random(2_000)])
+    const bytes = Buffer.concat([start, Buffer.alloc(distance - 20), start, random(40_000)])
     expect(isRestored(bytes)).toBe(true)
     const isMatched = deflateIfRandom(bytes)!.length < deflateIfRandom(bytes.fill(random(20, 2), 0, 20))!.length - 8
     if (distance > 32) expect(isMatched).toBe(distance <= 32_768)
@@ -67,6 +67,7 @@ test.each([
   ['JSON', values(3_000, (n) => [JSON.stringify({ name: `pod-${n}`, port: n * 7_919 })])],
   ['base64', Buffer.from(random(99_000).toString('base64'))],
   ['text after random data', values(3_000, (n) => [n === 0 ? random(30_000) : `{"name":"pod-${n * 7_919}"}`])],
+  ['copies of three random values', values(32, (n) => [`key${n}`, random(8_192, n % 3)])],
   ['zeros', Buffer.alloc(131_072)],
   ['an empty block', Buffer.alloc(0)],
 ])('%s is left to zlib', (_, bytes) => expect(deflateIfRandom(bytes)).toBeUndefined())

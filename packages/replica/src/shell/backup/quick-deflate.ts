@@ -14,6 +14,8 @@ const STEP = { misses: 16, max: 31 }
 const MAX_CODED = { bytes: 1_024, part: 1 / 8 }
 /** Bytes count as random if two of them are equal with at most this probability. Huffman codes would save under 8 %. */
 const MAX_COLLISIONS = 1.5 / 256
+/** With less random data than this, zlib is fast too, and misses fewer copies of it. */
+const MIN_STORED_PART = 0.45
 const END_OF_BLOCK = 256
 
 /** Returns undefined if zlib would give a clearly smaller result. The result may be longer than `bytes`. */
@@ -47,7 +49,7 @@ export function deflateIfRandom(bytes: Uint8Array): Uint8Array | undefined {
   const total = counts.reduce((sum, count) => sum + count)
   if (counts.reduce((sum, count) => sum + count * (count - 1), 0) >= MAX_COLLISIONS * total ** 2) return undefined
   out.literals(bytes, done, length)
-  return out.finish()
+  return out.storedBytes < MIN_STORED_PART * length ? undefined : out.finish()
 }
 
 /** Writes stored blocks, and blocks with the fixed Huffman codes. Between two calls, one of the latter is open. */
