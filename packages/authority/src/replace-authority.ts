@@ -74,7 +74,7 @@ export async function replaceAuthority(
     await exchange(address, credentials, next)
     report(`${id} has the ${step.do === 'begin' ? 'new' : 'remaining'} CA`)
   }
-  // A config server that drops the old CA closes its connections, so no replica may be renewing its certificate then.
+  // A config server that drops the old CA aborts its handshakes, so no replica may be renewing its certificate then.
   const missing: (string | undefined)[] = []
   for (const some of [configServers, replicas])
     missing.push(...(await Promise.all(some.map((each) => follow(each, next, credentials, report)))))
