@@ -132,23 +132,24 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
-  // A backup's damaged values are overwritten, so only its history needs them.
+  // The damaged values of the primary and of a backup are overwritten, so only their history needs them.
   scripted(
     'values-are-damaged-and-overwritten',
     async (s) => {
       await fill(s, 4)
-      const backup = s.members[1]!
-      const blocksOf = (host: ReplicaHost): string => host.view!.journal.hash(s.c.bytes)
-      for (let round = 0; round < 3; round++) {
-        const before = backup.store.snapshot
+      const { members } = s
+      for (let round = 0; round < 4; round++) {
+        const member = members[round % 2]!
+        const before = member.store.snapshot
         await s.sleep(200)
-        damage(s, backup)
+        damage(s, member)
         await fill(s, 4)
-        await expectSoon(s, 'a new snapshot is taken', () => backup.store.snapshot !== before)
+        await expectSoon(s, 'a new snapshot is taken', () => member.store.snapshot !== before)
       }
-      await restart(s, backup)
+      await restart(s, members[1]!)
       // Only equal blocks can be repaired (H1).
-      await expectSoon(s, 'the members have equal blocks', () => blocksOf(backup) === blocksOf(s.members[0]!))
+      const hashes = () => new Set(members.map((member) => member.view!.journal.hash(s.c.bytes)))
+      await expectSoon(s, 'the members have equal blocks', () => hashes().size === 1)
     },
     { ...PLAN, changeLogBytes: 100_000 },
   ),
@@ -160,7 +161,9 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       const { members } = s
       const reader = s.reader(members[0]!)
       await s.sleep(200)
-      for (const member of members) damage(s, member)
+      // The members' addresses may differ, so damage at the same places would leave intact copies.
+      s.c.oracle.journals.mayBeDamaged = true
+      for (const { store } of members) for (const { bytes } of store.journal.values.extents) bytes.fill(0)
       check((await readAll(reader)) < KEYS.length, 'journal', () => 'no value is damaged')
       await expectSoon(s, 'the loss is known', () => valuesOf(members[0]!).lost.size > 0)
       await fill(s, 4)

@@ -2,14 +2,14 @@
 // background, and only the newest stay in memory. An older block is read when a watcher or a query needs it, and its
 // checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, it is
 // dropped with everything before it.
-import { changeEnd, EMPTY_BYTES, firstWhere, type BytesPort, type Millis } from '@coppice/protocol'
+import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
 import { BlockReader } from './block-reader.js'
 import type { Journal } from './journal.js'
 import { encodeMark, type Block } from './mark.js'
 import { changeOf, type Position } from './record.js'
 import type { JournalDone, JournalEffect, JournalRequest } from './requests.js'
 import { crcWithGaps } from './values/checksum.js'
-import { pack } from './values/packing.js'
+import { pack, type Gap } from './values/packing.js'
 import type { ValueMark } from './values/ports.js'
 import { JOURNAL } from '../tuning.js'
 
@@ -21,6 +21,7 @@ interface Copies {
   fetch(block: Block, then: (bytes: Uint8Array | undefined) => void): void
   /** Called when damage has raised the journal's `intactFrom`. */
   repair(reason: string): void
+  betweenEntries(run: () => void): void
 }
 
 export class JournalIo {
@@ -57,8 +58,6 @@ export class JournalIo {
   #pinnedFrom: Position = Infinity
   #pinnedUntil: Millis = -Infinity
   #isFailing = false
-  /** The position of an open block that lacks a value which no replica supplies, and so cannot be stored in a mark. */
-  #unmarkable: Position = -1
 
   /** The journal must have resumed from its mark, if it has one. `shareBytes` is its limit for watchers. */
   constructor(journal: Journal, shareBytes: number, { crc32 }: BytesPort) {
@@ -110,7 +109,6 @@ export class JournalIo {
     const journal = this.#journal
     const id = journal.id!
     journal.completeIfFull()
-    journal.completeAt(this.#unmarkable)
     this.#write(id)
     const mark = journal.mark(elapsedMs)
     const { open } = mark
@@ -122,33 +120,38 @@ export class JournalIo {
           ? journal.values!.writer.sync(() => durable({ journal: encodeMark(mark), values }))
           : durable(undefined)
       journal.values!.fill(open?.bytes ?? EMPTY_BYTES, open?.stored?.holes ?? [], (damaged) =>
-        damaged.length === 0 ? onFilled(true) : this.#fillFromCopy(open!, onFilled),
+        damaged.length === 0 ? onFilled(true) : this.#fillFromCopy(open!, damaged.at(-1)!, onFilled),
       )
     })
   }
 
   /**
-   * Fills the holes of the open block from another replica. Only if none supplies it is the block ended early, because the
-   * later blocks then differ from those of the other replicas, which can no longer repair them.
+   * Fills the holes of the open block, up to `last`, from another replica. Only if none supplies it is the block ended
+   * early, because the later blocks then differ from those of the other replicas, which can no longer repair them.
    */
-  #fillFromCopy(block: Block, then?: (isFilled: boolean) => void): void {
+  #fillFromCopy(block: Block, last: Gap, then?: (isFilled: boolean) => void): void {
+    const length = last.at + last.length
+    const holes = block.stored!.holes.filter(({ at }) => at < length)
     const onCopy = (copy: Uint8Array | undefined): void => {
       const { bytes, stored } = block
-      if (copy === undefined) this.#unmarkable = this.#evictedTo = Math.max(block.at, this.#unmarkable)
+      if (copy === undefined) this.#evictUpTo(block.at)
       else if (bytes !== undefined && stored !== undefined) {
         bytes.set(copy)
-        stored.holes.splice(
-          0,
-          firstWhere(stored.holes, ({ at }) => at >= copy.length),
-        )
+        block.stored = { ...stored, holes: stored.holes.filter(({ at }) => at >= length) }
       }
       then?.(copy !== undefined)
     }
-    if (this.copies === undefined) return onCopy(undefined)
-    this.copies.fetch(
-      { ...block, crc: crcWithGaps(this.#crc32, block.bytes!, block.length, block.stored!.holes) },
-      onCopy,
-    )
+    const { copies } = this
+    if (copies === undefined) return onCopy(undefined)
+    const start = { ...block, length, crc: crcWithGaps(this.#crc32, block.bytes!, length, holes) }
+    copies.fetch(start, (copy) => copies.betweenEntries(() => onCopy(copy)))
+  }
+
+  /** Drops the blocks up to this position from memory. Call it only between two entries. */
+  #evictUpTo(position: Position): void {
+    this.#journal.completeAt(position)
+    this.#evictedTo = Math.max(this.#evictedTo, position)
+    this.#trimTail()
   }
 
   /** Reads the block at `position`, which must not be in memory. Calls `then` when it is loaded or has been dropped. */
@@ -176,19 +179,17 @@ export class JournalIo {
 
   /**
    * Drops the blocks from memory that lack one of these damaged values. Their readers then go to the disk, where such a
-   * block is repaired or given up. Call it only between two entries.
+   * block is repaired or given up. The open block is filled instead. Call it only between two entries.
    */
   evictLacking(addresses: ReadonlySet<number>): void {
-    const block = this.#journal.blocks.findLast(({ stored }) =>
-      stored?.holes.some((hole) => addresses.has(hole.address)),
-    )
+    const lastLacking = ({ stored }: Block): Gap | undefined =>
+      stored?.holes.findLast(({ address }) => addresses.has(address))
+    const block = this.#journal.blocks.findLast(lastLacking)
     if (block === undefined) return
     this.#journal.completeIfFull()
-    this.#journal.completeAt(this.#unmarkable)
-    const isOpen = this.#journal.isOpen(block)
-    this.#evictedTo = Math.max(this.#evictedTo, isOpen ? block.at - 1 : block.at)
-    if (isOpen) this.#fillFromCopy(block)
-    this.#trimTail()
+    if (!this.#journal.isOpen(block)) return this.#evictUpTo(block.at)
+    this.#evictUpTo(block.at - 1)
+    this.#fillFromCopy(block, lastLacking(block)!)
   }
 
   /** Gives up the history below `end`, because a part of it cannot be read. */

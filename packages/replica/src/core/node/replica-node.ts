@@ -151,7 +151,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    */
   get wantsApply(): boolean {
     const { due } = this.#s
-    return due.any || due.isSpent || this.#parts.inbox.wantsBatch || this.#parts.watches.hasChangesToSend
+    return (
+      due.any || due.isSpent || due.hasTasks || this.#parts.inbox.wantsBatch || this.#parts.watches.hasChangesToSend
+    )
   }
 
   get wantsCapture(): boolean {
@@ -244,6 +246,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const { due } = this.#s
     due.nextSlice()
     if (due.advance()) {
+      if (due.hasTasks) due.runTasks()
       this.#parts.watches.sendChanges()
       // While messages are held, this is the only moment at which no entry is pending, so that a snapshot can start.
       if (!this.#parts.inbox.isEmpty && !this.#s.role.reloading) this.#parts.snapshots.startIfDue()

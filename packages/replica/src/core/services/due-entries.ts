@@ -1,7 +1,7 @@
 // Entries that are in the log but have not been applied yet. The disk and the other members need only an entry's bytes,
 // so the replica defers applying an entry until its batch has been sent, and then applies it in slices (PROTOCOL 5 R10).
 // Whatever uses the state either waits until no entry is pending, or calls `settle`, so the delay is not observable.
-import { RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
+import { assert, RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
 import type { Applier } from '../state/apply.js'
 import type { Job } from '../state/slicing.js'
@@ -23,6 +23,7 @@ export class DueEntries {
   /** The jobs from `#next` on are unfinished. Only the first of them may have begun. */
   #list: Pending[] = []
   #next = 0
+  readonly #tasks: (() => void)[] = []
   #isRunning = false
   /** The work that the current slice may still do. */
   #left: number
@@ -71,13 +72,21 @@ export class DueEntries {
     this.any = true
   }
 
-  /** Queues a short step that needs the state, to run between two entries. */
+  /**
+   * Queues a short task that needs the state, to run when no entry is pending. It is not a job, because it may have
+   * effects, and whoever reads the state finishes the jobs, even outside a step.
+   */
   between(run: () => void): void {
-    this.add(
-      (function* (): Job {
-        yield run()
-      })(),
-    )
+    this.#tasks.push(run)
+  }
+
+  get hasTasks(): boolean {
+    return this.#tasks.length > 0
+  }
+
+  runTasks(): void {
+    assert(!this.any, 'no task sees a partly applied entry')
+    for (const run of this.#tasks.splice(0)) run()
   }
 
   /** Queues the job that applies consecutive requests of this clerk. */

@@ -177,9 +177,13 @@ export class ValueStore {
       if (this.fromMemory(value, bytes, 0) || this.#fromDisk(value, bytes, 0)) ahead.set(value.address, bytes)
       yield
     }
-    this.#ahead = ahead
-    const rest = run()
-    this.#ahead = undefined
+    let rest
+    try {
+      this.#ahead = ahead
+      rest = run()
+    } finally {
+      this.#ahead = undefined
+    }
     if (rest !== undefined) yield* rest
   }
 

@@ -11,7 +11,7 @@ import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
 import type { BlockFetcher } from './block-fetcher.js'
 
-type Needs = Pick<Services, 'bytes' | 'commits' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'commits' | 'due' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'>
 
 /** Consecutive blocks that are verified, and stored together if any of them had to be fetched. */
 interface Span {
@@ -42,6 +42,7 @@ export class Backfill implements Task {
     this.#nextAt = s.step.now + HISTORY.startMs
     s.recovered.journalIo.copies = {
       fetch: (block, then) => fetcher.fetch(block, true, then),
+      betweenEntries: (run) => s.due.between(run),
       repair: (reason) => {
         if (!this.#isRepair) s.step.event('historyDamaged', { reason })
         this.#isRepair = true

@@ -40,9 +40,10 @@ export function onFetchBlock(
 function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
   const { changes: journal, journalIo } = s.recovered
   if (journal.id === undefined) return answer()
-  const blocks = beginningAt(journal, name.firstIndex)
-  const block = blocks.find(({ length, crc }) => length === name.length && crc === name.crc)
-  if (block === undefined) return from === 0 ? readStart(s, name, blocks.at(-1), answer) : answer()
+  const block = beginningAt(journal, name.firstIndex).find(
+    ({ length, crc }) => length === name.length && crc === name.crc,
+  )
+  if (block === undefined) return from === 0 ? s.due.between(() => readStart(s, name, answer)) : answer()
   // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
   const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
   const verify: OnRead = (read, error) => {
@@ -53,8 +54,9 @@ function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
   readPart(s, block, from, length, verify)
 }
 
-/** A replica asks for its open block if that lacks a damaged value (V3). Here, the block may have grown further. */
-function readStart(s: Needs, { length, crc }: Name, block: Block | undefined, answer: Answer): void {
+/** A replica asks for the start of its open block if that lacks a damaged value (V3). */
+function readStart(s: Needs, { firstIndex, length, crc }: Name, answer: Answer): void {
+  const block = beginningAt(s.recovered.changes, firstIndex).at(-1)
   if (block === undefined || block.length < length) return answer()
   readPart(s, block, 0, length, (read) =>
     answer(read?.length === length && s.bytes.crc32(read, 0, length) === crc ? read : undefined),
