@@ -156,6 +156,7 @@ async function restoreAtFirst(
   const first = places[0]!
   try {
     await upload(first)
+    endProgress()
     showProgress(`${first.id} is loading group ${spec.group}`)
     await restore(settings, first, spec)
   } finally {
