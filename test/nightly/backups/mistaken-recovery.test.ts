@@ -43,7 +43,9 @@ inNetwork('doctor and recover say that the hosts which do not answer may be aliv
   // On a busy host, a member may have been left out for a moment.
   await deployment.untilWhole()
   deployment.partition(2)
-  expect((await second.coppice(['doctor'])).out).toMatch(/may be running, and may be serving other clients/)
+  expect((await second.coppice(['doctor'])).out).toMatch(
+    /may also be busy or cut off from this host, and serve other clients/,
+  )
   await second.crash()
   await asApplication([1], 'kv', 'put', 'late', 'of the majority')
   await asApplication([3], 'kv', 'del', 'early')
