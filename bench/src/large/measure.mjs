@@ -1,6 +1,6 @@
 // The steps of one run with a large store.
 import { randomBytes } from 'node:crypto'
-import { readFileSync, rmSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -12,6 +12,7 @@ const CALLERS = 24
 const TXN = { bytes: 32_000, puts: 100 }
 const CALL_TIMEOUT_MS = 20_000
 const PUT_PAUSE_MS = 20
+const SECTOR_BYTES = 512
 export const keyOf = (n) => `/registry/pods/ns-${n % 100}/pod-${n}`
 
 /** Yields the name and the figure of each row. */
@@ -36,8 +37,12 @@ export async function* measure(system, { keys, bytes, dir }) {
 
   yield ['load, s', await secondsOf(() => write(keys, 1))]
   const [written, half] = [perMember('io', 'write_bytes'), Math.ceil(keys / 2)]
+  const received = await deviceBytes(dir)
   yield ['overwrite half, s', await secondsOf(() => write(half, 7_919))]
   yield ['bytes written for each byte overwritten', (perMember('io', 'write_bytes') - written) / (half * bytes)]
+  // A process is charged for a whole unit of the page cache, which may be megabytes, when it changes one page of it.
+  if (received !== undefined)
+    yield ['the same at the device', ((await deviceBytes(dir)) - received) / clients.length / (half * bytes)]
   yield ['private memory of a member, MiB', perMember('status', 'RssAnon') / 1024]
   await system.killAll()
   yield ['disk of a member, MiB', parseInt(await run('du', ['-sm', system.dir])) / clients.length]
@@ -77,6 +82,13 @@ export function figureOf(pid, file, field) {
     if (error.code === 'ENOENT' || error.code === 'ESRCH') return 0
     throw error
   }
+}
+
+/** Returns the bytes that the block device of `dir` has written, or undefined if there is no such device. */
+async function deviceBytes(dir) {
+  const device = await run('findmnt', ['--noheadings', '--output', 'MAJ:MIN', '--target', dir])
+  const path = `/sys/dev/block/${device.trim()}/stat`
+  return existsSync(path) ? SECTOR_BYTES * readFileSync(path, 'utf8').trim().split(/\s+/)[6] : undefined
 }
 
 export async function secondsOf(work) {
