@@ -14,7 +14,7 @@ export function withValues(held: HeldStore, files: ValueFiles, onDamaged: (value
     snapshot,
     async readSnapshot(chunk) {
       const { bytes, gaps } = unpackChunk(await held.readSnapshot(chunk))
-      await files.execute({ op: 'readValues', into: bytes, gaps })
+      await files.execute({ op: 'readValues', into: bytes, gaps, scan: held })
       const damaged = gaps.find(({ at, length, crc }) => nodeBytes.crc32(bytes, at, at + length) !== crc)
       if (damaged === undefined) return bytes
       onDamaged(damaged)

@@ -104,7 +104,7 @@ export class ValueFiles implements ValueDisk {
   execute(request: ValueRequest): Promise<void> {
     switch (request.op) {
       case 'readValues':
-        return this.#reads.fill(request.into, request.gaps)
+        return this.#reads.fill(request.into, request.gaps, request.scan)
       case 'appendValues':
         return this.#queued(() => this.#append(request.address, request.parts))
       case 'syncValues':

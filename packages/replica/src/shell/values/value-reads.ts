@@ -4,6 +4,7 @@
 // A read that fails leaves its target as it is. The caller verifies every value, and so treats it as damaged.
 import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
 import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
+import type { FullScan } from '../../core/journal/values/ports.js'
 import type { FileSystem, ValueFile } from './value-file.js'
 
 /** The time that reads may take of one turn of the event loop. */
@@ -20,6 +21,8 @@ const POOL_FACTOR = 100
 const MAX_POOL_MS = 60_000
 /** More reads would take the threads that the log writes with. */
 const MAX_POOL_READS = 2
+/** A full scan fills the page cache in regions of this size, which network disks count as one operation. */
+const REGION_BYTES = 256 * 1024
 
 export class ValueReads {
   blockedMs = 0
@@ -32,6 +35,9 @@ export class ValueReads {
   #slowUntil = 0
   #poolReads = 0
   readonly #waiting: (() => void)[] = []
+  /** The regions that each scan has read, as the sum of a file's first address and an offset. */
+  readonly #regions = new WeakMap<FullScan, Set<number>>()
+  #scratch: Uint8Array | undefined
 
   constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
     this.#fileOf = fileOf
@@ -68,27 +74,58 @@ export class ValueReads {
     this.#debt = Math.min(MAX_DEBT, this.#debt + SLOW_READ_DEBT)
   }
 
-  async fill(into: Uint8Array, gaps: readonly Gap[]): Promise<void> {
+  async fill(into: Uint8Array, gaps: readonly Gap[], scan?: FullScan): Promise<void> {
+    if (scan !== undefined) await this.#prefetch(gaps, scan)
     for (let next = 0; next < gaps.length;) {
       if (this.isFast) this.readNow(gaps[next]!, into, gaps[next++]!.at)
       else if (!this.isSlow) await nextTurn()
-      else await Promise.all(gaps.slice(next, (next += MAX_POOL_READS)).map((gap) => this.#readInPool(gap, into)))
+      else
+        await this.#inPool(gaps.slice(next, (next += MAX_POOL_READS)), ({ handle }, offset, { at, length }) =>
+          handle.read(into, at, length, offset),
+        )
     }
   }
 
+  /**
+   * The order of the keys is random in the files. A scan reads each region only once, so a page cache that is too small
+   * costs it at most one more pass over the files.
+   */
+  async #prefetch(gaps: readonly Gap[], scan: FullScan): Promise<void> {
+    const regions = this.#regions.get(scan) ?? new Set()
+    this.#regions.set(scan, regions)
+    const first = gaps.filter((gap) => {
+      const file = gap.length < REGION_BYTES / 2 ? this.#fileOf(gap) : undefined
+      const region = file && file.from + regionOf(file.offsetOf(gap))
+      return region !== undefined && !regions.has(region) && regions.add(region)
+    })
+    const scratch = (this.#scratch ??= new Uint8Array(REGION_BYTES))
+    while (first.length > 0)
+      await this.#inPool(first.splice(0, MAX_POOL_READS), ({ handle }, offset) =>
+        handle.read(scratch, 0, REGION_BYTES, regionOf(offset)),
+      )
+  }
+
   /** Reads take turns, so a get does not wait for the whole of a scan. */
-  async #readInPool(gap: Gap, into: Uint8Array): Promise<void> {
-    if (this.#poolReads++ >= MAX_POOL_READS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    const file = this.#fileOf(gap)
-    const offset = file?.offsetOf(gap) ?? -1
-    try {
-      if (offset >= 0) await file!.handle.read(into, gap.at, gap.length, offset).catch(expectSystemError)
-    } finally {
-      this.#poolReads--
-      this.#waiting.shift()?.()
-    }
+  async #inPool(
+    gaps: readonly Gap[],
+    read: (file: ValueFile, offset: number, gap: Gap) => Promise<unknown>,
+  ): Promise<void> {
+    const reads = gaps.map(async (gap) => {
+      if (this.#poolReads++ >= MAX_POOL_READS) await new Promise<void>((resolve) => this.#waiting.push(resolve))
+      const file = this.#fileOf(gap)
+      const offset = file?.offsetOf(gap) ?? -1
+      try {
+        if (offset >= 0) await read(file!, offset, gap).catch(expectSystemError)
+      } finally {
+        this.#poolReads--
+        this.#waiting.shift()?.()
+      }
+    })
+    await Promise.all(reads)
   }
 }
+
+const regionOf = (offset: number): number => offset - (offset % REGION_BYTES)
 
 function expectSystemError(error: unknown): void {
   if (!(error instanceof Error && 'syscall' in error)) throw error

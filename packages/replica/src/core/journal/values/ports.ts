@@ -2,6 +2,9 @@
 import type { Index } from '@coppice/protocol'
 import type { Gap, ValueRef } from './packing.js'
 
+/** @internal Any object that is the same in all reads of one copy or backup, which needs nearly every value. */
+export type FullScan = object
+
 /** @internal One operation on the value files. The host executes all except reads in order. */
 export type ValueRequest =
   /** Appends whole values. It may fail for lack of space, and is then repeated. Any other failure stops the replica. */
@@ -9,7 +12,12 @@ export type ValueRequest =
   /** A failure stops the replica. */
   | { readonly op: 'syncValues' }
   /** Copies each value into its gap. A gap whose value cannot be read keeps arbitrary bytes. */
-  | { readonly op: 'readValues'; readonly into: Uint8Array; readonly gaps: readonly Gap[] }
+  | {
+      readonly op: 'readValues'
+      readonly into: Uint8Array
+      readonly gaps: readonly Gap[]
+      readonly scan?: FullScan | undefined
+    }
   /** Allows the values with addresses in [from, to) to be removed. */
   | { readonly op: 'dropValues'; readonly from: number; readonly to: number }
 

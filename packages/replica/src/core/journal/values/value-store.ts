@@ -4,7 +4,7 @@ import { assert, type BytesPort, type Millis, type Writer } from '@coppice/proto
 import { SLICE, VALUES } from '../../tuning.js'
 import { joinCrcs } from './checksum.js'
 import { MIN_PACKED_VALUE_BYTES, type Gap, type ValueRef } from './packing.js'
-import type { SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
+import type { FullScan, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
 import { ReplyGaps } from './reply-gaps.js'
 import { ValueCache } from './value-cache.js'
 import { ValueWriter } from './value-writer.js'
@@ -17,6 +17,11 @@ export class DamagedValueError extends Error {
     super(`the value at byte ${value.address} of the value files is damaged or missing`)
     this.value = value
   }
+}
+
+interface FillOptions {
+  readonly isCached?: boolean
+  readonly scan?: FullScan | undefined
 }
 
 /** @internal */
@@ -225,11 +230,16 @@ export class ValueStore {
   }
 
   /** Fills gaps in the background. `then` receives those whose values are damaged, and may be called at once. */
-  fill(into: Uint8Array, all: readonly Gap[], then: (damaged: readonly Gap[]) => void, isCached = false): void {
+  fill(
+    into: Uint8Array,
+    all: readonly Gap[],
+    then: (damaged: readonly Gap[]) => void,
+    { isCached = false, scan }: FillOptions = {},
+  ): void {
     // Copies in memory are bypassed, because they would hide damage from a check of the files.
     const gaps = all.filter((gap) => this.writer.isWritten(gap) || !this.writer.copy(gap, into, gap.at))
     if (gaps.length === 0) return then(gaps)
-    this.send({ op: 'readValues', into, gaps }, () => {
+    this.send({ op: 'readValues', into, gaps, scan }, () => {
       const damaged = gaps.filter((gap) => !this.matches(gap, into, gap.at))
       if (isCached && damaged.length === 0) for (const gap of gaps) this.#keep(gap, into)
       then(damaged)

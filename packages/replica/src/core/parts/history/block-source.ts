@@ -90,7 +90,7 @@ function readValue(s: Needs, { key = '', firstIndex, length }: Name, from: numbe
     if (damaged.length > 0 && !values.lost.has(value.address)) values.suspect(value)
     answer(damaged.length > 0 ? undefined : bytes.subarray(from))
   }
-  values.fill(bytes, values.fillQuickly(bytes, [gapAt(0, value)], true), then, true)
+  values.fill(bytes, values.fillQuickly(bytes, [gapAt(0, value)], true), then, { isCached: true })
 }
 
 function beginningAt(journal: Journal, firstIndex: Index): Block[] {

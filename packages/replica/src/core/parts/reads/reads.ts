@@ -468,7 +468,7 @@ export class Reads implements Task {
       else if (role.commitIndex >= dep) this.#send(answer)
       else this.#wait({ ...answer, deadline: step.now + role.params.failMs })
     }
-    recovered.changes.values!.fill(answer.answers, gaps, then, isCached)
+    recovered.changes.values!.fill(answer.answers, gaps, then, { isCached })
   }
 
   /** The client tries another replica while this one repairs the values, unless there is none to try. */

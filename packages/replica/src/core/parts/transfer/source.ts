@@ -12,7 +12,7 @@ import {
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { ReplicaInput, SnapshotHeader } from '../../io.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
-import { isPacked, unpackChunk } from '../../journal/values/packing.js'
+import { isPacked, unpackChunk, type Gap } from '../../journal/values/packing.js'
 import type { CopyPace } from './copy-pace.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
 import { sendProbes } from '../health/timing.js'
@@ -186,10 +186,12 @@ export class TransferSource {
     if (input.bytes !== undefined && isPacked(input.bytes)) {
       const values = this.#s.recovered.changes.values!
       const { bytes, gaps } = unpackChunk(input.bytes)
-      return values.fill(bytes, gaps, (damaged) => {
+      const offer = this.#questions.get(input.token)?.offer
+      const then = (damaged: readonly Gap[]): void => {
         damaged.forEach(values.suspect)
         this.onSnapshotRead({ ...input, bytes: damaged.length === 0 ? bytes : undefined })
-      })
+      }
+      return values.fill(bytes, gaps, then, { scan: typeof offer === 'object' ? offer.header : undefined })
     }
     const q = this.#take(input.token)
     if (q === undefined) return
