@@ -154,7 +154,6 @@ test('the sorted results of all calls share 256 MiB until their calls end', asyn
   await sort(large.store())
   await expect(sort(large.store())).rejects.toThrow('sorting this and the other responses of the replica would take')
   ends[0]!()
-  ends[2]!()
   await sort(large.store())
 })
 
