@@ -39,8 +39,8 @@ export function assess(
   { liveness, options = '', isGroupUnknown = false }: Pick<InspectedCluster, 'liveness' | 'options' | 'isGroupUnknown'>,
 ): Assessment {
   const ids = (state?.configServers ?? seen.filter(({ kind }) => kind === 'config')).map(({ id }) => id)
-  // A finding must not depend on the order in which the servers were found.
-  if (state === undefined) ids.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+  // A finding must not depend on the order in which the servers were added or found.
+  ids.sort((a, b) => a.localeCompare(b, 'en', { numeric: true }))
   const empty = seen.filter((each) => findCondition(each, 'unknown-store') !== undefined).map(({ id }) => id)
   const configServers = countOf(ids, reconciled(seen, liveness?.configServers), empty)
   const groups = state === undefined ? [] : healthOfGroups([{ state, seen }, ...others], liveness)
