@@ -16,6 +16,8 @@ const MAX_READS_AT_ONCE = 8
 export function valuesToReadAhead(op: ParsedOperation, b: Uint8Array, keys: Table): ValueRef[] | undefined {
   const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
   if (!isTxn && op.kind !== OP_MERGE) return undefined
+  const keyCount = isTxn ? op.txn.comparisons + op.txn.success + op.txn.failure : op.merge.edits.length
+  if (keyCount <= MAX_READS_AT_ONCE) return undefined
   const found = isTxn
     ? [...comparedValues(op, b, keys), ...returnedValues(op, b, keys)]
     : op.merge.edits.flatMap(({ keyStart, keyEnd }) => storedAt(keys, b, keyStart, keyEnd) ?? [])
