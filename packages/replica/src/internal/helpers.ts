@@ -1,0 +1,2 @@
+// Helpers for the other packages of this repository. This entry point is not part of the public API.
+export { withProgress } from '../shell/backup/read-backup.js'
