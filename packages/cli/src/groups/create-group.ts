@@ -51,17 +51,12 @@ export function createGroup(
     const spec = { group, ...(followsSize ? {} : { wanted }), ...(machine === undefined ? {} : { machine }) }
     if (upload !== undefined) await restoreAtFirst(settings, places, spec, upload)
     await hostAt(settings, places, spec)
-    const started = until(
-      { ...settings, timeoutMs: settings.timeoutMs ?? startTimeoutMs },
-      group,
-      (formed) => formed.members.length > 0,
-    )
-    if (upload === undefined) return started
-    const ids = places.map(({ id }) => id)
-    const shown = withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (own) =>
-      showingCopies(own, state, ids, started),
-    )
-    return (await Promise.all([started, shown]))[0]
+    const timeoutMs = settings.timeoutMs ?? startTimeoutMs
+    return withAdmin({ ...settings, group, timeoutMs }, DEFAULT_TIMEOUT_MS, (own) => {
+      const started = until(own, group, timeoutMs, (formed) => formed.members.length > 0)
+      const ids = places.map(({ id }) => id)
+      return upload === undefined ? started : showingCopies(own, state, ids, started)
+    })
   })
 }
 
@@ -162,7 +157,9 @@ async function restoreAtFirst(
   } finally {
     endProgress()
   }
-  await until(settings, spec.group, ({ servers }) => servers.length > 0)
+  await withAdmin({ ...settings, group: spec.group }, DEFAULT_TIMEOUT_MS, (own) =>
+    until(own, spec.group, settings.timeoutMs, ({ servers }) => servers.length > 0),
+  )
 }
 
 /** Runs `ask` for all servers, and rejects with the messages of all that failed. */
@@ -174,18 +171,21 @@ async function each(places: readonly Place[], ask: (place: Place) => Promise<voi
   throw new ExitError(exitCode, refused.map(messageOf).join('; '))
 }
 
-function until(settings: Settings, group: string, isReady: (state: ConfigState) => boolean): Promise<ConfigState> {
-  return withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, async (admin) => {
-    const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
-    for (;;) {
-      const { state } = await admin.getGroup()
-      if (isReady(state)) return state
-      if (performance.now() > deadline)
-        throw new ExitError(
-          EXIT.outcomeUnknown,
-          `group ${group} was created, but has no members yet: "coppice status" shows what it is waiting for`,
-        )
-      await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
-    }
-  })
+async function until(
+  admin: AdminClient,
+  group: string,
+  timeoutMs: number | undefined,
+  isReady: (state: ConfigState) => boolean,
+): Promise<ConfigState> {
+  const deadline = performance.now() + (timeoutMs ?? DEFAULT_TIMEOUT_MS)
+  for (;;) {
+    const { state } = await admin.getGroup()
+    if (isReady(state)) return state
+    if (performance.now() > deadline)
+      throw new ExitError(
+        EXIT.outcomeUnknown,
+        `group ${group} was created, but has no members yet: "coppice status" shows what it is waiting for`,
+      )
+    await new Promise((resolve) => setTimeout(resolve, LOOK_EVERY_MS))
+  }
 }
