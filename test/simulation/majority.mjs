@@ -55,7 +55,7 @@ export async function runSequences(sequences, { seed = 1, show = 3, trace } = {}
  * @param {number} part
  * @param {number} parts
  */
-function sliceOf(sequences, part, parts) {
+export function sliceOf(sequences, part, parts) {
   return sequences.filter((_, i) => i % parts === part - 1)
 }
 
