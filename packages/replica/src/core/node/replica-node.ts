@@ -245,8 +245,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   #nextSlice(): void {
     const { due } = this.#s
     due.nextSlice()
-    if (due.advance()) {
-      if (due.hasTasks) due.runTasks()
+    if (due.advanceWithTasks()) {
       this.#parts.watches.sendChanges()
       // While messages are held, this is the only moment at which no entry is pending, so that a snapshot can start.
       if (!this.#parts.inbox.isEmpty && !this.#s.role.reloading) this.#parts.snapshots.startIfDue()

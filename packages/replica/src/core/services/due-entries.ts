@@ -1,7 +1,7 @@
 // Entries that are in the log but have not been applied yet. The disk and the other members need only an entry's bytes,
 // so the replica defers applying an entry until its batch has been sent, and then applies it in slices (PROTOCOL 5 R10).
 // Whatever uses the state either waits until no entry is pending, or calls `settle`, so the delay is not observable.
-import { assert, RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
+import { RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
 import type { Applier } from '../state/apply.js'
 import type { Job } from '../state/slicing.js'
@@ -23,7 +23,9 @@ export class DueEntries {
   /** The jobs from `#next` on are unfinished. Only the first of them may have begun. */
   #list: Pending[] = []
   #next = 0
-  readonly #tasks: (() => void)[] = []
+  #finishedJobs = 0
+  /** Each task is due once `#finishedJobs` has reached `after`. */
+  readonly #tasks: { readonly after: number; readonly run: () => void }[] = []
   #isRunning = false
   /** The work that the current slice may still do. */
   #left: number
@@ -73,20 +75,22 @@ export class DueEntries {
   }
 
   /**
-   * Queues a short task that needs the state, to run when no entry is pending. It is not a job, because it may have
-   * effects, and whoever reads the state finishes the jobs, even outside a step.
+   * Queues a short task that needs the state, to run after the entries that are pending now. It is not a job, because it
+   * may have effects, and whoever reads the state finishes the jobs, even outside a step.
    */
   between(run: () => void): void {
-    this.#tasks.push(run)
+    this.#tasks.push({ after: this.#finishedJobs + this.#list.length - this.#next, run })
   }
 
   get hasTasks(): boolean {
     return this.#tasks.length > 0
   }
 
-  runTasks(): void {
-    assert(!this.any, 'no task sees a partly applied entry')
-    for (const run of this.#tasks.splice(0)) run()
+  /** Like `advance`, and runs the due tasks between two jobs. Call it only within a step. */
+  advanceWithTasks(): boolean {
+    if (this.any) this.#runFor(this.#left, true)
+    else this.#runDueTasks()
+    return !this.any
   }
 
   /** Queues the job that applies consecutive requests of this clerk. */
@@ -138,7 +142,13 @@ export class DueEntries {
     if (!this.advance() && this.#list.some(switches)) this.settle()
   }
 
-  #runFor(work: number): void {
+  #runDueTasks(): void {
+    if (!this.hasTasks) return
+    const due = this.#tasks.findLastIndex(({ after }) => after <= this.#finishedJobs) + 1
+    for (const { run } of this.#tasks.splice(0, due)) run()
+  }
+
+  #runFor(work: number, withTasks = false): void {
     // A running job is the one user of the state, so it need not wait for itself.
     if (!this.any || this.#isRunning) return
     const applier = this.#applier
@@ -148,8 +158,12 @@ export class DueEntries {
     this.#isRunning = true
     this.runs++
     try {
-      do if (list[this.#next]!.job.next().done === true) this.#next++
-      while (this.#next < list.length && applier.work < applier.pauseAt)
+      do {
+        if (list[this.#next]!.job.next().done !== true) continue
+        this.#next++
+        this.#finishedJobs++
+        if (withTasks) this.#runDueTasks()
+      } while (this.#next < list.length && applier.work < applier.pauseAt)
     } finally {
       this.#isRunning = false
       applier.pauseAt = Infinity
