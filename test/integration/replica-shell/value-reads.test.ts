@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
 import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
 
 const [VALUES, VALUE_BYTES, REGION_BYTES] = [1_000, 1_000, 256 * 1024]
@@ -25,4 +26,34 @@ test('each full scan prefetches every region of a file once, and a query prefetc
     const regions = (read.mock.calls as unknown as number[][]).filter(([, , length]) => length === REGION_BYTES)
     expect(regions.map(([, , , offset]) => offset! / REGION_BYTES).sort()).toEqual(scan ? [0, 1, 2, 3] : [])
   }
+})
+
+/** Records the length of each read. The values of each chunk lie in regions of their own. */
+function slowDisk() {
+  const lengths: number[] = []
+  const read = (_into, _at, length) => new Promise((resolve) => setImmediate(resolve, lengths.push(length)))
+  const file = { from: 0, offsetOf: ({ address }) => address, handle: { read } }
+  const reads = new ValueReads(() => file as never, {} as never)
+  vi.spyOn(reads, 'isSlow', 'get').mockReturnValue(true)
+  let region = 0
+  const fill = (values: number, length: number, scan?: object) => {
+    const gaps = Array.from({ length: values }, () => ({ at: 0, address: region++ * REGION_BYTES, length, crc: 0 }))
+    return reads.fill(new Uint8Array(length), gaps, scan)
+  }
+  return { lengths, fill }
+}
+
+test('a scan of scattered values prefetches eight times the bytes that it asks for', async () => {
+  const { lengths, fill } = slowDisk()
+  await fill(128, 1_024, {})
+  expect(lengths.filter((length) => length === REGION_BYTES)).toHaveLength(4)
+})
+
+test('a get does not wait for the prefetch of every chunk in flight', async () => {
+  const { lengths, fill } = slowDisk()
+  const scan = {}
+  const chunks = Array.from({ length: 32 }, () => fill(128, 1_024, scan))
+  await new Promise(setImmediate)
+  await Promise.all([fill(1, 777), ...chunks])
+  expect(lengths.indexOf(777)).toBe(2)
 })

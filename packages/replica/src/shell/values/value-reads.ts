@@ -23,6 +23,8 @@ const MAX_POOL_MS = 60_000
 const MAX_POOL_READS = 2
 /** A full scan fills the page cache in regions of this size, which network disks count as one operation. */
 const REGION_BYTES = 256 * 1024
+/** A scan prefetches at most this multiple of the bytes that it asks for, so its pace also limits its reads. */
+const PREFETCH_FACTOR = 8
 
 export class ValueReads {
   blockedMs = 0
@@ -38,6 +40,8 @@ export class ValueReads {
   /** The regions that each scan has read, as the sum of a file's first address and an offset. */
   readonly #regions = new WeakMap<FullScan, Set<number>>()
   #scratch: Uint8Array | undefined
+  /** Prefetches wait for each other outside the pool, so that a get does not queue behind all of them. */
+  #prefetched: Promise<unknown> = Promise.resolve()
 
   constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
     this.#fileOf = fileOf
@@ -93,16 +97,19 @@ export class ValueReads {
   async #prefetch(gaps: readonly Gap[], scan: FullScan): Promise<void> {
     const regions = this.#regions.get(scan) ?? new Set()
     this.#regions.set(scan, regions)
+    const maxRegions =
+      regions.size + (PREFETCH_FACTOR * gaps.reduce((sum, { length }) => sum + length, 0)) / REGION_BYTES
     const first = gaps.filter((gap) => {
-      const file = gap.length < REGION_BYTES / 2 ? this.#fileOf(gap) : undefined
+      const file = regions.size < maxRegions && gap.length < REGION_BYTES / 2 ? this.#fileOf(gap) : undefined
       const region = file && file.from + regionOf(file.offsetOf(gap))
       return region !== undefined && !regions.has(region) && regions.add(region)
     })
     const scratch = (this.#scratch ??= new Uint8Array(REGION_BYTES))
-    while (first.length > 0)
-      await this.#inPool(first.splice(0, MAX_POOL_READS), ({ handle }, offset) =>
+    const readNext = (): Promise<void> =>
+      this.#inPool(first.splice(0, MAX_POOL_READS), ({ handle }, offset) =>
         handle.read(scratch, 0, REGION_BYTES, regionOf(offset)),
       )
+    while (first.length > 0) await (this.#prefetched = this.#prefetched.then(readNext, readNext))
   }
 
   /** Reads take turns, so a get does not wait for the whole of a scan. */
