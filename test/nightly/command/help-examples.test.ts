@@ -66,11 +66,8 @@ const RULES: readonly Rule[] = [
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: /coppice restart/, where: 'dev', lifetime: 'continues' },
-  {
-    match: /coppice size \d/,
-    where: 'dev',
-    before: 'coppice group ls | grep orders || coppice group create orders',
-  },
+  { match: /coppice size \d/, where: 'dev' },
+  { match: /coppice group rm /, where: 'dev' },
   { match: /coppice (token|audit|certs|invite) |coppice doctor --data/, where: 'secured' },
   { match: /coppice host /, where: 'degraded', before: 'coppice host remove r3 --dry-run' },
   { match: /coppice join/, where: 'secured', lifetime: 'serves', before: 'coppice invite > join-line' },
