@@ -103,13 +103,16 @@ test('doctor reports a backup replica that is paused, has exited or has corrupt 
 test('doctor reports that the config service has no quorum', async () => {
   const two = cluster.configServers.slice(1)
   await Promise.all(two.map((server) => server.kill()))
-  expect(await fromAfar()).toContainEqual(
-    finding(
-      'config-servers',
-      'the config service is stopped.* Missing: c2, c3',
-      'at least 1 of them again: coppice server configsvc',
-    ),
-  )
+  // A firewall refuses connections too, so the finding is `no-answer` until the survivor misses its leader.
+  await expect
+    .poll(() => fromAfar())
+    .toContainEqual(
+      finding(
+        'config-servers',
+        'the config service is stopped.* Missing: c2, c3',
+        'at least 1 of them again: coppice server configsvc',
+      ),
+    )
   await Promise.all(two.map((server) => server.start()))
 })
 
