@@ -100,7 +100,10 @@ export class PostgresNodes {
         if (child.exitCode !== null || child.signalCode !== null || child.pid === undefined) return
         const gone = new Promise((resolve) => child.once('exit', resolve))
         child.kill('SIGTERM')
+        // Patroni ignores SIGTERM until it has reached the store once.
+        const timer = setTimeout(() => child.kill('SIGKILL'), 60_000)
         await gone
+        clearTimeout(timer)
       }),
     )
   }
