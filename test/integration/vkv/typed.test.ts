@@ -431,6 +431,27 @@ test('a fallback is found inside an input that a transform renames', async () =>
   })
 })
 
+test('a fallback judges only the content that it validates', async () => {
+  const { world, kv } = setUp()
+  const put = (schema, value) => world.run(kv.typed<unknown>(schema).put('k', value))
+  for (const zod of ZODS) {
+    const tag = zod.string().catch('none')
+    const hidden = zod.object({
+      tags: zod.array(tag.transform((each) => (each === 'none' ? undefined : each))).optional(),
+    })
+    const hiding = hidden.transform(() => ({}))
+    for (const tags of [[], ['a'], ['none']]) await put(hiding, { tags })
+    await expect(put(hiding, { tags: [5] })).rejects.toThrow("the schema's default")
+    const size = zod.number().transform(Math.abs)
+    const twins = zod.object({ a: zod.object({ size }), b: zod.object({ size: zod.number().min(0).catch(1) }) })
+    await put(twins, { a: { size: -1 }, b: { size: 2 } })
+    await expect(put(twins, { a: { size: 2 }, b: { size: -1 } })).rejects.toMatchObject({ path: ['b', 'size'] })
+    const record = zod.object({ tag })
+    for (const schema of [record.brand('b'), zod.any().pipe(record), zod.object({}).catchall(tag)])
+      await expect(put(schema, { tag: 5 })).rejects.toMatchObject({ path: ['tag'] })
+  }
+})
+
 test('a plain put does not convert again what it passes on from the last read', async () => {
   const { world, kv } = setUp()
   const typed = kv.typed(z.object({ timeout: z.number().transform((ms) => Math.floor(ms / 1_000)), n: z.number() }))

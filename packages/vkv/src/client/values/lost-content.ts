@@ -13,7 +13,7 @@ import { placeholder } from './placeholder.js'
 import { differenceOf } from './same-value.js'
 import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
-import { outputOf, type Pipe, type SchemaParts } from './schema-parts.js'
+import { outputOf, type Fallback, type Pipe, type SchemaParts } from './schema-parts.js'
 import { groupsOf, hasPart, isObject, nameOf, partAt, pathsIn, patternOf } from './value-paths.js'
 
 export interface Loss {
@@ -72,12 +72,17 @@ export function lostContent(
     const output = outputOf(schema, partAt(stored, path))
     return output !== undefined && !differenceOf(output.value, partAt(read, path))
   }
+  const replaces = ({ validates, rejects }: Fallback, path: ValuePath): boolean =>
+    validates(path) && rejects(partAt(stored, path))
   const fallsBack = atOrAbove((path) =>
     fallbacks.some(
-      ({ within, schemas, rejects }) =>
-        ['', ...path].some((step) => within.has(step)) &&
-        schemas.some((each) => gives(each, path)) &&
-        rejects(partAt(stored, path)),
+      (fallback) =>
+        ['', ...path].some((step) => fallback.within.has(step)) &&
+        fallback.schemas.some((each) => gives(each, path)) &&
+        fallback.rejects(partAt(stored, path)) &&
+        (isOpaque ||
+          fallback.hasUnknownPaths ||
+          pathsIn(partAt(stored, path), path).some((each) => replaces(fallback, each))),
     ),
   )
   const isNormalized = atOrAbove((path) => normalizers.some((each) => gives(each, path)))
@@ -93,10 +98,7 @@ export function lostContent(
       (path) =>
         (fallbacks.length > 0 && fallsBack(path) && (hasPart(read, path) || isNamed(path))) ||
         (isOpaque && hasPart(read, path) && isInvalid(path)),
-    ) ??
-    consumed.find((path) =>
-      fallbacks.some(({ validates, rejects }) => validates(path) && rejects(partAt(stored, path))),
-    )
+    ) ?? consumed.find((path) => fallbacks.some((fallback) => replaces(fallback, path)))
   if (replaced !== undefined) return { path: replaced }
 
   const emptied = suspects.find(

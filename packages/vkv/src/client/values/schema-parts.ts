@@ -10,6 +10,8 @@ export interface Fallback {
   readonly schemas: Schema<unknown>[]
   /** Whether it gets the content at this path of the stored form. */
   validates(path: ValuePath): boolean
+  /** Whether it may also get content at other paths, as it does behind a pipe. */
+  readonly hasUnknownPaths: boolean
   /** The names of the nearest fields that contain it, and '' if it lies outside all fields. */
   readonly within: Set<string | number>
 }
@@ -57,6 +59,7 @@ function inspect(schema: Part): SchemaParts {
   const all = isSchema(schema) ? descendantsOf(schema) : []
   if (all.length >= MAX_PARTS) all.length = 0
   const fallbacks = new Map<Part, Fallback>()
+  const unlocated = new Set(all.flatMap(unlocatedChildrenOf).flatMap((part) => descendantsOf(part)))
   for (const part of all) {
     const rejects = rejectionOf(part)
     if (rejects)
@@ -64,6 +67,7 @@ function inspect(schema: Part): SchemaParts {
         rejects,
         schemas: [part as Schema<unknown>],
         validates: (path) => partsAt(schema, path).includes(part),
+        hasUnknownPaths: unlocated.has(part),
         within: new Set(),
       })
   }
@@ -157,6 +161,13 @@ function partsAt(root: Part, path: ValuePath): Part[] {
     const inner: unknown = field ?? items?.[step] ?? element ?? item ?? valueType ?? value ?? type
     return isObject(inner) && isSchema(inner) ? partsAt(inner, rest) : []
   })
+}
+
+/** Returns the children that `partsAt` does not follow. */
+function unlocatedChildrenOf(part: Part): Part[] {
+  const { catchall, out, pipe, rest } = definitionOf(part)
+  const skipped: unknown[] = [catchall, out, rest, ...(Array.isArray(pipe) ? pipe.slice(1) : [])]
+  return childrenOf(part, false).filter((child) => skipped.includes(child) || /branded/i.test(typeOf(part)))
 }
 
 /** Returns the names and schemas of an object's fields. */
