@@ -53,6 +53,15 @@ const ignoresEdit = ({ schema, edit }, { value: { read }, note: { given } }) =>
 const changesAgain = ({ library, schema }, value) =>
   value === undefined || !isDeepStrictEqual(parseOnce(library, schema, JSON.parse(JSON.stringify(value))), { value })
 
+/** Returns copies of a value, in each of which invalid content replaces one part that reads back as another. */
+function withOneInvalidPart(given, read) {
+  if (read === undefined || isDeepStrictEqual(given, read)) return []
+  if (![given, read].every((each) => isRecord(each) || Array.isArray(each))) return [new Error('invalid')]
+  return Object.keys(given).flatMap((name) =>
+    withOneInvalidPart(given[name], read[name]).map((part) => Object.assign(structuredClone(given), { [name]: part })),
+  )
+}
+
 const withoutComputed = (value) => (isRecord(value) ? { ...value, computed: undefined } : value)
 
 const acceptsWithoutLoss = ({ step, older, newer }) =>
@@ -102,6 +111,24 @@ export const LISTED = [
     reason: 'A typed view stored invalid content, which then read as the fallback of its schema.',
     matches: ({ step: { library, schema }, older, newer }) =>
       isAccepted(older) && isRefused(newer) && fallsBack(library, schema, older.note.given),
+  },
+  {
+    name: 'inputs that read like a concealed fallback',
+    kind: 'typed',
+    isIn: upTo('0.4.0'),
+    isRare: true,
+    reason:
+      'A parse function may convert a valid input to the very result of its fallback. It does not show which has happened, so later releases refuse both.',
+    matches: ({ step: { library, schema, form }, older, newer }) =>
+      form !== 'declared' &&
+      isAccepted(older) &&
+      isRefused(newer) &&
+      newer.note.message.includes("the schema's default") &&
+      withOneInvalidPart(older.note.given, older.value.read.result).some(
+        (input) =>
+          fallsBack(library, schema, input) &&
+          isDeepStrictEqual(parseOnce(library, schema, input), { value: older.value.read.result }),
+      ),
   },
   {
     name: 'lost attempts count',
