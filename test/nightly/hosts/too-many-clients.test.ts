@@ -30,8 +30,8 @@ test.each(['replica', 'config'] as const)(
     const dialer = wsDialer<ClientToConfig, ConfigToClient>({ linkKind: `client-${kind}`, clusterId: () => '' })
     const refusals: string[] = []
     // One after the other: a crowd that comes at once is partly turned away before its hello.
-    const links = []
-    for (let i = 0; i < CLIENTS; i++) {
+    const links: { close(): void }[] = []
+    const dial = async (): Promise<void> => {
       const link = dialer.dial(server.address)
       await new Promise<void>((resolve) => {
         link.onOpen = resolve
@@ -42,10 +42,14 @@ test.each(['replica', 'config'] as const)(
       })
       links.push(link)
     }
+    for (let i = 0; i < CLIENTS; i++) await dial()
     expect(refusals.length).toBeGreaterThan(0)
     expect(refusals.length).toBeLessThan(CLIENTS / 2)
     for (const refusal of refusals) expect(refusal).toMatch(/^OVERLOADED: .* limit of 200 open files/)
     await db.kv.put('meanwhile', 'v')
+    // An idle client gives up its connection to the config server at some time, so others take its place now.
+    await db.close()
+    for (let i = 0; i < 10; i++) await dial()
     // A client reports the refusal when its timeout ends. During a stall, that can happen before the server has answered.
     const late = await until('answer to a late client', async () => {
       const code = await cluster
@@ -62,6 +66,5 @@ test.each(['replica', 'config'] as const)(
     const next = await cluster.connect()
     expect(await next.kv.get('meanwhile')).toBe('v')
     await next.close()
-    await db.close()
   },
 )
