@@ -54,7 +54,7 @@ test.each(['replica', 'config'] as const)(
     const late = await until('answer to a late client', async () => {
       const code = await cluster
         .connect({ timeout: '1s' })
-        .then((another) => another.kv.put('late', 'v'))
+        .then((another) => another.kv.put('late', 'v').finally(() => another.close()))
         .then(
           () => 'accepted',
           (error: { code: string }) => error.code,
