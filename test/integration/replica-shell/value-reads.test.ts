@@ -31,8 +31,9 @@ test('each full scan prefetches every region of a file once, and a query prefetc
 /** Records the length of each read. The values of each chunk lie in regions of their own. */
 function slowDisk() {
   const lengths: number[] = []
-  const read = (_into, _at, length) => new Promise((resolve) => setImmediate(resolve, lengths.push(length)))
-  const file = { from: 0, offsetOf: ({ address }) => address, handle: { read } }
+  const read = (_into: unknown, _at: number, length: number) =>
+    new Promise((resolve) => setImmediate(resolve, lengths.push(length)))
+  const file = { from: 0, offsetOf: ({ address }: { address: number }) => address, handle: { read } }
   const reads = new ValueReads(() => file as never, {} as never)
   vi.spyOn(reads, 'isSlow', 'get').mockReturnValue(true)
   let region = 0

@@ -433,7 +433,7 @@ test('a fallback is found inside an input that a transform renames', async () =>
 
 test('a fallback judges only the content that it validates', async () => {
   const { world, kv } = setUp()
-  const put = (schema, value) => world.run(kv.typed<unknown>(schema).put('k', value))
+  const put = (schema: unknown, value: unknown) => world.run(kv.typed<unknown>(schema as never).put('k', value))
   for (const zod of ZODS) {
     const tag = zod.string().catch('none')
     const hidden = zod.object({
