@@ -312,10 +312,10 @@ export class ReplicaHost extends Host {
       for (let i = 0; i < header.chunks; i++) loader.addSnapshotChunk(header, i, chunks[i]!)
     }
     for (const record of store.records) loader.addRecord(record.bytes)
-    return loader.finish(this.clock.now(), store.unfinished, this.#keptTime())
+    return loader.finish(this.clock.now(), store.unfinished, this.keptTime())
   }
 
-  #keptTime(): KeptTime | undefined {
+  keptTime(): KeptTime | undefined {
     if (this.#noted === undefined) return undefined
     const { at, by, ...noted } = this.#noted
     return { ...noted, agoMs: this.clock.machine() - at, sure: by === this.incarnation }

@@ -161,6 +161,7 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const { failMs } = s.c.plan.params
       const { registers } = s.c.oracle
+      const members = [...s.members]
       const versions = new Map<NodeId, number | undefined>()
       const shortages = new Map<NodeId, string | undefined>()
       s.onMessage((_from, to, message) => {
@@ -169,7 +170,7 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
         shortages.set(to, message.noSpace)
       })
       const expectAll = async (news: string, hasNews: (id: NodeId) => boolean): Promise<void> => {
-        const isKnown = await s.until(() => s.members.every(({ id }) => hasNews(id)), failMs)
+        const isKnown = await s.until(() => members.every(({ id }) => hasNews(id)), failMs)
         check(isKnown, 'I10', () => `an idle member does not learn of ${news}`)
         await s.sleep(2 * failMs)
       }
@@ -178,14 +179,15 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
       const { version } = registers.newest!
       toggleAffinity(s, s.leader)
       await expectAll('a new configuration', (id) => (versions.get(id) ?? 0) > version)
-      // The group can do without one full member, but no new epoch helps against the second.
-      s.members[2]!.freeDiskBytes = 1_000_000
+      // A new epoch would bring the news along. Without a third server, none helps against a full member.
+      s.cut(members.pop()!.id, s.c.names)
       await s.until(() => s.running(2))
       await s.sleep(4 * failMs)
       s.members[1]!.freeDiskBytes = 1_000_000
       await expectAll('full disks', (id) => shortages.get(id) !== undefined)
       s.members[1]!.freeDiskBytes = FREE_BYTES
       await expectAll('free space', (id) => shortages.get(id) === undefined)
+      check(registers.epoch === 2, 'I10', () => 'a shortage of space has started an epoch')
     },
     { idles: true, healMs: 25_000 },
   ),
@@ -214,7 +216,7 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
     },
     { idles: true, healMs: 20_000 },
   ),
-  // A member that has had only heartbeats for a long time is not cut off, and accepts another watch.
+  // A member that has had only heartbeats for a long time still saves the log's time, and accepts another watch.
   scripted(
     'idle-backup-accepts-a-second-watch',
     async (s) => {
@@ -222,14 +224,16 @@ export const QUIESCENCE_SCENARIOS: readonly Scenario[] = [
       const kinds: string[] = []
       link.onMessage = ({ kind }) => kinds.push(kind)
       for (const watchId of [1, 2]) {
-        await s.sleep(6_000)
+        await s.sleep(15_000)
+        const agoMs = s.members[1]!.keptTime()?.agoMs ?? Infinity
+        check(agoMs < 11_000, 'I10', () => `an idle backup last saved the log's time ${agoMs} ms ago`)
         link.send({ kind: 'watch', watchId, stream: 0, exact: false, topic: new Uint8Array(), from: 0, credit: 65_536 })
       }
       await s.sleep(100)
       check(kinds.length >= 2 && !kinds.includes('watchEnd'), 'I10', () => `the watcher got ${kinds.join(', ')}`)
       link.close()
     },
-    { idles: true, healMs: 20_000 },
+    { idles: true, healMs: 38_000 },
   ),
   // A request wakes a member, which then gets a lease again.
   scripted(
