@@ -176,6 +176,13 @@ test('an address that leads to another server is not used', async () => {
   expect(c.messages.all).toEqual([])
 })
 
+test('a peer is reached at an earlier address if its newest leads to another server, or to the caller', async () => {
+  const [a, b, c] = [await startReplicaWire('a'), await startReplicaWire('b'), await startReplicaWire('c')]
+  for (const { address } of [b, c, a]) a.wire.setAddress('b', address)
+  await untilReceived(a, b, 'b')
+  expect(c.messages.all).toEqual([])
+})
+
 test('a peer without a cluster id is accepted, and the id is learned', async () => {
   const server = await startReplicaWire('a', { clusterId: 'cluster-a' })
   const learned = new Inbox<string>()

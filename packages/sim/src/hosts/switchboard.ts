@@ -23,7 +23,7 @@ export class Switchboard implements Router {
   onLinked: (a: Host, b: Host) => void = () => undefined
   onDialed: (from: Host, address: string) => void = () => undefined
   /** Chooses which of a peer's known addresses are dialed now. The list is replaced when an address is added. */
-  toDial: (known: readonly string[]) => readonly string[] = (known) => known
+  toDial: (known: readonly string[], id: NodeId) => readonly string[] = (known) => known
   /** The addresses at which a connection times out instead of being refused. */
   readonly silent = new Set<string>()
   /** Whether a firewall drops new connections from `from` to this address. Open links are not affected. */
@@ -72,7 +72,7 @@ export class Switchboard implements Router {
     const from = this.#running.get(host)
     if (from === undefined) return undefined
     if (!from.links.has(id) && from.guard?.isWaiting !== true)
-      this.toDial(from.addresses.get(id) ?? []).some((address) => this.#dial(from, id, address))
+      this.toDial(from.addresses.get(id) ?? [], id).some((address) => this.#dial(from, id, address))
     return from.links.get(id)?.to.host
   }
 

@@ -13,13 +13,13 @@ const MAX_ADDRESSES = 4
 
 export function dialInTurn(board: Switchboard, kernel: Kernel): Switchboard['toDial'] {
   const peers = new WeakMap<readonly string[], { turn: number; backoffMs: number; notBefore: number }>()
-  return (known) => {
+  return (known, id) => {
     const peer = peers.get(known) ?? { turn: 0, backoffMs: FIRST_BACKOFF_MS, notBefore: 0 }
     peers.set(known, peer)
     if (known.length === 0 || kernel.now < peer.notBefore) return []
     const address = known[peer.turn % Math.min(known.length, MAX_ADDRESSES)]!
     const server = board.at(address)
-    if (server === undefined) peer.turn++
+    if (server?.id !== id) peer.turn++
     else if (board.guardOf(server)?.isWaiting === false) peer.backoffMs = FIRST_BACKOFF_MS
     peer.notBefore = kernel.now + peer.backoffMs + (board.silent.has(address) ? DEAD_MS : 0)
     peer.backoffMs = Math.min(2 * peer.backoffMs, MAX_BACKOFF_MS)
