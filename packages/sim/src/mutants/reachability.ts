@@ -37,4 +37,20 @@ export const REACHABILITY_MUTANTS: readonly MutantDefinition[] = [
     '.length > witnesses.length',
     '.length > 0',
   ),
+  mutant(
+    'an undialable source does not dial a learner',
+    'S8',
+    'voter-copies-from-a-closed-spare',
+    `${CORE}/attempt/prepare.js`,
+    '...toUndialable(env, sources, announce),',
+    '',
+  ),
+  mutant(
+    'an undialable source does not dial the targets of ENTER',
+    'S8',
+    'closed-member-has-the-longest-log',
+    `${CORE}/attempt/enter.js`,
+    '...toUndialable(env, sources, message),',
+    '',
+  ),
 ]

@@ -4,6 +4,7 @@
 import { LOADED_BYTES_PER_MS, timeoutsOf } from '@coppice/protocol'
 import type { ConfigToReplica, Epoch, Millis, NodeId, ReplicaToConfig } from '@coppice/protocol'
 import { INSTALL_TIMEOUT_MS, LARGEST_RECORD_MS, MAX_ENTER_STRETCH, REPEAT_MS } from '../tuning.js'
+import { toUndialable } from './announce.js'
 import { abandoned, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptResult, Step } from './attempt.js'
 
@@ -58,6 +59,7 @@ export function* enter(
     env.detector.mayCut(message.prev, id, message.start)
     targets.set(id, { reply: undefined, answeredAt: env.now, bytes: -1, progressAt: env.now })
   }
+  const sources = message.sources.map(({ server }) => server.id)
   const released = new Set<NodeId>()
   const relinquish = { kind: 'relinquish', group: message.group, epoch: r } as const
   const entered = (t: Target): boolean => t.reply?.ok === true
@@ -80,6 +82,7 @@ export function* enter(
   yield* repeatUntil(env, {
     everyMs: REPEAT_MS,
     pending: () => [
+      ...toUndialable(env, sources, message),
       ...[...targets].filter(([, t]) => !entered(t)).map(([id]) => [id, later(message, env.now - begunAt)] as const),
       ...goingDown.filter((id) => !released.has(id)).map((id) => [id, relinquish] as const),
     ],

@@ -14,6 +14,7 @@ import {
   MAX_ROUND_FACTOR,
 } from '../tuning.js'
 import { holdsState, machineMismatch, spaceShortage } from '../liveness/detector.js'
+import { toUndialable } from './announce.js'
 import { abandoned, entryOf, repeatUntil } from './attempt.js'
 import type { AttemptEnv, AttemptPlan, AttemptResult, Step } from './attempt.js'
 import { HistoryHandover } from './history-handover.js'
@@ -97,7 +98,7 @@ export function* prepare(
       const learn = [...learners.keys()].map((id, i) => {
         return [id, { ...message, source: entryOf(prev, sources[i % sources.length]!) }] as const
       })
-      return [...recipients.map((id) => [id, announce] as const), ...learn]
+      return [...recipients.map((id) => [id, announce] as const), ...toUndialable(env, sources, announce), ...learn]
     },
     onMessage: (from, message) => {
       const learner = learners.get(from)

@@ -1,5 +1,5 @@
-// ANNOUNCE (PROTOCOL 2.2): the members of the next epoch connect to each other, and the primary tells its clerks to
-// connect to them. No connection then has to be opened while writes are stopped.
+// ANNOUNCE (PROTOCOL 2.2): the recipient connects to the members of the next epoch, and the primary tells its clerks
+// to do the same. No connection then has to be opened while writes are stopped.
 import type { ConfigToReplica, Epoch } from '@coppice/protocol'
 import type { Questions } from '../access/questions.js'
 import type { ClerkUpkeep } from '../writes/clerk-upkeep.js'
@@ -7,7 +7,7 @@ import type { Membership } from './membership.js'
 import type { Services } from '../../services/services.js'
 import { UPKEEP } from '../../tuning.js'
 
-type Needs = Pick<Services, 'options' | 'role' | 'step'>
+type Needs = Pick<Services, 'role' | 'step'>
 type Announce = Extract<ConfigToReplica, { kind: 'announce' }>
 
 export class Announcement {
@@ -15,7 +15,7 @@ export class Announcement {
   readonly #membership: Membership
   readonly #upkeep: ClerkUpkeep
   readonly #questions: Questions
-  /** The newest epoch that was announced. A repeated announcement is ignored. */
+  /** The newest epoch that was announced. The clerks are told only once. */
   #epoch: Epoch = 0
 
   constructor(s: Needs, membership: Membership, upkeep: ClerkUpkeep, questions: Questions) {
@@ -28,9 +28,11 @@ export class Announcement {
   onAnnounce(m: Announce): void {
     const s = this.#s
     // The message is late, or belongs to an attempt that a newer one has superseded.
-    if (m.epoch <= this.#epoch || m.epoch <= s.role.meta.epoch || m.epoch < s.role.meta.sealedFor) return
+    if (m.epoch < Math.max(this.#epoch, s.role.meta.epoch, s.role.meta.sealedFor)) return
+    // S8: an earlier dial may have failed, and the others may be unable to dial this server.
+    for (const server of m.members) this.#membership.dial(server)
+    if (m.epoch === this.#epoch) return
     this.#epoch = m.epoch
-    if (m.members.some(({ id }) => id === s.options.id)) for (const server of m.members) this.#membership.dial(server)
     if (!s.role.leading || !s.role.running || m.prev !== s.role.meta.epoch) return
     const { epoch, members } = m
     for (const connection of this.#upkeep.recentConnections(UPKEEP.maxAnnounced))
