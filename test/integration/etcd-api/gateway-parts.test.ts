@@ -1,7 +1,7 @@
 // The parts of the etcd gateway that work without a cluster.
 import { CoppiceError } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { toEtcdError } from '../../../packages/etcd-api/src/errors.js'
 import { encodeFrame, FrameReader } from '../../../packages/etcd-api/src/grpc/frames.js'
 import { parseBody } from '../../../packages/etcd-api/src/json/body.js'
@@ -107,6 +107,20 @@ test('a call that requires a leader waits for a handover, even if the replica ha
     atEnd: onTestFinished,
   }
   expect(await new LeaderMonitor(access as GroupAccess).isReachable()).toBe(true)
+})
+
+test('a replica that can read again has a leader, although its connection to the group is still being made', async () => {
+  const refusals = ['it has no lease']
+  const dialAsServer = vi.fn(() => ({ close: vi.fn(), cut: vi.fn() }) as never)
+  const access: Partial<GroupAccess> = {
+    group: 'main',
+    whyNotReady: async () => refusals.pop(),
+    configServers: () => ['127.0.0.1:1'],
+    dialAsServer,
+    atEnd: onTestFinished,
+  }
+  expect(await new LeaderMonitor(access as GroupAccess).isReachable()).toBe(true)
+  expect(dialAsServer).toHaveBeenCalled()
 })
 
 test('a stream that requires a leader causes no reads while the replica hears from the config leader', async () => {

@@ -208,9 +208,11 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
       const reaches = async (agents: { output: string }[], value: string) => {
         const waiting = async () => {
           await admins[0]!.call('put', { key: b64('config'), value: b64(value) })
-          return failures.length > 0 ? failures : agents.filter(({ output }) => !output.includes(value)).length
+          failures.push(...ofGo.filter(({ hasExited }) => hasExited).map(({ errors }) => errors))
+          return failures.length > 0 ? 0 : agents.filter(({ output }) => !output.includes(value)).length
         }
         await expect.poll(waiting, { timeout: 300_000, interval: 2_000 }).toBe(0)
+        expect(failures).toEqual([])
       }
       await reaches(ofGo, 'first')
       const agents = [...ofGo, ...names.slice(GO_CLIENTS).map(startAgent)]

@@ -11,9 +11,10 @@ export function etcdctlAt(addresses, ...flags) {
   const etcdctl = (args, input) => run('etcdctl', [...common, ...args], { env, input })
   const start = (args) => {
     const child = spawn('etcdctl', [...common, ...args], { env, stdio: ['ignore', 'pipe', 'pipe'] })
-    const running = { output: '', errors: '', stop: (signal = 'SIGINT') => stop(child, signal) }
+    const running = { output: '', errors: '', hasExited: false, stop: (signal = 'SIGINT') => stop(child, signal) }
     child.stdout.on('data', (chunk) => (running.output += chunk))
     child.stderr.on('data', (chunk) => (running.errors += chunk))
+    child.on('close', () => (running.hasExited = true))
     return running
   }
   return Object.assign(etcdctl, { start })

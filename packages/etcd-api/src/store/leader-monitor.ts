@@ -35,6 +35,7 @@ export class LeaderMonitor {
   #isWatching = false
   /** A replica that cannot serve reads itself asks the group. The connection is kept, and used by nothing else. */
   #clerk: Awaited<ReturnType<typeof connectClerk>> | undefined
+  #askingGroup: Promise<void> | undefined
 
   constructor(access: GroupAccess) {
     this.#access = access
@@ -92,30 +93,34 @@ export class LeaderMonitor {
     })
   }
 
+  /** The local read is repeated while the group is asked, because a new connection can take seconds on a busy host. */
   async #readUntilAnswered(): Promise<void> {
-    while (!(await this.#read())) {
-      if (this.#closing.signal.aborted) return
+    const askedAt = this.#askedAt
+    while (this.#askedAt === askedAt && !this.#closing.signal.aborted) {
+      if ((await this.#access.whyNotReady().catch(String)) === undefined) return this.#confirm()
+      this.#askingGroup ??= this.#askGroup().finally(() => (this.#askingGroup = undefined))
       await pause(RETRY_MS)
     }
-    this.#confirmedAt = monotonicMs()
-    this.#askedAt = undefined
-    for (const settle of this.#waiting) settle()
   }
 
-  async #read(): Promise<boolean> {
-    const { whyNotReady, configServers, group, dialAsServer } = this.#access
-    if ((await whyNotReady().catch(String)) === undefined) return true
+  async #askGroup(): Promise<void> {
+    const { configServers, group, dialAsServer } = this.#access
     try {
       this.#clerk ??= await connectClerk(configServers(), { group, signal: this.#closing.signal }, dialAsServer)
       await this.#clerk.read(STATUS_QUERY)
-      return true
+      this.#confirm()
     } catch (error) {
       // A group that does not know the query yet has answered nevertheless.
-      if (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') return true
+      if (error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT') return this.#confirm()
       // The next attempt connects again, because this clerk may have failed permanently.
       await this.#clerk?.close()
       this.#clerk = undefined
-      return false
     }
+  }
+
+  #confirm(): void {
+    this.#confirmedAt = monotonicMs()
+    this.#askedAt = undefined
+    for (const settle of this.#waiting) settle()
   }
 }
