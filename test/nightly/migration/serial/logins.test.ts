@@ -4,15 +4,15 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
-import { SourceClient } from '../../../packages/etcd-api/src/import/source.js'
-import { UsersResponse } from '../../../packages/etcd-api/src/schema/auth.js'
-import { Empty } from '../../../packages/etcd-api/src/schema/kv.js'
-import { TestCa } from '../../conformance/tls-kit.js'
-import { freeAddress, pause, until } from '../../kit/index.mjs'
-import { isInstalled, PATIENCE_MS, run, stop } from '../../kit/servers.mjs'
-import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
-import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
-import { Host } from '../../process/support/host.js'
+import { SourceClient } from '../../../../packages/etcd-api/src/import/source.js'
+import { UsersResponse } from '../../../../packages/etcd-api/src/schema/auth.js'
+import { Empty } from '../../../../packages/etcd-api/src/schema/kv.js'
+import { TestCa } from '../../../conformance/tls-kit.js'
+import { freeAddress, pause, until } from '../../../kit/index.mjs'
+import { isInstalled, PATIENCE_MS, run, stop } from '../../../kit/servers.mjs'
+import { b64, grpcClient } from '../../../oracles/etcd/clients.mjs'
+import { etcdctlAt } from '../../../oracles/etcd/etcdctl.mjs'
+import { Host } from '../../../process/support/host.js'
 
 const USERS = 300
 const GO_CLIENTS = 10
@@ -217,12 +217,13 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
       await reaches(ofGo, 'first')
       const agents = [...ofGo, ...names.slice(GO_CLIENTS).map(startAgent)]
       await reaches(agents, 'before')
-      for (const host of hosts) {
+      // All hosts and agents share this machine's CPUs, so the handshakes of one restart end before the next begins.
+      for (const [i, host] of hosts.entries()) {
         await host.stop()
         await host.start(['run', '-o', 'json'])
         await replicasOf(host, 3)
+        await reaches(agents, `after restart ${i}`)
       }
-      await reaches(agents, 'afterwards')
     },
   )
 })
