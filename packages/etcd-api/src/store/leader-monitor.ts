@@ -35,7 +35,7 @@ export class LeaderMonitor {
   #isWatching = false
   /** A replica that cannot serve reads itself asks the group. The connection is kept, and used by nothing else. */
   #clerk: Awaited<ReturnType<typeof connectClerk>> | undefined
-  #askingGroup: Promise<void> | undefined
+  #isAskingGroup = false
 
   constructor(access: GroupAccess) {
     this.#access = access
@@ -98,13 +98,14 @@ export class LeaderMonitor {
     const askedAt = this.#askedAt
     while (this.#askedAt === askedAt && !this.#closing.signal.aborted) {
       if ((await this.#access.whyNotReady().catch(String)) === undefined) return this.#confirm()
-      this.#askingGroup ??= this.#askGroup().finally(() => (this.#askingGroup = undefined))
+      if (!this.#isAskingGroup) void this.#askGroup()
       await pause(RETRY_MS)
     }
   }
 
   async #askGroup(): Promise<void> {
     const { configServers, group, dialAsServer } = this.#access
+    this.#isAskingGroup = true
     try {
       this.#clerk ??= await connectClerk(configServers(), { group, signal: this.#closing.signal }, dialAsServer)
       await this.#clerk.read(STATUS_QUERY)
@@ -115,6 +116,8 @@ export class LeaderMonitor {
       // The next attempt connects again, because this clerk may have failed permanently.
       await this.#clerk?.close()
       this.#clerk = undefined
+    } finally {
+      this.#isAskingGroup = false
     }
   }
 
