@@ -29,6 +29,7 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   await model.write(db, upTo(KEYS))
   const lock = await db.lock('held', { ttl: 3_000 })
   const epoch = await cluster.whole()
+  const coppice = (...args: string[]) => runCommand(['--config', cluster.addresses.join(), ...args])
   const all = { key: b64('big/'), range_end: b64('big0') }
 
   let puts = 0
@@ -39,7 +40,7 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   expect((await etcd.call('range', { ...all, sort_target: BY_VALUE, limit: 2 })).kvs).toHaveLength(2)
   const compare = [{ ...all, target: VALUE, result: NOT_EQUAL, value: b64('other') }]
   expect((await etcd.call('txn', { compare })).succeeded).toBe(true)
-  expect(await runCommand(['--config', cluster.addresses.join(), 'verify'])).toMatchObject({ code: 0 })
+  expect(await coppice('verify')).toMatchObject({ code: 0 })
   await model.write(db, upTo(KEYS))
   await model.checkHistory(db)
   const above = (value: string) =>
@@ -53,8 +54,13 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   // This entry reads every value before the next one is applied, and so counts as a stall.
   const { ID } = await etcd.call('grant', { TTL: 3 })
   const stalls = etcd.call('deleteRange', { ...all, prev_kv: true })
+  // These need the whole state, as does the version switch that the first lease causes.
+  const [verified, tokens] = [coppice('verify'), coppice('token', 'list')]
   while ((await Promise.race([stalls, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
   expect(await stalls).toMatchObject({ deleted: String(KEYS) })
-  expect(await etcd.call('timeToLive', { ID })).toMatchObject({ grantedTTL: '3' })
-  expect(await cluster.whole()).toBe(epoch)
+  const lease = await etcd.call('timeToLive', { ID })
+  expect(await cluster.whole(), (await coppice('epochs')).out).toBe(epoch)
+  expect(lease).toMatchObject({ grantedTTL: '3' })
+  expect(await verified).toMatchObject({ code: 0 })
+  expect((await tokens).err).toContain('not secured')
 })

@@ -26,6 +26,8 @@ export class DueEntries {
   #finishedJobs = 0
   /** Each task is due once `#finishedJobs` has reached `after`. */
   readonly #tasks: { readonly after: number; readonly run: () => void }[] = []
+  /** The tasks that wait until no entry is pending. */
+  readonly #deferred: (() => void)[] = []
   #isRunning = false
   /** The work that the current slice may still do. */
   #left: number
@@ -82,14 +84,25 @@ export class DueEntries {
     this.#tasks.push({ after: this.#finishedJobs + this.#list.length - this.#next, run })
   }
 
+  /**
+   * Defers a task that would call `settle`, unless the pending entries fit into the current slice. Returns whether it did.
+   * Only a primary may wait like this, because it admits no entries while it is behind.
+   */
+  deferIfBehind(retry: () => void): boolean {
+    if (this.#deferred.length === 0 && this.advance()) return false
+    this.#deferred.push(retry)
+    return true
+  }
+
   get hasTasks(): boolean {
-    return this.#tasks.length > 0
+    return this.#tasks.length > 0 || this.#deferred.length > 0
   }
 
   /** Like `advance`, and runs the due tasks between two jobs. Call it only within a step. */
   advanceWithTasks(): boolean {
     if (this.any) this.#runFor(this.#left, true)
     else this.#runDueTasks()
+    if (!this.any && this.#deferred.length > 0) for (const retry of this.#deferred.splice(0)) retry()
     return !this.any
   }
 

@@ -17,7 +17,7 @@ import { UNKNOWN_SECRET } from '../../state/tokens/token-table.js'
 import type { AccessChange, TokenResult } from '../../state/tokens/token-table.js'
 import { ACCESS } from '../../tuning.js'
 
-type Needs = Pick<Services, 'access' | 'role' | 'rules' | 'scheduler' | 'state' | 'step' | 'time' | 'versions'>
+type Needs = Pick<Services, 'access' | 'due' | 'role' | 'rules' | 'scheduler' | 'state' | 'step' | 'time' | 'versions'>
 type Request = Extract<ClientToReplica, { kind: 'tokens' }>
 type Answer = Extract<ReplicaToClient, { kind: 'tokensAnswer' }>
 
@@ -59,8 +59,10 @@ export class TokenRequests implements Task {
     this.#switch = versionSwitch
   }
 
-  onTokens(connection: ConnectionId, { requestId, change, users }: Request): void {
+  onTokens(connection: ConnectionId, request: Request): void {
     const s = this.#s
+    const { requestId, change, users } = request
+    if (this.#proposer.mayPropose && s.due.deferIfBehind(() => this.onTokens(connection, request))) return
     if (users !== undefined) return this.#onUsers(connection, requestId, parseUsersRequest(users))
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
     const refusal = this.#refusalOf(connection, change)

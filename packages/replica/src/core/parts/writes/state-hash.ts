@@ -5,20 +5,21 @@ import type { ClientToReplica, ConnectionId, Epoch, Index, ReplicaToReplicaContr
 import { hashOfTokens } from '../../state/tokens/token-image.js'
 import type { Replication } from './replication.js'
 import type { Services } from '../../services/services.js'
+import type { Job } from '../../state/slicing.js'
 import type { StateHashing } from '../../state/state-machine.js'
 
-type Needs = Pick<Services, 'bytes' | 'log' | 'options' | 'role' | 'state' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'due' | 'log' | 'options' | 'role' | 'state' | 'step' | 'supervision'>
 type HashRequest = Extract<ClientToReplica, { kind: 'hash' }>
 type HashAt = Extract<ReplicaToReplicaControl, { kind: 'hashAt' }>
 
 /** Hashes the whole replicated state in one step, which is slow for a large state. */
-export function stateHash(s: Needs): string {
+export function stateHash(s: Pick<Needs, 'bytes' | 'state'>): string {
   if (s.state.stateless) return 'rebuilding'
   return `${s.state.machine.hash()}-${clerksHash(s)}`
 }
 
 /** Hashes the clerks and their tokens. */
-function clerksHash(s: Needs): string {
+function clerksHash(s: Pick<Needs, 'bytes' | 'state'>): string {
   return `${s.state.table.hash()}${hashOfTokens(s.state.tokens, s.state.table, s.bytes)}`
 }
 
@@ -35,6 +36,8 @@ export class StateHash {
   /** The hash of the exactly-once table, kept while the state machine is being hashed. */
   #clerks = ''
   #hash = ''
+  /** Whether the hash waits for the entries below its index to be applied. */
+  #isQueued = false
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
@@ -49,7 +52,7 @@ export class StateHash {
     if (m.index === 0) {
       if (!s.role.leading || !s.role.running) return answer(0, 'notPrimary')
       // A hash that is already in progress serves both requests.
-      if (this.#machine === undefined) this.#choose()
+      if (!this.#isRunning) this.#choose()
       return answer(this.#index, 'running')
     }
     if (m.index !== this.#index || this.#neverBegins) return answer(m.index, 'missed')
@@ -68,7 +71,7 @@ export class StateHash {
 
   /** Called when the log has grown to `index`. Starts hashing if a hash was requested at that index. */
   reached(index: Index): void {
-    if (index !== this.#index || this.#machine !== undefined || this.#hash !== '') return
+    if (index !== this.#index || this.#isRunning || this.#hash !== '') return
     if (this.#epoch !== this.#s.role.meta.epoch) return
     this.#begin()
   }
@@ -78,7 +81,11 @@ export class StateHash {
    * may reach the index with different entries.
    */
   get #neverBegins(): boolean {
-    return this.#machine === undefined && this.#hash === '' && this.#epoch !== this.#s.role.meta.epoch
+    return !this.#isRunning && this.#hash === '' && this.#epoch !== this.#s.role.meta.epoch
+  }
+
+  get #isRunning(): boolean {
+    return this.#isQueued || this.#machine !== undefined
   }
 
   get wantsSlice(): boolean {
@@ -100,6 +107,7 @@ export class StateHash {
   drop(): void {
     this.#machine?.release()
     this.#machine = undefined
+    this.#isQueued = false
     this.#index = 0
     this.#hash = ''
   }
@@ -121,8 +129,21 @@ export class StateHash {
     this.#begin()
   }
 
+  /** R10: the hash waits behind the pending entries, because finishing a long one at once would stall the replica. */
   #begin(): void {
+    const { due, supervision } = this.#s
+    this.#isQueued = true
+    due.add(this.#capture(this.#index))
+    // A supervised machine may run later entries as soon as they are admitted.
+    if (supervision === undefined) due.advance()
+    else due.settle()
+  }
+
+  *#capture(index: Index): Job {
     const s = this.#s
+    if (s.due.isSpent) yield
+    if (!this.#isQueued || index !== this.#index) return
+    this.#isQueued = false
     this.#machine = s.state.machine.hashing?.()
     if (this.#machine === undefined) this.#hash = stateHash(s)
     else this.#clerks = clerksHash(s)

@@ -128,7 +128,7 @@ export class VersionSwitch implements Task {
       answers.map(({ versions }) => versions),
       isSameCode,
     )
-    if (version === undefined) return
+    if (version === undefined || s.due.deferIfBehind(() => this.#decide())) return
     this.#log.switchTo(version)
     this.#settledRuns = -1
     // The next operation that needs a switch does not wait for the rest of this round.
