@@ -62,9 +62,9 @@ export class TokenRequests implements Task {
   onTokens(connection: ConnectionId, request: Request): void {
     const s = this.#s
     const { requestId, change, users } = request
-    if (this.#proposer.mayPropose && s.due.deferIfBehind(() => this.onTokens(connection, request))) return
     if (users !== undefined) return this.#onUsers(connection, requestId, parseUsersRequest(users))
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
+    if (s.due.deferIfBehind(() => this.onTokens(connection, request))) return
     const refusal = this.#refusalOf(connection, change)
     if (refusal !== undefined) {
       const denied = { kind: 'denied', requestId, ...refusal } as const
@@ -79,12 +79,13 @@ export class TokenRequests implements Task {
   }
 
   #onUsers(connection: ConnectionId, requestId: number, request: UsersRequest | string): void {
-    const { step } = this.#s
+    const { due, step } = this.#s
     // This is a denial, because any other answer would count as the proof of a valid token.
     if (typeof request === 'string')
       return step.reply(connection, { kind: 'denied', requestId, why: 'scope', message: request.slice(0, 200) })
     if (request.kind !== 'change') return this.#onUsersQuery(connection, requestId, request)
     if (!this.#proposer.mayPropose) return step.reply(connection, notLeading(requestId))
+    if (due.deferIfBehind(() => this.#onUsers(connection, requestId, request))) return
     const { refusal } = this.#permitFor(connection, request)
     if (refusal !== undefined)
       return this.#proposer.answerWhenSure(connection, { kind: 'denied', requestId, ...refusal })
