@@ -94,6 +94,10 @@ export class DueEntries {
     return true
   }
 
+  get deferredTasks(): number {
+    return this.#deferred.length
+  }
+
   get hasTasks(): boolean {
     return this.#tasks.length > 0 || this.#deferred.length > 0
   }

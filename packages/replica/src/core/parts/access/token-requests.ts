@@ -64,7 +64,7 @@ export class TokenRequests implements Task {
     const { requestId, change, users } = request
     if (users !== undefined) return this.#onUsers(connection, requestId, parseUsersRequest(users))
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
-    if (s.due.deferIfBehind(() => this.onTokens(connection, request))) return
+    if (this.#deferIfBehind(connection, requestId, () => this.onTokens(connection, request))) return
     const refusal = this.#refusalOf(connection, change)
     if (refusal !== undefined) {
       const denied = { kind: 'denied', requestId, ...refusal } as const
@@ -79,17 +79,25 @@ export class TokenRequests implements Task {
   }
 
   #onUsers(connection: ConnectionId, requestId: number, request: UsersRequest | string): void {
-    const { due, step } = this.#s
+    const { step } = this.#s
     // This is a denial, because any other answer would count as the proof of a valid token.
     if (typeof request === 'string')
       return step.reply(connection, { kind: 'denied', requestId, why: 'scope', message: request.slice(0, 200) })
     if (request.kind !== 'change') return this.#onUsersQuery(connection, requestId, request)
     if (!this.#proposer.mayPropose) return step.reply(connection, notLeading(requestId))
-    if (due.deferIfBehind(() => this.#onUsers(connection, requestId, request))) return
+    if (this.#deferIfBehind(connection, requestId, () => this.#onUsers(connection, requestId, request))) return
     const { refusal } = this.#permitFor(connection, request)
     if (refusal !== undefined)
       return this.#proposer.answerWhenSure(connection, { kind: 'denied', requestId, ...refusal })
     this.#hold(connection, requestId, { kind: 'users', id: request.id, change: request.change })
+  }
+
+  /** Requests wait before they are authorized, so their number is limited. The clients retry the others. */
+  #deferIfBehind(connection: ConnectionId, requestId: number, retry: () => void): boolean {
+    const { due, step } = this.#s
+    if (due.deferredTasks < ACCESS.maxJudged) return due.deferIfBehind(retry)
+    step.reply(connection, notLeading(requestId))
+    return true
   }
 
   #onUsersQuery(connection: ConnectionId, requestId: number, query: UsersQuery): void {
@@ -210,13 +218,18 @@ export class TokenRequests implements Task {
     const s = this.#s
     const { connection, requestId, change, until } = held
     if (!this.#proposer.mayPropose) return s.step.reply(connection, notLeading(requestId))
+    if (!this.#canStore(change) && s.step.now < until && s.versions.next !== undefined)
+      return void this.#held.push(held)
+    // The change needs the whole state, and so does a switch, which may still be waiting for it.
+    if (s.due.deferIfBehind(() => this.#goOn(held))) return
+    s.scheduler.activate(this)
     if (this.#canStore(change)) {
       const { index, result } = this.#proposer.changeTokens(change)
       this.#waiting.push({ index, connection, answer: this.#answer(requestId, result) })
-    } else if (s.step.now >= until || s.versions.next === undefined) {
+    } else {
       const problem = this.#switch.whyNot(needsUsersVersion(change) ? 'users and renewed tokens' : 'tokens')
       s.step.reply(connection, this.#answer(requestId, { problem }))
-    } else this.#held.push(held)
+    }
   }
 
   #answer(requestId: number, { problem, token, ordinal = 0, users }: TokenResult): Answer {
