@@ -166,7 +166,7 @@ const options = { ports: { bytes: nodeBytes, text: nodeText }, quick: true, plan
 for (let seed = first; seed <= seeds; seed++) {
   const { violation } = await (sequence ? runSequence(sequence, { ports: options.ports, seed }) : runSeed(seed, options))
   if (violation === undefined) continue
-  const message = violation.message.split('\\n')[0]
+  const message = violation.message.split('\\n')[0].slice(0, 1_000)
   console.log(JSON.stringify({ scenario: name, seed, invariant: violation.invariant, message }))
   process.exit(0)
 }

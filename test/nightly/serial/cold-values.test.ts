@@ -53,14 +53,33 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
 
   // This entry reads every value before the next one is applied, and so counts as a stall.
   const { ID } = await etcd.call('grant', { TTL: 3 })
-  const stalls = etcd.call('deleteRange', { ...all, prev_kv: true })
+  const stalls = etcd.call('txn', {
+    compare: [{ ...all, target: VALUE, result: GREATER, value: b64('!') }],
+    success: [{ request_put: { key: b64('first') } }],
+  })
   // These need the whole state, as does the version switch that the first lease causes.
   const [verified, tokens] = [coppice('verify'), coppice('token', 'list')]
   while ((await Promise.race([stalls, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
-  expect(await stalls).toMatchObject({ deleted: String(KEYS) })
+  expect(await stalls).toMatchObject({ succeeded: true })
   const lease = await etcd.call('timeToLive', { ID })
   expect(await cluster.whole(), (await coppice('epochs')).out).toBe(epoch)
   expect(lease).toMatchObject({ grantedTTL: '3' })
   expect(await verified).toMatchObject({ code: 0 })
   expect((await tokens).err).toContain('not secured')
+
+  // Only the reply of this entry needs the values, so later entries do not wait for it.
+  const { kvs } = await etcd.call('range', all)
+  const second = await db.lock('second', { ttl: 3_000 })
+  const renewed = { ID: (await etcd.call('grant', { TTL: 3 })).ID }
+  const deletes = etcd.call('deleteRange', { ...all, prev_kv: true })
+  for (puts = 0; (await Promise.race([deletes, sleep(10)])) === undefined; puts++)
+    await Promise.all([db.kv.put('small', 'x'), etcd.call('keepAlive', renewed)])
+  expect((await deletes).prev_kvs).toEqual(kvs)
+  expect(second.signal.reason).toBeUndefined()
+  expect(puts).toBeGreaterThan(20)
+
+  // Without other replies, the gateway retransmits its request while the values are read.
+  await model.write(db, upTo(2 * KEYS))
+  expect((await etcd.call('deleteRange', { ...all, prev_kv: true })).prev_kvs).toHaveLength(2 * KEYS)
+  expect(await cluster.whole()).toBe(epoch)
 })

@@ -7,6 +7,8 @@ import type { Prng } from '../kernel/prng.js'
 export class JournalDisk {
   /** A factor on the latency. */
   slowness = 1
+  /** Added to the latency of reads. */
+  readDelayMs = 0
   /** While it is set, no value can be written. */
   isFull = false
   /** The number of reads, and of crashes that damaged the journal's tail. */
@@ -32,7 +34,7 @@ export class JournalDisk {
     // The disk changes its speed, so that values are read both at once and in the background.
     if (!('id' in request)) this.content.values.isFast = this.slowness === 1 && this.#random.chance(0.5)
     const duration = this.#latencyMs * this.slowness * this.#random.exponential(request.op.startsWith('sync') ? 3 : 0.3)
-    const at = (isRead ? this.#kernel.now : Math.max(this.#kernel.now, this.#busyUntil)) + duration
+    const at = (isRead ? this.#kernel.now + this.readDelayMs : Math.max(this.#kernel.now, this.#busyUntil)) + duration
     if (isRead) this.reads++
     else this.#busyUntil = at
     const crashes = this.#crashes

@@ -3,6 +3,7 @@ import type { MutantDefinition } from './mutant.js'
 
 const STORE = 'journal/values/value-store'
 const REPAIR = 'values-are-repaired'
+const COLD = 'values-of-a-reply-are-cold'
 const HISTORY = 'journal-arrives-with-a-snapshot-with-values'
 
 function mutant(
@@ -51,6 +52,21 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'parts/history/block-source',
     'block.length < length',
     'true',
+  ]),
+  mutant('V3', 'a reply is sent without its cold values', COLD, [
+    'parts/writes/operations',
+    'coldGaps.length === 0',
+    'true',
+  ]),
+  mutant('V3', 'a retry does not wait for a cold reply', COLD, [
+    'parts/writes/cold-replies',
+    '!this.#recipients.has(segment)',
+    'true',
+  ]),
+  mutant('V3', 'ordered replies overtake a cold one', COLD, [
+    'parts/writes/operations',
+    'segment.first + segment.count - 1',
+    '0',
   ]),
   mutant('V4', 'the values of the open block are reclaimed', HISTORY, [
     'journal/journal-io',

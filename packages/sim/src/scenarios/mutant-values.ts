@@ -1,4 +1,5 @@
 // Directed scenarios about the value files: crashes, transfers, conversion, and disks that are damaged, full or slow.
+import { MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { damagedValuesOf } from '../oracle/journals.js'
@@ -171,6 +172,26 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       check((await readAll(reader)) === KEYS.length, 'I10', () => 'a new value is not served')
     },
     PLAN,
+  ),
+  // A failed comparison returns a large value, which is read for so long that the client retransmits its request.
+  scripted(
+    'values-of-a-reply-are-cold',
+    async (s) => {
+      const [asker, other] = [s.client('asker'), s.client('other')]
+      await asker.put('large', 10_000, MAX_STORED_REPLY_BYTES + 1)
+      await s.sleep(200)
+      Object.assign(s.members[0]!.journalDisk, { slowness: 2, readDelayMs: 2_500 })
+      await fill(s, 1)
+      const ended: string[] = []
+      const tag = s.fresh()
+      const compared = asker.calls.condPut('large', null, tag, tag, 10_000).then((ending) => ended.push(ending))
+      await s.sleep(100)
+      const later = asker.put('later').then(() => ended.push('later'))
+      await other.put('other').then(() => ended.push('other'))
+      await Promise.all([compared, later])
+      check(ended.join() === 'other,mismatch,later', 'I10', () => `the calls end in the order ${ended.join()}`)
+    },
+    { ...PLAN, changeLogBytes: 1_000_000 },
   ),
   scripted(
     'values-wait-for-a-full-disk',

@@ -23,11 +23,17 @@ import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
 import type { Journal } from '../journal/journal.js'
+import type { Gap } from '../journal/values/packing.js'
 import { DamagedValueError, type ValueStore } from '../journal/values/value-store.js'
 import type { Slicing, Job } from './slicing.js'
 import type { Asker, StateMachine } from './state-machine.js'
 import type { Supervision } from './supervision.js'
 import { ASKERS_LOG_FORMAT, type Versions } from './versions.js'
+
+/** What happens to a reply that is too large to store and needs stored values. See `coldGaps` for `defer`. */
+type LargeReplies = 'drop' | 'complete' | 'defer'
+
+const NO_GAPS: readonly Gap[] = []
 
 export class Applier {
   readonly versions: Versions
@@ -48,6 +54,8 @@ export class Applier {
    * except where a reply was too large to store.
    */
   fullReplies: Uint8Array = new Uint8Array(0)
+  /** The values that `fullReplies` lacks because the disk is slow. The caller must fill them in. */
+  coldGaps = NO_GAPS
 
   constructor(
     machine: StateMachine,
@@ -109,7 +117,7 @@ export class Applier {
                 firstIncomplete,
                 bytes,
                 opsStart,
-                false,
+                'drop',
               )
             }
             break
@@ -162,7 +170,7 @@ export class Applier {
   /**
    * Executes a run (consecutive requests of one clerk) whose first request is the log entry at `index`. Returns the
    * stored replies of the executed requests. Returns undefined if no request was executed, in which case the entries
-   * change nothing. Unless they `areSent`, replies that are too large to store may be dropped at once.
+   * change nothing.
    */
   *requests(
     session: ClerkSession,
@@ -173,8 +181,9 @@ export class Applier {
     firstIncomplete: RequestId,
     buffer: Uint8Array,
     opsStart: number,
-    areSent = true,
+    large: LargeReplies = 'complete',
   ): Job<Segment | undefined> {
+    this.coldGaps = NO_GAPS
     const split = this.#split
     session.split(first, count, firstIncomplete, split)
     if (split.problem !== '' || split.knownTo >= split.newTo) return undefined
@@ -216,13 +225,14 @@ export class Applier {
           if (rest !== undefined) yield* rest
         }
         const length = out.length - head - 5
+        const isLarge = length > MAX_STORED_REPLY_BYTES
         // Drop a large reply, which would not be stored anyway. Otherwise a batch of small operations could produce
         // more reply bytes than fit in memory, and crash every replica that applies the batch.
-        let isDropped = length > MAX_STORED_REPLY_BYTES && out.length > MAX_MESSAGE_BYTES
+        let isDropped = isLarge && out.length > MAX_MESSAGE_BYTES
         if (values !== undefined && values.reply.gaps.length > 0) {
-          isDropped ||= length > MAX_STORED_REPLY_BYTES && !areSent
+          isDropped ||= isLarge && large === 'drop'
           if (isDropped) values.reply.take()
-          else isDropped = !(yield* completeUnlessDamaged(values))
+          else isDropped = !(yield* this.#completeUnlessDamaged(values, isLarge && large === 'defer'))
         }
         if (isDropped) {
           out.length = head + 5
@@ -231,7 +241,7 @@ export class Applier {
         } else {
           out.buffer[head] = REPLY_OK
           writeU32(out.buffer, head + 1, length)
-          if (length > MAX_STORED_REPLY_BYTES) tooLarge = true
+          if (isLarge) tooLarge = true
         }
       }
       at += 4 + n
@@ -239,6 +249,18 @@ export class Applier {
     this.fullReplies = out.take()
     const bytes = tooLarge ? withoutLargeReplies(this.fullReplies) : this.fullReplies
     return stored(session, knownTo, newTo, index + (knownTo - first), 1, bytes)
+  }
+
+  /** V3: a damaged value that only a reply needs costs that reply, and is then repaired. */
+  *#completeUnlessDamaged(values: ValueStore, mayDefer: boolean): Job<boolean> {
+    try {
+      this.coldGaps = this.coldGaps.concat(yield* values.completeReply(mayDefer))
+      return true
+    } catch (error) {
+      if (!(error instanceof DamagedValueError)) throw error
+      values.suspect(error.value)
+      return false
+    }
   }
 
   /**
@@ -304,18 +326,6 @@ export class Applier {
     session.forgetBelow(firstIncomplete)
     const { knownTo, newTo } = split
     return stored(session, knownTo, newTo, index, 0, skippedReplies(newTo - knownTo))
-  }
-}
-
-/** V3: a damaged value that only a reply needs costs that reply, and is then repaired. */
-function* completeUnlessDamaged(values: ValueStore): Job<boolean> {
-  try {
-    yield* values.completeReply()
-    return true
-  } catch (error) {
-    if (!(error instanceof DamagedValueError)) throw error
-    values.suspect(error.value)
-    return false
   }
 }
 

@@ -205,13 +205,19 @@ export class ValueStore {
     this.readInto(value, out.buffer, at)
   }
 
-  /** Fills the gaps of the reply in progress, as `read` does. It may be paused after each. */
-  *completeReply(): Generator<void, void, void> {
+  /**
+   * Fills the gaps of the reply in progress, as `read` does. It may be paused after each. With `mayDefer`, it returns
+   * those that would wait for a slow disk instead.
+   */
+  *completeReply(mayDefer = false): Generator<void, Gap[], void> {
     const { out } = this.reply
+    const cold: Gap[] = []
     for (const gap of this.reply.take()) {
-      this.readInto(gap, out!.buffer, gap.at)
+      if (!mayDefer || !this.isSlow) this.readInto(gap, out!.buffer, gap.at)
+      else if (!this.fromMemory(gap, out!.buffer, gap.at)) cold.push(gap)
       yield
     }
+    return cold
   }
 
   /** Fills the gaps whose values are in memory or on a fast disk, and returns the others. */

@@ -1,7 +1,7 @@
 // Admits the new operations of a clerk's message (PROTOCOL 5 R4, R5). Each operation is validated, gets a log index and
 // is copied into the open record. The first one that fails a check is rejected with the reason.
 import { MAX_RECORD_BYTES, MAX_RECORD_ENTRIES, readU32 } from '@coppice/protocol'
-import type { ClerkId, ConnectionId, RequestId, RequestsMessage } from '@coppice/protocol'
+import type { ConnectionId, RequestId, RequestsMessage } from '@coppice/protocol'
 import { refusalOf } from '../../state/tokens/permit.js'
 import type { Permit, Refusal } from '../../state/tokens/permit.js'
 import type { OpenRecord, RecordContents } from '../../storage/log/open-record.js'
@@ -169,16 +169,20 @@ export class Operations {
     const opsStart = open.requests(clerkId, first, firstIncomplete, count, m.ops.buffer, start, end)
     s.log.nextIndex = index + count
     if (s.supervision !== undefined) s.recovered.applier.expect(session, index, elapsedMs, count, m.ops.buffer, start)
+    // No barrier would hold back the rest of an ordered message.
+    const mayDefer = m.ordered !== true || first + count === m.firstRequestId + m.count
     // The record is sent before it is applied, unless the state machine is supervised.
-    const apply = (bytes: Uint8Array): Job<Segment | undefined> =>
-      s.state.applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart)
+    const apply = (bytes: Uint8Array): Job<Segment | undefined> => {
+      const large = mayDefer && this.#pending.cold.hasSpace ? 'defer' : 'complete'
+      return s.state.applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart, large)
+    }
     this.#unapplied += count
-    s.due.run(clerkId, this.#applyRun(connection, clerkId, count, contents, apply))
+    s.due.run(clerkId, this.#applyRun(connection, session, count, contents, apply))
   }
 
   *#applyRun(
     connection: ConnectionId,
-    clerkId: ClerkId,
+    session: ClerkSession,
     count: number,
     contents: RecordContents,
     apply: (bytes: Uint8Array) => Job<Segment | undefined>,
@@ -187,7 +191,15 @@ export class Operations {
     const segment = yield* apply(contents.closed ?? this.#open.buffer)
     contents.isBorrowed = false
     this.#unapplied -= count
-    if (segment !== undefined) this.#pending.addReplies(connection, clerkId, segment, this.#s.state.applier.fullReplies)
+    if (segment === undefined) return
+    const { clerkId } = session
+    const { fullReplies, coldGaps } = this.#s.state.applier
+    if (coldGaps.length === 0) return this.#pending.addReplies(connection, clerkId, segment, fullReplies)
+    // The replies to later ordered requests would overtake these.
+    session.barrier = Math.max(session.barrier, segment.first + segment.count - 1)
+    this.#pending.cold.add(connection, segment, fullReplies, coldGaps, (to, bytes) =>
+      this.#pending.addLateReplies(to, clerkId, { ...segment, bytes }),
+    )
   }
 
   #allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {

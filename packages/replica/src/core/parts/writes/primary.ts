@@ -23,7 +23,7 @@ import { Operations } from './operations.js'
 import type { PendingReplies } from './pending-replies.js'
 import type { Proposer } from './proposer.js'
 import type { Replication } from './replication.js'
-import { movedMessage, refusedMessage, storedReplies } from './replies.js'
+import { movedMessage, refusedMessage } from './replies.js'
 import { Trouble } from './trouble.js'
 import { isBeforeBarrier, waitMessage } from './write-order.js'
 import type { WritesByZone } from './writes-by-zone.js'
@@ -69,7 +69,7 @@ export class Primary {
     this.#pending = pending
     this.#proposer = proposer
     this.#operations = new Operations(s, proposer, replication, pending, writes)
-    this.trouble = new Trouble(s, replication)
+    this.trouble = new Trouble(s, replication, pending.cold)
     this.machineTime = new MachineTime(s, proposer, this.trouble)
   }
 
@@ -253,14 +253,12 @@ export class Primary {
    * when they were first executed.
    */
   #answerKnown(connection: ConnectionId, session: ClerkSession, from: RequestId, to: RequestId): void {
-    const proof = this.#proposer.proofFor(connection)
+    const recipient = { connection, proof: this.#proposer.proofFor(connection) }
     for (const segment of session.segments) {
       const first = Math.max(from, segment.first)
       const end = Math.min(to, segment.first + segment.count)
-      if (first >= end) continue
-      const part = partOf(segment, first, end)
-      for (const { lastIndex, message } of storedReplies(this.#s, session.clerkId, part, part.bytes))
-        this.#pending.addDuplicate(Math.max(lastIndex, proof), connection, message)
+      if (first < end && !this.#pending.cold.redirect(segment, recipient))
+        this.#pending.addLateReplies(recipient, session.clerkId, partOf(segment, first, end))
     }
   }
 
