@@ -82,6 +82,17 @@ test('a message before the handshake closes the link with the reason', async () 
   expect(closed).toEqual({ code: 1002, reason: 'bad frame: the first frame must be the handshake' })
 })
 
+test('a client that leaves before its handshake is not logged as refused, but a bad first frame is', async () => {
+  const server = await startReplicaWire('r1')
+  const leaving = new RawClient(server.address)
+  await leaving.opened
+  leaving.ws.terminate()
+  await leaving.closed
+  await good(server.address)
+  await new RawClient(server.address).hello({ group: 7 })
+  expect(await server.log.next()).toMatchObject({ event: 'linkRefused', reason: expect.stringContaining('bad frame') })
+})
+
 test('a malformed handshake closes the link and names the field', async () => {
   const closed = await refusedWith((raw) => void raw.hello({ group: 7 }), false)
   expect(closed).toEqual({ code: 1002, reason: 'bad frame: invalid handshake: malformed group' })

@@ -143,6 +143,8 @@ export class Link {
   /** The progress of the channel's handshake slot at the last beat. */
   #slotProgress = 0
   #failure = ''
+  /** @internal Whether the channel has ended without an error. It is set before the owner's `onClose` is called. */
+  hasPeerLeft = false
   #isRefused = false
 
   /**
@@ -472,6 +474,7 @@ export class Link {
 
   #onChannelClose(code: number, reason: string): void {
     this.#cancelCut?.()
+    this.hasPeerLeft = this.#state !== 'closed' && this.#failure === ''
     const why = this.#failure || reason || `connection closed (${code})`
     this.#finish(why, this.#isRefused ? { code: 'NOT_PROVED', reason: why } : undefined, CLOSE_NORMAL)
   }

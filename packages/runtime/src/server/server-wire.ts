@@ -343,9 +343,9 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
       onProgress: () => this.#bindings.onProgress(link.theirs!),
       onClose: (_, reason, refusal) => {
         this.#unidentified.delete(link)
+        if (role !== undefined) return role.onClose(reason)
         // Log a bad first frame or a refusal here, because a connection has no handler until its hello is accepted.
-        if (role === undefined) this.#noteRefused(from, reason, refusal)
-        else role.onClose(reason)
+        if (!link.hasPeerLeft) this.#noteRefused(from, reason, refusal)
       },
     })
     this.#unidentified.add(link)
