@@ -30,7 +30,7 @@ import type { Asker, StateMachine } from './state-machine.js'
 import type { Supervision } from './supervision.js'
 import { ASKERS_LOG_FORMAT, type Versions } from './versions.js'
 
-/** What happens to a reply that is too large to store and needs stored values. See `coldGaps` for `defer`. */
+/** The handling of a reply that is too large to store and needs stored values. See `coldGaps` for `defer`. */
 type LargeReplies = 'drop' | 'complete' | 'defer'
 
 const NO_GAPS: readonly Gap[] = []
