@@ -10,13 +10,14 @@ const RELEASES = [
   { release: '0.4.0', vkv: 8, log: 6 },
   { release: '0.5.0', vkv: 8, log: 7 },
   { release: '0.6.0', vkv: 9, log: 8 },
+  { release: '0.7.0', vkv: 10, log: 8 },
 ] as const
 
 /** The version number of this release of Coppice, or of an earlier one. */
-export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0'
+export type Release = '0.1.0' | '0.2.0' | '0.3.0' | '0.4.0' | '0.5.0' | '0.6.0' | '0.7.0' | '0.8.0'
 
 /** @internal The version number of this release. */
-export const THIS_RELEASE = '0.7.0' satisfies Release
+export const THIS_RELEASE = '0.8.0' satisfies Release
 
 /**
  * The earlier releases, oldest first.
@@ -30,7 +31,7 @@ export const EARLIER_RELEASES: readonly Release[] = RELEASES.map(({ release }) =
  */
 export function releasesReading(name: string): Release[] {
   // A replica names the format of its store only if it has value files.
-  if (name === 'store/4') return []
+  if (name === 'store/4') return EARLIER_RELEASES.filter(readsValueFiles)
   const vkv = Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
   return RELEASES.filter((each) => vkv <= each.vkv && log <= each.log).map(({ release }) => release)
@@ -41,7 +42,19 @@ export function releasesReading(name: string): Release[] {
  * @internal
  */
 export function readsTimeoutBounds(release: Release): boolean {
-  return release === THIS_RELEASE || EARLIER_RELEASES.indexOf(release) >= EARLIER_RELEASES.indexOf('0.4.0')
+  return isAtLeast(release, '0.4.0')
+}
+
+/**
+ * Whether a release can open a replica's store that has value files.
+ * @internal
+ */
+export function readsValueFiles(release: Release): boolean {
+  return isAtLeast(release, '0.7.0')
+}
+
+function isAtLeast(release: Release, first: Release): boolean {
+  return release === THIS_RELEASE || EARLIER_RELEASES.indexOf(release) >= EARLIER_RELEASES.indexOf(first)
 }
 
 /**

@@ -189,6 +189,7 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older config leader may keep a primary that its peers cannot dial.
     dialFailures: unknown,
   },
+  13: {},
 }
 
 /**

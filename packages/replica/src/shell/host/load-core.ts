@@ -1,5 +1,5 @@
 // Builds a core from the disk, at startup and again on `reload`.
-import { THIS_RELEASE } from '@coppice/protocol'
+import { readsValueFiles, THIS_RELEASE } from '@coppice/protocol'
 import { monotonicMs, nextTurn, nodeBytes, systemClock } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
@@ -63,7 +63,7 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
       : undefined
   const disk = machine?.journalUser?.values && (await store.journal?.values?.restart(loading.valueHost))
   const { holdVersion = THIS_RELEASE } = loading.options
-  if (holdVersion !== THIS_RELEASE && store.journal?.values?.isInUse() === true)
+  if (!readsValueFiles(holdVersion) && store.journal?.values?.isInUse() === true)
     logger.warn(`${store.path} already has value files, which ${holdVersion} cannot read`)
   const options = {
     ...loading.options,

@@ -1,6 +1,6 @@
 // Moves the large values of snapshot chunks that come from another replica or from a backup to the value files (PROTOCOL 7
 // V1), so that they never have to fit into memory.
-import { THIS_RELEASE, type BytesPort } from '@coppice/protocol'
+import { readsValueFiles, THIS_RELEASE, type BytesPort } from '@coppice/protocol'
 import type { ReplicaOptions } from '../../io.js'
 import { PIECE_MACHINE } from '../../journal/pieces.js'
 import { bytesIn, gapAt, pack } from '../../journal/values/packing.js'
@@ -14,7 +14,7 @@ export function valueStoreFor(
   { values, holdVersion = THIS_RELEASE }: Pick<ReplicaOptions, 'values' | 'holdVersion'>,
   bytes: BytesPort,
 ): ValueStore | undefined {
-  return values && machine.journalUser?.values && new ValueStore(values, bytes, holdVersion !== THIS_RELEASE)
+  return values && machine.journalUser?.values && new ValueStore(values, bytes, !readsValueFiles(holdVersion))
 }
 
 export class ChunkPacker {
