@@ -43,6 +43,9 @@ export class ValueStore {
   atSnapshot = { storedBytes: 0, releasedBytes: 0 }
   /** The free disk space, without any space that the store could give up. */
   freeDiskBytes = Infinity
+  /** The numbers of reads that found their value in memory, and of those that did not. */
+  cacheHits = 0
+  cacheMisses = 0
   /** Counts synchronous reads, in the units of `Slicing.work`. */
   work = 0
   /** The addresses of the state's damaged values that no other server could supply. */
@@ -257,11 +260,13 @@ export class ValueStore {
     const cached = this.#cache.get(value.address) ?? this.#ahead?.get(value.address)
     if (cached === undefined) return this.writer.copy(value, into, at)
     assert(cached.length === value.length, 'an address names one value')
+    this.cacheHits++
     into.set(cached, at)
     return true
   }
 
   #fromDisk(value: ValueRef, into: Uint8Array, at: number): boolean {
+    this.cacheMisses++
     this.#disk.read(value, into, at)
     this.work += this.isFast ? VALUES.readWork : SLICE.work
     return this.matches(value, into, at)
