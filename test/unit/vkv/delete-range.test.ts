@@ -116,6 +116,8 @@ test('each added custom type exists in all versions', () => {
     'vkv/9 own/1',
     'vkv/10',
     'vkv/10 own/1',
+    'vkv/11',
+    'vkv/11 own/1',
   ])
 })
 

@@ -29,4 +29,4 @@ export const SINCE_OWN_LIFETIMES = 10
 export const SINCE_GRACE = 10
 
 /** The newest version that this program has. */
-export const NEWEST_VERSION = 10
+export const NEWEST_VERSION = 11
