@@ -71,6 +71,7 @@ export class FakeReplica {
   readonly #writes = new Map<string, number>()
   #writesEpoch = 0
   group = 'main'
+  address: string | undefined
   digest = 'fake'
   /** Whether the replica is quiescent. Once a leader has learned that, the replica reports only when asked. */
   quiescent = false
@@ -95,7 +96,7 @@ export class FakeReplica {
 
   get entry(): ServerEntry {
     const { id, storeId, zone } = this
-    return { id, storeId, address: `${id}:1`, ...(zone === undefined ? {} : { zone }) }
+    return { id, storeId, address: this.address ?? `${id}:1`, ...(zone === undefined ? {} : { zone }) }
   }
 
   countWrites(zone: string, operations: number): void {

@@ -375,6 +375,8 @@ export class Leadership {
     this.#alarm.touch(request.group)
     const controller = this.#controllerByGroup.get(request.group)
     if (controller !== undefined) {
+      // `coppice size` waits until the members of all groups are on the hosts that vote.
+      if (request.size !== undefined) for (const each of this.#controllerByGroup.values()) each.forgetFailures()
       controller.onAdmin(connection, request)
       return 'taken'
     }

@@ -32,6 +32,8 @@ export class Fleet {
   readonly board: Switchboard
   readonly around: Surroundings
   readonly hosts: SupervisedHost[] = []
+  /** Receives the events of all servers. */
+  onEvent: Surroundings['onEvent'] = () => undefined
   readonly #trace: Trace
   #changes = 0
 
@@ -49,6 +51,7 @@ export class Fleet {
     const router = (network.router = new GroupRouter(this))
     const onEvent: Surroundings['onEvent'] = (id, name, fields) => {
       if (trace.enabled) this.note(id, `${name} ${Object.entries(fields).map(describeField).join(' ')}`)
+      this.onEvent(id, name, fields)
       this.hostOf(id).onEvent(id, name)
     }
     const board = (this.board = new Switchboard({ kernel, network, onEvent }))

@@ -8,6 +8,7 @@ import { observerOf } from '../hosts/observer.js'
 import { check } from '../kernel/violation.js'
 import { Condition } from './condition.js'
 import type { Fleet } from './fleet.js'
+import { Returns } from './returns.js'
 import type { SupervisedHost } from './supervised-host.js'
 import { Writes } from './writes.js'
 
@@ -26,6 +27,7 @@ export class Judge {
   /** How often rule 1 applied, and the longest time until the groups then served. */
   readonly stats = { checks: 0, slowestMs: 0 }
   readonly #fleet: Fleet
+  readonly #returns: Returns
 
   readonly observer = observerOf({
     sentByConfig: (_, message) => {
@@ -38,6 +40,7 @@ export class Judge {
 
   constructor(fleet: Fleet) {
     this.#fleet = fleet
+    this.#returns = new Returns(fleet)
     this.condition = new Condition(fleet)
     this.groups = fleet.groups.map((group) => new Writes(group, fleet, this.condition))
   }
@@ -137,6 +140,8 @@ export class Judge {
     if (this.#mustRejoin) {
       const incomplete = (): Writes | undefined => this.groups.find((writes) => !isWhole(writes, intact()))
       await fleet.until(REJOIN_MS, () => incomplete() === undefined)
+      await fleet.until(this.#longestHoldMs(intact()), () => incomplete() === undefined)
+      this.#returns.check()
       const group = this.#mustRejoin ? incomplete()?.group : undefined
       check(group === undefined, 'not-rejoined', () => {
         return `hosts ${numbersOf(intact())} are intact, but ${group} has the members ${fleet.chosen(group!)?.members.join(', ')}`
@@ -148,6 +153,17 @@ export class Judge {
     condition.onMembers(this.#mustRejoin ? intact().filter(({ isVoter, isFull }) => isVoter && !isFull) : [])
     if (fleet.hosts.some(({ directory }) => condition.outdated.has(directory))) return
     for (const writes of this.groups) if (writes.lacking.length === 0) writes.mayHaveForked = false
+  }
+
+  /** The further time for which spares may keep the places of these hosts. A vacant place allows none. */
+  #longestHoldMs(hosts: readonly SupervisedHost[]): number {
+    const holds = this.groups.flatMap(({ group }) => {
+      const { members = [], wanted } = this.#fleet.chosen(group) ?? {}
+      const ids = hosts.filter(({ isVoter }) => isVoter).map((host) => host.replica(group).id)
+      const replaced = members.length === wanted ? ids.filter((id) => !members.includes(id)) : []
+      return replaced.map((id) => this.#returns.longestHoldMs(group, id))
+    })
+    return Math.max(0, ...holds)
   }
 
   #areAddressesStored(hosts: readonly SupervisedHost[]): boolean {

@@ -165,6 +165,13 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'a host that keeps failing displaces a spare',
+    rule: 'S5',
+    edits: [{ file: 'configsvc/dist/core/group/size.js', find: '!isHeldBack(id)', replace: 'true' }],
+    scenario: 'host-fails-again-after-its-return',
+    seeds: 1,
+  },
+  {
     name: 'a server on standby loses its id',
     rule: 'P9',
     edits: [{ file: 'configsvc/dist/core/config-server-changes.js', find: 'p.standby ?', replace: 'false ?' }],

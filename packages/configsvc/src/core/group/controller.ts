@@ -249,6 +249,11 @@ export class GroupController {
     this.#maybeBegin()
   }
 
+  /** S5: lets the members move back to hosts that have failed repeatedly. */
+  forgetFailures(): void {
+    this.#slow.probation.forgetFailures()
+  }
+
   onClientGone(connection: ConnectionId): void {
     this.#operators.onClientGone(connection)
   }
@@ -515,8 +520,10 @@ export class GroupController {
       for (const id of members) this.detector.markWhole(id)
       for (const [id, offence] of plan.removes ?? [])
         if (this.detector.hasContact(id)) this.#slow.probation.add(now, id, offence)
-      if (plan.cause === 'leave')
-        for (const id of running.members) if (!members.includes(id)) this.#expectedBack.add(now, id)
+      for (const id of running.members.filter((each) => !members.includes(each))) {
+        if (plan.cause === 'leave') this.#expectedBack.add(now, id)
+        if (plan.cause === 'failover' || plan.removes?.has(id) === true) this.#slow.probation.addFailure(now, id)
+      }
       const tookMs = now - running.begunAt
       this.#host.out.event('attemptActivated', { group, epoch, members, start, cause: plan.cause, tookMs })
       if (plan.adminId !== undefined) this.#operators.concludeFrom(result.state, plan.adminId)

@@ -2,7 +2,7 @@
 // broken server would be added and removed indefinitely. Like all of the leader's observations, it is not stored.
 import { assert, backoffMs, CURRENT_MS } from '@coppice/protocol'
 import type { Millis, NodeId } from '@coppice/protocol'
-import { MARGIN, PROBATION, SLOW_PROBATION } from '../tuning.js'
+import { DISPLACING_PROBATION, MARGIN, PROBATION, SLOW_PROBATION } from '../tuning.js'
 
 /** A server that `failed` to join only has to wait. One that was removed must keep pace for its whole period. */
 export type Offence = 'failed' | 'silent' | 'stuck' | 'slow'
@@ -18,10 +18,20 @@ interface Term {
   keptPaceSince: Millis
 }
 
+/** The failures of a server while it was a member. */
+interface Failures {
+  readonly times: number
+  /** How long the server must run before it may displace a healthy member. */
+  readonly forMs: Millis
+  /** The end of that period, unless the server fails again. */
+  until: Millis
+}
+
 export class Probation {
   readonly #termById = new Map<NodeId, Term>()
   /** The last term for lag, and the last one for another offence. Each kind counts its own relapses. */
   readonly #lastByKind = { slow: new Map<NodeId, Term>(), other: new Map<NodeId, Term>() }
+  readonly #failuresById = new Map<NodeId, Failures>()
 
   add(now: Millis, id: NodeId, offence: Offence): void {
     const [before, cleanMs] = [this.#termById.get(id), now - this.until(id)]
@@ -30,8 +40,7 @@ export class Probation {
     const { firstMs, longestMs } = offence === 'slow' ? SLOW_PROBATION : PROBATION
     if (before !== undefined) before.until = Math.min(before.until, now)
     const lastById = this.#lastByKind[offence === 'slow' ? 'slow' : 'other']
-    const last = lastById.get(id)
-    const times = last !== undefined && now - last.until < MARGIN * longestMs ? last.times + 1 : 1
+    const times = timesInARow(now, lastById.get(id), longestMs)
     const forMs = backoffMs(times - 1, firstMs, longestMs)
     const until = offence === 'failed' ? now + forMs : Infinity
     const term = { offence, since: now, times, forMs, until, keptPaceSince: Infinity }
@@ -42,6 +51,29 @@ export class Probation {
   /** The time from which `id` may be used again. It is Infinity while the server has yet to show that it keeps pace. */
   until(id: NodeId): Millis {
     return this.#termById.get(id)?.until ?? -Infinity
+  }
+
+  /** Records that a member was removed for a fault of any kind. The first one may have been a reboot, and is free. */
+  addFailure(now: Millis, id: NodeId): void {
+    const { firstMs, longestMs } = DISPLACING_PROBATION
+    const times = timesInARow(now, this.#failuresById.get(id), longestMs)
+    const forMs = times === 1 ? 0 : backoffMs(times - 2, firstMs, longestMs)
+    this.#failuresById.set(id, { times, forMs, until: now + forMs })
+  }
+
+  /** The time from which `id` may take the place of a healthy member. For a vacant place, `until` applies. */
+  displacesFrom(id: NodeId): Millis {
+    return Math.max(this.until(id), this.#failuresById.get(id)?.until ?? -Infinity)
+  }
+
+  /** Starts the period before `displacesFrom` again for each server that is down. */
+  observeOutages(now: Millis, isAlive: (id: NodeId) => boolean): void {
+    for (const [id, failures] of this.#failuresById)
+      if (now < failures.until && !isAlive(id)) failures.until = now + failures.forMs
+  }
+
+  forgetFailures(): void {
+    this.#failuresById.clear()
   }
 
   /** The time until which the place of a watched server is kept, because it has far less to copy than a spare. */
@@ -65,7 +97,7 @@ export class Probation {
 
   /** Forgets the faults of an earlier store with this id. */
   forget(id: NodeId): void {
-    for (const byId of [this.#termById, ...Object.values(this.#lastByKind)]) byId.delete(id)
+    for (const byId of [this.#termById, this.#failuresById, ...Object.values(this.#lastByKind)]) byId.delete(id)
   }
 
   /** Ends the probation of a watched server. */
@@ -74,4 +106,9 @@ export class Probation {
     assert(term?.until === Infinity, 'a probation ends once')
     term.until = now
   }
+}
+
+/** Counts a fault as a relapse if the period of the last one has ended only recently. */
+function timesInARow(now: Millis, last: Term | Failures | undefined, longestMs: Millis): number {
+  return last !== undefined && now - last.until < MARGIN * longestMs ? last.times + 1 : 1
 }

@@ -21,10 +21,14 @@ export function followSize({ chosen, size, detector, now, probation }: Situation
   const candidates = votingHostsFirst(chosen, [...members, ...spares.filter((id) => now >= probation.until(id))])
   // `wanted` rises only together with the members, because a failover needs a majority of `wanted`.
   const count = Math.min(size, Math.max(wanted, sizeFor(Math.min(configServers.length, candidates.length))))
-  const best = candidates.slice(0, count)
+  // S5: each failure of a member stops writes, so a host that keeps failing displaces nobody.
+  const isHeldBack = (id: NodeId): boolean => !members.includes(id) && now < probation.displacesFrom(id)
+  const best = candidates.filter((id) => count !== wanted || !isHeldBack(id)).slice(0, count)
   const joining = best.filter((id) => !members.includes(id))
   if (count === wanted && (joining.length === 0 || members.length < wanted)) {
-    const later = spares.map((id) => probation.until(id)).filter((until) => until > now && until < Infinity)
+    const later = spares
+      .flatMap((id) => [probation.until(id), ...(isOnVotingHost(chosen, id) ? [probation.displacesFrom(id)] : [])])
+      .filter((until) => until > now && until < Infinity)
     return { ...NOTHING, waitUntil: later.length > 0 ? Math.min(...later) : undefined }
   }
   const next = [...members.filter((id) => best.includes(id)), ...joining]

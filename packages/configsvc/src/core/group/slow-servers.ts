@@ -49,6 +49,7 @@ export class SlowServers {
       ...this.probation.watched.flatMap((each) => this.#observe(each)),
     ]
     this.#comparedAt = now
+    this.probation.observeOutages(now, (id) => detector.alive(now, id))
     const standbys = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
     const learn = { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, standby: true } as const
     for (const id of standbys)
