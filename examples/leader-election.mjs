@@ -38,8 +38,10 @@ async function main() {
 async function candidate(name) {
   const db = await connect(url, { timeout: '60s' })
   // Waits until this process is the leader. Observers of the election see the value.
-  const lead = await db.elect(NAME, { ttl: '3s', value: name })
+  const lead = await db.elect(NAME, { ttl: '3s', value: name, wait: Infinity })
   await lead.kv.put('report/by', name) // rejected once another process leads
   process.send({ token: lead.token })
   await once(lead.signal, 'abort') // a real leader would work until this fires
+  await lead.resign()
+  await db.close()
 }

@@ -122,3 +122,41 @@ test('a denied request for the time fails at once', async () => {
   })
   await clerk.close()
 })
+
+test.each(['write', 'read', 'watch'] as const)(
+  'after a denied %s, the state is refused for as long as the token is invalid',
+  async (kind) => {
+    const cluster = new FakeCluster()
+    let isValid = true
+    for (const [address, server] of cluster.network.servers)
+      cluster.network.servers.set(address, {
+        ...server,
+        onMessage: (link, message: Message) => {
+          if (message.kind === 'watch')
+            link.reply({ kind: 'watchEnd', watchId: message.watchId, epoch: 1, reason: 'denied', floor: 0 })
+          else if (isValid || message.kind !== 'getConfig') server.onMessage(link, message)
+          else link.reply({ kind: 'denied', requestId: message.requestId, why: 'revoked', message: 'revoked' })
+        },
+      })
+    cluster.problemOf = (op) => (op === 'no' ? 'denied' : undefined)
+    cluster.refuse = (_, message) => (!isValid || message.kind === 'reads' ? 'denied' : undefined)
+    const clerk = cluster.newClerk()
+    const filter = { stream: 0, topic: bytesOf('no'), exact: true, from: 1 }
+    const denied = {
+      write: () => errorOf(clerk.submit(bytesOf('no'))),
+      read: () => errorOf(clerk.read(bytesOf('no'))),
+      watch: () => new Promise((end) => clerk.watch(filter, { changes: () => undefined, end })),
+    }[kind]
+    const stateAfter = async (call: Promise<unknown>) => {
+      await cluster.time.until(call)
+      await cluster.time.run(1_000)
+      return clerk.state
+    }
+    expect(await stateAfter(denied())).toBe('connected')
+    isValid = false
+    expect(await stateAfter(denied())).toBe('refused')
+    isValid = true
+    expect(await stateAfter(clerk.submit(bytesOf('yes')))).toBe('connected')
+    await clerk.close()
+  },
+)

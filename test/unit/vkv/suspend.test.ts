@@ -183,3 +183,66 @@ test('a suspended registration writes its key again if the store has deleted it'
   await world.pass(10_000)
   expect([registration.registered, await world.run(other.kv.get('k'))]).toEqual([true, 'v'])
 })
+
+/** Suspends the client's holders, and returns soon after they have resumed. */
+async function interrupt({ world, loseReplies, heal }: ReturnType<typeof start>): Promise<void> {
+  loseReplies()
+  await world.pass(3_000)
+  heal()
+  await world.pass(500)
+}
+
+test.each(KINDS.slice(0, 3))('a resumed %s that its program has abandoned is released', async (_, open) => {
+  const setup = start(true)
+  const { world, db, other } = setup
+  const holder = await world.run(open(db, TTL))
+  const { signal } = holder
+  holder.onState(() => undefined)()
+  await interrupt(setup)
+  expect(signal.aborted).toBe(true)
+  await world.run(open(other, TTL))
+  expect(holder.signal.reason).toMatchObject({ code: 'LOCK_LOST', message: expect.stringContaining('did not use') })
+})
+
+test('a candidate that campaigns again whenever its signal is aborted leads again', async () => {
+  const setup = start(true)
+  const { world, db } = setup
+  const { signal } = await world.run(db.elect('e', TTL))
+  const aborted = new Promise<void>((resolve) => signal.addEventListener('abort', resolve))
+  const next = aborted.then(() => db.elect('e', TTL))
+  await interrupt(setup)
+  expect((await world.run(next)).lock.taken).toBe('expired')
+})
+
+test.each<[string, (lock: HeldLock, kv: HeldLock['kv']) => unknown]>([
+  ['reads its state', (lock) => lock.state],
+  ['checks that it is valid', (lock) => lock.valid],
+  ['takes its signal', (lock) => lock.signal],
+  ['reads its remaining time', (lock) => lock.leftMs],
+  ['extends it', (lock) => lock.extend()],
+  ['adds a listener', (lock) => statesOf(lock)],
+  ['writes through a view from before', (_, kv) => kv.json().put('k', 1)],
+  ['commits through a view from before', (_, kv) => kv.txn().put('k', 'v').commit()],
+])('a resumed lock stays held if its program %s', async (_, use) => {
+  const setup = start(true)
+  const lock = await setup.world.run(setup.db.lock('l', TTL))
+  const { kv } = lock
+  await interrupt(setup)
+  await setup.world.run(Promise.resolve(use(lock, kv)))
+  await setup.world.pass(6_000)
+  expect(lock.state).toBe('held')
+})
+
+test('a resumed lock stays held if it has its own option, a listener or running work', async () => {
+  const setup = start(true)
+  const { world, db } = setup
+  const locks = await world.run(Promise.all([db.lock('a', { ...TTL, suspend: true }), db.lock('b', TTL)]))
+  statesOf(locks[1])
+  const work = (lock: HeldLock) => new Promise(() => locks.push(lock))
+  void db.withLock('c', TTL, work)
+  void db.semaphore('s', { limit: 1 }).withPermit(work, TTL)
+  await world.pass(500)
+  await interrupt(setup)
+  await world.pass(6_000)
+  expect(locks.map(({ state }) => state)).toEqual(['held', 'held', 'held', 'held'])
+})

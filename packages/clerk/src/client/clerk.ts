@@ -347,6 +347,7 @@ export class Clerk implements ClerkLike {
   }
 
   #endLongLived(error: () => CoppiceError): void {
+    if (!this.#closed) this.#state.set('refused')
     this.#watches.endAll(error)
     // A listener may remove other listeners. Call only the listeners that are still registered.
     for (const listener of [...this.#permanentListeners])
@@ -356,6 +357,7 @@ export class Clerk implements ClerkLike {
   #onMessage(member: Member, message: ReplicaToClient): void {
     try {
       this.#take(member, message)
+      this.#trackAccess(member, message)
     } catch (error) {
       // A malformed reply closes only the connection on which it arrived.
       if (!(error instanceof DecodeError)) throw error
@@ -407,6 +409,22 @@ export class Clerk implements ClerkLike {
     }
   }
 
+  /**
+   * A denied read or watch may only lack a scope, and a reply may be older than a revocation. If such a message
+   * contradicts the state, the clerk asks for the configuration, which a member sends for any valid token.
+   */
+  #trackAccess(member: Member, message: ReplicaToClient): void {
+    if (this.#closed) return
+    if (message.kind === 'denied') return this.#state.set('refused')
+    const isRefused = this.state === 'refused'
+    if (isRefused && message.kind === 'config' && message.configuration !== null) return this.#state.set('connected')
+    const isServed = message.kind === 'replies' || message.kind === 'readReplies' || message.kind === 'changes'
+    const isDenied =
+      (message.kind === 'watchEnd' || (message.kind === 'refused' && message.of === 'reads')) &&
+      message.reason === 'denied'
+    if (isRefused ? isServed : isDenied) this.#routing.askMember(member)
+  }
+
   #onRefused(member: Member, message: RefusedMessage): void {
     this.#routing.onEpoch(message.epoch)
     if (message.of === 'reads') return this.#reads.onRefused(member, message)
@@ -414,7 +432,7 @@ export class Clerk implements ClerkLike {
   }
 
   #onChange(): void {
-    if (this.#routing.isConnected && !this.#closed) this.#state.set('connected')
+    if (this.#routing.isConnected && !this.#closed && this.state !== 'refused') this.#state.set('connected')
     else if (this.state === 'connected') this.#state.set('reconnecting')
     if (this.configuration !== undefined) this.#readiness.settle()
     this.#reads.onChange()

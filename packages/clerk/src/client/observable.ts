@@ -13,6 +13,10 @@ export class Observable<State> {
     return this.#value
   }
 
+  get hasListeners(): boolean {
+    return (this.#listeners?.size ?? 0) > 0
+  }
+
   /** Each listener runs in a microtask of its own, so it sees all changes in order, even those that it causes. */
   set(value: State): void {
     if (value === this.#value) return

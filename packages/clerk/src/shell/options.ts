@@ -68,6 +68,7 @@ export interface ConnectOptions {
   /**
    * The default of the option `suspend` for the store's locks, permits, sessions, elections and registrations. If true, a
    * holder that misses its deadline is suspended instead of lost, and resumes if the store still has it. Default false.
+   * A resumed lock that the program neither listens to nor uses within its ttl is released. Prefer the option of each call.
    */
   readonly suspend?: boolean | undefined
   /** The time to wait for a server's reply before trying other servers. Default '1s'. */

@@ -346,9 +346,11 @@ export class Routing {
    * they know the new config servers if all that the clerk knows have been replaced.
    */
   askMembers(except?: Member): void {
-    const { group } = this.#ports
-    for (const { id, link } of this.members.all())
-      if (link?.open === true && id !== except?.id) link.send({ kind: 'getConfig', requestId: 0, group })
+    for (const member of this.members.all()) if (member.id !== except?.id) this.askMember(member)
+  }
+
+  askMember({ link }: Member): void {
+    if (link?.open === true) link.send({ kind: 'getConfig', requestId: 0, group: this.#ports.group })
   }
 
   #primaryId(): NodeId | '' {

@@ -8,7 +8,7 @@ import { durationOption } from '../../base/options.js'
 import { endWithReader, onOneLine, printJson, print } from '../../base/output.js'
 import { noteAside } from '../../hold/note-aside.js'
 import { runUnder, type Ended } from '../../hold/run-under.js'
-import { asHolder, FOREVER_MS, giveBack, graceOption, UNDER_HELP } from './lock.js'
+import { asHolder, giveBack, graceOption, UNDER_HELP } from './lock.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
@@ -110,7 +110,7 @@ async function lead(
   const leadership = await db.elect(name, {
     ttl: flags.ttl,
     value: flags.value ?? `${hostname()}/${process.pid}`,
-    timeout: FOREVER_MS,
+    wait: Infinity,
     signal,
   })
   noteAside(`leading ${name} with token ${leadership.token}`)

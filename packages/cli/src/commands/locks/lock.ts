@@ -9,8 +9,6 @@ import { runUnder, type Ended } from '../../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
-/** The timeout that is used for an unlimited wait. */
-export const FOREVER_MS = 24 * 3_600_000
 const DEFAULT_GRACE_MS = 10_000
 
 /** Adds --grace to a command that runs a child command under a lock or a leadership. */
@@ -90,7 +88,7 @@ async function holding(
 ): Promise<void> {
   const what = `the lock ${name}`
   for (;;) {
-    const lock = await db.lock(name, { ttl, signal, ...(wait === undefined ? { timeout: FOREVER_MS } : { wait }) })
+    const lock = await db.lock(name, { ttl, signal, wait: wait ?? Infinity })
     const env = { COPPICE_LOCK_TOKEN: String(lock.token) }
     const ended = signal.aborted ? undefined : await runUnder(lock, argv, { what, ttlMs: ttl, graceMs: grace, env })
     await giveBack(lock, ended)

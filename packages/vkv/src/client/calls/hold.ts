@@ -31,7 +31,8 @@ export interface SuspendOptions {
   /**
    * If true, a holder that misses its deadline is suspended instead of lost. Its signal is aborted, but it keeps
    * renewing until you end it, and resumes with the same keys and fencing token if the store still has it. Default: the
-   * connection's option, or false.
+   * connection's option, or false. A lock that has only the connection's option is released if it has no `onState`
+   * listener, and the program does not use it within a ttl after it has resumed.
    */
   readonly suspend?: boolean | undefined
 }
@@ -46,6 +47,8 @@ export interface HoldOwner {
   failed(error: CoppiceError): void
   /** The host's clocks have jumped, so less time can remain than expected. The owner should renew now. */
   hurry?(): void
+  /** The hold has resumed, and has no listener that would tell the program. */
+  resumedUnobserved?(): void
 }
 
 /** A held resource, with a signal that is aborted before another client can acquire it. */
@@ -141,6 +144,7 @@ export class Hold {
     this.#abort = this.#newAbort()
     this.#state.set('held')
     this.#arm()
+    if (!this.#state.hasListeners) this.#owner.resumedUnobserved?.()
   }
 
   /** Ends the hold and aborts its signal. */

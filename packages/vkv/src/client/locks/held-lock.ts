@@ -72,6 +72,10 @@ export class HeldLock {
    */
   #failed = false
   #ttlMs: Millis
+  /** Whether the program will release the lock even after a suspension. Otherwise it may take the lock for lost. */
+  #isKept = false
+  /** Set while the lock has resumed, and the program has not used it since. */
+  #cancelUnused: (() => void) | undefined
 
   /**
    * `sentAt` is an upper bound on the time at which the client sent the request that obtained the lock: either the
@@ -89,6 +93,7 @@ export class HeldLock {
       suspension: () => new CoppiceError(`${holding.what} is suspended: it could not be renewed in time`, LOST),
       failed: (error: CoppiceError) => this.#fail(error),
       hurry: () => this.#renewIn(0),
+      resumedUnobserved: () => this.#awaitUse(),
     }
     this.#hold = new Hold(clerk, ports, owner, sentAt, this.#safe(holding.ttlMs))
     heldResourcesOf(clerk).add(this.#giveBack)
@@ -103,27 +108,37 @@ export class HeldLock {
    * checks the clock, so an expiry is seen at once. A suspension aborts the signal too, and a resumed lock has a new one.
    */
   get signal(): AbortSignalLike {
+    this.#noteUse()
     return this.#hold.signal
   }
 
   /** Whether the lock is certainly held now, by this process's clock. */
   get valid(): boolean {
+    this.#noteUse()
     return this.#hold.valid
   }
 
   /** `held`, `ended`, or with the option `suspend` also `suspended`. Reading it checks the clock. */
   get state(): HoldState {
+    this.#noteUse()
     return this.#hold.state
   }
 
   /** Calls `listener` with each new state. Returns a function that ends the calls. */
   onState(listener: (state: HoldState) => void): () => void {
+    this.#noteUse()
     return this.#hold.onState(listener)
   }
 
   /** @internal See `Hold.handOut`. */
   handOut(suspend: boolean | undefined): boolean {
+    this.#isKept = suspend === true
     return this.#hold.handOut(suspend ?? this.#ports.suspend ?? false)
+  }
+
+  /** @internal Declares that the caller will release the lock, whatever its signal says. */
+  keep(): void {
+    this.#isKept = true
   }
 
   /**
@@ -131,6 +146,7 @@ export class HeldLock {
    * released.
    */
   get leftMs(): Millis {
+    this.#noteUse()
     return this.#hold.leftMs
   }
 
@@ -140,7 +156,17 @@ export class HeldLock {
 
   /** The guard that makes the store reject a write once this lock has been lost. */
   get guard(): Guard {
-    return { lock: this.#holding.lock, fence: this.token }
+    this.#noteUse()
+    const { token } = this
+    const noteUse = (): void => this.#noteUse()
+    return {
+      lock: this.#holding.lock,
+      // Every guarded write reads this, also through a view that was created before a suspension.
+      get fence() {
+        noteUse()
+        return token
+      },
+    }
   }
 
   /** A view of the store whose writes the server rejects with FENCED once the lock has been lost. */
@@ -170,7 +196,7 @@ export class HeldLock {
     )
     this.#ttlMs = ttlMs
     this.#renewIn(ttlMs / RENEWALS)
-    if (this.state !== 'ended' || this.#detached || this.#releasedInTime) return
+    if (this.#hold.state !== 'ended' || this.#detached || this.#releasedInTime) return
     // The store has renewed the lock, but this process has meanwhile given the lock up as lost. Abandon the lock, or
     // the store would keep it unused for the whole new ttl. If the abandon request fails, the lock expires with that
     // ttl.
@@ -187,7 +213,7 @@ export class HeldLock {
   async detach(options?: Options): Promise<Index> {
     await this.extend(undefined, options)
     // Check again, because the lock may have been released since the renewal above.
-    if (!this.#detached && this.state === 'ended')
+    if (!this.#detached && this.#hold.state === 'ended')
       throw lost(this.#holding.what, 'the lock expired before it could be detached')
     this.#detached = true
     this.#end(lost(this.#holding.what, 'it was detached for another process'))
@@ -198,14 +224,16 @@ export class HeldLock {
   async #renewNow(ttlMs: Millis, value: Uint8Array | undefined, options: Options | undefined): Promise<void> {
     const { lock, owner, what } = this.#holding
     const budget = new Budget(this.#clerk, this.#ports, options)
-    if (this.state === 'ended') throw lost(what, 'the lock had already been lost')
+    this.#noteUse()
+    if (this.#hold.state === 'ended') throw lost(what, 'the lock had already been lost')
     try {
       const renewal = encodeRenew(lock, owner, this.token, ttlMs, value)
       for (;;) {
         const sentAt = latestOf(this.#clerk.clock)
         if (!decodeDone(await this.#clerk.submit(renewal, budget.next(what)))) break
         this.#hold.prolong(sentAt, this.#safe(ttlMs))
-        if (this.state !== 'suspended') return
+        this.#noteUse()
+        if (this.#hold.state !== 'suspended') return
       }
     } catch (error) {
       if (isPermanent(error)) this.#fail(error)
@@ -260,14 +288,27 @@ export class HeldLock {
     )
   }
 
+  /** Gives up a resumed lock unless the program uses it within a ttl. If the request fails, the lock expires. */
+  #awaitUse(): void {
+    if (this.#isKept) return
+    this.#cancelUnused ??= this.#clerk.clock.after(this.#ttlMs, () => {
+      this.#abandon('the program did not use it after it had resumed').catch(() => undefined)
+    })
+  }
+
+  #noteUse(): void {
+    this.#cancelUnused?.()
+    this.#cancelUnused = undefined
+  }
+
   #renewIn(ms: Millis): void {
-    if (this.#renewing || this.state === 'ended') return
+    if (this.#renewing || this.#hold.state === 'ended') return
     this.#cancelRenewal()
     this.#cancelRenewal = this.#clerk.clock.after(ms, () => void this.#renew())
   }
 
   async #renew(): Promise<void> {
-    if (this.state === 'ended') return
+    if (this.#hold.state === 'ended') return
     const { lock, owner } = this.#holding
     const ttlMs = this.#ttlMs
     const sentAt = latestOf(this.#clerk.clock)
@@ -316,6 +357,7 @@ export class HeldLock {
 
   #end(reason: CoppiceError): void {
     this.#cancelRenewal()
+    this.#cancelUnused?.()
     heldResourcesOf(this.#clerk).delete(this.#giveBack)
     this.#hold.end(reason)
   }

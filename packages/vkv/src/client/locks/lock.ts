@@ -10,7 +10,6 @@ import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-
 import { Budget, type Options } from '../calls/budget.js'
 import type { SuspendOptions } from '../calls/hold.js'
 import { checkFunction, invalid, nameBytes, nameText, shown, textBytes } from '../values/codecs.js'
-import { durationMs } from '../calls/duration.js'
 import { HeldLock, type Holding, type Taken } from './held-lock.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { grantOf, type Grant } from './lock-grant.js'
@@ -18,6 +17,7 @@ import type { KvPorts } from '../ports.js'
 import { lockTtlMs } from './lock-ttl.js'
 import { takeOver } from './take-over.js'
 import type { Turn } from './turns.js'
+import { Failures, hasCode, waitMsOf } from './wait-rules.js'
 import { waitingOf, type WaitingSession } from './waiting-session.js'
 
 export { HeldLock } from './held-lock.js'
@@ -41,16 +41,11 @@ export interface LockOptions extends Options, SuspendOptions {
 }
 
 const OWNER_BYTES = 16
-/**
- * The delay, in ms, before requesting the lock again after a wait that ended without the lock. It keeps a failure from
- * repeating in a tight loop.
- */
-const AGAIN_MS = 100
 
 /**
- * Acquires a lock. `value` describes the holder. Errors: LOCK_BUSY after `wait`, CLOSED when the connection is closed,
- * LIMIT_REACHED when there are too many waiters, and those of any call. After an error, the caller neither holds the
- * lock nor remains in its queue.
+ * Acquires a lock. `value` describes the holder. Only the deadline, the signal or a permanent error ends the wait. The
+ * error at the deadline is that of the last attempt, such as NO_SPACE, or else LOCK_BUSY after `wait`. After an error, the
+ * caller neither holds the lock nor remains in its queue.
  */
 export async function acquireLock(
   clerk: ClerkLike,
@@ -102,7 +97,7 @@ export function requestLock(
   request: LockRequest,
   options: LockOptions,
 ): Promise<HeldLock> {
-  const waitMs = options.wait === undefined ? Infinity : durationMs(options.wait, 'wait')
+  const waitMs = waitMsOf(options) ?? Infinity
   return heldResourcesOf(clerk).track(new Attempt(clerk, ports, request, options, waitMs).run())
 }
 
@@ -116,6 +111,7 @@ class Attempt {
   readonly #waitUntil: Millis
   readonly #waiting: WaitingSession
   readonly #held: HeldResources
+  readonly #failures = new Failures()
   /** The session under which this attempt may be in the lock's queue, or 0. */
   #session: Index = 0
   /** Whether the store may have recorded this attempt, either as the lock's holder or as a waiter in its queue. */
@@ -150,31 +146,34 @@ class Attempt {
         if (held !== undefined) return held
         turn?.hold()
         if (this.#held.closing) continue
-        await this.#budget.pause(Math.min(AGAIN_MS, this.#left()), this.#holding.what)
+        const pauseMs = this.#failures.pauseMs(this.#clerk.random)
+        await this.#budget.pause(Math.min(pauseMs, this.#left()), this.#holding.what)
         if (this.#left() <= 0) throw this.#busy()
       }
     } catch (error) {
       // After an error, this attempt must neither hold the lock nor stay in its queue, whether or not its requests were
       // applied.
       if (this.#unsure) this.#waiting.leave(this.#holding, this.#session)
-      if (error instanceof CoppiceError && error.code === 'CLOSED') throw closedError(this.#holding.what, error)
-      throw error
+      if (hasCode(error, 'CLOSED')) throw closedError(this.#holding.what, error)
+      throw this.#failures.explain(error)
     } finally {
       if (entered) this.#waiting.exit()
     }
   }
 
-  /**
-   * Makes one request for the lock. On SESSION_EXPIRED it returns undefined, so that the caller requests the lock
-   * again. After that error the clerk cannot find out whether the request was applied. Repeating the request is
-   * nevertheless safe, because the store recognizes the request's owner id.
-   */
+  /** Makes one attempt. Returns undefined after a transient error too, unless the call does not wait. */
   async #try(session: () => Promise<Index>): Promise<HeldLock | undefined> {
+    let id: Index | undefined
     try {
-      return await this.#ask(await session())
+      id = await session()
+      return await this.#ask(id)
     } catch (error) {
-      if (this.#waitMs > 0 && error instanceof CoppiceError && error.code === 'SESSION_EXPIRED') return undefined
-      throw error
+      // The call's own requests time out only at its deadline. The shared session is opened with a shorter timeout.
+      const isOver = this.#budget.deadline.hasPassed || (id !== undefined && hasCode(error, 'TIMEOUT'))
+      if (this.#waitMs === 0 || isOver) throw error
+      // The next request opens a new client session, so this failure does not repeat.
+      if (!hasCode(error, 'SESSION_EXPIRED')) this.#failures.add(error)
+      return undefined
     }
   }
 
@@ -195,6 +194,7 @@ class Attempt {
     const answer = this.#clerk.submit(operation, turn === undefined ? options : { ...options, ordered: true })
     if (session !== 0 || this.#waitMs === 0) turn?.pass()
     const reply = decodeAcquireReply(await answer)
+    if (reply.kind !== 'full') this.#failures.clear()
     switch (reply.kind) {
       case 'acquired':
         return this.#hold(reply.fence, reply.taken, sentAt)
@@ -268,6 +268,7 @@ export async function withLock<T>(
     () => nameText(name, ports.text),
     () => acquireLock(clerk, ports, name, options),
   )
+  lock.keep()
   const { signal } = lock
   let wasInterrupted = false
   try {

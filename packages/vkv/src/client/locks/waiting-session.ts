@@ -1,6 +1,6 @@
 // One session that all lock waiters of a client share. The waiters' entries in the lock queues expire with this
 // session, so a thousand waiters need only one keep-alive.
-import { CoppiceError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
+import { whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeRelease } from '../../core/wire/lock-operations.js'
 import { plainAbort } from '../calls/abort.js'
@@ -18,8 +18,6 @@ import { sessionsOf } from '../sessions/sessions.js'
 const TTL_MS = 10_000
 /** An idle session is kept for this long, in case the client waits again. */
 const LINGER_MS = 5_000
-/** The pause after a failure to open the session. */
-const AGAIN_MS = 250
 
 const byClerk = new WeakMap<ClerkLike, WaitingSession>()
 
@@ -65,16 +63,9 @@ export class WaitingSession {
   async id(budget: Budget, what: string): Promise<Index> {
     if (this.#session?.signal.aborted === true) this.#session = undefined
     if (this.#session !== undefined) return this.#session.id
-    for (;;) {
-      try {
-        // All waiters share one attempt, and each has its own deadline.
-        this.#opening ??= this.#open()
-        return (await budget.within(this.#opening, what)).id
-      } catch (error) {
-        if (!(error instanceof CoppiceError) || !error.retryable) throw error
-        await budget.pause(AGAIN_MS, what)
-      }
-    }
+    // All waiters share one attempt, and each has its own deadline.
+    this.#opening ??= this.#open()
+    return (await budget.within(this.#opening, what)).id
   }
 
   async #open(): Promise<Session> {

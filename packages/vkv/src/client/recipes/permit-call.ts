@@ -4,9 +4,9 @@ import { callName, type ClerkLike } from '@coppice/clerk/core'
 import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
 import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/permit-names.js'
 import { Budget } from '../calls/budget.js'
-import { durationMs } from '../calls/duration.js'
 import { lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
 import { Turn } from '../locks/turns.js'
+import { waitMsOf } from '../locks/wait-rules.js'
 import type { KvPorts } from '../ports.js'
 import { invalid } from '../values/codecs.js'
 
@@ -30,14 +30,14 @@ export class PermitCall {
     { name, limit }: { readonly name: string; readonly limit: number },
     options: LockOptions & { readonly weight?: number | undefined },
   ) {
-    const { weight = 1, wait } = options
+    const { weight = 1 } = options
     if (!Number.isSafeInteger(weight) || weight < 1 || weight > limit)
       throw invalid(`semaphore: weight must be an integer from 1 to the limit of ${limit}, not ${weight}`)
     this.clerk = clerk
     this.ports = ports
     this.name = name
     this.options = options
-    this.waitMs = wait === undefined || wait === Infinity ? undefined : durationMs(wait, 'wait')
+    this.waitMs = waitMsOf(options)
     this.budget = new Budget(clerk, ports, options, this.waitMs)
     this.turn = new Turn(clerk, name, this.budget)
     this.#limit = limit

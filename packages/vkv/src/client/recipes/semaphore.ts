@@ -1,9 +1,9 @@
 // A weighted semaphore (PROTOCOL 9). Each permit is a lock of its own, which the store grants while there is room.
-import { CoppiceError } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import { MAX_SEMAPHORE_LIMIT } from '../../core/wire/permit-names.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { requestLock, type HeldLock, type LockOptions } from '../locks/lock.js'
+import { Failures, hasCode } from '../locks/wait-rules.js'
 import type { KvPorts } from '../ports.js'
 import { checkFunction, checkKey, invalid, textBytes } from '../values/codecs.js'
 import { countPermits } from '../compat/count-permits.js'
@@ -60,6 +60,7 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
   async withPermit<T>(work: (permit: Permit) => Promise<T> | T, options?: PermitOptions): Promise<T> {
     checkFunction(work, 'withPermit')
     const permit = await this.acquire(options)
+    permit.keep()
     try {
       return await work(permit)
     } finally {
@@ -70,14 +71,24 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
 
 /** Obtains a permit from the store, or else by the protocol of older stores. */
 async function acquire(call: PermitCall): Promise<HeldLock> {
-  for (;;) {
-    const permit = await attempt(call).catch((error: unknown) => {
-      if (error instanceof CoppiceError && ['LOCK_BUSY', 'LOCK_LOST', 'SESSION_EXPIRED'].includes(error.code))
-        return undefined
-      throw error
-    })
-    if (permit !== undefined) return permit
-    if (call.leftMs === 0) throw call.expired()
+  const failures = new Failures()
+  try {
+    do {
+      try {
+        const permit = await attempt(call)
+        if (permit !== undefined) return permit
+        failures.clear()
+      } catch (error) {
+        if (hasCode(error, 'LOCK_BUSY', 'LOCK_LOST', 'SESSION_EXPIRED')) failures.clear()
+        else {
+          failures.add(error)
+          await call.budget.pause(Math.min(failures.pauseMs(call.clerk.random), call.leftMs), 'semaphore')
+        }
+      }
+    } while (call.leftMs > 0)
+    throw call.expired()
+  } catch (error) {
+    throw failures.explain(error)
   }
 }
 
