@@ -8,8 +8,12 @@ import { paint } from './base/output.js'
 
 const { version } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8')) as { version: string }
 
+/** An unknown option with an attached value that may be a password, as in etcdctl's `--user=NAME:PASSWORD`. */
+const SECRET_OPTION = /(unknown option '(?:[\w-]*(?:user|pass|token|secret|auth)[\w-]*=|-u(?=[^']*:))).*'/s
+
 function writeUsageError(text: string, write: (text: string) => void): void {
-  write(forTerminal(paint('red', withArgumentsOnOneLine(withoutSecrets(text), process.argv), process.stderr)))
+  const shown = withoutSecrets(text).replace(SECRET_OPTION, "$1…'")
+  write(forTerminal(paint('red', withArgumentsOnOneLine(shown, process.argv), process.stderr)))
 }
 
 const UNITS = [

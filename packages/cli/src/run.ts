@@ -4,7 +4,7 @@ import { CommanderError, type Command } from 'commander'
 import { checkArguments, withArgumentsOnOneLine } from './base/arguments.js'
 import { isJsonWanted, note, paint } from './base/output.js'
 import { holdWarnings, takeWarnings, warn } from './base/warnings.js'
-import { warnOfDoubts } from './convention/doubts.js'
+import { warnOfDoubts, warnOfProgramFlags } from './convention/doubts.js'
 import { applyConvention } from './convention/index.js'
 import { readLine } from './convention/line.js'
 import { withPrefixAsOption } from './convention/prefix.js'
@@ -19,6 +19,7 @@ export async function run(argv: readonly string[]): Promise<number> {
     // With JSON output, stderr of a failed command is one JSON text. Servers and schedules do not end, so they warn now.
     const isEndless = command.options.some(({ long }) => long === '--log-level') || 'every' in command.opts()
     if (isJsonWanted(program.opts()) && !isEndless) holdWarnings()
+    warnOfProgramFlags(program, args)
     warnOfDoubts(readLine(program, args))
   })
   try {
@@ -29,6 +30,8 @@ export async function run(argv: readonly string[]): Promise<number> {
   } catch (error) {
     const warnings = takeWarnings()
     if (error instanceof CommanderError) {
+      // --help, --version and an invalid value end the command before its action.
+      warnOfProgramFlags(program, args)
       if (error.exitCode === 0) return EXIT.ok
       // A command without its subcommand has printed its help.
       if (error.code !== 'commander.help') await suggest(argv.slice(2))

@@ -162,6 +162,15 @@ test.for(texts(rounds(2, 200)).map((text, i) => [i, text] as const))(
   },
 )
 
+test('check-history warns that an empty file proves nothing', async () => {
+  const file = join(dir, 'empty.jsonl')
+  writeFileSync(file, '\n')
+  expect(await coppice(['check-history', file])).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('nothing was checked'),
+  })
+})
+
 test('pasting the option for the next page lists exactly the remaining keys', async () => {
   await db.kv.deleteRange({ prefix: '' })
   const keys = [...new Set(['--version', '-ojson', ...texts(rounds(10, 300))])]
@@ -190,7 +199,9 @@ test('pasting the command that kv del prints restores the deleted keys', async (
     const prefix = `-${text}`
     await db.kv.put(`${prefix}/key`, 'kept')
     const { err } = await coppice(['kv', 'del', '--yes', `--prefix=${prefix}`])
-    const pasted = argumentsOf(/^to restore them: coppice (.*)\n$/.exec(err)![1]!)
+    const pasted = argumentsOf(
+      /^(?:warning: a prefix is not a pattern.*\n)?to restore them: coppice (.*)\n$/.exec(err)![1]!,
+    )
     expect(await coppice([...pasted, '--yes']), err).toMatchObject({ code: 0 })
     expect(await db.kv.get(`${prefix}/key`), err).toBe('kept')
   }

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { describe, expect, test } from 'vitest'
 import { holdWarnings, takeWarnings } from '../../../packages/cli/src/base/warnings.js'
-import { warnOfDoubts } from '../../../packages/cli/src/convention/doubts.js'
+import { warnOfDoubts, warnOfProgramFlags } from '../../../packages/cli/src/convention/doubts.js'
 import { FOREIGN_COMMANDS } from '../../../packages/cli/src/convention/foreign.js'
 import { pathOf, readLine } from '../../../packages/cli/src/convention/line.js'
 import { withPrefixAsOption } from '../../../packages/cli/src/convention/prefix.js'
@@ -29,6 +29,7 @@ function parsed(line: string): { path: string; args: unknown[]; flags: Record<st
 
 function warningsOf(line: string): string[] {
   holdWarnings()
+  warnOfProgramFlags(program, line.split(' '))
   warnOfDoubts(readLine(program, line.split(' ')))
   return takeWarnings()
 }
@@ -136,6 +137,67 @@ test.each([
 test.each(['backup ./status', 'backup monday', 'backup -', 'backup list', 'kv ls status', 'kv get list'])(
   '%s gets no warning',
   (line) => expect(warningsOf(line)).toEqual([]),
+)
+
+test.each([
+  ['lock a job --ttl 5s', '--ttl is taken by coppice'],
+  ['elect a job --data=d', '--data is taken by coppice'],
+  ['lock a job -o json -- more', '-o is taken by coppice'],
+  ['lock a job --version', '--version is taken by coppice'],
+  ['lock a job --help', '--help is taken by coppice'],
+  ['lock a git log -- file', '-- is taken by coppice'],
+  ['kv export users/', '--prefix users/'],
+  ['kv export users:', '--prefix users:'],
+  ['kv export /registry/pods/', '--prefix /registry/pods/'],
+  ['kv ls users/*', 'not a pattern'],
+  ['kv count *', 'not a pattern'],
+  ['kv watch users/*/name', 'not a pattern'],
+  ['kv del --prefix users/*', 'not a pattern'],
+  ['token create --prefix users/*', 'not a pattern'],
+  ['locks jobs/*', 'not a pattern'],
+  ['kv del users/*', 'not a pattern'],
+  ['kv get users/*', 'not a pattern'],
+])('%s warns that it may do something else than was meant', (line, advice) => {
+  expect(warningsOf(line)).toEqual([expect.stringContaining(advice)])
+})
+
+test.each([
+  'lock a --ttl 5s job now',
+  'lock a -- git log --help -- file',
+  'kv export ./users/',
+  'kv export out',
+  'kv export /tmp/out',
+  'kv export out/ --prefix users/',
+  'kv put a* *',
+  'kv get dns/*.example.com',
+])('%s is clear, and gets no warning', (line) => expect(warningsOf(line)).toEqual([]))
+
+test.each([
+  'user add ann:hunter2',
+  'user add ann hunter2',
+  'user add ann --new-user-password hunter2',
+  'user add --new-user-password=hunter2 ann',
+  'user passwd ann hunter2',
+  'user passwd ann -- hunter2',
+  'user get ann:hunter2',
+  'user delete ann:hunter2',
+  'user grant-role ann:hunter2 reader',
+  'get a --user ann:hunter2',
+  'get a --password hunter2',
+  'get a --endpoints http://ann:hunter2@a:1',
+])('the suggestion for "%s" does not repeat the password', (typed) => {
+  expect(suggestionFor(program, typed.split(' '))).toMatch(/^(coppice|etcdctl) (?!.*hunter2)/)
+})
+
+test.each(['--user=ann:hunter2', '--password=hunter2', '-uann:hunter2', '-token=hunter2'])(
+  'the error for the unknown option %s does not repeat its value',
+  (option) => {
+    let printed = ''
+    const own = buildProgram()
+    for (const each of below(own)) each.configureOutput({ writeErr: (text) => void (printed += text) })
+    expect(() => own.parse(['kv', 'get', 'a', option], { from: 'user' })).toThrow('unknown option')
+    expect(printed).toMatch(/unknown option(?!.*hunter2)/)
+  },
 )
 
 test('the help has a section for every command, and begins with the everyday ones', () => {

@@ -19,17 +19,25 @@ interface Parts {
  */
 export function suggestionFor(program: Command, args: readonly string[]): string | undefined {
   const typed = partsOf(program, withSeparator(program, args))
-  const words = withKnownCommand(program, typed.words)
+  const words = withKnownCommand(program, withoutPassword(typed.words))
   const { command, operands } = readLine(program, words)
   if (ETCDCTL_ONLY.test(words.join(' ')) && typed.flags.length === 0)
-    return withoutSecrets(['etcdctl', '--endpoints', 'REPLICA', ...args].map(shellWord).join(' '))
+    return withoutSecrets(['etcdctl', '--endpoints', 'REPLICA', ...words].map(shellWord).join(' '))
   const meant = withKnownFlags(program, { ...typed, words })
+  const keptRest = typed.words[0] === 'user' ? [] : typed.rest
   const lacksProgram = command.registeredArguments[1]?.name() === 'command' && operands.length === 1
-  const rest = lacksProgram && typed.rest.length < 2 ? ['--', 'COMMAND'] : typed.rest
+  const rest = lacksProgram && typed.rest.length < 2 ? ['--', 'COMMAND'] : keptRest
   const line = meant === undefined ? args : [...meant.words, ...meant.flags.flat(), ...rest]
   const isSame = line.toSorted().join('\0') === args.toSorted().join('\0')
   if (!isSame && isAccepted(program, line)) return withoutSecrets(['coppice', ...line].map(shellWord).join(' '))
   return command === readLine(program, args).command ? undefined : `coppice ${pathOf(command).join(' ')} --help`
+}
+
+/** etcdctl's `user` commands take NAME:PASSWORD, and a word after the name may be meant as a password too. */
+function withoutPassword(words: readonly string[]): readonly string[] {
+  const [noun, verb = '', name, ...more] = words
+  if (noun !== 'user' || name === undefined) return words
+  return [noun, verb, name.split(':')[0]!, ...(verb.endsWith('-role') ? more : [])]
 }
 
 /** consul takes the program of a lock and its flags without `--` before them. */
@@ -114,7 +122,7 @@ function withKnownFlags(program: Command, { words, flags }: Parts): Omit<Parts, 
       const known = foreign.flag === '--at' && command.name() === 'watch' ? '--from' : foreign.flag
       meant.flags.push([
         known,
-        ...values.map((each) => (known === '--config' ? each.replace(/https?:\/\//g, '') : each)),
+        ...values.map((each) => (known === '--config' ? each.replace(/https?:\/\/([^,]*@)?/g, '') : each)),
       ])
     }
   }
