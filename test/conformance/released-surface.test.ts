@@ -24,12 +24,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
 const ADDED = [
-  // The browser client needs these, and the import map of a released page cannot resolve a new entry point.
-  'Deadline encodeClientMessage MAX_TIMER_MS Observable within',
-  // Constants of the protocol and its formats.
-  'DIAL_AGAIN_MS DIAL_CHECK_MS DIAL_FAILURES_VALID_MS DIAL_TIMEOUT_MS RUN_TROUBLE SIZE_PROTOCOL THIS_RELEASE',
-  // Earlier releases had these.
-  'isOwnPage keepYoungGenerationSmall meetsEveryQuorum',
+  // What earlier releases can read.
+  'readsValueFiles',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

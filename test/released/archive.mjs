@@ -14,6 +14,7 @@ const COMMITS = {
   '0.4.0': '0864f4b7',
   '0.5.0': 'ef16ba24',
   '0.6.0': '60e3e6e6',
+  '0.7.0': '4030a9ac',
 }
 
 /** The released versions, oldest first. Each has a directory here. */

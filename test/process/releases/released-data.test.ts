@@ -58,6 +58,20 @@ function shortenOutage(replicaDir: string): void {
   writeFileSync(file, withChecksum(Buffer.from(JSON.stringify(note).padEnd(stored.length))))
 }
 
+/** Runs the servers whose directories are in `dir` until the test ends. Returns the address of the config server, c1. */
+async function startServers(dir: string, ids: readonly string[]): Promise<string> {
+  const config = await freeAddress()
+  for (const id of ids) {
+    const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', await freeAddress()] as const)
+    const role = id === 'c1' ? ['configsvc', '--peers'] : ['replica', '--config']
+    const flags = [...role, `c1=${config}`, '--id', id, '--listen', address, '--data', join(dir, id)]
+    const server = new ServerProcess({ id, kind, address, dataDir: join(dir, id) }, [COMMAND, 'server', ...flags])
+    onTestFinished(() => server.kill())
+    await server.start()
+  }
+  return config
+}
+
 describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   const scratch = mkdtempSync(join(tmpdir(), 'coppice-released-data-'))
   unpackReleased('data', scratch, release)
@@ -259,7 +273,7 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   if (release === '0.3.0') return
 
   // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
-  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7] }[release] ?? [9, 8]
+  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8] }[release] ?? [10, 8]
 
   test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
     expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
@@ -375,17 +389,40 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
     const folder = join(dir, facts.setAsideBy, 'set-aside')
     const saved = () => readdirSync(folder).map((name) => readFileSync(join(folder, name), 'latin1'))
     expect(saved()).toEqual([expect.stringContaining('never committed')])
-    const config = await freeAddress()
-    for (const id of ['c1', 'r1', 'r2', 'r3']) {
-      const [kind, address] = id === 'c1' ? (['config', config] as const) : (['replica', await freeAddress()] as const)
-      const role = id === 'c1' ? ['configsvc', '--peers'] : ['replica', '--config']
-      const flags = [...role, `c1=${config}`, '--id', id, '--listen', address, '--data', join(dir, id)]
-      const server = new ServerProcess({ id, kind, address, dataDir: join(dir, id) }, [COMMAND, 'server', ...flags])
-      onTestFinished(() => server.kill())
-      await server.start()
-    }
+    const config = await startServers(dir, ['c1', 'r1', 'r2', 'r3'])
     await using client = await connect([config], { timeout: '60s' })
     expect(await client.kv.getMany(['before', 'lost', 'after'])).toEqual(['committed', undefined, 'committed'])
     expect(saved()).toEqual([expect.stringContaining('never committed')])
+  })
+
+  if (release === '0.6.0') return
+
+  test('the cluster keeps its size, and a group its explicit placement', async () => {
+    const { size, groups } = JSON.parse((await host.coppice(['size', '-o', 'json'])).out)
+    expect(size).toBe(5)
+    expect(groups).toContainEqual(expect.objectContaining({ group: 'shop', followsSize: true }))
+    expect(groups).toContainEqual(expect.objectContaining({ group: 'orders', followsSize: false }))
+  })
+
+  test("a users' CA that was added by command is still trusted, and a removed one is not", async () => {
+    const readAs = async (user: string) => {
+      const [cert, key] = ['crt', 'key'].map((ending) => readFileSync(join(scratch, `${user}.${ending}`)))
+      return (await ask(addresses.replica, '/v3/kv/range', { key: base64('/service/config') }, { cert, key })).status
+    }
+    expect([await readAs('added-robot'), await readAs('removed-robot')]).toEqual([200, 401])
+  })
+
+  test('appended and rewritten value files have all values, and a postponed lock is kept until it expires', async () => {
+    const dir = join(scratch, 'values')
+    const forms = readdirSync(join(dir, 'r1/values')).map((name) => name.replaceAll(/\d+/g, 'N'))
+    expect(new Set(forms)).toEqual(new Set(['N.values', 'N-N.values']))
+    expect(facts.formats).toContain('store/4')
+    shortenOutage(join(dir, 'r1'))
+    await using client = await connect([await startServers(dir, ['c1', 'r1'])], { timeout: '60s' })
+    await expect(client.lock('postponed', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
+    for (const [key, length] of Object.entries<number>(facts.values.lengths))
+      expect((await client.kv.get(key)) === ''.padEnd(length, key), key).toBe(true)
+    await using next = await client.lock('postponed', { wait: '60s' })
+    expect(next.token).toBeGreaterThan(facts.values.token)
   })
 })

@@ -1,62 +1,13 @@
-// The programs in the manual of each release print what their comments say: on today's package, and with clients and
-// servers of different releases. adapters/harness/programs.test.ts runs the programs that use an adapter.
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+// The programs in the manual of the last release still work. The nightly tier runs those of the older releases.
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { COMMAND, runNode } from '../../kit/command.mjs'
-import { Dev } from '../../kit/dev.mjs'
-import { RELEASES, unpackPackages } from '../../released/archive.mjs'
-import { wrongExamples, type Example } from '../support/readme.js'
-import { distinctPrograms, programsOf, usesAdapter } from '../support/released-manual.js'
-import { INSTALL_MS } from '../support/tarball.js'
-import { unpackTodaysPackage } from '../support/unpacked-package.js'
+import { expect, test } from 'vitest'
+import { runNode } from '../../kit/command.mjs'
+import { RELEASES } from '../../released/archive.mjs'
+import { scratch, testProgramsOf } from '../support/released-programs.js'
 
 const LAST = RELEASES.at(-1)!
-const SLOW = { timeout: 600_000 }
-const scratch = realpathSync(mkdtempSync(join(tmpdir(), 'coppice-released-programs-')))
 
-beforeAll(async () => {
-  await unpackTodaysPackage(join(scratch, 'today'))
-  for (const release of ['0.2.0', LAST]) unpackPackages(join(scratch, release), release)
-}, INSTALL_MS)
-afterAll(() => rmSync(scratch, { recursive: true, force: true }))
-
-/** Runs programs on a new cluster, because they expect an empty store. `packages` and `servers` are releases, or `today`. */
-async function expectStatedOutput(programs: readonly Example[], packages: string, servers: string): Promise<void> {
-  const command = servers === 'today' ? COMMAND : join(scratch, servers, 'node_modules/@coppice/cli/bin/coppice.js')
-  const dev = new Dev(join(mkdtempSync(join(scratch, 'cluster-')), 'data'), command)
-  onTestFinished(() => dev.remove(), 60_000)
-  await dev.start(['--config-servers', '1', '--spares', '0'])
-  const addresses = dev.clusterJson.configServers.map(({ address }) => address)
-  const wrong = await wrongExamples(join(scratch, packages), programs, addresses)
-  expect(wrong, wrong.join('\n')).toEqual([])
-}
-
-const distinct = distinctPrograms().filter((program) => !usesAdapter(program))
-
-test.each(RELEASES)("the programs in the manual of %s run on today's package", SLOW, async (release) => {
-  expect(programsOf(release).length).toBeGreaterThan(10)
-  const programs = distinct.filter(({ where }) => where.startsWith(`${release}/`))
-  // All programs of a release may be in later releases too, whose tests then run them.
-  if (programs.length > 0) await expectStatedOutput(programs, 'today', 'today')
-})
-
-test.each([
-  ['0.2.0', '0.2.0', 'today'],
-  ['0.2.0', 'today', '0.2.0'],
-  [LAST, LAST, 'today'],
-])(
-  'the client programs of %s run with the packages of %s on the servers of %s',
-  SLOW,
-  async (release, packages, servers) => {
-    const programs = programsOf(release).filter(
-      (program) => program.code.includes('127.0.0.1:7101') && !usesAdapter(program),
-    )
-    expect(programs.length).toBeGreaterThan(10)
-    await expectStatedOutput(programs, packages, servers)
-  },
-)
+testProgramsOf([LAST], [[LAST, LAST, 'today']])
 
 test("beside the packages of the last release, the name coppice imports that release's code", async () => {
   const program = "import('coppice/runtime/server').then(({ VERSION }) => console.log(VERSION))"

@@ -1,5 +1,5 @@
 // The first release: its data opens whole, its clients work with today's servers, and its cluster is upgraded server by
-// server, and back. released-programs.test.ts and released-examples.test.ts run its programs on today's package.
+// server, and back. older-programs.test.ts and older-examples.test.ts run its programs on today's package.
 import { mkdtempSync, readdirSync, realpathSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'

@@ -15,22 +15,6 @@ export interface Difference {
 /** The release gave a wrong result, and its test expects that result. */
 export const CORRECTED: readonly Difference[] = [
   {
-    release: '0.5.0',
-    file: 'vkv/txn.test.ts',
-    titles: ['a typed value that could not be read back is not written'],
-    line: 390,
-    error: "expected undefined to match object { path: [ 'at' ] }",
-    reason: 'A typed view refused a Date in a field of unknown type, which broke programs for 0.4.0.',
-  },
-  {
-    release: '0.5.0',
-    file: 'vkv/typed.test.ts',
-    titles: ['a value of any schema reads back as it was written, or is not written'],
-    line: 104,
-    error: 'expected { a: null, b: +0 } to strictly equal { a: null, b: 1 }',
-    reason: 'A typed view refused a number that its schema rounds, which broke programs for 0.4.0.',
-  },
-  {
     release: '0.6.0',
     file: 'embedded/toolkit.test.ts',
     titles: ['a registered key ends with its session after any ordinary write, unlike the key of a plain session'],
@@ -50,22 +34,12 @@ export const CORRECTED: readonly Difference[] = [
 
 /** The test asserts something that applications cannot rely on. */
 export const INTERNAL: readonly Difference[] = [
-  ...['0.5.0', '0.6.0'].map((release) => ({
-    release,
+  {
+    release: '0.6.0',
     file: 'vkv/delete-range.test.ts',
     titles: ['each added custom type exists in all versions'],
     line: 103,
     error: '+   "vkv/10",',
     reason: 'The test lists every data format of the store, and a later release adds formats to that list.',
-  })),
-  {
-    release: '0.5.0',
-    file: 'clerk/watches.test.ts',
-    titles: ['an idle watch sends nothing and has no timer'],
-    line: 281,
-    error: 'expected 1 to be +0',
-    reason:
-      "The test counts a clerk's timers two seconds after its last call. One timer is then still due, which closes " +
-      'all connections but one. The current test shows that none remains afterwards.',
   },
 ]

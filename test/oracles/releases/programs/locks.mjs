@@ -58,21 +58,23 @@ export function draw(d) {
   })
   // In the end all holders leave, so that every waiter is served.
   steps.push(...holds.map((hold) => ({ action: 'giveUp', ...hold, forMs: 200 })))
-  return { replicas, clients: CLIENTS, primitive, limit, steps }
+  const suspend = d.has('0.7.0') && d.chance(0.4)
+  return { replicas, clients: CLIENTS, primitive, limit, suspend, steps }
 }
 
 export async function start(run) {
   await run.start()
-  const { primitive, limit } = run.program
+  const { primitive, limit, suspend } = run.program
   // The first permit may wait for the group to switch its format. Each client still makes its first request later.
   if (primitive === 'permit')
     await (await run.cluster.connect()).semaphore('first', { limit }).withPermit(() => undefined)
+  if (suspend) await (await (await run.cluster.connect()).lock('first', { suspend })).release()
   /** The requests by the id of their step, each with its `abort` and, once it is granted, with `held`. */
   const holds = new Map()
   let lastToken = 0
 
   function acquire(db, { weight, wait }, signal) {
-    const options = { ttl: TTL_MS, wait, signal }
+    const options = { ttl: TTL_MS, wait, signal, ...(suspend && { suspend }) }
     if (primitive === 'permit') return db.semaphore(NAME, { limit }).acquire({ ...options, weight })
     return primitive === 'lock' ? db.lock(NAME, options) : db.elect(NAME, options)
   }
