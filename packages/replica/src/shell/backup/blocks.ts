@@ -14,7 +14,6 @@ import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { uninitialized } from '@coppice/runtime/server'
 import { ByteQueue } from './byte-queue.js'
-import { deflateIfRandom } from './quick-deflate.js'
 
 const MAGIC = 'coppice backup '
 const HEAD_BYTES = 10
@@ -26,6 +25,12 @@ const CRC_BYTES = 4
 const MAX_CONTENT_BYTES = 2 * MAX_MESSAGE_BYTES
 /** The compression level. Higher levels save too little space for the CPU time that they cost. */
 const LEVEL = 1
+/** The samples of `isIncompressible`: the number of single bytes, and the length of a stretch, which is zlib's window. */
+const SAMPLE = { bytes: 4_096, stretchBytes: 32 * 1024 }
+/** Bytes count as random if two of them are equal with at most this probability. */
+const MAX_COLLISIONS = 1.1 / 256
+/** Compression is not worth its time if it saves less than this fraction. */
+const MIN_SAVING = 0.03
 const deflateInPool = promisify(deflateRaw)
 
 export const BLOCK_HEAD = 1
@@ -71,7 +76,20 @@ export function encodeBlock(block: Block, pack = false): Uint8Array {
 
 /** Like `encodeBlock` with `pack`, for large blocks. zlib runs in the thread pool. */
 export async function packBlock(block: Block): Promise<Uint8Array> {
-  return framed(block, deflateIfRandom(block.content) ?? (await deflated(block.content)))
+  return framed(block, (await isIncompressible(block.content)) ? block.content : await deflated(block.content))
+}
+
+/** zlib is slowest on data that it cannot shorten, such as encrypted values, so samples decide whether it runs. */
+async function isIncompressible(bytes: Uint8Array): Promise<boolean> {
+  if (bytes.length < 2 * SAMPLE.stretchBytes) return false
+  const counts = new Uint32Array(256)
+  // An irrational step does not fall in line with values of equal length.
+  for (let i = 0; i < SAMPLE.bytes; i++) counts[bytes[Math.floor(((i * Math.SQRT2) % 1) * bytes.length)]!]!++
+  const collisions = counts.reduce((sum, count) => sum + count * (count - 1), 0)
+  if (collisions > MAX_COLLISIONS * SAMPLE.bytes ** 2) return false
+  // Random values may still be copies of each other.
+  const stretch = bytes.subarray(-SAMPLE.stretchBytes)
+  return (await deflated(stretch)).length > (1 - MIN_SAVING) * stretch.length
 }
 
 function deflated(bytes: Uint8Array): Promise<Uint8Array> {
