@@ -1,7 +1,11 @@
 // The value files against a plain map, with a power cut before every step of appending, restarting and reclaiming, and
 // with a disk that is full at random steps (V2, V4).
 import { expect, test } from 'vitest'
-import { Compaction } from '../../../packages/replica/src/shell/values/compaction.js'
+import { Journal } from '../../../packages/replica/src/core/journal/journal.js'
+import { encodeMark } from '../../../packages/replica/src/core/journal/mark.js'
+import { bytesIn, withList } from '../../../packages/replica/src/core/journal/values/packing.js'
+import type { HeldStore } from '../../../packages/replica/src/shell/store/storage.js'
+import { markFiles } from '../../../packages/replica/src/shell/values/marking.js'
 import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
 import { rounds } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
@@ -30,10 +34,31 @@ function lostIn(files: ValueFiles, values: Snapshot['values']): number[] {
   })
 }
 
-function reclaim(files: ValueFiles, { values, end }: Snapshot, pause = async () => {}): Promise<void> {
-  const compaction = new Compaction(files, end)
-  for (const [address, { length }] of [...values, ...values]) compaction.keep({ address, length })
-  return compaction.sweep(0.6, pause, () => true)
+/** A store whose snapshot names each value in a chunk, in a block of its journal, in both, or in the open block. */
+function storeOf({ values, end }: Snapshot, journalId = 1) {
+  const all = [...values].map(([address, { length }]) => ({ address, length, crc: 0 }))
+  const share = (...places: number[]) => all.filter((_, i) => places.includes(i % 4))
+  const packed = (some: typeof all) =>
+    withList(
+      some.map((value, i) => ({ ...value, at: bytesIn(some.slice(0, i)) })),
+      0,
+    )
+  const block = packed(share(1, 3))
+  const changes = new Journal(1, journalId)
+  changes.open(0, 0, 0, block.length)
+  changes.completeAt(0)
+  const open = share(2).map(({ address, length }) => [address, length] as const)
+  const marks = { journal: encodeMark(changes.mark(0)), values: { end, bytes: 0, open } }
+  const snapshot = { snapshotId: 's', index: 1, lineage: [], chunks: 1, totalBytes: 0, digest: '', ...marks }
+  const held: Partial<HeldStore> = { snapshot, readSnapshot: async () => packed(share(0, 3)), release() {} }
+  const read = async (_at: number, length: number) => block.subarray(0, length)
+  return { snapshot: () => snapshot, hold: () => held as HeldStore, journal: { hold: () => ({ read, release() {} }) } }
+}
+
+async function reclaim(files: ValueFiles, snapshot: Snapshot, pause = async () => {}): Promise<void> {
+  const store = storeOf(snapshot)
+  const compaction = await markFiles(files, store.journal, store, pause)
+  await compaction!.sweep(0.6, pause, () => true)
 }
 
 const unlessFull = (work: Promise<void>) =>
@@ -132,6 +157,13 @@ test('a flipped bit in any byte costs one value, or is noticed when the files ar
       expect(lostIn(files, snapshot.values)).toEqual(lost)
     }
   }
+})
+
+test('nothing is reclaimed if the journal is replaced while its blocks are read', async () => {
+  const { disk, snapshot } = await run(2)
+  const store = storeOf(snapshot)
+  const replace = async () => void Object.assign(store, storeOf(snapshot, 2))
+  expect(await markFiles(await opened(disk, snapshot), store.journal, store, replace)).toBeUndefined()
 })
 
 test('values that are longer than the pieces of a copy survive it', async () => {

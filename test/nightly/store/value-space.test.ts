@@ -1,5 +1,6 @@
 // The space of the value files of a real server, through overwrites, kills and a full disk (V4).
 import { execFileSync, spawnSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -48,10 +49,15 @@ test(
   },
 )
 
-test.runIf(canMount)(
-  'on a nearly full disk, scattered deletes free space without a command',
+test.runIf(canMount).each([
+  { freeMib: 30, restarts: false },
+  { freeMib: 0, restarts: false },
+  // A restart removes the log's idle files, whose space the other program then takes too.
+  { freeMib: 0, restarts: true },
+])(
+  'with $freeMib MiB free, scattered deletes free space without a command (after a restart: $restarts)',
   { timeout: 600_000 },
-  async () => {
+  async ({ freeMib, restarts }) => {
     const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1100m,mode=700', 'none', parent])
     onTestFinished(() => {
@@ -63,9 +69,15 @@ test.runIf(canMount)(
     const db = await cluster.connect()
     const model = new ValueModel(VALUE_BYTES)
     await expect(model.write(db, upTo(1_100 * PER_MIB))).rejects.toMatchObject({ code: 'NO_SPACE' })
-    // Another program takes all but 30 MiB of the rest.
-    const { bavail, bsize } = statfsSync(parent)
-    execFileSync('fallocate', ['-l', String(bavail * bsize - 30 * 2 ** 20), join(parent, 'other')])
+    if (restarts) await cluster.replicas[0]!.kill().then(() => cluster.replicas[0]!.start())
+    await cluster.whole()
+    // Another program takes the rest.
+    await until('a full disk', () => {
+      const { bavail, bsize } = statfsSync(parent)
+      const bytes = bavail * bsize - freeMib * 2 ** 20
+      if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, randomUUID())])
+      return bytes <= 0
+    })
     const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
     for (const key of deleted) model.current.delete(key)
     await Promise.all(deleted.map((key) => db.kv.delete(key)))

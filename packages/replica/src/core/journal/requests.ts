@@ -4,7 +4,11 @@ import type { Position } from './record.js'
 import type { ValueRequest } from './values/ports.js'
 
 /** @internal */
-export type JournalRequest = BlockRequest | ValueRequest
+export type JournalRequest =
+  | BlockRequest
+  | ValueRequest
+  /** Gives up the disk space that the store holds for a snapshot on a full disk (V4). */
+  | { readonly op: 'releaseReserve' }
 
 /** @internal One operation on the files of the journal `id`. */
 export type BlockRequest =

@@ -3,7 +3,8 @@ import type { SnapshotHeader } from '../io.js'
 import { decodeMark, storedEnd } from '../journal/mark.js'
 import type { Position } from '../journal/record.js'
 import type { JournalRequest } from '../journal/requests.js'
-import { gapsOf, gapsOfBlock, unpackBlock, unpackChunk } from '../journal/values/packing.js'
+import { markNeededValues } from '../journal/values/needed-values.js'
+import { unpackBlock, unpackChunk } from '../journal/values/packing.js'
 import { ValueContent, type Extent } from './value-content.js'
 
 /** @internal */
@@ -17,6 +18,7 @@ export class JournalContent {
 
   /** Executes a request. A read returns its bytes, or undefined if some are missing. */
   execute(request: JournalRequest): Uint8Array | undefined {
+    if (request.op === 'releaseReserve') return undefined
     if (!('id' in request)) return void this.values.execute(request)
     const { id } = request
     const extents = this.extentsById.get(id) ?? []
@@ -77,10 +79,13 @@ export class JournalContent {
   /** Removes every value that a store with this snapshot may remove (V4). */
   reclaim({ journal, values }: SnapshotHeader, chunks: readonly Uint8Array[]): void {
     if (values === undefined) return
-    const { id = 0, blocks = [], open } = (journal && decodeMark(journal)) ?? {}
-    const stored = blocks.flatMap((block) => (block === open ? [] : (this.execute({ op: 'read', id, ...block }) ?? [])))
-    const named = [...chunks.flatMap(gapsOf), ...stored.flatMap(gapsOfBlock)]
-    this.values.keepOnly(values.end, new Map([...named.map((v) => [v.address, v.length] as const), ...values.open]))
+    const kept = new Map<number, number>()
+    const reads = markNeededValues(chunks.length, journal && decodeMark(journal), values, ({ address, length }) =>
+      kept.set(address, length),
+    )
+    for (let read = reads.next().value; read !== undefined;)
+      read = reads.next(read.op === 'chunk' ? chunks[read.chunk] : this.execute(read)).value
+    this.values.keepOnly(values.end, kept)
   }
 
   /** Returns the position from which this has the journal that a snapshot names. */

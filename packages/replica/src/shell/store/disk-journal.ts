@@ -1,7 +1,7 @@
 // The journal's files and the value files of a store on disk (PROTOCOL 7), which depend on each other: blocks name values,
 // and dropping blocks makes values obsolete.
 import { join } from 'node:path'
-import { CHANGE_LOG_BYTES } from '@coppice/protocol'
+import { CHANGE_LOG_BYTES, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../core/journal/mark.js'
 import type { Position } from '../../core/journal/record.js'
@@ -10,6 +10,7 @@ import { gapsOf } from '../../core/journal/values/packing.js'
 import { withHistory } from '../backup/held-history.js'
 import { withValues } from '../backup/held-values.js'
 import { Reclaimer } from '../values/reclaimer.js'
+import { Reserve } from '../values/reserve.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
 import type { CommittedSnapshot, HeldStore, JournalStorage, ValueHost, ValueStorage } from './storage.js'
@@ -24,6 +25,9 @@ interface Store extends CommittedSnapshot {
   upkeep(freeBytes: number): Promise<void>
   /** Removes a file that the log would have reused, if there is one. */
   giveUpSpace(): Promise<void>
+  /** The size of the committed snapshot, without the values that it names. */
+  snapshotBytes(): number
+  readonly reservePath: string
   hasValuesFormat(): boolean
   fail(reason: string): void
 }
@@ -32,6 +36,7 @@ export class DiskJournal implements JournalStorage {
   readonly #store: Store
   readonly #blocks: JournalFiles
   readonly #values: ValueFiles
+  readonly #reserve: Reserve
   /** Only a running replica reclaims space. */
   #reclaimer: Reclaimer | undefined
   #host: ValueHost | undefined
@@ -43,6 +48,7 @@ export class DiskJournal implements JournalStorage {
     this.#store = store
     this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR))
     this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
+    this.#reserve = new Reserve(store.reservePath)
   }
 
   readonly values: ValueStorage = {
@@ -57,7 +63,8 @@ export class DiskJournal implements JournalStorage {
       }
       await this.#values.restart(end)
       this.#host = host
-      this.#reclaimer ??= new Reclaimer(this.#values, this.#blocks, { ...store, ...host })
+      const makeRoom = (bytes: number): boolean => this.#reserve.makeRoom(bytes, host.space())
+      this.#reclaimer ??= new Reclaimer(this.#values, this.#blocks, { ...store, ...host, makeRoom })
       if (end > 0) this.#scheduleUpkeep()
       return this.#values
     },
@@ -69,6 +76,7 @@ export class DiskJournal implements JournalStorage {
 
   async execute(request: JournalRequest): Promise<Uint8Array | undefined> {
     if ('id' in request) return this.#blocks.execute(request)
+    if (request.op === 'releaseReserve') return void this.#reserve.release()
     this.#scheduleUpkeep()
     await this.#values.execute(request).catch(async (error: Error) => {
       const isRepeated = request.op === 'appendValues' && noSpaceCodeOf(error) !== undefined
@@ -102,9 +110,12 @@ export class DiskJournal implements JournalStorage {
       this.#scheduleUpkeep()
       this.#reclaimer!.look()
       const { freeBytes, isRefused } = host.space()
+      const usableBytes = isRefused ? 0 : freeBytes
       this.#upkeep ??= this.#store
-        .upkeep(isRefused ? 0 : freeBytes)
+        .upkeep(usableBytes)
         .catch((error: Error) => host.warn(`unused space of the store cannot be freed: ${error.message}`))
+        .then(() => this.#reserve.adjust(this.#store.snapshotBytes(), this.#values.bytesBelow(Infinity), usableBytes))
+        .catch((error: Error) => host.warn(`no space can be reserved for a full disk: ${error.message}`))
         .finally(() => (this.#upkeep = undefined))
     }, UPKEEP_MS)
   }
@@ -113,7 +124,14 @@ export class DiskJournal implements JournalStorage {
   heldBytes(freeDiskBytes: number): number {
     const holeBytes = this.values.isInUse() ? this.#blocks.holeBytes : 0
     const blockBytes = Math.max(0, this.#blocks.bytes - holeBytes - CHANGE_LOG_BYTES)
-    return blockBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
+    // On a full disk the reserve does not count, so that only a snapshot that frees space uses it up.
+    const reserveBytes = freeDiskBytes < FREE_DISK_WATERMARK_BYTES / 2 ? 0 : this.#reserve.bytes
+    return blockBytes + reserveBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
+  }
+
+  /** The core counts `heldBytes` as free, so a snapshot that it writes may need the reserve. */
+  beforeSnapshotWrite(): void {
+    if (this.#host !== undefined) this.#reserve.makeRoom(this.#reserve.bytes, this.#host.space())
   }
 
   /** Throws a StartupError if a file is missing or too short for a value that this chunk names. No value is read. */

@@ -2,7 +2,7 @@
 // values to their own files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have
 // their own queue, called the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
 import { stat } from 'node:fs/promises'
-import { dirname } from 'node:path'
+import { dirname, join } from 'node:path'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { StartupError, type OpenFile } from '@coppice/runtime/server'
@@ -104,6 +104,8 @@ export class DiskStore implements ReplicaStorage {
       unfinishedChunks: () => this.#image.unfinishedChunks(),
       upkeep: (freeBytes) => files.dropSurplus(freeBytes).then(() => this.#shrink(freeBytes)),
       giveUpSpace: () => files.dropIdle(),
+      snapshotBytes: () => storedBytesOf(this.#durable),
+      reservePath: join(files.dir, 'reserve'),
       hasValuesFormat: () => this.#image.format === VALUES_STORE_FORMAT,
       fail: (reason) => this.fail(reason),
     })
@@ -175,7 +177,10 @@ export class DiskStore implements ReplicaStorage {
       this.onWritten(token)
       this.#wake()
     }
-    if (lane === 'bulk') return this.commit(writes, {}, written)
+    if (lane === 'bulk') {
+      this.journal.beforeSnapshotWrite()
+      return this.commit(writes, {}, written)
+    }
     this.#lane.push({ writes, written })
     this.#pump()
   }

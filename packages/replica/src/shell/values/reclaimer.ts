@@ -1,15 +1,13 @@
-// Decides when the space of the value files is reclaimed, and which values are still needed (PROTOCOL 7 V4): those that
-// the committed snapshot or its journal names, and all later ones. It keeps no counts, so nothing can leak or drift.
+// Decides when the space of the value files is reclaimed (PROTOCOL 7 V4). It keeps no counts, so nothing can leak or drift.
 import { setTimeout as sleep } from 'node:timers/promises'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/io.js'
-import { decodeMark, type Block, type JournalMark } from '../../core/journal/mark.js'
-import { gapsOf, gapsOfBlock, isPacked, listBytesOf } from '../../core/journal/values/packing.js'
+import { decodeMark, type JournalMark } from '../../core/journal/mark.js'
 import { JOURNAL } from '../../core/tuning.js'
 import type { JournalFiles } from '../store/journal-files.js'
 import type { CommittedSnapshot, DiskSpace } from '../store/storage.js'
-import { Compaction } from './compaction.js'
+import { markFiles } from './marking.js'
 import type { ValueFiles } from './value-files.js'
 
 /** A cycle begins when this fraction of the files has become garbage, and rewrites files that are at most this full. */
@@ -24,13 +22,12 @@ const WORK_MS = 5
 /** A rewrite leaves this much for the other files of the host. */
 const SPARED_BYTES = 8 * 1024 * 1024
 const RETRY_MS = 10_000
-/** The list of a packed block usually fits into this many bytes. */
-const LIST_BYTES = 8_192
-const BLOCKS_AT_ONCE = 64
 
 interface ReclaimedStore extends CommittedSnapshot {
   warn(message: string): void
   space(): DiskSpace
+  /** Returns whether this many bytes are free, after giving up the reserve if necessary. */
+  makeRoom(bytes: number): boolean
 }
 
 export class Reclaimer {
@@ -85,49 +82,14 @@ export class Reclaimer {
     const rule = isRefused || freeBytes < TIGHT_BYTES + this.#store.snapshot()!.values!.bytes ? TIGHT : USUAL
     const grown = rule === TIGHT && this.#left.rule === USUAL ? garbage : garbage - this.#left.bytes
     if (grown < Math.max(minBytes, rule.garbagePart * files.bytesBelow(Infinity)) || this.#isStopped) return
-    const held = this.#store.hold()
-    if (held === undefined) return
-    const { snapshot } = held
-    const { end = 0, open = [] } = snapshot?.values ?? {}
-    const needed = files.bytesBelow(end) - this.#garbageOf(snapshot)
-    const mark = this.#history?.mark
-    const compaction = new Compaction(files, end)
+    const { end } = this.#store.snapshot()!.values!
+    const needed = files.bytesBelow(end) - garbage
     const pause = (): Promise<void> => this.#pause(rule === TIGHT)
     this.#restedAt = monotonicMs()
-    try {
-      for (let chunk = 0; chunk < snapshot!.chunks; chunk++) {
-        for (const value of gapsOf(await held.readSnapshot(chunk))) compaction.keep(value)
-        await pause()
-      }
-    } finally {
-      held.release()
-    }
-    for (const [address, length] of open) compaction.keep({ address, length })
-    const blocks = mark?.blocks.filter((block) => block !== mark.open) ?? []
-    for (let i = 0; i < blocks.length; i += BLOCKS_AT_ONCE) {
-      await this.#keepBlocks(compaction, mark!.id, blocks.slice(i, i + BLOCKS_AT_ONCE))
-      await pause()
-    }
-    // A snapshot from another replica has given the blocks other names, so some may have been missed.
-    this.#garbageOf(this.#store.snapshot())
-    if (this.#history?.mark?.id !== mark?.id) return
-    await compaction.sweep(rule.keptPart, pause, (bytes) => bytes + SPARED_BYTES <= this.#store.space().freeBytes)
+    const compaction = await markFiles(files, this.#journal, this.#store, pause)
+    if (compaction === undefined) return
+    await compaction.sweep(rule.keptPart, pause, (bytes) => this.#store.makeRoom(bytes + SPARED_BYTES))
     this.#left = { bytes: files.bytesBelow(end) - needed, rule }
-  }
-
-  /** A block that is missing or damaged needs no values, because its copy from another replica includes them. */
-  async #keepBlocks(compaction: Compaction, id: number, blocks: readonly Block[]): Promise<void> {
-    const journal = this.#journal.hold(id, blocks[0]!.at, blocks.at(-1)!.at + blocks.at(-1)!.length)
-    try {
-      for (const { at, length } of blocks) {
-        let list = await journal.read(at, Math.min(length, LIST_BYTES))
-        if (list !== undefined && isPacked(list) && listBytesOf(list) > list.length)
-          list = await journal.read(at, Math.min(length, listBytesOf(list)))
-        if (list !== undefined) for (const value of gapsOfBlock(list)) compaction.keep(value)
-      }
-    } finally {
-      journal.release()
-    }
   }
 
   /** Estimates the size of the values before a snapshot that neither it nor the history needs. */

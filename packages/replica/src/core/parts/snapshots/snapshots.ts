@@ -36,6 +36,9 @@ type Needs = Pick<
 /** No snapshot is due before the log has grown by this fraction of `snapshotEveryBytes`. */
 const SOONEST = SPACE.shortestLog * (1 - SNAPSHOT.stagger / 2)
 
+/** A snapshot that frees space needs this much beside its chunks, for its header and the unwritten values. */
+const FREEING_MARGIN_BYTES = SPACE.minBesideSnapshot / 4
+
 const NO_VALUES = { storedBytes: 0, releasedBytes: 0 }
 
 interface Running {
@@ -78,6 +81,8 @@ export class Snapshots implements Task {
   #isOutdated = false
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
+  /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
+  #fitsToFreeSpace = false
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
@@ -100,6 +105,23 @@ export class Snapshots implements Task {
     this.#isOutdated ||= Math.min(bytes, this.#stateBytes) > SNAPSHOT.earlyFraction * this.#s.options.snapshotEveryBytes
   }
 
+  /**
+   * V4: only a snapshot frees deleted values, so a full disk must not prevent it. `freeDiskBytes` excludes any space that
+   * the store could give up.
+   */
+  onHealth(freeDiskBytes: number): void {
+    const { recovered, state } = this.#s
+    const freesSpace =
+      recovered.changes.values?.isInUse === true && (this.isRunning || this.#grownBytes >= this.#dueBytes)
+    const leftBytes = (state.machineSize?.bytes ?? Infinity) - (this.#running?.writtenBytes ?? 0)
+    this.#fitsToFreeSpace = freesSpace && freeDiskBytes >= Math.max(0, leftBytes) + FREEING_MARGIN_BYTES
+    if (freesSpace && !this.#fitsToFreeSpace) recovered.journalIo.request({ op: 'releaseReserve' })
+  }
+
+  get #fits(): boolean {
+    return this.#s.space.fitsSnapshot || this.#fitsToFreeSpace
+  }
+
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
@@ -115,11 +137,11 @@ export class Snapshots implements Task {
   }
 
   get #mayBegin(): boolean {
-    const { role, space, versions } = this.#s
+    const { role, versions } = this.#s
     if (this.#s.recovered.applier.continued.isOpenIn(role.meta.epoch)) return false
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    return role.running && space.fitsSnapshot && versions.poisonedEntry === undefined
+    return role.running && this.#fits && versions.poisonedEntry === undefined
   }
 
   /** The size of the committed snapshot, without the values that it only names. */
@@ -186,11 +208,11 @@ export class Snapshots implements Task {
   }
 
   get #delaysStop(): boolean {
-    const { role, space, step } = this.#s
+    const { role, step } = this.#s
     const run = this.#running
     if (run === undefined) return this.#isFinalDue && this.#mayBegin
     // The entries may never be committed, for example because the other members have stopped.
-    return !role.reloading && space.fitsSnapshot && (role.commitIndex >= run.index || step.now < this.#commitBy!)
+    return !role.reloading && this.#fits && (role.commitIndex >= run.index || step.now < this.#commitBy!)
   }
 
   /**
@@ -226,7 +248,7 @@ export class Snapshots implements Task {
   }
 
   #mayCapture(run: Running): boolean {
-    if (run.captured || !this.#s.space.fitsSnapshot) return false
+    if (run.captured || !this.#fits) return false
     return run.inFlight === 0 || run.weight < this.#speedOf(run) * SNAPSHOT.chunksPerWrite - 1
   }
 
