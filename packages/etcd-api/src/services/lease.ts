@@ -1,7 +1,7 @@
 // The Lease service. Leases expire by the log's time, and only the cluster's own trouble extends them (PROTOCOL 6, rule G2).
 import { randomBytes } from 'node:crypto'
 import { MAX_ETCD_TTL_S } from '@coppice/protocol'
-import { turnToReply } from '@coppice/runtime/internal/helpers'
+import { noteLease, turnToReply } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_GRANT, OP_ETCD_REVOKE, QUERY_ETCD_LEASE } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_LEASES, readLeaseIds, readLeaseInfo, type Revision } from '@coppice/vkv/etcd'
 import { Code, EtcdError } from '../errors.js'
@@ -34,7 +34,9 @@ export async function grantLease(store: Store, wantedId: bigint, wantedTtl: numb
     const id = wantedId === 0n ? (randomBytes(8).readBigUInt64BE() >> 12n) | (1n << 52n) : wantedId
     const collision = wantedId === 0n ? EtcdStatus.LEASE_EXISTS : undefined
     const { status, revision } = await store.write({ kind: OP_ETCD_GRANT, id, ttlSeconds: ttl }, collision)
-    if (status === EtcdStatus.OK) return { revision, id, ttl }
+    if (status !== EtcdStatus.OK) continue
+    noteLease(1_000 * ttl)
+    return { revision, id, ttl }
   }
 }
 

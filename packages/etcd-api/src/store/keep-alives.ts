@@ -2,7 +2,7 @@
 // record (PROTOCOL 6, rule K1).
 import { RenewalBatch, Renewer } from '@coppice/protocol'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '@coppice/runtime'
-import { noteWait } from '@coppice/runtime/internal/helpers'
+import { noteLease, noteWait } from '@coppice/runtime/internal/helpers'
 import { EtcdStatus, OP_ETCD_KEEP_ALIVE, type Revision } from '@coppice/vkv/etcd'
 import type { Call } from '../services/method.js'
 import type { Store } from './store.js'
@@ -64,6 +64,7 @@ export class KeepAlives {
     const { status, revision, body } = await store.write({ kind: OP_ETCD_KEEP_ALIVE, id }, EtcdStatus.LEASE_NOT_FOUND)
     noteWait(now)
     const ttlMs = status === EtcdStatus.OK ? body.u53() : 0
+    noteLease(ttlMs)
     renewer.remember(id, now, ttlMs * USABLE_TTL_PART)
     return { revision, ttlMs }
   }

@@ -272,6 +272,10 @@ export type ReplicaInput =
       readonly diskMs?: Millis | undefined
       /** Whether clients have lately had to wait for their connections or logins. */
       readonly hasBacklog?: boolean
+      /** Whether that backlog is a reconnection storm. */
+      readonly hasStorm?: boolean
+      /** Whether clients hold etcd leases through this process. */
+      readonly hasLeases?: boolean
     }
   /** A backup could not read this value. */
   | { readonly kind: 'valueDamaged'; readonly value: ValueRef }

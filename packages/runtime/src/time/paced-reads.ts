@@ -1,7 +1,7 @@
 // Limits the time that one event loop turn spends on clients' input, so that a burst cannot delay heartbeats, timers or
 // other servers' messages. Input that is left over waits, and its connections take turns. A connection with much
 // waiting input is not read from, so TCP makes its client wait.
-import { noteWait } from './backlog.js'
+import { noteQueue, noteWait } from './backlog.js'
 import { monotonicMs, setImmediate } from './timers.js'
 import { atEndOfTurn } from './turn.js'
 
@@ -53,14 +53,16 @@ const endPhase = (): void => void (endsAt = 0)
 
 /**
  * Called for each accepted connection. Node accepts only one in a turn, so a busy server would need a minute for a fleet
- * that reconnects. The next turns therefore handle no client's input, for as long as they bring connections.
+ * that reconnects. The next turns therefore handle no client's input, for as long as they bring connections. Returns for
+ * how many ms they have done so.
  */
-export function onAccepted(): void {
+export function onAccepted(): number {
   hasAccepted = true
   const now = monotonicMs()
   const othersMs = acceptingSince === 0 ? 0 : now - acceptsEndedAt
   acceptsUntil ||= now + Math.min(Math.max(othersMs, ACCEPT_MS.least), ACCEPT_MS.most)
   serveSoon()
+  return acceptingSince === 0 ? 0 : now - acceptingSince
 }
 
 /**
@@ -109,7 +111,7 @@ function serveWaiting(): void {
   const isAccepting = hasAccepted && monotonicMs() < acceptsUntil
   acceptingSince = hasAccepted ? acceptingSince || monotonicMs() : 0
   if (hasAccepted) {
-    noteWait(acceptingSince)
+    noteQueue(acceptingSince)
     serveSoon()
   }
   hasAccepted = false

@@ -9,6 +9,7 @@ import type { Channel, Listener, OnRefused, Transport } from '../link/channel.js
 import { connectionOf, isGrpc, type OnRequest } from '../http/request.js'
 import { Http2Session } from '../http2/session.js'
 import { onAccepted } from '../time/paced-reads.js'
+import { AcceptWait } from './accept-wait.js'
 import { clearTimeout, setTimeout } from '../time/timers.js'
 import type { TlsVersion } from '../tls/client-handshakes.js'
 import { rateLimited } from './refusal-log.js'
@@ -126,7 +127,11 @@ export async function listenOn(
   const report = rateLimited(onRefused)
   const { server, refuse, needsToken, hasName } = entranceOf(http)
   void accepted.limits
-  server.on('connection', takePlace)
+  const acceptWait = new AcceptWait()
+  server.on('connection', (socket: Socket) => {
+    acceptWait.onAccepted(socket, onAccepted())
+    takePlace(socket)
+  })
   const upgrader = new WebSocketServer({ ...SOCKETS, noServer: true })
   const policy = { allowOrigins, hasName, needsToken }
   const refusalOf = (request: IncomingMessage, socket: Socket): string | undefined => {
@@ -233,7 +238,6 @@ function nameOf(socket: Socket): string {
  * read from it, because each connection uses a file descriptor that a server may need.
  */
 function takePlace(socket: Socket): void {
-  onAccepted()
   accepted.count++
   socket.once('close', () => accepted.count--)
   if (accepted.count > accepted.limits.all && !unauthenticated.makeSpace()) turnAway(socket, 503, fullMessage())

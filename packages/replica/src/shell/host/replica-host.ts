@@ -33,7 +33,7 @@ import {
   type Logger,
   type CallerCredentials,
 } from '@coppice/runtime/server'
-import { hasBacklog } from '@coppice/runtime/internal/helpers'
+import { hasBacklog, hasLeases, hasStorm } from '@coppice/runtime/internal/helpers'
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../../core/io.js'
 import { backupOf } from '../backup/backup-of.js'
@@ -613,6 +613,8 @@ export class ReplicaHost implements LivingServer {
       memory: this.#machine.memory,
       diskMs: this.#machine.diskMs,
       hasBacklog: hasBacklog(),
+      hasStorm: hasStorm(),
+      hasLeases: hasLeases(sleptMs),
     }
   }
 
