@@ -26,6 +26,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 const ADDED = [
   // What earlier releases can read.
   'readsValueFiles',
+  // A constant of the log's format.
+  'RUN_SHORT_TROUBLE',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -189,7 +189,10 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older config leader may keep a primary that its peers cannot dial.
     dialFailures: unknown,
   },
-  13: {},
+  13: {
+    // An older primary restarts all TTLs after any trouble.
+    trouble: without('isShort'),
+  },
 }
 
 /**

@@ -20,6 +20,7 @@
 //   u8 11 (abort)   · u53 index · u32 bytes · bytes                                   no entry; a command of this record fails by the primary's decision; since log format 5
 //   u8 12 (outcomes) · u8 isContinued · u32 bytes · bytes                             no entry; what the entries did on the primary; since log format 7
 //   u8 13 (trouble) · u53 stalledAt                                                   one entry; a tick that records trouble; since vkv/10
+//   u8 14 (short trouble) · u53 stalledAt · u8 isFailover                             one entry; the same for short trouble; since vkv/11
 //
 // Release 0.1.0 knows the kinds up to 7. A switch is written once all members support its version
 // (version-switch.ts), and determines what later records may contain: a newer kind belongs to a
@@ -83,6 +84,10 @@ export const RUN_ABORT = 11
 export const RUN_OUTCOMES = 12
 /** @internal The kind byte of a tick that also records the cluster's own trouble (PROTOCOL 6, rule G1). */
 export const RUN_TROUBLE = 13
+/** @internal The kind byte of a tick that records short trouble. */
+export const RUN_SHORT_TROUBLE = 14
+/** Trouble of the cluster that does not restart the TTL of every holder: the failure of a primary, or any other delay. */
+export type ShortTrouble = 'failover' | 'delay'
 
 /** @internal The size of a log record's header, in bytes. */
 export const RECORD_HEADER_BYTES = 4 + 4 + 4 + 8 + 4 + 8
@@ -167,7 +172,7 @@ export type Run =
       readonly firstIncomplete: RequestId
     }
   | { readonly kind: 'touch' | 'expire'; readonly clerkIds: readonly ClerkId[] }
-  | { readonly kind: 'barrier' | 'tick'; readonly stalledAt?: number }
+  | { readonly kind: 'barrier' | 'tick'; readonly stalledAt?: number; readonly short?: ShortTrouble }
   /** The version's name is utf8 in [nameStart, nameEnd) of the record's bytes. */
   | { readonly kind: 'switch'; readonly nameStart: number; readonly nameEnd: number }
   /** The change is utf8 in [start, end) of the record's bytes. */
@@ -237,6 +242,8 @@ export function readRun(r: Reader): Run {
       return { kind: 'tick' }
     case RUN_TROUBLE:
       return { kind: 'tick', stalledAt: r.u53() }
+    case RUN_SHORT_TROUBLE:
+      return { kind: 'tick', stalledAt: r.u53(), short: r.u8() === 1 ? 'failover' : 'delay' }
     case RUN_SWITCH: {
       const bytes = r.u32()
       const nameStart = r.skip(bytes)

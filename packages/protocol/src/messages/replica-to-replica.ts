@@ -116,6 +116,8 @@ const trouble = z.strictObject({
   group,
   epoch: index,
   cause: z.enum(['stall', 'stopping', 'backlog']),
+  /** Set unless the sender is in a reconnection storm. Since protocol 13. */
+  isShort: z.boolean().optional(),
 })
 /** @internal */
 export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [

@@ -47,6 +47,8 @@ export class EpochState {
   readonly leaving: boolean = false
   /** The planned change in progress, if any (drain.ts). */
   readonly drain: Drain | undefined = undefined
+  /** The members of the last earlier epoch in which this process took part, primary first. */
+  readonly formerMembers: readonly NodeId[] = []
 
   // Every transition derives the following fields again.
   readonly params: Params = DEFAULT_PARAMS
@@ -132,6 +134,7 @@ export class EpochState {
   /** Changes the role from member to spare. */
   deactivate(): void {
     assert(this.#role.kind !== 'primary', 'a primary steps down before it leaves its epoch')
+    if (this.activated) this.#writable.formerMembers = this.members
     this.#change({}, SPARE)
   }
 

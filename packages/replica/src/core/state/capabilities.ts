@@ -1,6 +1,6 @@
 // The optional capabilities of a state machine. The interfaces only group related methods and fields. A replica uses
 // each method or field on its own, and falls back to the documented default if it is absent.
-import type { Index, Millis } from '@coppice/protocol'
+import type { Index, Millis, ShortTrouble } from '@coppice/protocol'
 import type { Journal } from '../journal/journal.js'
 import type { PortableRecord } from '../journal/portable.js'
 import type { WatchView } from '../journal/record.js'
@@ -93,10 +93,20 @@ export interface TimeCapability {
    */
   readonly postponedHolders?: number
   /**
-   * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
-   * work, and must leave `dueAt` in the past if work remains. Only the key-value store receives `stalledAt`.
+   * Whether the group's version lets ticks record short trouble.
+   * @internal
    */
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void
+  readonly knowsShortTrouble?: boolean
+  /**
+   * Whether the last tick has ended early only to keep its changes small, so that the next one should follow at once.
+   * @internal
+   */
+  readonly continuesTick?: boolean
+  /**
+   * Tells the state machine that the log's time is `elapsedMs` at entry `index`. The method must do a bounded amount of
+   * work, and must leave `dueAt` in the past if work remains. Only the key-value store receives `stalledAt` and `short`.
+   */
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): void
   /**
    * Whether this valid operation depends on the log's time. If it does, its log entry gets a time no earlier than the
    * operation's arrival. Entries are written in batches (records) that share the time at which the batch was started,

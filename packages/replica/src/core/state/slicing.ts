@@ -1,6 +1,6 @@
 // An optional capability of a state machine whose entries or queries can take long (PROTOCOL 5 R10). Such work is a job,
 // which the replica runs in slices. Where a job pauses has no effect on its result, so members may pause differently.
-import type { Index, Millis, Writer } from '@coppice/protocol'
+import type { Index, Millis, ShortTrouble, Writer } from '@coppice/protocol'
 import type { Asker, ChangeSink, LogPosition, QueryCaller } from './machine-types.js'
 
 /** @internal Work that yields wherever it may be paused. Until it has finished, nothing else may use the state. */
@@ -25,7 +25,7 @@ export interface Slicing {
     asker?: Asker,
   ): Job | void
   /** With `stalledAt`, the cluster has trouble, and has served nobody since that log time. See `holders`. */
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): Job
   read(
     buffer: Uint8Array,
     start: number,

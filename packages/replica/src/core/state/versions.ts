@@ -177,10 +177,12 @@ export class Versions {
     this.#newer = this.#findNewer()
   }
 
-  /** Asks the state machine whether its operations want a newer version, and requests that version if `isPrimary`. */
+  /** Asks the state machine whether its operations want newer versions, and requests those if `isPrimary`. */
   pollMachine(isPrimary: boolean): void {
     const wanted = this.#machine.takeWantedVersion?.()
-    if (wanted !== undefined && isPrimary) this.needMachine([wanted])
+    if (wanted === undefined) return
+    if (isPrimary) this.needMachine([wanted])
+    this.pollMachine(isPrimary)
   }
 
   /**

@@ -43,6 +43,11 @@ export class SharedRenewals implements Task {
     return false
   }
 
+  /** Whether a client that is still connected has sent a renewal. */
+  get hasRenewers(): boolean {
+    return this.#renewers.size > 0
+  }
+
   get isActive(): boolean {
     return this.#batch.dueAt !== Infinity
   }

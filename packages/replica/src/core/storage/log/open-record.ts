@@ -12,12 +12,14 @@ import {
   RUN_OUTCOMES,
   RUN_REGISTER,
   RUN_REQUESTS,
+  RUN_SHORT_TROUBLE,
   RUN_SKIP,
   RUN_SWITCH,
   RUN_TICK,
   RUN_TOKENS,
   RUN_TOUCH,
   RUN_TROUBLE,
+  type ShortTrouble,
   Writer,
   sealRecord,
   writeRequestsHead,
@@ -120,9 +122,13 @@ export class OpenRecord {
     this.entries++
   }
 
-  tick(stalledAt?: Millis): void {
-    this.#writer.u8(stalledAt === undefined ? RUN_TICK : RUN_TROUBLE)
-    if (stalledAt !== undefined) this.#writer.u53(stalledAt)
+  tick(stalledAt?: Millis, short?: ShortTrouble): void {
+    if (stalledAt === undefined) this.#writer.u8(RUN_TICK)
+    else {
+      this.#writer.u8(short === undefined ? RUN_TROUBLE : RUN_SHORT_TROUBLE)
+      this.#writer.u53(stalledAt)
+      if (short !== undefined) this.#writer.u8(short === 'failover' ? 1 : 0)
+    }
     this.entries++
   }
 
