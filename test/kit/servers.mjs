@@ -113,13 +113,13 @@ export async function startCoppiceServers() {
 }
 
 /**
- * Starts `coppice dev` with three replicas.
+ * Starts `coppice dev` with three members, and `spares` further replicas.
  * `tls`: secures the cluster, and creates a client certificate whose files are in `certificate`.
  * `port`: the replicas listen from port + 11 on. The default takes free ports.
  * `bin`: the script of the coppice command.
  * `settings`: environment variables for the servers.
  */
-export async function startCoppice({ tls = false, port = 0, bin, settings = {} } = {}) {
+export async function startCoppice({ tls = false, port = 0, spares = 0, bin, settings = {} } = {}) {
   const dev = new Dev(undefined, bin)
   const dir = dirname(dev.dataDir)
   const close = async () => {
@@ -127,7 +127,8 @@ export async function startCoppice({ tls = false, port = 0, bin, settings = {} }
     rmSync(dir, { recursive: true })
   }
   const command = (...args) => dev.succeed('--timeout', '60s', ...args)
-  const start = (ms) => dev.start(['--port', String(port), '--spares', '0', '--restart-after', '1s'], settings, ms)
+  const start = (ms) =>
+    dev.start(['--port', String(port), '--spares', String(spares), '--restart-after', '1s'], settings, ms)
   return closingOnError(close, async () => {
     await start()
     let certificate

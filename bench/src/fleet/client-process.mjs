@@ -34,7 +34,8 @@ const COMMANDS = {
         Object.assign(client, { last: Math.max(client.last, number), revision })
         latencies.push(now() - sentAt)
       }
-      const member = { id, key: `${role}/${id}`, ttlSeconds: access.renews ? 10 : 3_600, prefix: 'config/', onEvent }
+      const { ttlSeconds = access.renews ? 10 : 3_600 } = access
+      const member = { id, key: `${role}/${id}`, ttlSeconds, prefix: 'config/', onEvent }
       client.api = await (access.url === undefined ? grpcClient : nativeClient)(access, member)
       clients.push(client)
     }

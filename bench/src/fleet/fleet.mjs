@@ -4,12 +4,13 @@ import { nextMessage, startScript } from '../../dist/base/script.js'
 /** With more, the reconnections after a fault would queue in the clients' own event loop. */
 const CLIENTS_PER_PROCESS = 2_500
 
-export async function startFleet(atEnd, access, clients) {
+/** The publisher and the killed clients connect with `otherAccess`. */
+export async function startFleet(atEnd, access, clients, otherAccess = access) {
   const processes = Math.ceil(clients / CLIENTS_PER_PROCESS)
   const start = async (ids, role) => {
     const child = startScript(atEnd, new URL('./client-process.mjs', import.meta.url))
     await nextMessage(child)
-    await ask(child, 'connect', access, ids, role)
+    await ask(child, 'connect', role === 'member' ? access : otherAccess, ids, role)
     return child
   }
   const ids = Array.from({ length: clients }, (_, i) => i + 1)

@@ -1,7 +1,8 @@
 // npm run bench -- fleet: many quiet clients that each hold a lease and watch a prefix, beside etcd. Linux only.
 //
 //   --systems etcd,grpc,native   etcd, and Coppice through each of its APIs. Also: suspend (native clients with that option),
-//                                old-clients and old-release (the clients of --release DIR, on these servers or on its own)
+//                                old-clients and old-release (the clients of --release DIR, on these servers or on its own),
+//                                and old-grpc (its servers, with gRPC clients)
 //   --part loads                 the servers' CPU time, wake-ups and messages in the first minute of five light loads
 //                                together, and under each load after the warm-up. Needs ss. With --runs 3, it takes 14 minutes.
 //   --part restarts              leases of 10 s and a watched key through a rolling restart and a killed primary, with 100
@@ -64,7 +65,7 @@ await runTool(async (atEnd) => {
     loads: namesOf('loads', options.loads, LOAD_NAMES),
   }
   const start = async (name) => {
-    const system = await SYSTEMS[name](tls, options.release)
+    const system = await SYSTEMS[name]({ tls, release: options.release })
     atEnd(system.close)
     const access = { ...system.access, renews: part === 'restarts' }
     return { system, fleet: part === 'history' ? undefined : await startFleet(atEnd, access, settings.clients) }

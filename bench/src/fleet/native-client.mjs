@@ -4,12 +4,11 @@ import { encodeKeepAlive } from '../../../packages/vkv/dist/core/wire/session-op
 
 export async function nativeClient(
   { url, token, suspend, library = '@coppice/vkv' },
-  { id, key, ttlSeconds, prefix, onEvent },
+  { key, ttlSeconds, prefix, onEvent },
 ) {
   const { connect } = await import(library)
-  // One address, as with a DNS name. With three, a new client makes nine connections instead of four.
-  const ownUrl = url.replace(/(?<=[/@])[\d.:,]+(?=$|[/?#])/, (all) => all.split(',')[id % 3])
-  const db = await connect(ownUrl, { token, timeout: '60s', ...(suspend && { suspend }) })
+  // The URL names all three config servers, as that of the install guide does.
+  const db = await connect(url, { token, timeout: '60s', ...(suspend && { suspend }) })
   const session = await db.session({ ttl: 1_000 * ttlSeconds })
   await db.kv.put(key, 'x'.repeat(200), { session })
   const watch = db.kv.watch(prefix)

@@ -46,10 +46,10 @@ export async function measureRestarts(system, fleet, { clients, warmUp, seconds,
 }
 
 /** Gives up at twice the bound. */
-async function secondsUntilFreed(countKeys) {
+export async function secondsUntilFreed(countKeys, everyMs = 500) {
   const began = performance.now()
   const seconds = () => (performance.now() - began) / 1_000
-  while ((await countKeys('killed')) > 0 && seconds() < 2 * FREED_WITHIN_S) await sleep(500)
+  while ((await countKeys('killed')) > 0 && seconds() < 2 * FREED_WITHIN_S) await sleep(everyMs)
   return seconds()
 }
 

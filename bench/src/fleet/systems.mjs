@@ -9,22 +9,27 @@ import { until } from '../../../test/kit/index.mjs'
 import { PATIENCE_MS, startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 import { note } from '../../dist/base/tool.js'
 
-/** `release` is the directory of an earlier release's built clone. */
+/** The options are `tls`, `spares`, and `release`: the directory of an earlier release's built clone. */
 export const SYSTEMS = {
   etcd,
-  grpc: (tls) => coppice(tls),
-  native: (tls) => coppice(tls, {}),
-  suspend: (tls) => coppice(tls, { suspend: true }),
-  'old-clients': (tls, release) => coppice(tls, { library: libraryOf(release) }),
-  'old-release': (tls, release) => coppice(tls, { library: libraryOf(release) }, join(release, 'bin/coppice.js')),
+  grpc: (options) => coppice(options),
+  native: (options) => coppice(options, {}),
+  suspend: (options) => coppice(options, { suspend: true }),
+  'old-clients': (options) => coppice(options, { library: libraryOf(options) }),
+  'old-release': (options) => coppice(options, { library: libraryOf(options) }, fileOf(options, 'bin/coppice.js')),
+  'old-grpc': (options) => coppice(options, undefined, fileOf(options, 'bin/coppice.js')),
 }
 
-function libraryOf(release) {
-  if (release === '') throw new Error('old-clients and old-release need --release DIR')
-  return pathToFileURL(join(release, 'packages/vkv/dist/index.js')).href
+function fileOf({ release }, path) {
+  if (release === '') throw new Error('old-clients, old-release and old-grpc need --release DIR')
+  return join(release, path)
 }
 
-async function etcd(tls) {
+function libraryOf(options) {
+  return pathToFileURL(fileOf(options, 'packages/vkv/dist/index.js')).href
+}
+
+async function etcd({ tls }) {
   const cluster = await startEtcd(3, { tls, detached: true })
   const metric = async (member, name) =>
     Number(new RegExp(`^etcd_server_${name} (.*)`, 'm').exec(await cluster.metrics(member))[1])
@@ -49,23 +54,35 @@ async function etcd(tls) {
     epochs,
     restart,
     killPrimary: async () => restart((await until('a leader', findLeader, PATIENCE_MS)).member, 'SIGKILL'),
+    /** A follower. */
+    async bystander() {
+      const member = ((await until('a leader', findLeader, PATIENCE_MS)).member + 1) % 3
+      return {
+        address: cluster.addresses[member],
+        signal: (name) => process.kill(cluster.pids()[member], name),
+        crash: () => cluster.restart(member, 'SIGKILL'),
+      }
+    },
     close: once(cluster.close),
   }
 }
 
 /** `native` has the settings of native clients. Without it, the clients use gRPC. */
-async function coppice(tls, native, bin) {
-  const { dev, addresses, pids, command, close } = await startCoppice({ tls, bin })
+async function coppice({ tls, spares }, native, bin) {
+  const { dev, addresses, pids, command, close } = await startCoppice({ tls, bin, spares })
   const json = async (...args) => JSON.parse(await command(...args, '-o', 'json'))
   const { url, token } = tls ? await json('token', 'create', 'fleet', '--scope', 'read,write,lock') : { url: dev.url }
   // Polling with the command would take half a core from the fleet.
   const admin = connectAdmin(url, { token, timeout: PATIENCE_MS })
   let observer
-  const restart = async (member, signal = 'SIGTERM') => {
-    const { epoch } = await admin.getConfig()
+  const replace = async (member, signal) => {
     const { pid } = dev.clusterJson.replicas[member]
     process.kill(pid, signal)
     await until('a new process', () => ![0, undefined, pid].includes(dev.clusterJson.replicas[member].pid), PATIENCE_MS)
+  }
+  const restart = async (member, signal = 'SIGTERM') => {
+    const { epoch } = await admin.getConfig()
+    await replace(member, signal)
     const isWhole = (status) => status.epoch > epoch && status.members.length === 3
     await until('three members', async () => isWhole(await admin.getConfig()), PATIENCE_MS)
     // One epoch without the member, and one with it.
@@ -91,6 +108,17 @@ async function coppice(tls, native, bin) {
         dev.clusterJson.replicas.findIndex(({ id }) => id === primary),
         'SIGKILL',
       )
+    },
+    /** A spare if there is one, and otherwise a backup. */
+    async bystander() {
+      const { members } = await admin.getConfig()
+      const ids = dev.clusterJson.replicas.map(({ id }) => id)
+      const member = ids.indexOf(ids.find((id) => !members.includes(id)) ?? members.at(-1))
+      return {
+        address: addresses[member],
+        signal: (name) => process.kill(dev.clusterJson.replicas[member].pid, name),
+        crash: () => replace(member, 'SIGKILL'),
+      }
     },
     close: once(() => Promise.all([admin.close(), observer?.close(), close()])),
   }
