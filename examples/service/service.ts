@@ -12,8 +12,9 @@ new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(new ConsoleSpa
 traceCalls()
 
 await using db = await connect(undefined, { timeout: '1m' })
-using settings = await db.kv.typed(z.object({ greeting: z.string() }), { prefix: 'settings/' }).mirror()
-const instances = db.kv.typed(z.object({ url: z.url(), since: z.date() }), { prefix: 'services/reports/' })
+using settings = await db.kv.typed(z.object({ greeting: z.string() }), { prefix: 'settings/', exact: true }).mirror()
+const instance = z.object({ url: z.url(), since: z.date() })
+const instances = db.kv.typed(instance, { prefix: 'services/reports/', exact: true })
 using peers = await instances.mirror()
 // All instances together make at most two reports at a time.
 const reports = db.semaphore('reports', { limit: 2 })

@@ -53,6 +53,7 @@ export type {
   RangeOptions,
   ReadOptions,
   SpanOptions,
+  TypedOptions,
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv-types.js'

@@ -50,6 +50,7 @@ export type {
   RangeOptions,
   ReadOptions,
   SpanOptions,
+  TypedOptions,
   WriteOptions,
   WrittenEntry,
 } from './client/kv/kv.js'

@@ -12,6 +12,7 @@ import {
   MIN_HOLDER_TTL_MS,
   NO_END,
 } from '../../core/wire/cache-operations.js'
+import type { Found } from '../../core/wire/replies.js'
 import { aborted, Budget, type Options } from '../calls/budget.js'
 import { CacheHolder } from './cache-holder.js'
 import { invalid } from '../values/codecs.js'
@@ -41,8 +42,8 @@ const HIGHEST_INDEX = Number.MAX_SAFE_INTEGER
 interface Cached {
   /** The index of the entry that granted the lease. */
   readonly index: Index
-  /** The value's bytes, or undefined for a missing key, which is cached too. */
-  readonly bytes: Uint8Array | undefined
+  /** The stored value, or undefined for a missing key, which is cached too. */
+  readonly found: Found | undefined
   /**
    * The decoded value, if it is a string. Only strings are kept decoded, because they are immutable. Other values are
    * decoded for each read.
@@ -173,12 +174,12 @@ export class Cache<V = string> {
       // leased. A reply that reports an expired lease holder can also have omitted the value for that reason.
       const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
       if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
-      const bytes = reply.found?.value
-      const value = bytes === undefined ? undefined : this.#kv.view.decode(keyBytes, bytes)
+      const { found } = reply
+      const value = found && this.#kv.view.read(keyBytes, found)
       const known = first && reply.index > flight.revokedAt && this.#holder.id === holder
       if (reply.status === LEASE_GRANTED && known) {
         const until = reply.restMs === NO_END ? Infinity : this.#holder.endOf(sentAt, reply.restMs)
-        this.#remember(name, { index: reply.index, bytes, text: typeof value === 'string' ? value : undefined, until })
+        this.#remember(name, { index: reply.index, found, text: typeof value === 'string' ? value : undefined, until })
       }
       return value
     } finally {
@@ -201,9 +202,9 @@ export class Cache<V = string> {
     return cached
   }
 
-  #valueOf(name: string, { text, bytes }: Cached): V | undefined {
+  #valueOf(name: string, { text, found }: Cached): V | undefined {
     if (text !== undefined) return text as V
-    return bytes === undefined ? undefined : this.#kv.view.decode(this.#ports.text.encode(name), bytes)
+    return found && this.#kv.view.read(this.#ports.text.encode(name), found)
   }
 
   #remember(name: string, cached: Cached): void {

@@ -38,7 +38,7 @@ export const KNOWN = {
   register: new Set([...CALL, 'ttl', 'suspend']),
   semaphore: new Set(['limit']),
   acquire: new Set([...LOCK, 'owner', 'weight', 'suspend']),
-  typed: new Set(['prefix']),
+  typed: new Set(['prefix', 'exact']),
   bank: new Set(['lockTtl', 'crashPoint']),
   cached: new Set(['lease', 'max', 'of']),
 } as const

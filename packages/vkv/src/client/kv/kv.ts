@@ -41,6 +41,7 @@ import {
   type RangeOptions,
   type ReadOptions,
   type SpanOptions,
+  type TypedOptions,
   type WriteOptions,
   type WrittenEntry,
 } from './kv-types.js'
@@ -53,7 +54,9 @@ import { entryOf, readMany, type Take } from './read-many.js'
 import { getAt, indexAgo, versionsOf, type KeyChange, type KeyVersion } from './past.js'
 import { changedIn, countOf, rangeOf, spanOf, type Range } from './range.js'
 import { Txn, type TxnPart } from './txn.js'
-import { schemaCodec } from '../values/typed.js'
+import { normalizingCodec } from '../compat/typed/normalizing-codec.js'
+import { exactCodec } from '../values/exact-codec.js'
+import { unfilled } from '../values/filled-defaults.js'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
@@ -126,16 +129,19 @@ export class Kv<K = string, V = string, W = never> {
   }
   /**
    * The same store with JSON values that `schema` validates on every write and read. The schema can be any Standard
-   * Schema, or any object with `parse`. `prefix` is added to every key and hidden from results. The schema may normalize
-   * a value. A write fails with an InvalidValueError, which names the key and the path, if the value is invalid, if the
-   * normalized value would change again at the next write, or if the content of a field would be lost.
+   * Schema, or any object with `parse`. Pass `exact: true`: every field that you give then reads back equal, or the
+   * write fails with an InvalidValueError, which names the key and the path.
    */
   typed<T, Input = unknown>(
     schema: Schema<T> | StandardSchema<T, Input>,
-    options: { readonly prefix?: string | undefined } = {},
+    options: TypedOptions = {},
   ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>> {
     warnOfOptions(this.#clerk, options, KNOWN.typed, 'typed')
-    return this.#viewed(this.#view.keys, schemaCodec(schema, this.#ports.text, this.#clerk), options.prefix)
+    const { prefix, exact = false } = options
+    if (typeof exact !== 'boolean') throw invalid(`typed: exact must be true or false, not ${kindOf(exact)}`)
+    const { text } = this.#ports
+    const values = exact ? exactCodec(schema, text) : normalizingCodec(schema, text, this.#clerk)
+    return this.#viewed(this.#view.keys, values, prefix)
   }
   /** The same store, whose writes fail with FENCED once any of these locks has been lost. */
   guarded(guards: readonly Guard[]): Kv<K, V, W> {
@@ -405,7 +411,8 @@ export class Kv<K = string, V = string, W = never> {
     checkOptions(options, KNOWN.update, 'condPut')
     const bytes = this.#view.key(key)
     const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
-    const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
+    const encoded = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
+    const to = options.idempotencyKey === undefined ? encoded : encoded && unfilled(encoded)
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
     const { reply, written } = await this.#call('condPut', key, () =>
       exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),

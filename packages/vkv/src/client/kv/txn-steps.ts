@@ -6,6 +6,7 @@ import { sameBytes } from '../../core/table/compare-bytes.js'
 import { VERSION_EQUAL, type Comparison, type Step } from '../../core/wire/txn-operations.js'
 import type { StepResult } from '../../core/wire/txn-reply.js'
 import { byteName } from '../values/byte-name.js'
+import { defaultsIn } from '../values/filled-defaults.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KeyLike, KvEntry, LifetimeOptions } from './kv-types.js'
 import type { View } from '../values/view.js'
@@ -40,6 +41,17 @@ export class StepList {
   /** The positions in `steps` by the `byteName` of the written key. */
   readonly #written = new Map<string, number>()
 
+  /** The puts whose values have generated defaults, each with its value without them. */
+  #unfilled: Map<Step, Uint8Array> | undefined
+
+  /** @internal The steps for a commit with an idempotency key, whose repetition must have the same bytes. */
+  get repeatableSteps(): Step[] {
+    return this.steps.map((step) => {
+      const value = this.#unfilled?.get(step)
+      return value === undefined ? step : { ...step, value }
+    })
+  }
+
   get writes(): boolean {
     return this.#written.size > 0
   }
@@ -59,9 +71,15 @@ export class StepList {
         (each) => each.relation === VERSION_EQUAL && each.version === version && sameBytes(each.key, bytes),
       ),
     )
+    const encoded = view.value(bytes, value, 'value', replaced)
     // Copy the value, because the caller can change its bytes before the commit.
-    const put = { key: bytes, value: copyOf(view.value(bytes, value, 'value', replaced)) }
+    const put = { key: bytes, value: copyOf(encoded) }
     const step = stepOf(put, lifetimeOf(options))
+    const unfilled = defaultsIn(encoded)?.unfilled
+    if (unfilled !== undefined) {
+      this.#unfilled ??= new Map()
+      this.#unfilled.set(step, unfilled)
+    }
     this.#write(step, writtenOf(view, bytes))
   }
 

@@ -231,9 +231,10 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) =>
       this.#submit(this.#encode(comparisons, success, failure, budget.tried), options, budget)
     const all = [...this.#comparisons, ...ranges]
-    const other = this.#failure.steps
+    const stepsOf = (list: StepList) => (options.idempotencyKey === undefined ? list.steps : list.repeatableSteps)
+    const [steps, other] = [stepsOf(this.#success), stepsOf(this.#failure)]
     if (!this.#mustJudge(options)) {
-      const reply = await submit(all, this.#success.steps, other)
+      const reply = await submit(all, steps, other)
       const isOpen = reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined && !this.#failure.writes
       if (!isOpen) return this.#answer(reply, all, budget)
     }
@@ -244,7 +245,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         if (reply.kind === 'failure') continue
         return this.#answer(reply.kind === 'success' ? { ...reply, kind: 'failure', failed } : reply, all, budget)
       }
-      const reply = await submit([...asJudged, ...ranges], this.#success.steps, [])
+      const reply = await submit([...asJudged, ...ranges], steps, [])
       if (reply.kind !== 'failure') return this.#answer(reply, all, budget)
       if (reply.failed < asJudged.length) continue
       // The transaction failed because a range had changed. Submit the failure branch, so that it runs only if the

@@ -1,9 +1,11 @@
 // Writes or deletes one key, under the conditions that the caller has given.
-import type { Index } from '@coppice/protocol'
+import { CoppiceError, type Index } from '@coppice/protocol'
 import { encodeDelete, encodePut } from '../../core/wire/operations.js'
 import type { Found } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
+import { defaultsIn } from '../values/filled-defaults.js'
+import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
 import type {
   Conditional,
@@ -15,8 +17,8 @@ import type {
   WriteOptions,
   WrittenEntry,
 } from './kv-types.js'
-import { submitWrite, writtenOf, type Writing } from './submit-write.js'
-import { lifetimeOf, underKey } from './write-options.js'
+import { submitWrite, writtenOf, type Writing, type Written } from './submit-write.js'
+import { lifetimeOf, refusal, underKey } from './write-options.js'
 
 /** Writes one key. With a condition, the result reports whether the condition held. */
 export async function putOne<K, V>(
@@ -32,8 +34,25 @@ export async function putOne<K, V>(
   const replaced = view.replaced(bytes, (version) => version === ifVersion)
   const encoded = view.value(bytes, value, 'value', replaced)
   const conditions = { ifVersion, guards: writing.guards }
-  const operation = underKey(encodePut(bytes, encoded, conditions, lifetimeOf(options)), options, writing.text)
-  const reply = await submitWrite(writing, operation, budget, 'put')
+  const putOf = (stored: Uint8Array, anyValue = false): Uint8Array =>
+    underKey(encodePut(bytes, stored, conditions, lifetimeOf(options)), options, writing.text, anyValue)
+  // A repetition may fill in other defaults. It is therefore sent like an update, and compared here instead of in the store.
+  const defaults = options.idempotencyKey === undefined ? undefined : defaultsIn(encoded)
+  const operation = putOf(encoded, defaults !== undefined)
+  let reply: Written
+  try {
+    reply = await submitWrite(writing, operation, budget, 'put')
+  } catch (error) {
+    const isConflict = error instanceof CoppiceError && error.code === 'IDEMPOTENCY_CONFLICT'
+    if (!isConflict || defaults?.unfilled === undefined) throw error
+    // An older client may have made the first call.
+    reply = await submitWrite(writing, putOf(defaults.unfilled), budget, 'put')
+  }
+  if (defaults !== undefined && reply.kind === 'ok' && reply.before !== undefined) {
+    const earlier = reply.before.value && view.decode(bytes, reply.before.value)
+    if (differsOutside(earlier, view.decode(bytes, encoded), defaults.paths))
+      throw refusal({ kind: 'reused' }, 'put', budget.tried)
+  }
   if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
   const written = {
     key: view.userKey(bytes),

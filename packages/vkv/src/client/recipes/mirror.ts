@@ -8,10 +8,11 @@ import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
+import type { RecentReads } from '../compat/typed/recent-reads.js'
 import { checkIndex } from '../kv/past.js'
 import { rangeOf } from '../kv/range.js'
 import type { KvPorts } from '../ports.js'
-import { checkFunction, invalid, textBytes } from '../values/codecs.js'
+import { checkFunction, invalid, textBytes, type Comparing } from '../values/codecs.js'
 import { InvalidValueError } from '../values/invalid-value.js'
 import { isObject } from '../values/value-paths.js'
 import type { View } from '../values/view.js'
@@ -51,6 +52,9 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   readonly #values = new Map<string, V>()
   /** The version of every stored key, valid or not. A reload reports only the keys whose version differs. */
   readonly #versions = new Map<string, Index>()
+  /** Set if the codec checks writes against earlier reads. Only then does `#storedForms` have the bytes of `#values`. */
+  readonly #recentReads: RecentReads | undefined
+  readonly #storedForms = new Map<string, NonNullable<Update> & { readonly key: Uint8Array }>()
   readonly #invalid = new Map<string, InvalidValueError>()
   readonly #changeListeners = new Set<(changes: readonly MirrorChange<V>[]) => void>()
   readonly #connectionListeners = new Set<(connected: boolean) => void>()
@@ -75,6 +79,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#ports = ports
     this.#view = view
     this.#prefix = prefix
+    this.#recentReads = (view.values as Comparing).recentReads?.()
     this.#onInvalid =
       options.onInvalid ??
       (({ key }) => clerk.diagnostics?.warn(`mirror: the invalid value of key ${JSON.stringify(key)} is ignored`))
@@ -126,6 +131,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     return this.#values.size
   }
   get(key: string): V | undefined {
+    this.#noteRead(key)
     return this.#values.get(key)
   }
   has(key: string): boolean {
@@ -135,16 +141,30 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     return this.#values.keys()
   }
   values(): ReturnType<ReadonlyMap<string, V>['values']> {
-    return this.#values.values()
+    return this.#recentReads === undefined ? this.#values.values() : this.#reading(([, value]) => value)
   }
   entries(): ReturnType<ReadonlyMap<string, V>['entries']> {
-    return this.#values.entries()
+    return this.#recentReads === undefined ? this.#values.entries() : this.#reading((entry) => entry)
   }
   [Symbol.iterator](): ReturnType<ReadonlyMap<string, V>['entries']> {
     return this.entries()
   }
   forEach(visit: (value: V, key: string, mirror: Mirror<V>) => void, thisArg?: unknown): void {
     for (const [key, value] of this) visit.call(thisArg, value, key, this)
+  }
+
+  *#reading<T>(pick: (entry: [string, V]) => T): Generator<T, undefined> {
+    for (const entry of this.#values) {
+      this.#noteRead(entry[0])
+      yield pick(entry)
+    }
+  }
+
+  /** A value counts as read when the program takes it, which may be long after it has arrived. */
+  #noteRead(key: string): void {
+    if (this.#recentReads === undefined) return
+    const stored = this.#storedForms.get(key)
+    if (stored !== undefined) this.#recentReads.add(stored.key, stored.version, stored.value)
   }
 
   /**
@@ -299,13 +319,18 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
       this.#invalid.delete(key)
       if (stored === undefined) {
         this.#versions.delete(key)
+        this.#storedForms.delete(key)
         if (this.#values.delete(key)) changes.push({ key, value: undefined, previous })
         continue
       }
       this.#versions.set(key, stored.version)
       try {
-        const value = this.#view.values.decode(copyOf(stored.value))
+        const bytes = copyOf(stored.value)
+        const value = this.#view.values.decode(bytes)
         this.#values.set(key, value)
+        if (this.#recentReads !== undefined)
+          this.#storedForms.set(key, { key: this.#view.bound(key), value: bytes, version: stored.version })
+        if (this.#changeListeners.size > 0) this.#noteRead(key)
         changes.push({ key, value, previous })
       } catch (cause) {
         const error = new InvalidValueError('the stored value', this.#view.prefix + key, cause)

@@ -9,8 +9,8 @@ import {
   utf8Of,
   type TextPort,
 } from '@coppice/protocol'
+import type { RecentReads } from '../compat/typed/recent-reads.js'
 import { ValueProblem } from './invalid-value.js'
-import type { RecentReads } from './recent-reads.js'
 import { differenceOf } from './same-value.js'
 
 /** Turns values of a user's type into bytes and back. */
@@ -89,6 +89,9 @@ export function jsonText(value: unknown): string {
   if (json === undefined) throw invalid('value cannot be serialized as JSON')
   return json
 }
+
+/** A replacer for `JSON.stringify` that writes a bigint as a string. */
+export const withBigints = (_name: string, part: unknown): unknown => (typeof part === 'bigint' ? String(part) : part)
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
   return {

@@ -16,6 +16,12 @@ type Fields = Readonly<Record<string, unknown>>
 export const differenceOf = (a: unknown, b: unknown, tolerated?: Tolerated): ValuePath | undefined =>
   differencesOf(a, b, tolerated)[0]
 
+/** Whether two values differ anywhere but at or within these paths. */
+export function differsOutside(a: unknown, b: unknown, paths: readonly ValuePath[]): boolean {
+  const ignored = new Set(paths.map((path) => JSON.stringify(path)))
+  return differencesOf(a, b).some((path) => !path.some((_, i) => ignored.has(JSON.stringify(path.slice(0, i + 1)))))
+}
+
 const NONE: readonly ValuePath[] = []
 const WHOLE: readonly ValuePath[] = [[]]
 

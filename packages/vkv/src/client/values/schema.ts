@@ -1,6 +1,7 @@
 // Validates JSON values with the user's schema: any Standard Schema (standardschema.dev), or an object with `parse`.
 import { checkFunction, invalid } from './codecs.js'
 import { ValueProblem, type ValuePath } from './invalid-value.js'
+import { differenceOf } from './same-value.js'
 import { isObject } from './value-paths.js'
 
 /**
@@ -149,4 +150,34 @@ function problemOf(error: unknown, unrevived: unknown): ValueProblem {
   const reason =
     typeof first.message === 'string' ? first.message : error instanceof Error ? error.message : String(error)
   return new ValueProblem(reason, pathOf(first), error)
+}
+
+/** The core of a schema of zod 4. `z.encode` calls it like this, in zod and in zod/mini. */
+interface Reversible {
+  readonly _zod?: { run(payload: Payload, context: { direction: 'backward'; async: false }): Payload }
+}
+interface Payload {
+  readonly value: unknown
+  readonly issues: readonly { readonly input?: unknown }[]
+}
+
+/** How far the schema has converted a value to its stored form. Only zod 4 can, and not through a transform. */
+type Encoding = 'complete' | 'incomplete' | 'unsupported'
+
+/** Returns the input from which the schema should produce `value`. The caller verifies that it does. */
+export function inputOf(schema: object, value: unknown): { readonly input: unknown; readonly encoding: Encoding } {
+  try {
+    const encoded = (schema as Reversible)._zod?.run({ value, issues: [] }, { direction: 'backward', async: false })
+    if (encoded === undefined) return { input: value, encoding: 'unsupported' }
+    // A missing field may have a default.
+    const isValid = encoded.issues.every(({ input }) => input === undefined)
+    const isConverted = isValid && differenceOf(value, encoded.value, { dropped: true }) !== undefined
+    return {
+      input: isConverted ? encoded.value : value,
+      encoding: encoded.issues.length === 0 ? 'complete' : 'incomplete',
+    }
+  } catch {
+    // zod throws at a transform. The value itself may still be a valid input.
+    return { input: value, encoding: 'unsupported' }
+  }
 }

@@ -1,4 +1,4 @@
-// Reads and replaces the parts of a value by their paths.
+// Reads the parts of a value by their paths.
 import type { ValuePath } from './invalid-value.js'
 
 export const isObject = (value: unknown): value is Record<string, unknown> =>
@@ -14,58 +14,15 @@ export const partAt = (value: unknown, path: ValuePath): unknown => path.reduce(
 export const hasPart = (value: unknown, path: ValuePath): boolean =>
   path.length === 0 || path.at(-1)! in Object(partAt(value, path.slice(0, -1)))
 
-/** Returns a copy of `value` that has `part` at `path`. */
-export function withPart(value: unknown, [step, ...rest]: ValuePath, part: unknown): unknown {
-  if (step === undefined) return part
-  const changed = { [step]: withPart(fieldOf(value, step), rest, part) }
-  return Array.isArray(value) ? Object.assign([...value], changed) : { ...(value as object), ...changed }
-}
-
-/** Sets the result of `make` at each of the paths of `data`, in place, and returns the data. */
-export function withParts(data: unknown, paths: readonly ValuePath[], make: () => unknown): unknown {
-  for (const path of paths) {
-    const part = make()
-    if (path.length === 0) return part
-    const parent = partAt(data, path.slice(0, -1))
-    const property = { value: part, enumerable: true, writable: true, configurable: true }
-    if (isObject(parent)) Object.defineProperty(parent, path.at(-1)!, property)
-  }
-  return data
-}
-
-/** Returns a text that is equal for paths that differ only in array indexes. */
-export const patternOf = (path: ValuePath): string =>
-  JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))
-
-/** Returns `path`, at which `data` lies, and the paths of all parts within the data. */
-export const pathsIn = (data: unknown, path: ValuePath): ValuePath[] => [
-  path,
-  ...Object.entries(isObject(data) ? data : {}).flatMap(([name, part]) =>
-    pathsIn(part, [...path, Array.isArray(data) ? Number(name) : name]),
-  ),
-]
-
-/** Returns the name of the innermost field on the path. */
-export const nameOf = (path: ValuePath): string => path.findLast((step) => typeof step === 'string') ?? ''
-
-/** Each group costs its caller a parse of the whole value. */
-const MAX_GROUPS = 32
-const CLASSIFIERS = [
-  patternOf,
-  (path: ValuePath) => `${path.length} ${path.at(-1)}`,
-  (path: ValuePath) => `${path.length}`,
-]
-
-/** Groups the paths by their patterns. If there are many, as in a record, it groups them by name, or else by depth. */
-export function groupsOf(paths: readonly ValuePath[]): ValuePath[][] {
-  const groups = new Map<string, ValuePath[]>()
-  for (const classify of CLASSIFIERS) {
-    groups.clear()
-    for (const path of paths) {
-      const name = classify(path)
-      if (!groups.get(name)?.push(path)) groups.set(name, [path])
-    }
-    if (groups.size <= MAX_GROUPS) break
-  }
-  return [...groups.values()]
+/** Returns `value` with the fields that only `read` has. A part without such fields is not copied. */
+export function withAddedFields(value: unknown, read: unknown): unknown {
+  if (value === undefined) return read
+  if (!isObject(value) || !isObject(read) || Array.isArray(value) !== Array.isArray(read)) return value
+  if (Array.isArray(value) && value.length !== read['length']) return value
+  const changed = Object.keys(read)
+    .map((name) => [name, withAddedFields(fieldOf(value, name), read[name])] as const)
+    .filter(([name, part]) => !Object.is(part, fieldOf(value, name)))
+  if (changed.length === 0) return value
+  const fields = Object.fromEntries(changed)
+  return Array.isArray(value) ? Object.assign([...value], fields) : { ...value, ...fields }
 }

@@ -1,6 +1,6 @@
 // One view of the store, which converts the user's keys and values to bytes and back. A view can have a prefix that is
 // hidden from the user.
-import { CoppiceError, EMPTY_BYTES, utf8Of, type Index, type Outcome, type TextPort } from '@coppice/protocol'
+import { CoppiceError, copyOf, EMPTY_BYTES, utf8Of, type Index, type Outcome, type TextPort } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
 import {
@@ -13,6 +13,7 @@ import {
   type Codec,
   type Comparing,
 } from './codecs.js'
+import { unfilled } from './filled-defaults.js'
 import { InvalidValueError } from './invalid-value.js'
 import type { KeyLike, KvEntry } from '../kv/kv-types.js'
 
@@ -86,7 +87,7 @@ export class View<K, V> {
 
   /** Like `value`, for a value that is only compared and thus replaces nothing. */
   compared(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
-    return this.#encode(key, value, what)
+    return unfilled(this.#encode(key, value, what))
   }
 
   #encode(
@@ -169,7 +170,7 @@ export class View<K, V> {
   read(key: Uint8Array, { value, version }: Found, outcome?: Outcome): V {
     const decoded = this.decode(key, value, outcome)
     const codec = this.values as Comparing
-    codec.recentReads?.()?.add(key, version, value)
+    codec.recentReads?.()?.add(key, version, copyOf(value))
     return decoded
   }
 

@@ -7,14 +7,15 @@
 //
 // A write is refused only on evidence of a loss. If the schema does not show what has happened, the loss is uncertain.
 // A stand-in for a missing input only shows which fields depend on it. It is never stored.
+import type { ValuePath } from '../../values/invalid-value.js'
+import { differenceOf } from '../../values/same-value.js'
+import { parseData, unlessRejected, type Parse, type Schema } from '../../values/schema.js'
+import { hasPart, isObject, partAt } from '../../values/value-paths.js'
 import { dependentFields, outputWith } from './dependent-fields.js'
-import type { ValuePath } from './invalid-value.js'
+import { groupsOf, memoized, nameOf, pathsIn, patternOf } from './path-groups.js'
 import { placeholder } from './placeholder.js'
-import { differenceOf } from './same-value.js'
-import { parseData, unlessRejected, type Parse, type Schema } from './schema.js'
 import { hiddenInputs, inputsOf } from './schema-inputs.js'
 import { outputOf, type Fallback, type Pipe, type SchemaParts } from './schema-parts.js'
-import { groupsOf, hasPart, isObject, nameOf, partAt, pathsIn, patternOf } from './value-paths.js'
 
 export interface Loss {
   readonly path: ValuePath
@@ -129,7 +130,7 @@ export function lostContent(
   )
   if (ignored.length === 0) return doubt
   const known = ignored.find((path) => isDerived(nameOf(path)))
-  if (known !== undefined) return { path: known, input: hidden.find((each) => isInLine(each, known)) ?? hidden[0]! }
+  if (known !== undefined) return { path: known, input: hidden.find(inLineWith([known])) ?? hidden[0]! }
   return (
     derivedField(
       parse,
@@ -153,15 +154,17 @@ function derivedField(
 ): Loss | undefined {
   const { json, read } = trip
   // A transform that renames or flattens a field accepts that field's content, as a number, as a text or inside an object.
-  const standIns = [
+  // A transform may modify a stand-in, so each group gets new ones.
+  const samples = groupsOf(ignored).map(([path]) => path!)
+  const standIns = (stored: unknown) => [
     placeholder,
     () => 1,
-    ...groupsOf(ignored).flatMap(([path]) => {
-      const content = () => partAt(JSON.parse(json), path!)
+    ...samples.flatMap((path) => {
+      const content = () => partAt(stored, path)
       return [
         content,
-        () => Number(content()),
-        () => JSON.stringify(content()),
+        once(() => Number(content())),
+        once(() => JSON.stringify(content())),
         () => new Proxy({}, { get: content, has: () => true }),
       ]
     }),
@@ -169,27 +172,26 @@ function derivedField(
   let doubt: Loss | undefined
   for (const group of groupsOf(hidden)) {
     const input = group[0]!
-    const outputs = standIns.flatMap((make) => outputWith(parse, trip, group, make) ?? [])
+    const outputs = standIns(JSON.parse(json)).flatMap((make) => outputWith(parse, trip, group, make) ?? [])
     if (outputs.some(({ value }) => partAt(value, input) !== undefined)) continue
     const dependents = outputs.flatMap(({ differences }) => differences).concat(dependentFields(pipes, json, group))
     const derived = ignored.find(overlaps(dependents))
     if (derived !== undefined) return { path: derived, input }
     // The output carries this input whenever it is given.
     if (dependents.map(patternOf).includes(patternOf(input))) continue
-    const path = ignored.find(
-      (each) => !isComputed(each) && (hasPart(read, each) || group.some((other) => isInLine(other, each))),
-    )
+    const isNearInput = inLineWith(group)
+    const path = ignored.find((each) => !isComputed(each) && (hasPart(read, each) || isNearInput(each)))
     doubt ??= path && { path, input, isUncertain: true }
   }
   return doubt
 }
 
 /** Returns a test for whether a path is one of these, lies within one or contains one. */
-function overlaps(paths: readonly ValuePath[]): (path: ValuePath) => boolean {
-  const patterns = new Set(paths.map(patternOf))
-  const around = new Set(paths.flatMap((path) => path.map((_, depth) => patternOf(path.slice(0, depth)))))
-  const isWithin = atOrAbove((path) => patterns.has(patternOf(path)))
-  return (path) => around.has(patternOf(path)) || isWithin(path)
+function overlaps(paths: readonly ValuePath[], keyOf = patternOf): (path: ValuePath) => boolean {
+  const keys = new Set(paths.map((path) => keyOf(path)))
+  const around = new Set(paths.flatMap((path) => path.map((_, depth) => keyOf(path.slice(0, depth)))))
+  const isWithin = atOrAbove((path) => keys.has(keyOf(path)))
+  return (path) => around.has(keyOf(path)) || isWithin(path)
 }
 
 /** Null, a blank text, and a text that only spells the value that it reads as, such as '0' for 0, lose nothing. */
@@ -219,12 +221,7 @@ function unchangedBy(make: () => unknown, paths: readonly ValuePath[], parse: Pa
 
 /** Returns a test for whether `holds` is true of a field or of an object around it. Each object is examined once. */
 function atOrAbove(holds: (path: ValuePath) => boolean): (path: ValuePath) => boolean {
-  const known = new Map<string, boolean>()
-  const test = (path: ValuePath): boolean => {
-    const name = JSON.stringify(path)
-    if (!known.has(name)) known.set(name, holds(path) || (path.length > 0 && test(path.slice(0, -1))))
-    return known.get(name)!
-  }
+  const test = memoized((path): boolean => holds(path) || (path.length > 0 && test(path.slice(0, -1))))
   return test
 }
 
@@ -237,9 +234,12 @@ function isEmptiedByJson(written: unknown, stored: unknown): boolean {
   )
 }
 
-/** Whether two fields are in the same object, or the object of one is within the object of the other. */
-const isInLine = (one: ValuePath, other: ValuePath): boolean =>
-  one.slice(0, Math.min(one.length, other.length) - 1).every((step, i) => step === other[i])
+/** Returns a test for whether a field is in the same object as one of these, or either's object is within the other's. */
+function inLineWith(paths: readonly ValuePath[]): (path: ValuePath) => boolean {
+  const parents = paths.map((path) => path.slice(0, -1))
+  const test = overlaps(parents, JSON.stringify)
+  return (path) => test(path.slice(0, -1))
+}
 
 function once<T>(make: () => T): () => T {
   let value: T | undefined

@@ -1,7 +1,7 @@
 // The stored forms of the entries that a schema has read lately. A put that names the version of such an entry is
 // checked against its stored form. Asking the store instead would cost the put its place among the connection's writes.
-import { copyOf, type Index } from '@coppice/protocol'
-import { byteName } from './byte-name.js'
+import type { Index } from '@coppice/protocol'
+import { byteName } from '../../values/byte-name.js'
 
 /** The oldest entries are forgotten above this size. The newest one is always kept. */
 const MAX_BYTES = 1024 * 1024
@@ -12,10 +12,11 @@ export class RecentReads {
   readonly #byKey = new Map<string, { readonly version: Index; readonly value: Uint8Array }>()
   #bytes = 0
 
+  /** The caller must not modify `value` afterwards. */
   add(key: Uint8Array, version: Index, value: Uint8Array): void {
     const name = byteName(key)
     this.#forget(name)
-    this.#byKey.set(name, { version, value: copyOf(value) })
+    this.#byKey.set(name, { version, value })
     this.#bytes += OVERHEAD_BYTES + name.length + value.length
     while (this.#bytes > MAX_BYTES && this.#byKey.size > 1) this.#forget(this.#byKey.keys().next().value!)
   }

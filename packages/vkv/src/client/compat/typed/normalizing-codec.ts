@@ -1,19 +1,22 @@
-// JSON values that a schema checks. The application works with the schema's output, and the store holds its input.
+// The values of a typed view without `exact`. These rules are frozen, and `TypedOptions` states them.
 // Every value is decoded again before it is written. The schema may change it, provided that the change would not
 // repeat at the next write and that no field's content is lost.
 import type { TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { jsonText, type Codec, type Comparing } from './codecs.js'
+import { jsonText, type Codec, type Comparing } from '../../values/codecs.js'
+import { noteDefaults } from '../../values/filled-defaults.js'
+import { ValueProblem, type ValuePath } from '../../values/invalid-value.js'
+import { differenceOf, differencesOf, differsOutside } from '../../values/same-value.js'
+import { inputOf, parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from '../../values/schema.js'
+import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
-import { ValueProblem, type ValuePath } from './invalid-value.js'
+import { withGeneratedDefaults } from './generated-defaults.js'
 import { lostContent, type Loss } from './lost-content.js'
+import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
-import { differenceOf, differencesOf } from './same-value.js'
-import { parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from './schema.js'
 import { inputsOf } from './schema-inputs.js'
 import { partsOf } from './schema-parts.js'
-import { groupsOf, hasPart, nameOf, partAt, patternOf, withPart, withParts } from './value-paths.js'
 
 const ADVICE =
   'use a schema that converts in both directions, such as z.codec, or write the stored form through kv.json()'
@@ -52,7 +55,7 @@ interface RoundTrip<T> {
   readonly changed: readonly ValuePath[]
 }
 
-export function schemaCodec<T>(
+export function normalizingCodec<T>(
   schema: Schema<T> | StandardSchema<T>,
   text: TextPort,
   clerk: ClerkLike,
@@ -136,9 +139,13 @@ export function schemaCodec<T>(
     // A caller that leaves out a field of what it has read asks for the default.
     const isLeftOut = (path: ValuePath): boolean => partAt(before, path) !== undefined && !hasPart(value, path)
     // A write without a condition may have nothing to do with the read, so only what it passes on unchanged counts.
-    const isPassedOn = (path: ValuePath): boolean =>
-      hasPart(value, path) === hasPart(before, path) &&
-      (hasPart(value, path) ? !differenceOf(partAt(value, path), partAt(before, path)) : isPassedOn(path.slice(0, -1)))
+    const isPassedOn = memoized(
+      (path): boolean =>
+        hasPart(value, path) === hasPart(before, path) &&
+        (hasPart(value, path)
+          ? !differenceOf(partAt(value, path), partAt(before, path))
+          : isPassedOn(path.slice(0, -1))),
+    )
     const suspects = trip.differences.filter((path) => damaged.has(patternOf(path)))
     if (suspects.length === 0) return undefined
     const inputs = new Set(inputsOf(parse, trip.json).map(patternOf))
@@ -170,7 +177,19 @@ export function schemaCodec<T>(
     })
     if (loss?.isUncertain && !isIrreversible(trip)) warnOf(clerk, loss)
     else if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
-    return text.encode(trip.json)
+    const unfilled = text.encode(trip.json)
+    const filled = withGeneratedDefaults(schema, parse, value, trip)
+    return filled === undefined ? unfilled : noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled })
+  }
+
+  /** A compared value that omits a generated default matches whatever was generated. */
+  const means = (stored: Uint8Array, given: Uint8Array): boolean => {
+    const [current, read] = [decode(stored), decode(given)]
+    if (!differenceOf(current, read)) return true
+    const json = text.decode(given)
+    const data: unknown = JSON.parse(json)
+    const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
+    return filled !== undefined && !differsOutside(current, read, filled.paths)
   }
 
   return {
@@ -178,7 +197,7 @@ export function schemaCodec<T>(
     encodeUpdate: encode,
     recentReads: () => memoryOf(schema)?.recent,
     decode,
-    means: (stored, given) => !differenceOf(decode(stored), decode(given)),
+    means,
     checkMismatch: (stored, value) => {
       const current = unlessRejected(() => ({ value: decode(stored) }))
       if (current !== undefined && !differenceOf(current.value, value))
@@ -200,41 +219,4 @@ function memoryOf(schema: object): Memory | undefined {
   if (partsOf(schema).transforms && !memories.has(schema))
     memories.set(schema, { recent: new RecentReads(), derived: new DerivedFields() })
   return memories.get(schema)
-}
-
-/** Returns `value` with the fields that only `read` has. */
-function withAddedFields(value: unknown, read: unknown): unknown {
-  return differencesOf(value, read)
-    .filter((path) => partAt(value, path) === undefined && partAt(read, path) !== undefined)
-    .reduce((result, path) => withPart(result, path, partAt(read, path)), value)
-}
-
-/** The core of a schema of zod 4. `z.encode` calls it like this, in zod and in zod/mini. */
-interface Reversible {
-  readonly _zod?: { run(payload: Payload, context: { direction: 'backward'; async: false }): Payload }
-}
-interface Payload {
-  readonly value: unknown
-  readonly issues: readonly { readonly input?: unknown }[]
-}
-
-/** How far the schema has converted a value to its stored form. Only zod 4 can, and not through a transform. */
-type Encoding = 'complete' | 'incomplete' | 'unsupported'
-
-/** Returns the input from which the schema should produce `value`. The caller verifies that it does. */
-function inputOf(schema: object, value: unknown): { readonly input: unknown; readonly encoding: Encoding } {
-  try {
-    const encoded = (schema as Reversible)._zod?.run({ value, issues: [] }, { direction: 'backward', async: false })
-    if (encoded === undefined) return { input: value, encoding: 'unsupported' }
-    // A missing field may have a default.
-    const isValid = encoded.issues.every(({ input }) => input === undefined)
-    const isConverted = isValid && differenceOf(value, encoded.value, { dropped: true }) !== undefined
-    return {
-      input: isConverted ? encoded.value : value,
-      encoding: encoded.issues.length === 0 ? 'complete' : 'incomplete',
-    }
-  } catch {
-    // zod throws at a transform. The value itself may still be a valid input.
-    return { input: value, encoding: 'unsupported' }
-  }
 }

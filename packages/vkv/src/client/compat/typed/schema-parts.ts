@@ -1,7 +1,7 @@
 // Reads what a schema of zod 3, zod 4 or valibot declares. Standard Schema describes no parts, so any other schema is opaque.
-import type { ValuePath } from './invalid-value.js'
-import { parserOf, type Schema } from './schema.js'
-import { isObject } from './value-paths.js'
+import type { ValuePath } from '../../values/invalid-value.js'
+import { parserOf, type Schema } from '../../values/schema.js'
+import { isObject } from '../../values/value-paths.js'
 
 /** A schema that answers invalid content with a value of its own, as zod's `catch` and valibot's `fallback` do. */
 export interface Fallback {
@@ -147,7 +147,7 @@ function layersOf(part: Part): Part[] {
 }
 
 /** Returns the parts that may get the content at `path`. */
-function partsAt(root: Part, path: ValuePath): Part[] {
+export function partsAt(root: Part, path: ValuePath): Part[] {
   const parts = layersOf(root).flatMap((part) =>
     /union|variant|lazy|intersect/i.test(typeOf(part))
       ? [part, ...childrenOf(part).flatMap((each) => partsAt(each, []))]

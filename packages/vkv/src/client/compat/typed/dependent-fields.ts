@@ -1,10 +1,11 @@
 // Finds the fields of a schema's output that depend on given inputs, by comparing outputs with and without a stand-in.
-import type { ValuePath } from './invalid-value.js'
+import type { ValuePath } from '../../values/invalid-value.js'
+import { differencesOf } from '../../values/same-value.js'
+import { parseData, unlessRejected, type Parse } from '../../values/schema.js'
+import { isObject, partAt } from '../../values/value-paths.js'
+import { nameOf, withPart, withParts } from './path-groups.js'
 import { placeholder } from './placeholder.js'
-import { differencesOf } from './same-value.js'
-import { parseData, unlessRejected, type Parse } from './schema.js'
 import { outputOf, type Pipe } from './schema-parts.js'
-import { isObject, nameOf, partAt, withPart, withParts } from './value-paths.js'
 
 /** Returns undefined if a stand-in makes the schema throw, or a getter or a `toJSON` of its output. */
 function comparedWith(read: unknown, run: () => unknown) {

@@ -1,9 +1,10 @@
 // Observes which fields a schema takes as its input, and which of them its output does not carry.
-import type { ValuePath } from './invalid-value.js'
-import { differenceOf } from './same-value.js'
-import { parseData, unlessRejected, type Parse } from './schema.js'
+import type { ValuePath } from '../../values/invalid-value.js'
+import { differenceOf } from '../../values/same-value.js'
+import { parseData, unlessRejected, type Parse } from '../../values/schema.js'
+import { hasPart, isObject, partAt } from '../../values/value-paths.js'
+import { patternOf, withParts } from './path-groups.js'
 import { outputOf, type Pipe } from './schema-parts.js'
-import { hasPart, isObject, partAt, patternOf, withParts } from './value-paths.js'
 
 /** Libraries look for these to recognize a promise or an instance. */
 const NO_FIELDS = new Set(['then', 'toJSON'])

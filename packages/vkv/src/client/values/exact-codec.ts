@@ -1,0 +1,70 @@
+// The values of a typed view with `exact`: every given field reads back equal, or the write fails. The defaults of omitted
+// fields are computed once, and stored. The codec verifies both by decoding what it would store, and infers nothing.
+import type { TextPort } from '@coppice/protocol'
+import { jsonText, withBigints, type Codec, type Comparing } from './codecs.js'
+import { noteDefaults } from './filled-defaults.js'
+import { ValueProblem } from './invalid-value.js'
+import { differenceOf, differencesOf } from './same-value.js'
+import { inputOf, parseData, parserOf, type Schema, type StandardSchema } from './schema.js'
+import { hasPart, withAddedFields } from './value-paths.js'
+
+const CHANGED =
+  'it would not read back as it was given; normalize the value first, for example by parsing it, and convert types and units with z.codec'
+const UNDEFINED = 'it is undefined, but would read back with a value; normalize the value first, or omit the field'
+const UNSTORABLE =
+  'the value that the schema supplies would not read back once it is stored; declare the field, and convert it with z.codec instead of a transform'
+
+export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextPort): Codec<T> & Comparing {
+  const parse = parserOf(schema)
+  const read = (json: string): T => parseData(parse, JSON.parse(json))
+  const decode = (bytes: Uint8Array): T => read(text.decode(bytes))
+
+  const encode = (value: T): Uint8Array => {
+    const { input, encoding } = inputOf(schema, value)
+    const json = jsonOf(input)
+    const first = read(json)
+    const differences = differencesOf(value, first)
+    if (differences.length === 0) return text.encode(json)
+    // zod may skip a codec around an omitted field, so only the completed value shows what has changed.
+    const isCodecSkipped = encoding === 'incomplete' && differenceOf(value, first, { added: true }) !== undefined
+    const whole = isCodecSkipped ? withAddedFields(value, first) : first
+    checkGivenFields(value, whole)
+    const completed = jsonOf(inputOf(schema, whole).input)
+    let second: T
+    try {
+      second = read(completed)
+    } catch (error) {
+      if (!(error instanceof ValueProblem)) throw error
+      throw new ValueProblem(UNSTORABLE, error.path.length > 0 ? error.path : differences[0]!, error.cause)
+    }
+    checkGivenFields(value, second)
+    const unstable = differenceOf(whole, second)
+    if (unstable !== undefined) throw new ValueProblem(UNSTORABLE, unstable, undefined)
+    return noteDefaults(text.encode(completed), { paths: differencesOf(value, whole) })
+  }
+
+  return {
+    encode,
+    decode,
+    means: (stored, given) => !differenceOf(decode(stored), decode(given)),
+    encodesBytes: (value) => inputOf(schema, value).input !== value,
+  }
+}
+
+/** Throws unless `read` has every field of `given`, with an equal value. */
+function checkGivenFields(given: unknown, read: unknown): void {
+  const changed = differenceOf(given, read, { added: true })
+  if (changed !== undefined) throw new ValueProblem(CHANGED, changed, undefined)
+  const replaced = differencesOf(given, read).find((path) => hasPart(given, path))
+  if (replaced !== undefined) throw new ValueProblem(UNDEFINED, replaced, undefined)
+}
+
+/** JSON refuses a bigint without naming its field. As a string, it either reads back or fails at its path. */
+function jsonOf(input: unknown): string {
+  try {
+    return jsonText(input)
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error
+    return JSON.stringify(input, withBigints)
+  }
+}

@@ -1,0 +1,119 @@
+// Typed views without `exact`: their cost is linear, they store generated defaults, and every kind of read counts.
+import * as v from 'valibot'
+import { afterEach, expect, test, vi } from 'vitest'
+import * as z from 'zod'
+import * as z3 from 'zod/v3'
+import { Db, type Kv, type StandardSchema } from '@coppice/vkv/core'
+import { World } from '../../unit/vkv/memory-clerk.js'
+
+function setUp() {
+  const world = new World(1)
+  const db = new Db(world.client(), world.ports)
+  return { world, db, kv: db.kv }
+}
+
+afterEach(() => {
+  vi.useRealTimers()
+  vi.restoreAllMocks()
+})
+
+const uuid = (): string => crypto.randomUUID()
+const id = z.string().default(uuid)
+const ms = z.codec(z.number(), z.date(), { decode: (time) => new Date(time), encode: (date) => date.getTime() })
+
+test.each<[string, StandardSchema<unknown>, object?]>([
+  ['an id', z.object({ id })],
+  ['a time in milliseconds', z.object({ at: z.number().default(() => Date.now()) })],
+  ['an expiry in seconds', z3.object({ at: z3.number().default(() => Math.floor(Date.now() / 1_000) + 86_400) })],
+  ['a date', v.object({ at: v.optional(v.date(), () => new Date()) })],
+  ['a day', z.object({ day: z.string().default(() => new Date().toDateString()) })],
+  ['an id made of the time', z.object({ id: z.string().default(() => Date.now().toString(36)) })],
+  ['a time under a codec', z.object({ at: ms.default(() => new Date()) })],
+  ['an id in each element', z.array(z.object({ id })), [{}, { id: 'given' }, {}]],
+  ['an id within a default', z.object({ meta: z.object({ id }).prefault({}) })],
+  ['an id that a transform converts', z.object({ id: id.transform((each) => `job-${each}`) })],
+  ['an id that a transform renames', z.object({ id }).transform((job) => ({ key: job.id }))],
+  ['an id with a derived field', z.strictObject({ id }).transform((job) => ({ ...job, url: `/${job.id}` }))],
+  ['an id from a transform', z.object({ id: z.string().transform((each) => each || uuid()) }), { id: '' }],
+])('%s is the same at every read', async (_, schema, value = {}) => {
+  vi.useFakeTimers({ toFake: ['Date'] })
+  const { world, kv } = setUp()
+  const view = kv.typed(schema)
+  await world.run(Promise.all([view.put('a', value), view.putMany([{ key: 'b', value }]), view.register('c', value)]))
+  const first = await world.run(view.getMany(['a', 'b', 'c']))
+  vi.setSystemTime(Date.now() + 2 * 86_400_000)
+  expect(await world.run(view.getMany(['a', 'b', 'c']))).toEqual(first)
+})
+
+const job = z.object({ id, name: z.string(), tries: z.number().default(3), since: z.date().default(new Date(0)) })
+
+test('a constant default is not stored, and a compared value may omit a generated one', async () => {
+  const { world, kv } = setUp()
+  const jobs = kv.typed<object>(job)
+  await world.run(jobs.put('k', { name: 'a' }))
+  expect(await world.run(kv.json().get('k'))).toEqual({ name: 'a', id: expect.any(String) })
+  const matches = async (expected: object) => (await world.run(jobs.condPut('k', expected, { name: 'a' }))).ok
+  expect([await matches({ name: 'a' }), await matches({ name: 'b' })]).toEqual([true, false])
+  expect(await matches({ name: 'a', id: 'other' })).toBe(false)
+})
+
+test.each([false, true])('with exact: %s, a repeated put with an idempotency key keeps its first id', async (exact) => {
+  const { world, kv } = setUp()
+  const jobs = kv.typed(job, { exact })
+  const put = (name: string) => world.run(jobs.put('k', { name }, { idempotencyKey: 'once' }))
+  const [first, entry] = [await put('a'), await world.run(jobs.getEntry('k'))]
+  expect([await put('a'), await world.run(jobs.getEntry('k'))]).toEqual([first, entry])
+  await expect(put('b')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+})
+
+test.each<[string, (view: Kv<string, object>, options: { idempotencyKey: string }) => Promise<unknown>]>([
+  ['put', (view, options) => view.put('k', { name: 'a' }, options)],
+  ['putMany', (view, options) => view.putMany([{ key: 'k', value: { name: 'a' } }], options)],
+  ['condPut', async (view, options) => (await view.condPut('k', undefined, { name: 'a' }, options)).ok],
+])('a %s with an idempotency key repeats that of a client that stores no defaults', async (_, write) => {
+  const { world, kv } = setUp()
+  const first = await world.run(write(kv.json(), { idempotencyKey: 'once' }))
+  expect(await world.run(write(kv.typed<object>(job), { idempotencyKey: 'once' }))).toEqual(first)
+})
+
+test.each<[string, (view: Kv<string, object>, db: Db) => Promise<object | undefined>]>([
+  ['a get', (view) => view.get('api')],
+  ['a large mirror', async (view) => (await view.mirror()).get('api')],
+  ['the iterator of a mirror', async (view) => (await view.mirror()).values().next().value],
+  ['a cache', (view, db) => db.cached({ of: view }).get('api')],
+  [
+    'a watch',
+    async (view) => {
+      for await (const event of view.watch('api', { from: 1 })) if (event.type === 'put') return event.value
+      return undefined
+    },
+  ],
+])('a value from %s is not written back if that would reset a field', async (_, read) => {
+  const { world, db, kv } = setUp()
+  const region = z
+    .string()
+    .default('eu')
+    .transform((text) => text || undefined)
+  await world.run(kv.json().put('s/api', { region: '', replicas: 1 }))
+  await world.run(kv.json().put('s/large', { region: 'x'.repeat(1_100_000), replicas: 1 }))
+  const view = kv.typed<object>(z.object({ region, replicas: z.number() }), { prefix: 's/' })
+  const before = await world.run(read(view, db))
+  await expect(world.run(view.put('api', { ...before, replicas: 2 }))).rejects.toMatchObject({ path: ['region'] })
+})
+
+test.each(['list', 'record'])('an update of a %s parses JSON in proportion to its size', async (kind) => {
+  const route = z
+    .object({ host: z.string(), port: z.number().optional(), targetPort: z.number().optional() })
+    .transform(({ host, targetPort, port = targetPort }) => ({ host, port, url: `${host}:${port}` }))
+  const parse = vi.spyOn(JSON, 'parse')
+  const parsedLength = async (length: number): Promise<number> => {
+    const { world, kv } = setUp()
+    const routes = Array.from({ length }, (_, i) => ({ host: 'h', [i < 5 ? 'targetPort' : 'port']: 80 }))
+    await world.run(kv.json().put('k', kind === 'list' ? routes : { ...routes }))
+    const view = kv.typed<Record<number, object>>(kind === 'list' ? z.array(route) : z.record(z.string(), route))
+    parse.mockClear()
+    await world.run(view.update('k', (all) => Object.assign(all!, { 9: { ...all![9], host: 'moved' } })))
+    return parse.mock.calls.reduce((sum, [text]) => sum + text.length, 0)
+  }
+  expect(await parsedLength(400)).toBeLessThan(5 * (await parsedLength(100)))
+})
