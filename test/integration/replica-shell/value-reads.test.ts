@@ -1,4 +1,4 @@
-// The reads that a copy or a backup makes of the value files.
+// The reads that a list, a copy or a backup makes of the value files.
 import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,7 +9,7 @@ import { ValueFiles } from '../../../packages/replica/src/shell/values/value-fil
 
 const [VALUES, VALUE_BYTES, REGION_BYTES] = [1_000, 1_000, 256 * 1024]
 
-test('each full scan prefetches every region of a file once, and a query prefetches none', async () => {
+test('each full scan prefetches every region of a file once, and a query of a few values prefetches none', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'coppice-values-'))
   const files = new ValueFiles(dir)
   onTestFinished(() => files.close().then(() => rmSync(dir, { recursive: true })))
@@ -21,11 +21,39 @@ test('each full scan prefetches every region of a file once, and a query prefetc
     const into = Buffer.alloc(all.length)
     const addresses = Array.from({ length: VALUES }, (_, n) => ((n * 7_919) % VALUES) * VALUE_BYTES)
     const gaps = addresses.map((address) => ({ at: address, address, length: VALUE_BYTES, crc: 0 }))
-    while (gaps.length > 0) await files.execute({ op: 'readValues', into, gaps: gaps.splice(0, 50), scan })
+    while (gaps.length > 0) await files.execute({ op: 'readValues', into, gaps: gaps.splice(0, scan ? 50 : 16), scan })
     expect(into.equals(all)).toBe(true)
     const regions = (read.mock.calls as unknown as number[][]).filter(([, , length]) => length === REGION_BYTES)
     expect(regions.map(([, , , offset]) => offset! / REGION_BYTES).sort()).toEqual(scan ? [0, 1, 2, 3] : [])
   }
+})
+
+/** A file on a slow disk whose reads fail if they touch the byte `badAt`. */
+function slowFile(badAt = -1) {
+  const all = randomBytes(VALUES * VALUE_BYTES)
+  const read = vi.fn(async (into: Uint8Array, at: number, length: number, offset: number) => {
+    if (offset <= badAt && badAt < offset + length) throw Object.assign(new Error('EIO'), { syscall: 'read' })
+    return { bytesRead: all.copy(into, at, offset, offset + length) }
+  })
+  const file = { from: 0, size: all.length, offsetOf: ({ address }: { address: number }) => address, handle: { read } }
+  const reads = new ValueReads(() => file as never, {} as never)
+  vi.spyOn(reads, 'isSlow', 'get').mockReturnValue(true)
+  const addresses = Array.from({ length: VALUES }, (_, n) => ((n * 7_919) % VALUES) * VALUE_BYTES)
+  const gaps = addresses.map((address) => ({ at: address, address, length: VALUE_BYTES, crc: 0 }))
+  return { all, read, reads, gaps, into: Buffer.alloc(all.length) }
+}
+
+test('values in a random order are read together with their neighbors', async () => {
+  const { all, read, reads, gaps, into } = slowFile()
+  await reads.fill(into, gaps)
+  expect(into.equals(all)).toBe(true)
+  expect(read.mock.calls.length).toBeLessThanOrEqual(8)
+})
+
+test('a bad sector costs only the value that lies in it', async () => {
+  const { all, reads, gaps, into } = slowFile(5_500)
+  await reads.fill(into, gaps)
+  expect(into.equals(all.fill(0, 5_000, 6_000))).toBe(true)
 })
 
 /** Records the length of each read. The values of each chunk lie in regions of their own. */

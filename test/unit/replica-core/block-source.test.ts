@@ -24,7 +24,7 @@ test('a block of several chunks is sent whole, and is refused and repaired once 
     step: { send },
   }
   const fetch = (chunk: number): { kind: string; bytes: Uint8Array } => {
-    onFetchBlock(s as never, { send } as never, 'b', {
+    onFetchBlock(s as never, { send } as never, undefined as never, 'b', {
       kind: 'fetchSnapshot',
       group: 'g',
       token: 1,

@@ -50,6 +50,7 @@ class FullPrimary {
     }
     const primary = {
       window: new WriteWindow(),
+      ahead: { readyTo: () => Infinity, holdsBack: () => false },
       prepare: s.due.advance,
       handle,
       get completedIndex() {

@@ -148,7 +148,7 @@ export class JournaledMachine {
     const values = this.#hasValueFiles ? new ValueStore(options, nodeBytes, false) : undefined
     this.disk.values.truncate(this.#snapshot?.header.values?.end ?? 0)
     values?.open()
-    if (values !== undefined) values.reply.out = this.#out
+    values?.job.begin('entry', this.#out)
     const journal = (this.journal = new Journal(this.#changeBytes, ++this.#ids, values))
     machine.use(machine.versions.at(-1)!)
     machine.journalUser.attach(journal)
@@ -180,7 +180,7 @@ export class JournaledMachine {
   }
 
   #takeReply(): Uint8Array {
-    if (this.journal.values !== undefined) finish(this.journal.values.completeReply())
+    if (this.journal.values !== undefined) finish(this.journal.values.job.completeReply(true))
     return this.#out.take()
   }
 

@@ -98,7 +98,19 @@ test('where a value lies changes no reply, no hash and no block of the journal',
 
 test.each([
   ['a merge', merge('other')],
-  ['a comparison', kv.encodeCondPut(KEYS[0]!, VALUES[4], VALUES[0])],
+  [
+    'a put that keeps its value',
+    etcdWrite({
+      requestPut: {
+        key: KEYS[0]!,
+        value: EMPTY_BYTES,
+        lease: 0n,
+        prevKv: false,
+        ignoreValue: true,
+        ignoreLease: false,
+      },
+    }),
+  ],
 ])('%s that depends on a damaged value has no result', (_, entry) => {
   const [, m] = machines()
   m.apply(kv.encodePut(KEYS[0]!, VALUES[4]!))
@@ -107,6 +119,17 @@ test.each([
   m.crash()
   for (const extent of m.disk.values.extents) extent.bytes[5]! ^= 1
   expect(() => m.apply(entry)).toThrow('of the value files is damaged')
+})
+
+test('a logged comparison takes its operand as the copy of a lost value with the same checksum', () => {
+  const [plain, m] = machines()
+  for (const each of [plain, m]) each.apply(kv.encodePut(KEYS[0]!, VALUES[4]!))
+  m.snapshot()
+  m.crash()
+  for (const extent of m.disk.values.extents) extent.bytes[5]! ^= 1
+  const entry = kv.encodeCondPut(KEYS[0]!, VALUES[4], VALUES[0])
+  expect(m.apply(entry)).toEqual(plain.apply(entry))
+  expect(m.machine.hash()).toBe(plain.machine.hash())
 })
 
 const MANY = Array.from({ length: 100 }, (_, n) => bytes(`m${n}`))
@@ -129,20 +152,23 @@ test.each([
     ),
   ],
   ['a stored reply', kv.encodeOnce({ key: bytes('once'), keepMs: 1_000 }, manyTxn([], wire.STEP_GET))],
-])('%s that needs many values is paused after each read', (_, entry) => {
+])('%s that needs many values from a slow disk waits for one read of all', (_, entry) => {
   const [plain, m] = machines()
   for (const each of [plain, m]) each.apply(merge('first', MANY))
   m.snapshot()
   m.crash()
-  const read = vi.spyOn(m.disk.values, 'read')
-  const out = (m.journal.values!.reply.out = new Writer())
+  const values = m.journal.values!
+  const out = new Writer()
+  values.job.begin('entry', out)
+  values.job.mayWait = true
+  values.loader.connect(() => expect.unreachable())
+  m.disk.values.isFast = false
+  const fill = vi.spyOn(values, 'fill')
   const index = (m.journal.index = m.log.length + 1)
   const job = m.machine.slicing.apply(index, 10 * index, entry, 0, entry.length, out, m.journal)
-  let reads = 0
-  do expect(-reads + (reads = read.mock.calls.length)).toBeLessThanOrEqual(1)
-  while (job?.next().done === false)
-  expect(read).toHaveBeenCalledTimes(reads)
-  expect(reads).toBeGreaterThan(90)
+  while (job?.next().done === false) if (values.job.isWaiting) m.runRequests()
+  expect(fill).toHaveBeenCalledOnce()
+  expect(fill.mock.calls[0]![1].length).toBeGreaterThan(90)
   expect(out.take()).toEqual(plain.apply(entry))
   expect(m.machine.hash()).toBe(plain.machine.hash())
 })

@@ -46,6 +46,8 @@ export interface SubmitOptions extends CallOptions {
    * @internal
    */
   readonly renewal?: boolean | undefined
+  /** @internal This unordered write may wait long for the primary's disk, and so shares no session with other writes. */
+  readonly scans?: boolean | undefined
   /** @internal No caller waits for this renewal, and its timeout is the time that its lease has left (rule K2). */
   readonly periodic?: boolean | undefined
   /** @internal If this periodic renewal is late, its holders are only suspended. */

@@ -17,6 +17,7 @@ import {
   TOO_MANY_LEASES,
 } from '../errors.js'
 import type { LocalReads } from './local-reads.js'
+import { scansValues } from './scans-values.js'
 import { SharedReads } from './shared-reads.js'
 
 /**
@@ -29,6 +30,7 @@ const MAX_BLOCKED_PAUSE_MS = 50
 /** Writes are unordered, because many callers share one clerk, and a write that waits must not delay the others. */
 export const UNORDERED = { ordered: false }
 const RENEWAL = { renewal: true }
+const SCAN = { ...UNORDERED, scans: true }
 
 export interface QueryReply extends EtcdReply {
   /**
@@ -169,7 +171,7 @@ export class Store {
 
   async #submit(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<EtcdReply> {
     const operation = encodeEtcdRequest(request)
-    const options = request.kind === OP_ETCD_KEEP_ALIVE ? RENEWAL : UNORDERED
+    const options = request.kind === OP_ETCD_KEEP_ALIVE ? RENEWAL : scansValues(request) ? SCAN : UNORDERED
     let deadline: number | undefined
     for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
       if (caller?.isCanceled === true) throw CANCELED

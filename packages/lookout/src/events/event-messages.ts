@@ -83,6 +83,7 @@ const FORMATTERS: Readonly<Record<LoggedEvent['name'], Formatter>> = {
   valuesMoved: ({ bytes }) => `moved ${size(bytes)} of large values from memory to its value files`,
   valuesNotWritten: ({ reason }) => `keeps new values in memory until its disk takes them: ${textOf(reason)}`,
   valuesRepaired: ({ count }) => `replaced damaged values with copies from other servers: ${textOf(count)}`,
+  entryWaits: ({ index, reason }) => `cannot apply entry ${textOf(index)}, because ${textOf(reason)}`,
   valueLost: ({ version }) => `has a damaged value of version ${textOf(version)} that no other server could supply`,
   historyDamaged: ({ reason }) => `repairs its history from other servers: ${textOf(reason)}`,
   historyCopied: ({ floor }) => `has copied the history from index ${textOf(floor)} on`,

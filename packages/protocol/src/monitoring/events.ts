@@ -51,6 +51,7 @@ export const EVENT_NAMES = [
   'valuesNotWritten',
   'valuesRepaired',
   'valueLost',
+  'entryWaits',
   'historyDamaged',
   'historyCopied',
   'historyNotCopied',

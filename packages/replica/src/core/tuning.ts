@@ -564,8 +564,16 @@ export const VALUES = {
   readWork: 48,
   /** A query with more values than this is a scan, and does not displace the cache. */
   maxCachedPerQuery: 16,
-  /** The memory for the values that one operation reads ahead. */
+  /** The memory for the values that the primary has loaded ahead. Half of it holds the largest reply. */
   maxAheadBytes: 64 * MiB,
+  /** The primary loads values in reads of about this size. */
+  batchBytes: 4 * MiB,
+  /** The parts of ranges that the primary examines for one message before it lets other inputs go first. */
+  maxScansAtOnce: 8,
+  /** The damaged values of one read that other replicas are asked for at once. */
+  maxFetches: 4,
+  /** A replica remembers where this many values of its latest entries are. */
+  maxUsed: 4_096,
   /** A repair verifies the values within this distance of a damaged one, which covers its file. */
   verifiedBytes: 64 * MiB,
   /** The pause of a conversion that cannot proceed, and between two repairs. */

@@ -45,6 +45,7 @@ const WARNINGS: ReadonlySet<EventName> = new Set<EventName>([
   'valuesNotWritten',
   'valuesRepaired',
   'valueLost',
+  'entryWaits',
   'historyLost',
   'historyDamaged',
   'historyForked',

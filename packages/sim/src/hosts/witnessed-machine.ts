@@ -162,7 +162,7 @@ export class WitnessedMachine implements StateMachine {
     const version = typeof begun === 'number' ? begun : yield* begun
     const answer = out.buffer.slice(from, out.length)
     const { values } = this.#machine.keys
-    for (const gap of values?.reply.gaps ?? []) values!.peek(gap, answer, gap.at - from)
+    for (const gap of values?.job.reply.gaps ?? []) values!.peek(gap, answer, gap.at - from)
     this.#witness.answered(this.#bytes.latin1(answer, 0, answer.length), version)
     return version
   }

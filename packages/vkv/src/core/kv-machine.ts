@@ -2,7 +2,7 @@
 // and a version, and also holds locks. A version is the index of the log entry that wrote the value, and is part of the
 // state.
 import { copyOfRange, type BytesPort, type Index, type Millis, type Writer } from '@coppice/protocol'
-import { finish } from '@coppice/replica'
+import { finish, ValueNotLoaded } from '@coppice/replica'
 import type {
   Allowed,
   Asker,
@@ -30,7 +30,8 @@ import { isTxnOverMerged } from './native/apply-txn.js'
 import { isPutOverMerged } from './native/apply-write.js'
 import { Merges } from './native/merges/apply-merge.js'
 import { readChanges } from './native/merges/read-changes.js'
-import { valuesToReadAhead } from './native/read-ahead.js'
+import { decidingValues } from './native/needed-values.js'
+import { valuesNeededBy } from './needed-values.js'
 import { writeMergeable } from './native/merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
 import { readPast } from './native/past/past.js'
@@ -105,7 +106,12 @@ export class KvMachine implements StateMachine {
     apply: (index, elapsedMs, buffer, start, end, out, changes, asker) => {
       countWork(1 + ((end - start) >> COPIED_BYTES_SHIFT))
       this.#store.sessions.owners.asker = asker
-      return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
+      try {
+        return this.#apply(index, elapsedMs, buffer, start, end, out, changes)
+      } catch (error) {
+        if (!(error instanceof ValueNotLoaded)) throw error
+        return this.#applyWhenLoaded(buffer, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
+      }
     },
     tick: (index, elapsedMs, changes, stalledAt) => this.#tick(index, elapsedMs, changes, stalledAt),
     read: (buffer, start, end, out, position, caller) => {
@@ -160,7 +166,10 @@ export class KvMachine implements StateMachine {
       () => this.#store.etcd.offset,
       () => this.#store.history.journal,
     ),
-    values: largeValuesOf(() => this.#store),
+    values: largeValuesOf(
+      () => this.#store,
+      (...operation) => valuesNeededBy(this.#store, ...operation),
+    ),
     importHistory: (changes) => {
       const history = this.#import
       this.#import = undefined
@@ -288,9 +297,15 @@ export class KvMachine implements StateMachine {
     // An operation whose idempotency key is already known gets its usual reply.
     if (op.onceEnd > op.onceStart && store.once.find(op, buffer) !== 'new') return undefined
     const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
-    const isRefused = isTxn
-      ? isTxnOverMerged(op.txn, buffer, store)
-      : [OP_PUT, OP_COND_PUT].includes(op.kind) && isPutOverMerged(op, buffer, store)
+    let isRefused = false
+    try {
+      isRefused = isTxn
+        ? isTxnOverMerged(op.txn, buffer, store)
+        : [OP_PUT, OP_COND_PUT].includes(op.kind) && isPutOverMerged(op, buffer, store)
+    } catch (error) {
+      // The values were loaded ahead, but did not fit into memory. The entry itself then rejects such a put.
+      if (!(error instanceof ValueNotLoaded)) throw error
+    }
     return isRefused
       ? 'the key has a mergeable value: delete it first, or merge into it with a newer client'
       : undefined
@@ -382,17 +397,20 @@ export class KvMachine implements StateMachine {
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
-    const { values } = store.keys
-    const ahead = values?.isInUse === true && !values.hasReadAhead && valuesToReadAhead(op, buffer, store.keys)
-    if (ahead)
-      return values.readAhead(ahead, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
-    if (op.onceEnd > op.onceStart) return this.#once(index, buffer, out, changes)
+    if (op.onceEnd > op.onceStart) return this.#once(index, buffer, start, end, out, changes)
     if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
     if (!store.ttlUnbinds)
       this.#wantsVkv10 ||= (op.kind === OP_KEEP_ALIVE && op.ids === 0) || store.sessions.usesSticky(op, buffer)
     if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
+  }
+
+  /** V3: an operation that cannot pause reads its values before it has any effect, so it can begin again. */
+  *#applyWhenLoaded(buffer: Uint8Array, apply: () => Job | void): Job {
+    const store = this.#store
+    const rest = yield* store.keys.values!.job.repeat(decidingValues(this.#op, buffer, store), apply)
+    if (rest !== undefined) yield* rest
   }
 
   /** @internal */
@@ -443,7 +461,7 @@ export class KvMachine implements StateMachine {
    * Applies an operation that has an idempotency key. The operation runs once, and retries get the stored reply until
    * the idempotency key expires.
    */
-  #once(index: Index, b: Uint8Array, out: Writer, changes: ChangeSink): Job | void {
+  #once(index: Index, b: Uint8Array, opStart: number, opEnd: number, out: Writer, changes: ChangeSink): Job | void {
     const store = this.#store
     const { once } = store
     const op = this.#op
@@ -458,9 +476,22 @@ export class KvMachine implements StateMachine {
         const start = out.length
         const result = OPERATIONS[op.kind]!.apply(op, index, b, store, out, changes, this.#merges)
         const isDone = result === undefined ? out.buffer[start] === WRITE_OK : result !== false
-        if (isDone && store.keys.values?.reply.gaps.length) finish(store.keys.values.completeReply())
-        if (isDone) once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
-        if (typeof result === 'object') return result
+        const rest = typeof result === 'object' ? result : undefined
+        if (!isDone) return rest
+        const keep = (): void => once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
+        const values = store.keys.values?.job
+        if (values === undefined || values.reply.gaps.length === 0) {
+          keep()
+          return rest
+        }
+        return (function* (): Job {
+          yield* values.completeReply(true)
+          // Other operations may have been parsed and looked up during the pause.
+          op.parse(b, opStart, opEnd)
+          once.find(op, b)
+          keep()
+          yield* rest ?? []
+        })()
       }
     }
   }

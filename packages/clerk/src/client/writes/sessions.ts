@@ -1,14 +1,14 @@
 // Holds the client sessions of one clerk and chooses the session for each write (PROTOCOL 6, rule O2). The primary
 // executes the requests of one session in the order of their ids, so all ordered writes share one session. Unordered
 // writes use two other sessions, one for small and one for large operations. Renewals get a fourth if the others are
-// busy. A session registers with the cluster when it is first used.
+// busy, and writes that scan values a fifth. A session registers with the cluster when it is first used.
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
 import type { SubmitOptions, WritePause } from '../api.js'
 import type { SessionLimits, SessionPorts } from './parts.js'
 import { Session } from './session.js'
 
 export class Sessions {
-  /** Grows when the session for renewals is created. */
+  /** Grows when the session for renewals or for scans is created. */
   readonly all: Session[]
   /** The session that carries small writes for which the caller passed no options. */
   readonly usual: Session
@@ -16,6 +16,7 @@ export class Sessions {
   readonly #small: Session
   readonly #large: Session
   #renewals: Session | undefined
+  #scans: Session | undefined
   readonly #newUnordered: () => Session
   readonly #orderedByDefault: boolean
 
@@ -34,6 +35,7 @@ export class Sessions {
     if (options?.renewal === true) return this.#forRenewal()
     const ordered = options?.ordered ?? this.#orderedByDefault
     if (ordered) return this.#ordered
+    if (options?.scans === true) return this.#forScan()
     if (bytes > BULK_OPERATION_BYTES) return this.#large
     // Prefer the default session if it is idle, because no other request can delay the write there. As a result, most
     // clients never register a second session.
@@ -43,8 +45,19 @@ export class Sessions {
   #forRenewal(): Session {
     const free = [this.usual, this.#small].find((session) => session.sendsAtOnce)
     if (free !== undefined) return free
-    if (this.#renewals === undefined) this.all.push((this.#renewals = this.#newUnordered()))
+    this.#renewals ??= this.#add()
     return this.#renewals
+  }
+
+  #forScan(): Session {
+    this.#scans ??= this.#add()
+    return this.#scans
+  }
+
+  #add(): Session {
+    const session = this.#newUnordered()
+    this.all.push(session)
+    return session
   }
 
   pause(ordered = this.#orderedByDefault): WritePause | undefined {

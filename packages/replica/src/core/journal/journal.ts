@@ -199,11 +199,16 @@ export class Journal implements ChangeSink {
     const block = this.#newest!
     const at = block.length - this.#reserved - value.length
     assert(this.#reserved > 0 && at > 0, 'a previous value belongs to an open undo part')
-    if (this.id === undefined) return this.values!.readInto(value, this.opened, at)
+    const { loader } = this.values!
+    if (this.id === undefined) {
+      // A damaged previous value costs only the history.
+      if (!loader.copy(value, this.opened, at)) this.undoFloor = this.index + 1
+      return
+    }
     const { gaps, holes } = (block.stored ??= { gaps: [], holes: [] })
     const gap = gapAt(at, value)
     gaps.push(gap)
-    if (this.values!.fromMemory(value, this.opened, at)) return
+    if (loader.fromMemory(value, this.opened, at)) return
     if (holes.push(gap) === 1) this.#withHoles.set(this.opened, block)
   }
 
@@ -227,7 +232,7 @@ export class Journal implements ChangeSink {
   fillHoleBefore(b: Uint8Array, start: number): boolean {
     const hole = this.holeBefore(b, start)
     if (hole === undefined) return true
-    if (!this.values!.fillUnlessSlow(b, hole)) return false
+    if (!this.values!.loader.copy(hole, b, hole.at)) return false
     const { holes } = this.#withHoles.get(b)!.stored!
     holes.splice(holes.indexOf(hole), 1)
     return true

@@ -26,6 +26,7 @@ export class ReplicaLoader {
     this.#meta = meta
     this.#bytes = bytes
     this.#stored = new StoredState(options, meta.lineage, state, bytes)
+    if (this.values !== undefined) this.values.job.mayWait = true
   }
 
   /** Adds the next chunk of the committed snapshot. All chunks must be added in order, before any record. */
@@ -83,6 +84,7 @@ export class ReplicaLoader {
       snapshotId,
       unfinished,
       unfinishedValues,
+      unapplied: this.#stored.unapplied,
       time,
     }
     return new ReplicaNode(this.#options, machine, this.#bytes, recovered, now)

@@ -151,12 +151,14 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    */
   get wantsApply(): boolean {
     const { due } = this.#s
+    if (due.isWaiting) return false
     return (
       due.any || due.isSpent || due.hasTasks || this.#parts.inbox.wantsBatch || this.#parts.watches.hasChangesToSend
     )
   }
 
   get wantsCapture(): boolean {
+    if (this.#s.due.isWaiting) return false
     return !this.#s.role.reloading && (this.#parts.snapshots.wantsCapture || this.#parts.hash.wantsSlice)
   }
 

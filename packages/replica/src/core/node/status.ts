@@ -2,10 +2,22 @@
 import { NEWEST_PROTOCOL, remarksOf, type ProcessStatus, type StatusCondition } from '@coppice/protocol'
 import type { Parts } from '../parts/parts.js'
 import type { Services } from '../services/services.js'
+import { lostValueMessage } from '../journal/values/value-errors.js'
 
 type Needs = Pick<
   Services,
-  'access' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'supervision' | 'versions'
+  | 'access'
+  | 'bytes'
+  | 'disk'
+  | 'log'
+  | 'options'
+  | 'recovered'
+  | 'role'
+  | 'space'
+  | 'state'
+  | 'step'
+  | 'supervision'
+  | 'versions'
 >
 
 export function statusOf(
@@ -83,6 +95,9 @@ function phaseOf(s: Needs): StatusCondition | undefined {
     const message = `diverged from the majority at index ${diverged.index} (command ${diverged.command}), and waits to be rebuilt`
     return { code: 'rebuilding', message }
   }
+  const stuckOn = s.recovered.changes.values?.job.stuckOn
+  if (stuckOn !== undefined)
+    return { code: 'rebuilding', message: `cannot apply its log, because ${lostValueMessage(stuckOn, s.bytes)}` }
   if (s.role.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
   if (s.role.sealed) return { code: 'sealed', message: `sealed for epoch ${s.role.meta.sealedFor}` }
   if (s.role.draining)

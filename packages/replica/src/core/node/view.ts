@@ -8,7 +8,18 @@ import { stateHash } from '../parts/writes/state-hash.js'
 
 type Needs = Pick<
   Services,
-  'activity' | 'bytes' | 'disk' | 'due' | 'log' | 'options' | 'role' | 'scheduler' | 'state' | 'step' | 'time'
+  | 'activity'
+  | 'bytes'
+  | 'disk'
+  | 'due'
+  | 'log'
+  | 'options'
+  | 'recovered'
+  | 'role'
+  | 'scheduler'
+  | 'state'
+  | 'step'
+  | 'time'
 >
 
 /** @internal A read-only view of a core for the simulator and tests. Production code never reads it. */
@@ -105,7 +116,8 @@ export function viewOf(s: Needs, lease: Lease): ReplicaView {
     leaseValid: (now) => lease.holds(now),
     epochAt: (index) => s.role.epochAt(index),
     get journal() {
-      return s.state.changes
+      s.due.settle()
+      return s.recovered.changes
     },
     stateHash: () => stateHash(s),
     changesHash: () => s.state.changes.hash(s.bytes),

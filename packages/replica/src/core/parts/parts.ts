@@ -33,6 +33,8 @@ import { Snapshots } from './snapshots/snapshots.js'
 import { TransferSource } from './transfer/source.js'
 import { ValueConversion } from './values/conversion.js'
 import { ValueRepair } from './values/repair.js'
+import { ValueSource } from './values/value-source.js'
+import { ValueWaits } from './values/value-waits.js'
 import { Watches } from './watches/watches.js'
 import { Backup } from './writes/backup.js'
 import { ClerkUpkeep } from './writes/clerk-upkeep.js'
@@ -130,6 +132,8 @@ export function createParts(s: Services) {
     alarms: new SpaceAlarms(s),
     conversion: new ValueConversion(s, snapshots),
     repair: new ValueRepair(s, blocks, snapshots),
+    valueSource: new ValueSource(s),
+    valueWaits: new ValueWaits(s, blocks, primary.ahead),
     backfill: new Backfill(s, blocks),
     blocks,
     // The journal is last, because any other part may make a request of it.

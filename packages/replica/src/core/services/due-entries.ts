@@ -1,6 +1,7 @@
 // Entries that are in the log but have not been applied yet. The disk and the other members need only an entry's bytes,
 // so the replica defers applying an entry until its batch has been sent, and then applies it in slices (PROTOCOL 5 R10).
 // Whatever uses the state either waits until no entry is pending, or calls `settle`, so the delay is not observable.
+// An entry that waits for a value (V3) holds up the later ones, and `settle` cannot finish it.
 import { RECORD_HEADER_BYTES, RUN_OUTCOMES, RUN_TOKENS } from '@coppice/protocol'
 import type { ClerkId, RecordHeader } from '@coppice/protocol'
 import type { Applier } from '../state/apply.js'
@@ -24,6 +25,8 @@ export class DueEntries {
   #list: Pending[] = []
   #next = 0
   #finishedJobs = 0
+  /** The value of `#finishedJobs` at which all token changes have been applied. */
+  #tokensSettledAt = 0
   /** Each task is due once `#finishedJobs` has reached `after`. */
   readonly #tasks: { readonly after: number; readonly run: () => void }[] = []
   /** The tasks that wait until no entry is pending. */
@@ -47,12 +50,22 @@ export class DueEntries {
 
   /** Whether further work must wait for the next slice. */
   get isSpent(): boolean {
-    return this.#isRunning ? this.#applier.work >= this.#applier.pauseAt : this.#left <= 0
+    return this.#isRunning ? this.#applier.work >= this.#applier.pauseAt : this.#left <= 0 || this.isWaiting
+  }
+
+  /** Whether the next slice would achieve nothing, because the first job waits for a value. */
+  get isWaiting(): boolean {
+    return this.any && this.#applier.isWaiting
+  }
+
+  /** Whether the log has a token change that this replica does not enforce yet. */
+  get owesTokenChange(): boolean {
+    return this.#finishedJobs < this.#tokensSettledAt
   }
 
   /** Whether entries wait for the next slice. The state may then be in the middle of an entry. */
   get isBehind(): boolean {
-    return this.#left <= 0 && this.any
+    return (this.#left <= 0 && this.any) || this.isWaiting
   }
 
   /** Whether records have arrived faster than they are applied, for too long. */
@@ -81,7 +94,11 @@ export class DueEntries {
    * may have effects, and whoever reads the state finishes the jobs, even outside a step.
    */
   between(run: () => void): void {
-    this.#tasks.push({ after: this.#finishedJobs + this.#list.length - this.#next, run })
+    this.#tasks.push({ after: this.#queuedJobs, run })
+  }
+
+  get #queuedJobs(): number {
+    return this.#finishedJobs + this.#list.length - this.#next
   }
 
   /**
@@ -117,13 +134,15 @@ export class DueEntries {
   }
 
   /** Queues a whole record whose header has been validated. */
-  record(header: RecordHeader, bytes: Uint8Array): void {
-    this.#list.push({ job: this.#applier.record(header, bytes), record: { header, bytes } })
+  record(header: RecordHeader, bytes: Uint8Array, job = this.#applier.record(header, bytes)): void {
+    this.#list.push({ job, record: { header, bytes } })
     this.any = true
     this.#recordEntries += header.entries
     this.#recordBytes += bytes.length
     // PROTOCOL 10: a replica must enforce a token change before it acknowledges it.
-    if (bytes[RECORD_HEADER_BYTES] === RUN_TOKENS) this.settle()
+    if (bytes[RECORD_HEADER_BYTES] !== RUN_TOKENS) return
+    this.#tokensSettledAt = this.#queuedJobs
+    this.settle()
   }
 
   /** Applies as many pending entries as the current slice allows, and returns whether none is left. */
@@ -132,9 +151,22 @@ export class DueEntries {
     return !this.any
   }
 
-  /** Applies all pending entries, however long that takes. Only rare events may rely on it to do any work. */
-  settle(): void {
+  /**
+   * Applies all pending entries, however long that takes. Returns false if one of them waits for a value. Only rare events
+   * may rely on it to do any work.
+   */
+  settle(): boolean {
     if (this.any) this.#runFor(Infinity)
+    return !this.isWaiting
+  }
+
+  /** Drops the unfinished jobs. The state must not be used if there were any. */
+  clear(): void {
+    this.#finishedJobs = this.#queuedJobs
+    this.#list = []
+    this.any = false
+    this.#clerks.clear()
+    this.#next = this.#recordEntries = this.#recordBytes = 0
   }
 
   /**
@@ -150,13 +182,13 @@ export class DueEntries {
     return this.#recordEntries > 0 || this.#clerks.has(clerkId)
   }
 
-  /** Brings the group's version up to date with the end of the log. */
-  settleVersion(): void {
+  /** Brings the group's version up to date with the end of the log. Returns false if that must wait for a value. */
+  settleVersion(): boolean {
     const switches = ({ record }: Pending): boolean =>
       record !== undefined &&
       (record.bytes[RECORD_HEADER_BYTES] === RUN_OUTCOMES ||
         scanRecord(record.header.firstIndex, record.bytes).switches.length > 0)
-    if (!this.advance() && this.#list.some(switches)) this.settle()
+    return this.advance() || !this.#list.slice(this.#next).some(switches) || this.settle()
   }
 
   #runDueTasks(): void {
@@ -167,7 +199,7 @@ export class DueEntries {
 
   #runFor(work: number, withTasks = false): void {
     // A running job is the one user of the state, so it need not wait for itself.
-    if (!this.any || this.#isRunning) return
+    if (!this.any || this.#isRunning || this.isWaiting) return
     const applier = this.#applier
     const list = this.#list
     const before = applier.work
@@ -180,16 +212,12 @@ export class DueEntries {
         this.#next++
         this.#finishedJobs++
         if (withTasks) this.#runDueTasks()
-      } while (this.#next < list.length && applier.work < applier.pauseAt)
+      } while (this.#next < list.length && applier.work < applier.pauseAt && !applier.isWaiting)
     } finally {
       this.#isRunning = false
       applier.pauseAt = Infinity
     }
     this.#left -= applier.work - before
-    if (this.#next < list.length) return
-    this.#list = []
-    this.any = false
-    this.#clerks.clear()
-    this.#next = this.#recordEntries = this.#recordBytes = 0
+    if (this.#next === list.length) this.clear()
   }
 }

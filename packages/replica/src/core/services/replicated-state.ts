@@ -1,7 +1,7 @@
 // Access to a replica's state: the state machine, the exactly-once table, the tokens and the journal. Entries are
 // applied after they enter the log (due-entries.ts), so each accessor says which entries its result includes.
 import { assert } from '@coppice/protocol'
-import type { ClerkId, Millis } from '@coppice/protocol'
+import type { ClerkId, Index, Millis } from '@coppice/protocol'
 import type { TokenTable } from '../state/tokens/token-table.js'
 import type { EpochState } from './epoch-state.js'
 import type { Recovered } from './services.js'
@@ -11,7 +11,7 @@ import type { ClerkTable } from '../state/exactly-once.js'
 import type { MachineSize, StateMachine } from '../state/state-machine.js'
 
 export class ReplicatedState {
-  /** The tokens after all entries of the log. Token changes are always applied immediately. */
+  /** The tokens after all entries of the log. See `DueEntries.owesTokenChange` for the exception. */
   readonly tokens: TokenTable
   /**
    * Whether the state was discarded to load an incoming snapshot (rebuild.ts). While this is true, nothing may read or
@@ -21,9 +21,14 @@ export class ReplicatedState {
   readonly #machine: StateMachine
   readonly #recovered: Recovered
   readonly #due: DueEntries
-  readonly #role: Pick<EpochState, 'activated'>
+  readonly #role: Pick<EpochState, 'activated' | 'meta'>
 
-  constructor(machine: StateMachine, recovered: Recovered, due: DueEntries, role: Pick<EpochState, 'activated'>) {
+  constructor(
+    machine: StateMachine,
+    recovered: Recovered,
+    due: DueEntries,
+    role: Pick<EpochState, 'activated' | 'meta'>,
+  ) {
     this.tokens = recovered.tokens
     this.#machine = machine
     this.#recovered = recovered
@@ -31,30 +36,43 @@ export class ReplicatedState {
     this.#role = role
   }
 
+  /**
+   * The index of an entry that this replica has applied wrongly, or cannot apply for lack of a value (V3). Only a later
+   * snapshot from another replica helps.
+   */
+  get rebuildAfter(): Index | undefined {
+    const { index, values } = this.#recovered.changes
+    return this.#role.meta.diverged?.index ?? (values?.job.stuckOn === undefined ? undefined : index)
+  }
+
+  #settle(): void {
+    assert(this.#due.settle(), 'the state is not used while an entry waits for a value')
+  }
+
   /** The machine's state after all entries of the log. */
   get machine(): StateMachine {
     assert(!this.stateless, 'a discarded state must not be read')
-    this.#due.settle()
+    this.#settle()
     return this.#machine
   }
 
   /** The exactly-once table after all entries of the log. */
   get table(): ClerkTable {
     assert(!this.stateless, 'a discarded exactly-once table must not be read')
-    this.#due.settle()
+    this.#settle()
     return this.#recovered.table
   }
 
   /** The journal, up to the last entry of the log. */
   get changes(): Recovered['changes'] {
     assert(!this.stateless, 'a discarded state must not be read')
-    this.#due.settle()
+    this.#settle()
     return this.#recovered.changes
   }
 
   /** The clerk table with all of this clerk's entries applied. Entries of other clerks may still be pending. */
   tableFor(clerkId: ClerkId): ClerkTable {
-    if (this.#due.mayHaveEntriesOf(clerkId)) this.#due.settle()
+    if (this.#due.mayHaveEntriesOf(clerkId)) this.#settle()
     return this.#recovered.table
   }
 
@@ -63,7 +81,7 @@ export class ReplicatedState {
    * the log.
    */
   get applier(): Applier {
-    this.#due.settle()
+    this.#settle()
     return this.#recovered.applier
   }
 
@@ -112,7 +130,7 @@ export class ReplicatedState {
    */
   giveUpState(): StateMachine {
     assert(!this.#role.activated, 'a member keeps its state')
-    this.#due.settle()
+    if (!this.#due.settle()) this.#due.clear()
     this.stateless = true
     return this.#machine
   }

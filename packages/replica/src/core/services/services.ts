@@ -26,6 +26,7 @@ import type { Supervision } from '../state/supervision.js'
 import type { Versions } from '../state/versions.js'
 import { Step } from './step.js'
 import { Retention } from './retention.js'
+import type { UnappliedRecord } from '../storage/stored-state.js'
 
 /** The data that recovery has found on the disk, and the state that it has rebuilt. */
 export interface Recovered {
@@ -40,6 +41,7 @@ export interface Recovered {
   readonly unfinished: UnfinishedSnapshot | undefined
   /** The addresses of the values that `unfinished` may name. */
   readonly unfinishedValues: { readonly from: number; readonly to: number }
+  readonly unapplied: UnappliedRecord[]
   readonly time: KeptTime | undefined
 }
 
@@ -98,6 +100,7 @@ export function createServices(
   const step = new Step(role, now)
   const disk = new DiskQueue({ role, step }, log.nextIndex, counts.fsyncs)
   const due = new DueEntries(applier, options.sliceWork)
+  for (const each of recovered.unapplied.splice(0)) due.record(each.header, each.bytes, each.job)
   const state = new ReplicatedState(machine, recovered, due, role)
   const time = new ReplicaTime({ activity, log, options, recovered, role, state, step })
   supervision?.attach?.({ originMs: () => time.originMs, random })

@@ -23,17 +23,10 @@ import { skippedReplies } from './clerk-session.js'
 import type { ClerkSession, Segment, Split } from './clerk-session.js'
 import type { ClerkTable } from './exactly-once.js'
 import type { Journal } from '../journal/journal.js'
-import type { Gap } from '../journal/values/packing.js'
-import { DamagedValueError, type ValueStore } from '../journal/values/value-store.js'
 import type { Slicing, Job } from './slicing.js'
 import type { Asker, StateMachine } from './state-machine.js'
 import type { Supervision } from './supervision.js'
 import { ASKERS_LOG_FORMAT, type Versions } from './versions.js'
-
-/** The handling of a reply that is too large to store and needs stored values. See `coldGaps` for `defer`. */
-type LargeReplies = 'drop' | 'complete' | 'defer'
-
-const NO_GAPS: readonly Gap[] = []
 
 export class Applier {
   readonly versions: Versions
@@ -54,8 +47,6 @@ export class Applier {
    * except where a reply was too large to store.
    */
   fullReplies: Uint8Array = new Uint8Array(0)
-  /** The values that `fullReplies` lacks because the disk is slow. The caller must fill them in. */
-  coldGaps = NO_GAPS
 
   constructor(
     machine: StateMachine,
@@ -77,7 +68,12 @@ export class Applier {
 
   /** The state machine's counter of work. It stays 0 for a machine that does not work in slices. */
   get work(): number {
-    return this.#slicing === undefined ? 0 : this.#slicing.work() + (this.#changes.values?.work ?? 0)
+    return this.#slicing === undefined ? 0 : this.#slicing.work() + (this.#changes.values?.loader.work ?? 0)
+  }
+
+  /** Whether the running job has paused until a value is loaded (V3). */
+  get isWaiting(): boolean {
+    return this.#changes.values?.job.isWaiting === true
   }
 
   /** Applies a whole record that directly follows the current state. The header has been validated. */
@@ -170,7 +166,7 @@ export class Applier {
   /**
    * Executes a run (consecutive requests of one clerk) whose first request is the log entry at `index`. Returns the
    * stored replies of the executed requests. Returns undefined if no request was executed, in which case the entries
-   * change nothing.
+   * change nothing. `large` says what to do with a reply that is too large to store and needs stored values.
    */
   *requests(
     session: ClerkSession,
@@ -181,9 +177,8 @@ export class Applier {
     firstIncomplete: RequestId,
     buffer: Uint8Array,
     opsStart: number,
-    large: LargeReplies = 'complete',
+    large: 'drop' | 'complete' = 'complete',
   ): Job<Segment | undefined> {
-    this.coldGaps = NO_GAPS
     const split = this.#split
     session.split(first, count, firstIncomplete, split)
     if (split.problem !== '' || split.knownTo >= split.newTo) return undefined
@@ -206,8 +201,8 @@ export class Applier {
     this.#machine.prefetch?.('operation', buffer, opsStart, newTo - first)
     const out = this.#out
     const slicing = this.#slicing
-    const { values } = this.#changes
-    if (values !== undefined) values.reply.out = out
+    const values = this.#changes.values?.job
+    values?.begin('entry', out)
     out.reset()
     let at = opsStart
     let tooLarge = false
@@ -232,7 +227,8 @@ export class Applier {
         if (values !== undefined && values.reply.gaps.length > 0) {
           isDropped ||= isLarge && large === 'drop'
           if (isDropped) values.reply.take()
-          else isDropped = !(yield* this.#completeUnlessDamaged(values, isLarge && large === 'defer'))
+          // V3: a value that was lost everywhere after the entry had been logged costs only the reply.
+          else isDropped = !(yield* values.completeReply())
         }
         if (isDropped) {
           out.length = head + 5
@@ -249,18 +245,6 @@ export class Applier {
     this.fullReplies = out.take()
     const bytes = tooLarge ? withoutLargeReplies(this.fullReplies) : this.fullReplies
     return stored(session, knownTo, newTo, index + (knownTo - first), 1, bytes)
-  }
-
-  /** V3: a damaged value that only a reply needs costs that reply, and is then repaired. */
-  *#completeUnlessDamaged(values: ValueStore, mayDefer: boolean): Job<boolean> {
-    try {
-      this.coldGaps = this.coldGaps.concat(yield* values.completeReply(mayDefer))
-      return true
-    } catch (error) {
-      if (!(error instanceof DamagedValueError)) throw error
-      values.suspect(error.value)
-      return false
-    }
   }
 
   /**

@@ -1,14 +1,14 @@
 // Rebuilds the state from a store: its snapshot, and then the records of its log in order (PROTOCOL 0, 7). Inconsistent
 // data is rejected, never repaired by guessing.
 import { assert, epochAt, openRecord } from '@coppice/protocol'
-import type { BytesPort, Lineage, Millis } from '@coppice/protocol'
+import type { BytesPort, Lineage, Millis, RecordHeader } from '@coppice/protocol'
 import { TokenTable } from '../state/tokens/token-table.js'
 import type { Rebuilt, ReplicaOptions, SnapshotHeader } from '../io.js'
 import { Journal } from '../journal/journal.js'
 import { Log } from './log/log.js'
 import { Applier } from '../state/apply.js'
 import { ClerkTable } from '../state/exactly-once.js'
-import { finish } from '../state/slicing.js'
+import type { Job } from '../state/slicing.js'
 import type { StateMachine } from '../state/state-machine.js'
 import { scanRecord } from '../state/supervision.js'
 import { Versions } from '../state/versions.js'
@@ -20,6 +20,13 @@ export type StateOptions = Pick<
   ReplicaOptions,
   'minLogBytesKept' | 'changeLogBytes' | 'newestLogFormat' | 'holdVersion' | 'journalStart' | 'values'
 > & { readonly seed?: number }
+
+/** A record of the log, with the job that applies the rest of it. */
+export interface UnappliedRecord {
+  readonly header: RecordHeader
+  readonly bytes: Uint8Array
+  readonly job: Job
+}
 
 /**
  * Rebuilds a state from a store. Pass the snapshot's chunks and then the log's records. If the log has no records, call
@@ -36,6 +43,8 @@ export class StoredState {
   readonly log: Log
   /** The addresses between the snapshot's values and the log's, which only a partly fetched snapshot can name. */
   readonly unfinishedValues = { from: 0, to: 0 }
+  /** V3: the records from the first that needs a damaged value on. The core applies them once it can ask its peers. */
+  readonly unapplied: UnappliedRecord[] = []
   readonly #lineage: Lineage
   readonly #bytes: BytesPort
   #snapshot: { header: SnapshotHeader; loader: SnapshotLoader; next: number } | undefined
@@ -108,8 +117,15 @@ export class StoredState {
       epoch === header.epoch,
       `the log record at index ${header.firstIndex} has epoch ${header.epoch}, but the epoch history requires ${epoch}`,
     )
-    finish(this.applier.record(header, bytes))
+    this.#apply(header, this.changes.values?.isInUse === true ? new Uint8Array(bytes) : bytes)
     this.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
+  }
+
+  /** A job that waits keeps `bytes`. */
+  #apply(header: RecordHeader, bytes: Uint8Array): void {
+    const job = this.applier.record(header, bytes)
+    while (!this.applier.isWaiting) if (job.next().done === true) return
+    this.unapplied.push({ header, bytes, job })
   }
 
   /** Finishes loading the snapshot, if there is one. The log continues from its index. */

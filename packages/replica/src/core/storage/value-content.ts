@@ -17,10 +17,6 @@ export class ValueContent implements ValueDisk {
   /** In ascending order. Each holds whole values. */
   extents: Extent[] = []
 
-  get isSlow(): boolean {
-    return !this.isFast
-  }
-
   execute(request: ValueRequest): void {
     switch (request.op) {
       case 'appendValues':
@@ -41,9 +37,11 @@ export class ValueContent implements ValueDisk {
     }
   }
 
-  read({ address, length }: Omit<ValueRef, 'crc'>, into: Uint8Array, to: number): void {
+  read({ address, length }: Omit<ValueRef, 'crc'>, into: Uint8Array, to: number, mayWait = true): boolean {
+    if (!mayWait && !this.isFast) return false
     const extent = this.#extentAt(address)
     if (extent !== undefined) into.set(extent.bytes.subarray(address - extent.at, address - extent.at + length), to)
+    return true
   }
 
   /** Removes the values below `end`, except those with these addresses and lengths. */

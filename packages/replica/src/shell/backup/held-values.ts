@@ -2,7 +2,7 @@
 // its replica keeps them.
 import { nodeBytes } from '@coppice/runtime'
 import { unpackChunk, type ValueRef } from '../../core/journal/values/packing.js'
-import { DamagedValueError } from '../../core/journal/values/value-store.js'
+import { DamagedValueError } from '../../core/journal/values/value-errors.js'
 import type { HeldStore } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 

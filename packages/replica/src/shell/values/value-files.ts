@@ -85,20 +85,12 @@ export class ValueFiles implements ValueDisk {
     return (this.fileAt(value.address)?.offsetOf(value) ?? -1) >= 0
   }
 
-  get isFast(): boolean {
-    return this.#reads.isFast
-  }
-
   get blockedMs(): number {
     return this.#reads.blockedMs
   }
 
-  get isSlow(): boolean {
-    return this.#reads.isSlow
-  }
-
-  read(value: ValueRef, into: Uint8Array, at: number): void {
-    this.#reads.readNow(value, into, at)
+  read(value: ValueRef, into: Uint8Array, at: number, mayWait = true): boolean {
+    return this.#reads.readNow(value, into, at, mayWait)
   }
 
   execute(request: ValueRequest): Promise<void> {

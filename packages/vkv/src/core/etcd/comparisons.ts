@@ -1,13 +1,14 @@
 // Evaluates the comparisons of an etcd transaction.
 import { EMPTY_BYTES, type Millis } from '@coppice/protocol'
-import type { Job } from '@coppice/replica'
+import type { Job, NamedValue } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import type { ValueOrder } from '../store/value-orders.js'
-import { StoredKeyValue } from '../store/stored-value.js'
+import { batchesOf, StoredKeyValue } from '../store/stored-value.js'
 import { compareKeys, CompareResult, CompareTarget, spanOf, type Compare, type KeyValue } from '../wire/etcd/model.js'
 import { currentParts } from './parts.js'
+import type { SpanScan } from './views.js'
 
-/** A query waits for this many values from the disk. Further ones are read in the background. */
+/** A query holds this many values from the disk in memory. Further ones are compared in the background. */
 export const MAX_QUERY_READS = 16
 
 const MISSING_KEY: KeyValue = {
@@ -34,29 +35,47 @@ export class Comparisons {
   /** Returns undefined if the query must be repeated. */
   *hold(compare: Compare): Job<boolean | undefined> {
     const { values } = this.#store.keys
-    const span = spanOf(compare)
-    let holds: boolean | undefined
+    const now = this.#now
+    let isEmpty = true
     let known: ValueOrder | undefined
-    for (const part of currentParts(this.#store, span)) {
-      const cold: StoredKeyValue[] = []
-      part.scan((kv) => (needsDisk(kv, compare) ? cold.push(kv) > 0 : (holds = satisfies(kv, compare))))
-      const isFew = cold.length <= this.#readsLeft
-      for (const kv of holds === false ? [] : cold) {
-        if (this.#now !== undefined && known === undefined && !(isFew && this.#readsLeft-- > 0)) {
-          known = this.#store.searches.beginQuery(this.#now).valueOrders.of(values!, compare.value, this.#now)
-          if (known !== undefined) this.#used.push(known)
-          if (known?.advance() === true) return this.#repeat()
-        }
-        const { reference } = kv.stored
-        if (known !== undefined && reference.address < known.end && !known.orders.has(reference.address))
-          known.want(reference)
-        else if (!(holds = satisfies(kv, compare, known?.orders.get(reference.address)))) return false
-        yield
+    for (const part of currentParts(this.#store, spanOf(compare))) {
+      const { holds, count, cold } = compareInMemory(part, compare)
+      if (!holds) return false
+      isEmpty &&= count === 0
+      let unknown = cold
+      if (now !== undefined && known === undefined && cold.length <= this.#readsLeft) {
+        this.#readsLeft -= cold.length
+        if (!cold.every((each) => accepts(compare, compareKeys(values!.job.read(each), compare.value)))) return false
+        unknown = []
+      } else if (now !== undefined && known === undefined) {
+        known = this.#store.searches.beginQuery(now).valueOrders.of(values!, compare.value, now)
+        if (known !== undefined) this.#used.push(known)
+        if (known?.advance() === true) return this.#repeat()
       }
-      if (holds === false) return false
+      if (unknown.length > 0 && !(yield* this.#holdFor(unknown, compare, known))) return false
       yield
     }
-    return known?.advance() === true ? this.#repeat() : (holds ?? holdsFor(undefined, compare))
+    return known?.advance() === true ? this.#repeat() : !isEmpty || holdsFor(undefined, compare)
+  }
+
+  /** Compares values of the value files, except those that are left to `background`. */
+  *#holdFor(cold: readonly NamedValue[], compare: Compare, background: ValueOrder | undefined): Job<boolean> {
+    const { keys, searches } = this.#store
+    const orders = (background ?? searches.valueOrders.find(compare.value))?.orders
+    const unknown: NamedValue[] = []
+    for (const value of cold) {
+      const order = orders?.get(value.address)
+      if (background !== undefined && value.address < background.end && !background.orders.has(value.address))
+        background.want(value)
+      else if (order === undefined) unknown.push(value)
+      else if (!accepts(compare, order)) return false
+    }
+    const operand = isOrdering(compare) ? undefined : compare.value
+    for (const batch of batchesOf(unknown.map((value) => ({ ...value, operand })))) {
+      const loaded = yield* keys.values!.job.load(batch)
+      if (!loaded.every((value) => accepts(compare, compareKeys(value, compare.value)))) return false
+    }
+    return true
   }
 
   #repeat(): undefined {
@@ -66,18 +85,41 @@ export class Comparisons {
   }
 }
 
+/** Compares the keys for which that needs no value from the value files, and returns the values of the others. */
+export function compareInMemory(
+  part: SpanScan,
+  compare: Compare,
+): { holds: boolean; count: number; cold: NamedValue[] } {
+  const found = { holds: true, count: 0, cold: [] as NamedValue[] }
+  part.scan((kv) => {
+    found.count++
+    if (needsDisk(kv, compare)) found.cold.push(kv.stored.reference)
+    else found.holds = holdsFor(kv, compare)
+    return found.holds
+  })
+  return found
+}
+
+export function isOrdering({ result }: Compare): boolean {
+  return result === CompareResult.GREATER || result === CompareResult.LESS
+}
+
 /** Whether the comparison must read the key's value. A different checksum decides a test for equality. */
-function needsDisk(kv: KeyValue, { target, result, value }: Compare): kv is StoredKeyValue {
-  if (target !== CompareTarget.VALUE || !(kv instanceof StoredKeyValue)) return false
-  return result === CompareResult.GREATER || result === CompareResult.LESS || kv.stored.mayEqual(value)
+export function needsDisk(kv: KeyValue | undefined, compare: Compare): kv is StoredKeyValue {
+  if (compare.target !== CompareTarget.VALUE || !(kv instanceof StoredKeyValue)) return false
+  return isOrdering(compare) || kv.stored.mayEqual(compare.value)
 }
 
 /** If the key is missing, a comparison of its value fails, and its version, revisions and lease count as 0. */
 export function holdsFor(kv: KeyValue | undefined, compare: Compare): boolean {
-  return (kv !== undefined || compare.target !== CompareTarget.VALUE) && satisfies(kv ?? MISSING_KEY, compare)
+  return (
+    (kv !== undefined || compare.target !== CompareTarget.VALUE) &&
+    accepts(compare, orderOf(kv ?? MISSING_KEY, compare))
+  )
 }
 
-function satisfies(kv: KeyValue, compare: Compare, order = orderOf(kv, compare)): boolean {
+/** `order` is the sign of the key's field minus the operand. */
+export function accepts(compare: Compare, order: number): boolean {
   switch (compare.result) {
     case CompareResult.EQUAL:
       return order === 0

@@ -5,7 +5,7 @@ import type { ChangeSink } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import type { PutRequest, TxnRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_PUT, writeKeyValues } from '../wire/etcd/replies.js'
-import { holdsFor } from './comparisons.js'
+import { holdsFor, needsDisk } from './comparisons.js'
 import { currentKey } from './views.js'
 
 /**
@@ -41,7 +41,9 @@ function isPlain({ lease, prevKv, ignoreValue, ignoreLease, imported }: PutReque
 function succeeds({ compare }: TxnRequest, store: KeyStore): boolean {
   const only = compare[0]
   if (only === undefined) return true
-  return compare.length === 1 && only.rangeEnd.length === 0 && holdsFor(currentKey(store, only.key), only)
+  if (compare.length > 1 || only.rangeEnd.length > 0) return false
+  const kv = currentKey(store, only.key)
+  return !needsDisk(kv, only) && holdsFor(kv, only)
 }
 
 /** Writes the reply to a transaction that has succeeded with one put, in the layout of replies.ts. */

@@ -16,6 +16,7 @@ import {
 import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { KEPT_TTL } from '../wire/step-cursor.js'
 import { currentKey, currentView, scanOverlaid, type SpanView, type VisitKey } from './views.js'
+import { loadValue, StoredKeyValue } from '../store/stored-value.js'
 
 /** A span stands for the deletion of all keys that it has when the earlier writes have been made. */
 type Write = PutRequest | Span
@@ -70,17 +71,20 @@ export class Draft {
     const at = this.#placeOf(key)
     const isRepeated = at < this.#puts.length && compareKeys(this.#puts[at]!.key, key) === 0
     const before = isRepeated ? this.#puts[at] : this.#isDeleted(key) ? undefined : currentKey(this.#store, key)
-    const value = put.ignoreValue && before !== undefined ? before.value : put.value
+    const kept = put.ignoreValue ? before : undefined
     this.#writes.push(put)
     const modRevision = this.revision
-    this.#puts.splice(at, isRepeated ? 1 : 0, {
-      key,
-      value,
+    const meta = {
       createRevision: before?.createRevision ?? modRevision,
       modRevision,
       version: (before?.version ?? 0) + 1,
       lease: put.ignoreLease ? (before?.lease ?? 0n) : put.lease,
-    })
+    }
+    const after =
+      kept instanceof StoredKeyValue
+        ? Object.assign(new StoredKeyValue(key, kept.stored), meta)
+        : { key, value: (kept ?? put).value, ...meta }
+    this.#puts.splice(at, isRepeated ? 1 : 0, after)
     return before
   }
 
@@ -117,7 +121,12 @@ export class Draft {
   *commit(changes: ChangeSink): Job {
     const store = this.#store
     for (const write of this.#writes) {
-      if ('key' in write) this.#commitPut(store.keys.find(write.key, 0, write.key.length), write, changes)
+      if ('key' in write)
+        this.#commitPut(
+          write,
+          write.ignoreValue ? yield* loadValue(currentKey(store, write.key)!) : write.value,
+          changes,
+        )
       else if (write.single) this.#remove(write.start, 0, write.start.length, changes)
       else yield* this.#removeRange(write, changes)
       yield
@@ -149,14 +158,15 @@ export class Draft {
     if (handle !== 0) this.#store.remove(handle, this.#index, b, start, end, changes)
   }
 
-  #commitPut(handle: number, put: PutRequest, changes: ChangeSink): void {
+  #commitPut(put: PutRequest, value: Uint8Array, changes: ChangeSink): void {
     const store = this.#store
     const { keys, etcd } = store
     const { key, lease, ignoreLease, imported } = put
     const index = this.#index
+    const handle = keys.find(key, 0, key.length)
     shared.reset()
     shared.raw(key)
-    shared.raw(put.ignoreValue ? keys.valueOf(handle) : put.value)
+    shared.raw(value)
     const { buffer: b, length: end } = shared
     const session = ignoreLease || lease === 0n ? 0 : etcd.sessionOf(lease)
     store.put(handle, index, b, 0, key.length, key.length, end, ignoreLease ? KEPT_TTL : 0, session, changes)

@@ -114,7 +114,7 @@ export function writeEvents(store: KeyStore, searches: Searches, query: EventsQu
     if (isWanted && !isReserved(b, keyStart, keyEnd)) {
       const key = b.subarray(keyStart, keyEnd)
       const after = isPut ? keyAfter(b, undoAt, key, b.subarray(keyEnd, end), found) : undefined
-      const replaced = query.prevKv && state.previous(b, undoAt, start, StoredValue.before(journal, b, start))
+      const replaced = query.prevKv && state.previous(b, undoAt, start, StoredValue.before(journal, b, undoAt, start))
       const before = replaced ? stateBefore(searches, replaced, key, found, after) : null
       if (before === undefined) return false
       const previous = before === null ? undefined : pastKeyValue(before, key)

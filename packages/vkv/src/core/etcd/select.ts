@@ -75,7 +75,7 @@ export function* select(parts: Iterable<SpanScan>, range: RangeRequest, maxBytes
   return { more, overflows: bytes > maxBytes }
 }
 
-function passesFilters({ modRevision, createRevision }: KeyValue, range: RangeRequest): boolean {
+export function passesFilters({ modRevision, createRevision }: KeyValue, range: RangeRequest): boolean {
   return (
     modRevision >= range.minModRevision &&
     createRevision >= range.minCreateRevision &&

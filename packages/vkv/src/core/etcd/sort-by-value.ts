@@ -6,6 +6,7 @@ import { countWork, FIND_WORK } from '../table/work.js'
 import { spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
 import { MAX_QUERY_READS } from './comparisons.js'
 import { currentParts } from './parts.js'
+import { loadValue } from '../store/stored-value.js'
 
 /**
  * The gateway sorts many values from the disk, because its reads delay no entry. It must hold the values of the result,
@@ -30,17 +31,23 @@ export function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<bo
   )
 }
 
-/** A stable merge sort that can be paused after each comparison, and holds no values. */
+/** A stable merge sort that can be paused after each comparison, and holds two values. */
 export function* sortSlowly(kvs: KeyValue[], comparator: (a: KeyValue, b: KeyValue) => number): Job {
   if (kvs.length < 2) return
-  const right = kvs.splice(kvs.length >> 1)
-  const left = kvs.splice(0)
-  yield* sortSlowly(left, comparator)
-  yield* sortSlowly(right, comparator)
-  for (let l = 0, r = 0; l < left.length || r < right.length;) {
-    const takesLeft = r === right.length || (l < left.length && comparator(left[l]!, right[r]!) <= 0)
-    kvs.push(takesLeft ? left[l++]! : right[r++]!)
+  const halves = [kvs.splice(0, kvs.length >> 1), kvs.splice(0)] as const
+  for (const half of halves) {
+    yield* sortSlowly(half, comparator)
+    half.reverse()
+  }
+  /** The next key of each half, with its value in memory. */
+  const heads: (KeyValue | undefined)[] = []
+  while (halves.every((half) => half.length > 0)) {
+    for (const [i, half] of halves.entries()) heads[i] ??= { ...half.at(-1)!, value: yield* loadValue(half.at(-1)!) }
+    const first = comparator(heads[0]!, heads[1]!) <= 0 ? 0 : 1
+    kvs.push(halves[first].pop()!)
+    heads[first] = undefined
     countWork(FIND_WORK)
     yield
   }
+  for (const half of halves) while (half.length > 0) kvs.push(half.pop()!)
 }

@@ -83,7 +83,7 @@ export function applyTxn(
 }
 
 /** Returns the position of the first comparison that fails, or -1 if all hold. */
-function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
+export function firstFailed(txn: ParsedTxn, b: Uint8Array, keys: Table): number {
   let at = txn.comparisonsAt
   for (let i = 0; i < txn.comparisons; i++) {
     const relation = b[at]!

@@ -11,7 +11,7 @@ import { writeOrdered } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
 import { getInt64, setInt64 } from '../wire/etcd/int64.js'
 import type { KeyMeta, Revision } from '../wire/etcd/model.js'
-import { applySideRecord, legacyCompaction, sideKeyOf } from './compat/etcd-legacy.js'
+import { applySideRecord, legacyRecordOf, legacyCompaction, sideKeyOf } from './compat/etcd-legacy.js'
 import type { Lifetimes } from './lifetimes/lifetimes.js'
 
 const SETTINGS_KEY = Uint8Array.of(0)
@@ -208,7 +208,7 @@ export class EtcdState {
     const keys = this.#keys
     const name = sideKeyOf(key)
     const side = keys.find(name, 0, name.length)
-    if (side !== 0 && keys.versionOf(side) === index) applySideRecord(keys.valueOf(side), into)
+    if (side !== 0 && keys.versionOf(side) === index) applySideRecord(legacyRecordOf(keys, side), into)
     // Look up the original key again. The caller goes on to call `Table.put` or `Table.remove`, which act on the key of
     // the last `find`.
     keys.find(key, 0, key.length)

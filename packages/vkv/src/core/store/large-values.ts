@@ -4,13 +4,16 @@ import type { ValueCursor, ValueTable } from '@coppice/replica'
 import { ETCD_FORMAT, locateValues, MERGING_FORMAT } from '../table/capture.js'
 import type { Table } from '../table/table.js'
 import type { KeyStore } from './key-store.js'
+import { STREAM_KEYS } from '../wire/changes.js'
 
 /** One step of a walk ends after this many keys or bytes, which takes a few milliseconds. */
 const STEP_KEYS = 4_096
 const STEP_BYTES = 512 * 1024
 
-export function largeValuesOf(store: () => KeyStore): ValueTable {
+export function largeValuesOf(store: () => KeyStore, neededBy: ValueTable['neededBy']): ValueTable {
   return {
+    stream: STREAM_KEYS,
+    neededBy,
     move(after) {
       const { keys } = store()
       const found: Uint8Array[] = []

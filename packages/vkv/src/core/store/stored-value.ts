@@ -1,37 +1,47 @@
 // A value in the value files, which is read only if its bytes are needed (PROTOCOL 7 V3).
-import type { Writer } from '@coppice/protocol'
-import type { Journal, ValueRef, ValueStore } from '@coppice/replica'
+import { CHANGE_HEADER_BYTES, changeTopicEnd, readU53, type Writer } from '@coppice/protocol'
+import { UNDO, type Job, type Journal, type NamedValue, type ValueStore } from '@coppice/replica'
 import type { KeyValue } from '../wire/etcd/model.js'
 import type { Table } from '../table/table.js'
 
+/** The values that a scan holds in memory together. */
+const BATCH_BYTES = 4 * 1024 * 1024
+
 export class StoredValue {
-  readonly reference: ValueRef
+  readonly reference: NamedValue
   readonly #values: ValueStore
 
-  constructor(values: ValueStore, reference: ValueRef) {
+  constructor(values: ValueStore, reference: NamedValue) {
     this.#values = values
     this.reference = reference
   }
 
   /** Returns the value of a record if it is in the value files. */
   static of(table: Table, handle: number): StoredValue | undefined {
-    const reference = table.referenceOf(handle)
+    const reference = table.namedValueOf(handle)
     return reference && new StoredValue(table.values!, reference)
   }
 
   /** Returns the previous value of the change at b[start] if its block lacks it. */
-  static before(journal: Journal, b: Uint8Array, start: number): StoredValue | undefined {
+  static before(journal: Journal, b: Uint8Array, undoAt: number, start: number): StoredValue | undefined {
     const reference = journal.holeBefore(b, start)
-    return reference && new StoredValue(journal.values!, reference)
+    if (reference === undefined) return undefined
+    const key = b.slice(start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start))
+    return new StoredValue(journal.values!, { ...reference, key, version: readU53(b, undoAt + UNDO.version) })
   }
 
   get length(): number {
     return this.reference.length
   }
 
-  /** Waits for the disk. */
+  /** May throw ValueNotLoaded. */
   read(): Uint8Array {
-    return this.#values.read(this.reference)
+    return this.#values.job.read(this.reference)
+  }
+
+  /** Like `read`, for a job that can pause. */
+  load(): Job<Uint8Array> {
+    return this.#values.job.readOrWait(this.reference)
   }
 
   /** Returns false if the length or the checksum shows that the value differs. */
@@ -41,7 +51,7 @@ export class StoredValue {
 
   /** See `Table.writeValue`. */
   writeTo(out: Writer): void {
-    this.#values.writeTo(this.reference, out)
+    this.#values.job.writeTo(this.reference, out)
   }
 }
 
@@ -62,4 +72,24 @@ export class StoredKeyValue implements KeyValue {
   get value(): Uint8Array {
     return this.stored.read()
   }
+}
+
+/** See `StoredValue.load`. */
+export function* loadValue(kv: KeyValue): Job<Uint8Array> {
+  return kv instanceof StoredKeyValue ? yield* kv.stored.load() : kv.value
+}
+
+/** Divides values into batches that fit into memory. There is always at least one, which may be empty. */
+export function batchesOf<Value extends NamedValue>(values: readonly Value[]): Value[][] {
+  const batches: Value[][] = [[]]
+  let bytes = 0
+  for (const value of values) {
+    if (bytes >= BATCH_BYTES) {
+      batches.push([])
+      bytes = 0
+    }
+    batches.at(-1)!.push(value)
+    bytes += value.length
+  }
+  return batches
 }

@@ -1,7 +1,8 @@
 // Compares many values in the value files with one operand, in the background (PROTOCOL 7 V3). A query that read them
 // itself would keep all entries waiting. Instead it is repeated until the order of every value is known.
+// The primary also notes here the results for a write whose values it has loaded ahead.
 import type { Millis } from '@coppice/protocol'
-import type { ValueRef, ValueStore } from '@coppice/replica'
+import { bufferFor, type NamedValue, type ValueStore } from '@coppice/replica'
 import { compareKeys } from '../wire/etcd/model.js'
 
 /** The values that are read together. */
@@ -21,7 +22,7 @@ export class ValueOrder {
   readonly end: number
   askedAt: Millis
   readonly #values: ValueStore
-  #wanted: ValueRef[] = []
+  #wanted: NamedValue[] = []
   #isReading = false
   #batchesLeft = 0
 
@@ -32,7 +33,7 @@ export class ValueOrder {
     this.operand = operand.slice()
   }
 
-  want(value: ValueRef): void {
+  want(value: NamedValue): void {
     this.#wanted.push(value)
   }
 
@@ -46,15 +47,13 @@ export class ValueOrder {
 
   #read(): void {
     if (this.#isReading || this.#wanted.length === 0 || this.#batchesLeft-- === 0) return
-    const gaps: (ValueRef & { readonly at: number })[] = []
-    let end = 0
-    for (; end < BATCH_BYTES && this.#wanted.length > 0; end += gaps.at(-1)!.length)
-      gaps.push({ ...this.#wanted.pop()!, at: end })
-    const bytes = new Uint8Array(end)
+    const batch: NamedValue[] = []
+    for (let bytes = 0; bytes < BATCH_BYTES && this.#wanted.length > 0; bytes += batch.at(-1)!.length)
+      batch.push(this.#wanted.pop()!)
+    const { into, gaps, views } = bufferFor(batch)
     this.#isReading = true
-    this.#values.fill(bytes, gaps, (damaged) => {
-      for (const { address, at, length } of gaps)
-        this.orders.set(address, compareKeys(bytes.subarray(at, at + length), this.operand))
+    this.#values.loader.load(into, gaps, (damaged) => {
+      for (const [i, { address }] of gaps.entries()) this.orders.set(address, compareKeys(views[i]!, this.operand))
       for (const { address } of damaged) this.orders.set(address, undefined)
       this.#isReading = false
       this.#read()
@@ -65,10 +64,14 @@ export class ValueOrder {
 export class ValueOrders {
   #all: ValueOrder[] = []
 
+  find(operand: Uint8Array): ValueOrder | undefined {
+    return this.#all.find((each) => compareKeys(each.operand, operand) === 0)
+  }
+
   /** Returns undefined if too many operands are in use. */
   of(values: ValueStore, operand: Uint8Array, now: Millis): ValueOrder | undefined {
     this.#all = this.#all.filter(({ askedAt }) => now - askedAt < KEPT_MS)
-    let order = this.#all.find((each) => compareKeys(each.operand, operand) === 0)
+    let order = this.find(operand)
     if (order === undefined && this.#all.length < MAX_OPERANDS)
       this.#all.push((order = new ValueOrder(values, operand, now)))
     return order

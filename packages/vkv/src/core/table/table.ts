@@ -3,7 +3,7 @@
 // the table notifies any snapshot or hash computation in progress. The table of keys may keep its large values in the
 // value files (PROTOCOL 7 V1), which changes no result of any method.
 import { assert, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
-import type { ValueRef, ValueStore } from '@coppice/replica'
+import type { NamedValue, ValueRef, ValueStore } from '@coppice/replica'
 import { HashIndex, hashKey } from './hash-index.js'
 import { compareBytes } from './compare-bytes.js'
 import { KeyOrder } from './key-order.js'
@@ -71,6 +71,14 @@ export class Table {
     return this.#slab.referenceOf(handle)
   }
 
+  /** Like `referenceOf`, with the name by which other replicas find the value. */
+  namedValueOf(handle: number): NamedValue | undefined {
+    const stored = this.#slab.referenceOf(handle)
+    if (stored === undefined) return undefined
+    const { address, length, crc } = stored
+    return { address, length, crc, key: this.keyOf(handle), version: this.versionOf(handle) }
+  }
+
   /** Writes the unchanged value of a key to a new place in the value files. Listeners see no change. */
   relocate(key: Uint8Array, value?: Uint8Array): void {
     const values = this.#values!
@@ -94,7 +102,7 @@ export class Table {
   /** Discards a reply from the offset `length` on. A writer that `writeValue` has used is shortened in no other way. */
   rewind(out: Writer, length: number): void {
     out.length = length
-    if (out === this.#values?.reply.out) this.#values.reply.rewind()
+    if (out === this.#values?.job.reply.out) this.#values.job.reply.rewind()
   }
 
   get count(): number {
@@ -302,10 +310,10 @@ export class Table {
     out.rawRange(this.#slab.bytesOf(handle), at, at + this.#slab.keyLengthOf(handle))
   }
 
-  /** In a reply, a value from the value files is filled in later. All other methods wait for the disk. */
+  /** In a reply, a value from the value files is filled in later. Other reads of it may throw ValueNotLoaded. */
   writeValue(handle: number, out: Writer): void {
-    const stored = this.#slab.referenceOf(handle)
-    if (stored !== undefined) return this.#values!.writeTo(stored, out)
+    const stored = this.namedValueOf(handle)
+    if (stored !== undefined) return this.#values!.job.writeTo(stored, out)
     const large = this.#slab.largeOf(handle)
     if (large !== undefined) return out.raw(large)
     const n = this.#slab.valueLengthOf(handle)
@@ -329,8 +337,8 @@ export class Table {
 
   /** Returns the value unless it is in the record's slot. Its buffer is never overwritten. */
   largeOf(handle: number): Uint8Array | undefined {
-    const stored = this.#slab.referenceOf(handle)
-    return stored === undefined ? this.#slab.largeOf(handle) : this.#values!.read(stored)
+    const stored = this.namedValueOf(handle)
+    return stored === undefined ? this.#slab.largeOf(handle) : this.#values!.job.read(stored)
   }
 
   keyOf(handle: number): Uint8Array {

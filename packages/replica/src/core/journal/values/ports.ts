@@ -32,14 +32,10 @@ export type SendRequest = (request: ValueRequest, then: (error: string | undefin
 export interface ValueDisk {
   /** The address at which a new core appends. */
   readonly end: number
-  /** Whether a read is expected to take so little time that the core should wait for it. */
-  readonly isFast: boolean
-  /** Like `!isFast`, but false if reads have only used up their time in this turn of the event loop. */
-  readonly isSlow: boolean
   /** The total time for which slow reads have blocked the event loop. */
   readonly blockedMs?: number
-  /** Like `readValues`, for one value. */
-  read(value: ValueRef, into: Uint8Array, at: number): void
+  /** Like `readValues`, for one value. Unless `mayWait` is set, it may decline a read that could be slow, and return false. */
+  read(value: ValueRef, into: Uint8Array, at: number, mayWait: boolean): boolean
 }
 
 /** @internal */
@@ -69,15 +65,35 @@ export interface NamedValue extends ValueRef {
   readonly version: Index
 }
 
+/** @internal */
+export interface NamedGap extends NamedValue, Gap {}
+
+/** @internal A value on which a result depends. */
+export interface NeededValue extends NamedValue {
+  /** Bytes of the entry that have the value's length and CRC. They count as a copy if no replica has one. */
+  readonly operand?: Uint8Array | undefined
+}
+
+/** @internal Some of the values that an operation reads. */
+export interface ValueBatch {
+  readonly values: readonly NamedValue[]
+  /** True for a part of a range. Its values should be loaded before the next batch is asked for. */
+  readonly isScan: boolean
+}
+
 /** @internal The last key that a walk has visited; undefined before the first step, and again after the last. */
 export type ValueCursor = Uint8Array | undefined
 
 /**
  * The large values of a state machine. No method changes the replicated state, and each does a bounded amount of work.
- * Only `locate` may be called while an entry or a query is paused.
+ * Only `locate` and `find` may be called while an entry or a query is paused.
  * @internal
  */
 export interface ValueTable {
+  /** The stream of the changes whose topics are the keys. */
+  readonly stream: number
+  /** Predicts the values that an operation reads, or returns undefined for none. The state may change between batches. */
+  neededBy(buffer: Uint8Array, start: number, end: number): Iterable<ValueBatch> | undefined
   /** Moves the next large values from memory to the value files. */
   move(after: ValueCursor): ValueCursor
   /** Adds the next values whose addresses are in [from, to) to `found`. */

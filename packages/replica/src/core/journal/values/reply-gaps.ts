@@ -1,16 +1,17 @@
 // The values that the reply in progress still lacks (PROTOCOL 7 V3). A state machine only reserves their space, so the
 // replica can choose when to read them, and reads nothing for a result that is discarded.
 import { assert, type Writer } from '@coppice/protocol'
-import { gapAt, type Gap, type ValueRef } from './packing.js'
+import type { NamedGap, NamedValue } from './ports.js'
+import { namedGapAt } from './value-loader.js'
 
 export class ReplyGaps {
   /** The writer of the reply. Its owner must call `take` after each entry or query that has left gaps. */
   out: Writer | undefined
-  gaps: Gap[] = []
+  gaps: NamedGap[] = []
 
-  add(value: ValueRef): void {
+  add(value: NamedValue): void {
     this.#check()
-    this.gaps.push(gapAt(this.out!.grow(value.length), value))
+    this.gaps.push(namedGapAt(this.out!.grow(value.length), value))
   }
 
   /** Must be called when `out` has been shortened. */
@@ -18,7 +19,7 @@ export class ReplyGaps {
     while (this.gaps.length > 0 && this.gaps.at(-1)!.at >= this.out!.length) this.gaps.pop()
   }
 
-  take(): Gap[] {
+  take(): NamedGap[] {
     this.#check()
     const { gaps } = this
     this.gaps = []

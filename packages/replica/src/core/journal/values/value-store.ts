@@ -1,35 +1,21 @@
 // The large values of a replica (PROTOCOL 7 V1 to V3). Each is appended once to the value files, and the state, the
-// journal and the snapshots refer to it by its address, which never changes. Every read from the disk is verified.
-import { assert, type BytesPort, type Millis, type Writer } from '@coppice/protocol'
-import { SLICE, VALUES } from '../../tuning.js'
+// journal and the snapshots refer to it by its address, which never changes. `loader` reads them.
+import { assert, type BytesPort, type Millis } from '@coppice/protocol'
+import { VALUES } from '../../tuning.js'
 import { joinCrcs } from './checksum.js'
 import { MIN_PACKED_VALUE_BYTES, type Gap, type ValueRef } from './packing.js'
 import type { FullScan, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
-import { ReplyGaps } from './reply-gaps.js'
-import { ValueCache } from './value-cache.js'
+import { JobValues } from './job-values.js'
+import { ValueLoader } from './value-loader.js'
 import { ValueWriter } from './value-writer.js'
-
-/** Thrown by a read that cannot wait for a repair. */
-export class DamagedValueError extends Error {
-  readonly value: ValueRef
-
-  constructor(value: ValueRef) {
-    super(`the value at byte ${value.address} of the value files is damaged or missing`)
-    this.value = value
-  }
-}
-
-interface FillOptions {
-  readonly isCached?: boolean
-  readonly scan?: FullScan | undefined
-}
 
 /** @internal */
 export class ValueStore {
   /** A value of at least this length is large. */
   readonly minBytes: number
   readonly writer: ValueWriter
-  readonly reply = new ReplyGaps()
+  readonly loader: ValueLoader
+  readonly job: JobValues
   /** Whether large values go to the files. It never becomes false again. */
   isInUse = false
   /** The sizes of the state's large values in the files and in memory. The state machine maintains them. */
@@ -43,11 +29,6 @@ export class ValueStore {
   atSnapshot = { storedBytes: 0, releasedBytes: 0 }
   /** The free disk space, without any space that the store could give up. */
   freeDiskBytes = Infinity
-  /** The numbers of reads that found their value in memory, and of those that did not. */
-  cacheHits = 0
-  cacheMisses = 0
-  /** Counts synchronous reads, in the units of `Slicing.work`. */
-  work = 0
   /** The addresses of the state's damaged values that no other server could supply. */
   readonly lost = new Set<number>()
   /** The requests that the host has yet to receive, and the listener for new ones. */
@@ -59,11 +40,8 @@ export class ValueStore {
   onLostReleased: (value: ValueRef) => void = () => undefined
   readonly #disk: ValueDisk
   readonly #crc32: BytesPort['crc32']
-  readonly #cache: ValueCache
   readonly #cacheBytes: number
   readonly #startBytes: number
-  /** The values that `readAhead` has read for the running operation, by address. */
-  #ahead: ReadonlyMap<number, Uint8Array> | undefined
 
   /** With `isHeld`, the files are used only if the store has some already. */
   constructor(options: ValueOptions, { crc32 }: BytesPort, isHeld: boolean) {
@@ -74,7 +52,9 @@ export class ValueStore {
     this.writer = new ValueWriter(this.send, options.bufferBytes ?? bufferBytes)
     this.#disk = disk
     this.#crc32 = crc32
-    this.#cache = new ValueCache((this.#cacheBytes = cacheBytes))
+    this.#cacheBytes = cacheBytes
+    this.loader = new ValueLoader(this, disk, cacheBytes)
+    this.job = new JobValues(this.loader)
     this.#startBytes = isHeld ? Infinity : Math.min(options.startBytes ?? VALUES.startBytes, cacheBytes)
   }
 
@@ -119,7 +99,7 @@ export class ValueStore {
     this.storedBytes -= length
     this.releasedBytes += length
     assert(this.storedBytes >= 0, 'a value is released once')
-    this.#cache.delete(address)
+    this.loader.cache.delete(address)
     if (this.lost.delete(address)) this.onLostReleased(value)
   }
 
@@ -131,15 +111,15 @@ export class ValueStore {
 
   /** The cache gives way when memory is scarce. */
   allowCache(isAllowed: boolean): void {
-    this.#cache.resize(isAllowed ? this.#cacheBytes : 0)
+    this.loader.cache.resize(isAllowed ? this.#cacheBytes : 0)
   }
 
-  get isFast(): boolean {
-    return this.#disk.isFast
+  get cacheHits(): number {
+    return this.loader.counts.hits
   }
 
-  get isSlow(): boolean {
-    return this.#disk.isSlow
+  get cacheMisses(): number {
+    return this.loader.counts.misses
   }
 
   /** Returns the CRC of bytes with the CRC `crc`, followed by the value. */
@@ -152,127 +132,27 @@ export class ValueStore {
     return this.#crc32(b, at, at + length) === crc
   }
 
-  /** Returns a value in a buffer that never changes. It waits for the disk, and may throw a DamagedValueError. */
-  read(value: ValueRef): Uint8Array {
-    const cached = this.#cache.get(value.address)
-    if (cached !== undefined) return cached
-    const bytes = new Uint8Array(value.length)
-    this.readInto(value, bytes, 0)
-    this.#cache.set(value.address, bytes)
-    return bytes
-  }
-
-  /** Like `read`. */
-  readInto(value: ValueRef, into: Uint8Array, at: number): void {
-    if (!this.fromMemory(value, into, at) && !this.#fromDisk(value, into, at)) throw new DamagedValueError(value)
-  }
-
-  get hasReadAhead(): boolean {
-    return this.#ahead !== undefined
-  }
-
-  /**
-   * Reads values with a pause after each, and then calls `run`, which finds them in memory. If they do not all fit, the
-   * few largest are left out. So are damaged ones, which `run` may not need.
-   */
-  *readAhead(values: readonly ValueRef[], run: () => Iterable<void> | void): Generator<void, void, void> {
-    const ahead = new Map<number, Uint8Array>()
-    let total = 0
-    for (const value of values.toSorted((a, b) => a.length - b.length)) {
-      if (ahead.has(value.address)) continue
-      if ((total += value.length) > VALUES.maxAheadBytes) break
-      const bytes = new Uint8Array(value.length)
-      if (this.fromMemory(value, bytes, 0) || this.#fromDisk(value, bytes, 0)) ahead.set(value.address, bytes)
-      yield
-    }
-    let rest
-    try {
-      this.#ahead = ahead
-      rest = run()
-    } finally {
-      this.#ahead = undefined
-    }
-    if (rest !== undefined) yield* rest
-  }
-
-  /** Copies a value for an observer, without the cache and without any effect. Returns whether it is intact. */
+  /** Copies a value for the simulator's oracle, without any effect. Returns whether it is intact. */
   peek(value: ValueRef, into: Uint8Array, at: number): boolean {
-    if (!this.writer.copy(value, into, at)) this.#disk.read(value, into, at)
+    if (!this.writer.copy(value, into, at)) this.#disk.read(value, into, at, true)
     return this.matches(value, into, at)
   }
 
-  /** Appends a value to `out`. In a reply, it only leaves a gap. */
-  writeTo(value: ValueRef, out: Writer): void {
-    if (out === this.reply.out) return this.reply.add(value)
-    const at = out.grow(value.length)
-    this.readInto(value, out.buffer, at)
-  }
-
   /**
-   * Fills the gaps of the reply in progress, as `read` does. It may be paused after each. With `mayDefer`, it returns
-   * those that would wait for a slow disk instead.
+   * Fills gaps from the local files, in the background. `then` receives those whose values are damaged, and may be called
+   * at once.
    */
-  *completeReply(mayDefer = false): Generator<void, Gap[], void> {
-    const { out } = this.reply
-    const cold: Gap[] = []
-    for (const gap of this.reply.take()) {
-      if (!mayDefer || !this.isSlow) this.readInto(gap, out!.buffer, gap.at)
-      else if (!this.fromMemory(gap, out!.buffer, gap.at)) cold.push(gap)
-      yield
-    }
-    return cold
-  }
-
-  /** Fills the gaps whose values are in memory or on a fast disk, and returns the others. */
-  fillQuickly(into: Uint8Array, gaps: readonly Gap[], isCached = false): Gap[] {
-    return gaps.filter((gap) => {
-      if (this.fromMemory(gap, into, gap.at)) return false
-      if (!this.isFast || !this.#fromDisk(gap, into, gap.at)) return true
-      if (isCached) this.#keep(gap, into)
-      return false
-    })
-  }
-
-  /** Like `fillQuickly`, for a caller that limits its own work. Returns whether the gap is filled. */
-  fillUnlessSlow(into: Uint8Array, gap: Gap): boolean {
-    return this.fromMemory(gap, into, gap.at) || (!this.isSlow && this.#fromDisk(gap, into, gap.at))
-  }
-
-  /** Fills gaps in the background. `then` receives those whose values are damaged, and may be called at once. */
-  fill(
+  fill<G extends Gap>(
     into: Uint8Array,
-    all: readonly Gap[],
-    then: (damaged: readonly Gap[]) => void,
-    { isCached = false, scan }: FillOptions = {},
+    all: readonly G[],
+    then: (damaged: readonly G[]) => void,
+    { scan }: { readonly scan?: FullScan | undefined } = {},
   ): void {
     // Copies in memory are bypassed, because they would hide damage from a check of the files.
     const gaps = all.filter((gap) => this.writer.isWritten(gap) || !this.writer.copy(gap, into, gap.at))
     if (gaps.length === 0) return then(gaps)
-    this.send({ op: 'readValues', into, gaps, scan }, () => {
-      const damaged = gaps.filter((gap) => !this.matches(gap, into, gap.at))
-      if (isCached && damaged.length === 0) for (const gap of gaps) this.#keep(gap, into)
-      then(damaged)
-    })
-  }
-
-  /** Copies a value if it is in memory. */
-  fromMemory(value: ValueRef, into: Uint8Array, at: number): boolean {
-    const cached = this.#cache.get(value.address) ?? this.#ahead?.get(value.address)
-    if (cached === undefined) return this.writer.copy(value, into, at)
-    assert(cached.length === value.length, 'an address names one value')
-    this.cacheHits++
-    into.set(cached, at)
-    return true
-  }
-
-  #fromDisk(value: ValueRef, into: Uint8Array, at: number): boolean {
-    this.cacheMisses++
-    this.#disk.read(value, into, at)
-    this.work += this.isFast ? VALUES.readWork : SLICE.work
-    return this.matches(value, into, at)
-  }
-
-  #keep({ address, length, at }: Gap, from: Uint8Array): void {
-    if (this.#cache.fits(length)) this.#cache.set(address, new Uint8Array(from.subarray(at, at + length)))
+    this.send({ op: 'readValues', into, gaps, scan }, () =>
+      then(gaps.filter((gap) => !this.matches(gap, into, gap.at))),
+    )
   }
 }

@@ -7,6 +7,7 @@ import { onControlRequest } from './control-requests.js'
 type Needs = Pick<
   Services,
   | 'access'
+  | 'bytes'
   | 'disk'
   | 'log'
   | 'options'

@@ -10,6 +10,7 @@ import { statusOf } from '../status.js'
 type Needs = Pick<
   Services,
   | 'access'
+  | 'bytes'
   | 'disk'
   | 'log'
   | 'options'

@@ -16,6 +16,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   s.space.forecast.look(now, s.space)
   s.recovered.journalIo.trim(now, s.space.freeDiskBytes)
   parts.conversion.onHealth(health.bareDiskBytes ?? health.freeDiskBytes)
+  parts.valueWaits.onHealth()
   parts.fetch.onHealth()
   parts.timing.onHealth(lateMs, cpuUsage, cpuMs ?? 0, health.diskMs)
   if (cpuMs !== undefined) parts.primary.onHealth(cpuMs)

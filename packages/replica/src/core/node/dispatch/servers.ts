@@ -44,7 +44,7 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'fetchSnapshot':
       parts.timing.onCopy()
       return m.snapshotId === BLOCK_SNAPSHOT_ID
-        ? onFetchBlock(s, parts.copyPace, from.id, m)
+        ? onFetchBlock(s, parts.copyPace, parts.valueSource, from.id, m)
         : parts.source.onFetchSnapshot(from, m)
     case 'fetchRefused':
       parts.blocks.onRefused(from.id, m.token)

@@ -12,7 +12,7 @@ import { segmentStart } from '../../storage/log/plan-delta.js'
 import type { Membership } from './membership.js'
 import type { Services } from '../../services/services.js'
 
-type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<Services, 'disk' | 'lifecycle' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 type LearnMessage = Extract<ConfigToReplica, { kind: 'learn' }>
 type LearnReply = Extract<ReplicaToConfig, { kind: 'learnReply' }>
 
@@ -77,7 +77,7 @@ export class Learning {
     // continues with the reloaded state.
     if (!this.#running && this.#state !== 'failed' && s.lifecycle.recallState()) return
     if (this.#running) this.#fetch.alsoFrom(m.source.id)
-    else if (this.#state !== 'failed' && s.role.meta.diverged !== undefined) this.#bringSnapshot(m.source.id)
+    else if (this.#state !== 'failed' && s.state.rebuildAfter !== undefined) this.#bringSnapshot(m.source.id)
     else if (this.#state !== 'failed') this.#bringLog(m.source.id)
     this.#answer(from, m, this.#state, this.#reason)
   }
@@ -123,7 +123,8 @@ export class Learning {
 
   #bringSnapshot(source: NodeId): void {
     if (this.#isStandby) return void (this.#state = 'failed')
-    const { meta, commitIndex } = this.#s.role
+    const { commitIndex } = this.#s.role
+    const { rebuildAfter } = this.#s.state
     this.#running = true
     this.#source = source
     this.#how = 'full'
@@ -135,7 +136,7 @@ export class Learning {
       lineage: undefined,
       name: this.#name,
       rebuild: true,
-      minIndex: meta.diverged && Math.max(meta.diverged.index + 1, commitIndex),
+      minIndex: rebuildAfter && Math.max(rebuildAfter + 1, commitIndex),
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false

@@ -11,7 +11,7 @@ import type { Sealing } from './seal.js'
 import type { SearchingClerks } from './searching-clerks.js'
 import type { Services } from '../../services/services.js'
 
-type Needs = Pick<Services, 'counts' | 'disk' | 'options' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<Services, 'counts' | 'disk' | 'due' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
 
 export class Membership {
   readonly #s: Needs
@@ -22,6 +22,7 @@ export class Membership {
   readonly #pending: PendingReplies
   readonly #searching: SearchingClerks
   readonly #addresses = new Map<NodeId, string>()
+  #awaitsEntries = false
 
   constructor(
     s: Needs,
@@ -98,6 +99,16 @@ export class Membership {
     this.#pending.clear()
   }
 
+  #activateLater(): void {
+    if (this.#awaitsEntries) return
+    this.#awaitsEntries = true
+    const { due, role, state } = this.#s
+    due.between(() => {
+      this.#awaitsEntries = false
+      if (!role.reloading && !state.stateless) this.adopt(role.configuration!)
+    })
+  }
+
   #maybeActivate(configuration: Configuration): void {
     const s = this.#s
     const { epoch, checkpointId } = s.role.meta
@@ -107,6 +118,8 @@ export class Membership {
     if (configuration.checkpointId !== checkpointId || !configuration.members.includes(s.options.id)) return
     const own = configuration.servers.find((x) => x.id === s.options.id)
     if (own !== undefined && own.storeId !== s.role.meta.storeId) return
+    // PROTOCOL 10: a member enforces all token changes of its log.
+    if (s.due.owesTokenChange) return this.#activateLater()
     assert(configuration.start === s.role.meta.start, 'an epoch has one start')
     // If the current process entered the epoch, the log is still exactly as it was when the replica acknowledged ENTER.
     // If the replica has restarted since then, the primary must first check and accept the log.

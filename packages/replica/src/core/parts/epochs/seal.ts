@@ -114,7 +114,8 @@ export class Sealing {
     // Do not send a successful seal reply if the replica has meanwhile entered `epoch` or promised a newer one.
     if (reason === '' && (s.role.meta.epoch >= epoch || sealedFor !== epoch)) return
     const { nextIndex, base } = s.log
-    s.due.settleVersion()
+    // The config leader asks again.
+    if (!s.due.settleVersion()) return
     const { versions } = s
     const { commitIndex } = s.role
     const own = {

@@ -15,7 +15,7 @@ import { REPORTS } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
-  'activity' | 'disk' | 'log' | 'options' | 'random' | 'recovered' | 'role' | 'space' | 'step' | 'versions'
+  'activity' | 'disk' | 'log' | 'options' | 'random' | 'recovered' | 'role' | 'space' | 'state' | 'step' | 'versions'
 >
 type Answer = Extract<ConfigToReplica, { kind: 'answer' }>
 type Grant = Extract<ConfigToReplica, { kind: 'grant' }>
@@ -196,12 +196,12 @@ export class Reporter implements Task {
   }
 
   /**
-   * Whether this member should leave the group because its state has diverged. It leaves only if enough other members
+   * Whether this member should leave the group because its state must be rebuilt. It leaves only if enough other members
    * remain, and then rejoins from a snapshot.
    */
   get #leavesToRebuild(): boolean {
-    const { meta, activated, members, params } = this.#s.role
-    return meta.diverged !== undefined && activated && members.length > (params.minReplicas ?? 1)
+    const { activated, members, params } = this.#s.role
+    return this.#s.state.rebuildAfter !== undefined && activated && members.length > (params.minReplicas ?? 1)
   }
 
   #report(singleLeaseMs: Millis | undefined): Report {

@@ -3,11 +3,11 @@ import { CHUNK_BYTES } from '@coppice/protocol'
 import type { Index, NodeId, ReplicaToReplicaControl } from '@coppice/protocol'
 import type { Journal } from '../../journal/journal.js'
 import type { Block } from '../../journal/mark.js'
-import { gapAt } from '../../journal/values/packing.js'
 import type { Services } from '../../services/services.js'
 import type { CopyPace } from '../transfer/copy-pace.js'
+import type { ValueSource } from '../values/value-source.js'
 
-type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'role' | 'rules' | 'state' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'role' | 'step'>
 type FetchSnapshot = Extract<ReplicaToReplicaControl, { kind: 'fetchSnapshot' }>
 type Name = NonNullable<FetchSnapshot['block']>
 /** Receives bytes that begin with the requested chunk, or nothing if this replica has no intact copy. */
@@ -18,6 +18,7 @@ type OnRead = (bytes: Uint8Array | undefined, error?: string) => void
 export function onFetchBlock(
   s: Needs,
   pace: CopyPace,
+  values: ValueSource,
   to: NodeId,
   { token, snapshotId, chunk, block: name }: FetchSnapshot,
 ): void {
@@ -34,7 +35,11 @@ export function onFetchBlock(
   const from = chunk * CHUNK_BYTES
   if (name === undefined || from >= name.length) answer()
   else if (name.key === undefined) readBlock(s, name, from, answer)
-  else s.due.between(() => readValue(s, name, from, answer))
+  else {
+    const key = new Uint8Array(name.key.length)
+    s.bytes.writeLatin1(key, name.key, 0)
+    values.find({ ...name, key, version: name.firstIndex }, (value) => answer(value?.subarray(from)))
+  }
 }
 
 function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
@@ -75,22 +80,6 @@ function readPart(s: Needs, block: Block, from: number, length: number, then: On
     const copy = bytes.slice(0, block.length)
     journal.values!.fill(copy, holes, () => then(copy.subarray(from, from + length)))
   }
-}
-
-function readValue(s: Needs, { key = '', firstIndex, length }: Name, from: number, answer: Answer): void {
-  const name = new Uint8Array(key.length)
-  s.bytes.writeLatin1(name, key, 0)
-  const value = s.state.stateless ? undefined : s.rules.journalUser?.values?.find(name, firstIndex)
-  if (value?.length !== length) return answer()
-  if (value instanceof Uint8Array) return answer(value.subarray(from))
-  const values = s.recovered.changes.values!
-  const bytes = new Uint8Array(length)
-  const then = (damaged: readonly unknown[]): void => {
-    // Two replicas that have lost a value must not keep waking each other.
-    if (damaged.length > 0 && !values.lost.has(value.address)) values.suspect(value)
-    answer(damaged.length > 0 ? undefined : bytes.subarray(from))
-  }
-  values.fill(bytes, values.fillQuickly(bytes, [gapAt(0, value)], true), then, { isCached: true })
 }
 
 function beginningAt(journal: Journal, firstIndex: Index): Block[] {

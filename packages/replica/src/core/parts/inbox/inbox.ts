@@ -1,6 +1,6 @@
 // Decides when a client's write or read is handled (PROTOCOL 5 R9, R10). It is handled at once if nothing stands in its
 // way. Otherwise it waits in the queue, where it has no log index and can still be cancelled or rejected.
-import type { ClientToReplica, ConnectionId, Millis, ReadsMessage } from '@coppice/protocol'
+import type { ClientToReplica, ConnectionId, Millis, ReadsMessage, RequestsMessage } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { BATCH, INBOX, WINDOW } from '../../tuning.js'
@@ -10,7 +10,7 @@ import type { Proposer } from '../writes/proposer.js'
 import { leadingRenewals } from '../writes/renewals.js'
 import { refusedMessage } from '../writes/replies.js'
 import { BatchSize } from './batch-size.js'
-import { bytesOf, countOf, type WriteMessage } from './messages.js'
+import { bytesOf, countOf, endOf, partOf, type WriteMessage } from './messages.js'
 import { Queue, type Lane, type Reason } from './queue.js'
 import { fits } from './write-window.js'
 
@@ -44,13 +44,17 @@ export class Inbox implements Task {
     this.#queue = new Queue((connection, { of, clerkId, firstId, count }) =>
       s.step.reply(connection, refusedMessage(s, of, clerkId, firstId, count, 'overloaded')),
     )
+    primary.ahead.onLoaded = () => {
+      const lanes = [...this.#queue.waiting.values.byToken.values()].flatMap((own) => [...own])
+      for (const lane of lanes) this.#classify(lane)
+    }
   }
 
   onWrite(connection: ConnectionId, m: WriteMessage): void {
-    const { window, urgent } = this.#queue.waiting
+    const { window, urgent, values } = this.#queue.waiting
     const isNext =
       !this.#isTimed &&
-      window.lanes + urgent.lanes === 0 &&
+      window.lanes + urgent.lanes + values.lanes === 0 &&
       m.kind === 'requests' &&
       this.#proposer.mayPropose &&
       m.count <= this.#space &&
@@ -108,8 +112,8 @@ export class Inbox implements Task {
     if (this.#queue.bytes === 0) return
     if (this.#queue.waiting.epoch.lanes > 0 && this.#reads.gap.isOver()) this.#release('epoch')
     // The senders are redirected, unless this server is about to become the primary (DRAIN).
-    if (!mayPropose && role.drain?.target !== this.#s.options.id) this.#release('urgent', 'window')
-    if (role.reloading) return this.#release('urgent', 'window', 'slice')
+    if (!mayPropose && role.drain?.target !== this.#s.options.id) this.#release('urgent', 'window', 'values')
+    if (role.reloading) return this.#release('urgent', 'window', 'values', 'slice')
     if (step.now >= (this.#pausedUntil ?? Infinity)) this.#pausedUntil = undefined
     while (this.#serveUrgent() || (!this.#isTimed && this.#serveInTurn()));
   }
@@ -227,10 +231,23 @@ export class Inbox implements Task {
   #admit(connection: ConnectionId, m: WriteMessage): void {
     const { log, scheduler, step } = this.#s
     const before = log.nextIndex
-    this.#primary.handle(connection, m)
+    const ready = m.kind === 'requests' && this.#proposer.mayPropose ? this.#withoutCold(connection, m) : m
+    if (ready !== undefined) this.#primary.handle(connection, ready)
     if (log.nextIndex === before || m.kind !== 'requests') return
     this.#primary.window.latency.onStarted(step.now, log.nextIndex, this.#inFlight)
     scheduler.activate(this)
+  }
+
+  /** Returns the leading requests whose values are loaded, if there are any. The others go back into the queue. */
+  #withoutCold(connection: ConnectionId, m: RequestsMessage): WriteMessage | undefined {
+    const { access, scheduler, step } = this.#s
+    const to = this.#primary.ahead.readyTo(connection, m)
+    if (to >= endOf(m)) return m
+    const { token } = access.permitOf(connection)
+    const lane = this.#queue.put(connection, token, partOf(m, to, Infinity), 'values', step.now)
+    this.#classify(lane)
+    scheduler.activate(this)
+    return to > m.firstRequestId ? (partOf(m, 0, to) as WriteMessage) : undefined
   }
 
   /** A session's messages keep their order, so its first message decides what the session waits for. */
@@ -241,6 +258,7 @@ export class Inbox implements Task {
 
   /** A registration is urgent because a clerk may need another session for its renewals. */
   #reasonOf(m: ClientToReplica): Reason {
+    if (m.kind === 'requests' && this.#primary.ahead.holdsBack(m)) return 'values'
     return m.kind !== 'requests' || leadingRenewals(this.#s.rules, m, 1) > 0 ? 'urgent' : 'window'
   }
 

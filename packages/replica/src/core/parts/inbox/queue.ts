@@ -21,6 +21,8 @@ export type Reason =
   | 'window'
   /** A renewal, a registration or a Skip waits only for a slice, and goes first. */
   | 'urgent'
+  /** A write waits until the primary has loaded its values (V3). */
+  | 'values'
   /** A read waits for a slice. */
   | 'slice'
   /** A read waits for the next epoch. */
@@ -90,6 +92,7 @@ export class Queue {
   readonly waiting: Readonly<Record<Reason, Turns>> = {
     window: new Turns(),
     urgent: new Turns(),
+    values: new Turns(),
     slice: new Turns(),
     epoch: new Turns(),
     core: new Turns(),

@@ -28,13 +28,16 @@ import { refusedMessage } from '../writes/replies.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { LogPosition } from '../../state/state-machine.js'
-import { gapAt, type Gap, type ValueRef } from '../../journal/values/packing.js'
-import { DamagedValueError } from '../../journal/values/value-store.js'
+import type { HeldValues } from '../../journal/values/job-values.js'
+import type { NamedGap, NamedValue } from '../../journal/values/ports.js'
+import { DamagedValueError, lostValueRefusal, ValueNotLoaded } from '../../journal/values/value-errors.js'
+import { bufferFor, namedGapAt } from '../../journal/values/value-loader.js'
 import { READS, VALUES } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
   | 'access'
+  | 'bytes'
   | 'counts'
   | 'due'
   | 'log'
@@ -53,6 +56,8 @@ type Needs = Pick<
 /** The rest of a message whose first reads have been answered in earlier slices. */
 interface RemainingReads extends ReadsMessage {
   readonly answeredBytes?: number
+  /** The values that earlier attempts of the message's only query have asked for. */
+  readonly held?: HeldValues
 }
 
 /** The answers to some of the reads in one client message. */
@@ -127,8 +132,8 @@ export class Reads implements Task {
     // the clock assumption A1 is violated.
     if (m.minEpoch > s.role.meta.epoch || m.minIndex > s.log.nextIndex) return this.#refuse(connection, m, 'behind')
     if (s.role.reloading) return this.#refuse(connection, m, 'retry')
-    // The replica's state was discarded or has diverged, so the client must ask another member.
-    if (s.state.stateless || s.role.meta.diverged !== undefined) return this.#refuse(connection, m, 'moved')
+    // The replica's state was discarded or must be rebuilt, so the client must ask another member.
+    if (s.state.stateless || s.state.rebuildAfter !== undefined) return this.#refuse(connection, m, 'moved')
     const leased = this.#lease.valid(s.step.now) // (a) the clock is read after the request arrived
     if (leased) this.#currentAt = s.step.now
     // PROTOCOL 10: if the caller uses a token, a stale read needs a lease or a ping round like any other read.
@@ -317,7 +322,7 @@ export class Reads implements Task {
     const { machine, changes: journal } = s.state
     const { slicing } = machine
     const { values } = journal
-    if (values !== undefined) values.reply.out = ready
+    values?.job.begin('query', ready, m.held)
     const overdueAt = m.stale ? undefined : s.time.overdueAt(READS.overdueMs)
     let at = m.ops.start
     let hasPaused = false
@@ -357,14 +362,16 @@ export class Reads implements Task {
       }
       if (at > start) queries[m.ops.buffer[start]!]!++
       const head = ready.grow(8)
+      let ownQuery: ReadsMessage['ops'] | undefined
       let version: Job<Index> | Index
       try {
         version = (slicing ?? machine).read(m.ops.buffer, start, at, ready, this.#position, permit)
         while (typeof version !== 'number') {
           const step: IteratorResult<void, Index> = version.next()
           if (step.done === true) version = step.value
-          else if (s.due.isSpent) {
+          else if (s.due.isSpent || s.due.isWaiting) {
             // The receive buffer is valid for only one step.
+            ownQuery ??= ownOps({ buffer: m.ops.buffer, start: start - 4, end: at })
             if (!hasPaused) m = { ...m, ops: ownOps({ ...m.ops, start: at }) }
             hasPaused = true
             at = 0
@@ -372,14 +379,17 @@ export class Reads implements Task {
           }
         }
       } catch (error) {
-        if (!(error instanceof DamagedValueError)) throw error
+        if (!(error instanceof DamagedValueError || error instanceof ValueNotLoaded)) throw error
         ready.length = head
-        values!.reply.rewind()
+        values!.job.reply.rewind()
         journal.wanted = undefined
-        this.#refuseDamaged(connection, firstReadId + i, [error.value])
+        const ops = ownQuery ?? { buffer: m.ops.buffer, start: start - 4, end: at }
+        const query = { ...m, firstReadId: firstReadId + i, count: 1, ops }
+        if (error instanceof ValueNotLoaded) this.#repeatWith(error.value, connection, query, askedAt)
+        else this.#refuseDamaged(connection, firstReadId + i, [error.value as NamedValue])
         continue
       }
-      const gaps = values !== undefined && values.reply.gaps.length > 0 ? values.reply.take() : undefined
+      const gaps = values !== undefined && values.job.reply.gaps.length > 0 ? values.job.reply.take() : undefined
       // The epoch has ended during a long query, so its entries may never be committed.
       if (s.role.meta.epoch !== epoch || s.role.reloading) {
         ready.length = head
@@ -400,7 +410,9 @@ export class Reads implements Task {
       const dep = Math.max(1 + version, atLeast) // dep = 1 + version: the entry itself must be committed
       if (gaps !== undefined) {
         const isCached = gaps.length <= VALUES.maxCachedPerQuery
-        const cold = values!.fillQuickly(ready.buffer, gaps, isCached).map((gap) => gapAt(gap.at - head, gap))
+        const cold = (isCached ? this.#fillQuickly(ready.buffer, gaps) : gaps).map((gap) =>
+          namedGapAt(gap.at - head, gap),
+        )
         if (cold.length > 0) {
           const minIndex = Math.max(dep, Math.min(s.role.commitIndex, stateEnd))
           const answers = ready.buffer.slice(head, ready.length)
@@ -451,35 +463,56 @@ export class Reads implements Task {
     return true
   }
 
-  /** V3: completes an answer with values from the disk. It still shows the state at the time of the query. */
-  #awaitValues(answer: Omit<Waiting, 'deadline'>, gaps: readonly Gap[], isCached: boolean): void {
+  /** Fills the gaps that take no waiting, and returns the others. */
+  #fillQuickly(into: Uint8Array, gaps: readonly NamedGap[]): NamedGap[] {
+    const { loader } = this.#s.recovered.changes.values!
+    return gaps.filter((gap) => {
+      const isFilled = loader.copy(gap, into, gap.at)
+      if (isFilled) loader.cache.keep(gap, into)
+      return !isFilled
+    })
+  }
+
+  /** V3: completes an answer with values from the loader. It still shows the state at the time of the query. */
+  #awaitValues(answer: Omit<Waiting, 'deadline'>, gaps: readonly NamedGap[], isCached: boolean): void {
     const { access, recovered, role, step } = this.#s
-    const { connection, firstReadId, offsets, dep } = answer
-    if (this.#coldBytes > MAX_WAITING_READ_BYTES)
-      return this.#refuseSome(connection, firstReadId, offsets, 'overloaded')
-    const bytes = Math.max(answer.answers.length, READS.minColdBytes)
-    this.#coldBytes += bytes
-    const then = (damaged: readonly Gap[]): void => {
-      this.#coldBytes -= bytes
+    const { connection, firstReadId, offsets, dep, answers } = answer
+    this.#load(connection, firstReadId + offsets[0]!, answers, gaps, () => {
+      if (isCached) for (const gap of gaps) recovered.changes.values!.loader.cache.keep(gap, answers)
       const isValid = role.meta.epoch === answer.epoch && !role.reloading
-      if (damaged.length > 0) this.#refuseDamaged(connection, firstReadId + offsets[0]!, damaged)
-      else if (!isValid || access.permitOf(connection).refusal !== undefined)
+      if (!isValid || access.permitOf(connection).refusal !== undefined)
         this.#refuseSome(connection, firstReadId, offsets, 'retry')
       else if (role.commitIndex >= dep) this.#send(answer)
       else this.#wait({ ...answer, deadline: step.now + role.params.failMs })
-    }
-    recovered.changes.values!.fill(answer.answers, gaps, then, { isCached })
+    })
   }
 
-  /** The client tries another replica while this one repairs the values, unless there is none to try. */
-  #refuseDamaged(connection: ConnectionId, readId: number, damaged: readonly ValueRef[]): void {
+  /** V3: loads a value on which the answer to a query depends, and then repeats the query. */
+  #repeatWith(value: NamedValue, connection: ConnectionId, query: RemainingReads, askedAt: Millis): void {
+    const { into, gaps } = bufferFor([value])
+    const held = new Map([...(query.held ?? [])].slice(-VALUES.maxCachedPerQuery)).set(value.address, into)
+    const again: RemainingReads = { ...query, ops: ownOps(query.ops), held }
+    this.#load(connection, query.firstReadId, into, gaps, () => this.#hold(connection, again, 'slice', askedAt))
+  }
+
+  /** Calls `then` if all gaps have been filled, and otherwise refuses the read. */
+  #load(connection: ConnectionId, readId: number, into: Uint8Array, gaps: readonly NamedGap[], then: () => void): void {
+    if (this.#coldBytes > MAX_WAITING_READ_BYTES) return this.#refuseSome(connection, readId, [0], 'overloaded')
+    const bytes = Math.max(into.length, READS.minColdBytes)
+    this.#coldBytes += bytes
+    this.#s.recovered.changes.values!.loader.load(into, gaps, (missing) => {
+      this.#coldBytes -= bytes
+      if (missing.length > 0) this.#refuseDamaged(connection, readId, missing)
+      else then()
+    })
+  }
+
+  /** The client tries again until the repair has found a copy, or has shown that there is none. */
+  #refuseDamaged(connection: ConnectionId, readId: number, damaged: readonly NamedValue[]): void {
     const s = this.#s
-    const { lost, suspect } = s.recovered.changes.values!
-    damaged.forEach(suspect)
-    const isLost = s.role.members.length === 1 && damaged.some(({ address }) => lost.has(address))
-    if (!isLost) return this.#refuseSome(connection, readId, [0], 'retry')
-    const problem = `a value is damaged on ${s.options.id}, and no other server could supply it: put or delete its key`
-    s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', problem))
+    const lost = damaged.find(({ address }) => s.recovered.changes.values!.lost.has(address))
+    if (lost === undefined) return this.#refuseSome(connection, readId, [0], 'retry')
+    s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', lostValueRefusal(lost, s.bytes)))
   }
 
   /**

@@ -190,7 +190,7 @@ export class Fetch implements Task {
       return this.#fail(INVALID, error.message)
     }
     // The source may send records faster than they are applied.
-    if (s.due.isOverfull) s.due.settle()
+    if (s.due.isOverfull && !s.due.settle()) return this.#askWhenApplied(goal)
     const writes: DiskWrite[] = []
     const before = s.role.meta.lineage
     let lineage = before
@@ -504,6 +504,14 @@ export class Fetch implements Task {
   }
 
   /** Requests the next data, unless the disk is lagging. */
+  /** An entry waits for a value (V3). If no replica has it, a snapshot must replace the log. */
+  #askWhenApplied(goal: Goal): void {
+    const { due, state } = this.#s
+    if (state.rebuildAfter !== undefined) return this.#fail('compacted', 'the log needs a value that is lost')
+    const token = this.#token
+    due.between(() => (this.#goal === goal && this.#token === token ? this.#ask() : undefined))
+  }
+
   #goOn(goal: Goal): void {
     if (this.#incoming !== undefined) return this.#goOnWith(goal, this.#incoming)
     const { disk } = this.#s

@@ -128,7 +128,7 @@ export class Backup {
 
   get wantsFlush(): boolean {
     // R10: a backup that applies more slowly than its primary slows the primary down, by acknowledging later.
-    return this.#ackDue && this.#s.role.running && !this.#s.due.isOverfull
+    return this.#ackDue && this.#s.role.running && !this.#s.due.isOverfull && !this.#s.due.owesTokenChange
   }
 
   flush(): void {

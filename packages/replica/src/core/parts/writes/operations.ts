@@ -65,7 +65,7 @@ export class Operations {
     this.#olderClients.delete(connection)
   }
 
-  /** Admits the requests [from, to) of a message, up to the first that must be rejected. */
+  /** Admits the requests [from, to) of a message, up to the first that must be rejected, as those in `lost` must. */
   admit(
     connection: ConnectionId,
     session: ClerkSession,
@@ -73,6 +73,7 @@ export class Operations {
     from: RequestId,
     to: RequestId,
     { allowed }: Permit,
+    lost: ReadonlyMap<RequestId, string> | undefined,
   ): void {
     const s = this.#s
     const { buffer } = m.ops
@@ -108,6 +109,7 @@ export class Operations {
         // An operation that exceeds the record size gets its own record.
         if (next - runStart > remaining && id > runFirst) break
         problem = s.rules.validateOperation(buffer, at + 4, next) // R5: what fails validation never enters the log
+        problem ??= lost?.get(id)
         if (isOlder) problem ??= s.state.legacyRejection(buffer, at + 4, next)
         if (problem !== undefined) break
         if (allowed !== undefined) refusal = refusalOf(s.rules, 'operation', buffer, at + 4, next, allowed)
@@ -169,13 +171,9 @@ export class Operations {
     const opsStart = open.requests(clerkId, first, firstIncomplete, count, m.ops.buffer, start, end)
     s.log.nextIndex = index + count
     if (s.supervision !== undefined) s.recovered.applier.expect(session, index, elapsedMs, count, m.ops.buffer, start)
-    // No barrier would hold back the rest of an ordered message.
-    const mayDefer = m.ordered !== true || first + count === m.firstRequestId + m.count
     // The record is sent before it is applied, unless the state machine is supervised.
-    const apply = (bytes: Uint8Array): Job<Segment | undefined> => {
-      const large = mayDefer && this.#pending.cold.hasSpace ? 'defer' : 'complete'
-      return s.state.applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart, large)
-    }
+    const apply = (bytes: Uint8Array): Job<Segment | undefined> =>
+      s.state.applier.requests(session, index, elapsedMs, first, count, firstIncomplete, bytes, opsStart)
     this.#unapplied += count
     s.due.run(clerkId, this.#applyRun(connection, session, count, contents, apply))
   }
@@ -192,14 +190,7 @@ export class Operations {
     contents.isBorrowed = false
     this.#unapplied -= count
     if (segment === undefined) return
-    const { clerkId } = session
-    const { fullReplies, coldGaps } = this.#s.state.applier
-    if (coldGaps.length === 0) return this.#pending.addReplies(connection, clerkId, segment, fullReplies)
-    // The replies to later ordered requests would overtake these.
-    session.barrier = Math.max(session.barrier, segment.first + segment.count - 1)
-    this.#pending.cold.add(connection, segment, fullReplies, coldGaps, (to, bytes) =>
-      this.#pending.addLateReplies(to, clerkId, { ...segment, bytes }),
-    )
+    this.#pending.addReplies(connection, session.clerkId, segment, this.#s.state.applier.fullReplies)
   }
 
   #allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {

@@ -4,10 +4,9 @@ import type { ClerkId, ConnectionId, Index, ReplicaToClient } from '@coppice/pro
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { Segment } from '../../state/clerk-session.js'
-import { ColdReplies, type Recipient } from './cold-replies.js'
 import { storedReplies } from './replies.js'
 
-type Needs = Pick<Services, 'access' | 'counts' | 'due' | 'options' | 'recovered' | 'role' | 'step'>
+type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'step'>
 
 interface Pending {
   /** The index of the entry that the reply depends on. */
@@ -18,7 +17,6 @@ interface Pending {
 
 export class PendingReplies implements Task {
   readonly isActive = true
-  readonly cold: ColdReplies
   readonly #s: Needs
   /** The replies to new entries, by ascending index. */
   #queue: Pending[] = []
@@ -28,7 +26,6 @@ export class PendingReplies implements Task {
 
   constructor(s: Needs) {
     this.#s = s
-    this.cold = new ColdReplies(s)
   }
 
   /**
@@ -47,8 +44,8 @@ export class PendingReplies implements Task {
       this.add(lastIndex, connection, message)
   }
 
-  /** Like `addReplies`, for requests that later ones may have followed. */
-  addLateReplies({ connection, proof }: Recipient, clerkId: ClerkId, segment: Segment): void {
+  /** Like `addReplies`, for retried requests. The index `proof` must be committed too. */
+  addLateReplies(connection: ConnectionId, proof: Index, clerkId: ClerkId, segment: Segment): void {
     for (const { lastIndex, message } of storedReplies(this.#s, clerkId, segment, segment.bytes))
       this.addDuplicate(Math.max(lastIndex, proof), connection, message)
   }
@@ -94,7 +91,7 @@ export class PendingReplies implements Task {
   /** The connections that wait for a reply. */
   connections(): Set<ConnectionId> {
     this.#s.due.settle()
-    const all = new Set(this.cold.connections)
+    const all = new Set<ConnectionId>()
     for (let i = this.#head; i < this.#queue.length; i++) all.add(this.#queue[i]!.connection)
     for (const d of this.#duplicates) all.add(d.connection)
     return all
@@ -108,7 +105,6 @@ export class PendingReplies implements Task {
   }
 
   clear(): void {
-    this.cold.clear()
     this.#queue = []
     this.#head = 0
     this.#duplicates = []

@@ -18,6 +18,7 @@ import type { OpenRecord } from '../../storage/log/open-record.js'
 import type { Services } from '../../services/services.js'
 import type { ClerkSession, Segment, Split } from '../../state/clerk-session.js'
 import { WINDOW } from '../../tuning.js'
+import { LoadAhead } from './load-ahead.js'
 import { MachineTime } from './machine-time.js'
 import { Operations } from './operations.js'
 import type { PendingReplies } from './pending-replies.js'
@@ -31,6 +32,7 @@ import type { WritesByZone } from './writes-by-zone.js'
 type Needs = Pick<
   Services,
   | 'access'
+  | 'bytes'
   | 'counts'
   | 'disk'
   | 'due'
@@ -50,6 +52,7 @@ type Needs = Pick<
 
 export class Primary {
   readonly window = new WriteWindow()
+  readonly ahead: LoadAhead
   readonly trouble: Trouble
   readonly machineTime: MachineTime
   readonly #s: Needs
@@ -69,7 +72,8 @@ export class Primary {
     this.#pending = pending
     this.#proposer = proposer
     this.#operations = new Operations(s, proposer, replication, pending, writes)
-    this.trouble = new Trouble(s, replication, pending.cold)
+    this.ahead = new LoadAhead(s)
+    this.trouble = new Trouble(s, replication)
     this.machineTime = new MachineTime(s, proposer, this.trouble)
   }
 
@@ -182,7 +186,7 @@ export class Primary {
       if (session.unsupported?.id === knownTo)
         return this.#operations.refuseSome(connection, m, knownTo, 1, end, 'unsupported', session.unsupported.problem)
       if (isBeforeBarrier(s, session, m)) return s.step.reply(connection, waitMessage(s, session, knownTo, end))
-      this.#operations.admit(connection, session, m, knownTo, newTo, permit)
+      this.#operations.admit(connection, session, m, knownTo, newTo, permit, this.ahead.problemsOf(session))
     }
     if (newTo < end) s.step.reply(connection, refusedMessage(s, 'requests', m.clerkId, newTo, end - newTo, 'window'))
   }
@@ -253,12 +257,11 @@ export class Primary {
    * when they were first executed.
    */
   #answerKnown(connection: ConnectionId, session: ClerkSession, from: RequestId, to: RequestId): void {
-    const recipient = { connection, proof: this.#proposer.proofFor(connection) }
+    const proof = this.#proposer.proofFor(connection)
     for (const segment of session.segments) {
       const first = Math.max(from, segment.first)
       const end = Math.min(to, segment.first + segment.count)
-      if (first < end && !this.#pending.cold.redirect(segment, recipient))
-        this.#pending.addLateReplies(recipient, session.clerkId, partOf(segment, first, end))
+      if (first < end) this.#pending.addLateReplies(connection, proof, session.clerkId, partOf(segment, first, end))
     }
   }
 

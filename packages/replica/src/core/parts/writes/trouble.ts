@@ -4,14 +4,12 @@ import type { Epoch, Millis, NodeId, TroubleCause } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { TROUBLE } from '../../tuning.js'
-import type { ColdReplies } from './cold-replies.js'
 import type { Replication } from './replication.js'
 
-type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'recovered' | 'role' | 'state' | 'step' | 'time'>
+type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'state' | 'step' | 'time'>
 
 export class Trouble implements Task {
   readonly #s: Needs
-  readonly #cold: ColdReplies
   readonly #replication: Replication
   /** The trouble that is not logged yet: its longest stall, and the log time at which it was last seen. */
   #pending: { readonly stalledMs: Millis; readonly seenAt: Millis } | undefined
@@ -26,10 +24,9 @@ export class Trouble implements Task {
   #toldAt: Millis = -Infinity
   #eventAt: Millis = -Infinity
 
-  constructor(s: Needs, replication: Replication, cold: ColdReplies) {
+  constructor(s: Needs, replication: Replication) {
     this.#s = s
     this.#replication = replication
-    this.#cold = cold
   }
 
   /** Called when this replica has become the primary. The last time that it knew of a primary was `heardAt`. */
@@ -42,9 +39,9 @@ export class Trouble implements Task {
   }
 
   onHealth(sleptMs: Millis, hasBacklog: boolean): void {
-    const { due, options, recovered, role, state, step } = this.#s
-    // A cold reply delays the other replies of its run, which may include a grant or a renewal.
-    const isReading = role.leading && (this.#cold.any || (due.any && recovered.changes.values?.isSlow === true))
+    const { due, options, role, state, step } = this.#s
+    // An entry whose values were not loaded ahead delays later ones, which may include a renewal.
+    const isReading = role.leading && due.isWaiting
     this.#readingSince = isReading ? Math.min(this.#readingSince, step.now) : Infinity
     if (step.now - this.#readingSince >= TROUBLE.stallMs) this.#note('stall', step.now - this.#readingSince)
     const hasSlept = sleptMs >= TROUBLE.stallMs

@@ -94,6 +94,7 @@ export class Merges {
   }
 
   #judge(edits: readonly ParsedEdit[], index: Index, b: Uint8Array): { cases: Case[]; verdicts: Verdict[] } {
+    this.#unreadable = undefined
     const cases = edits.map((edit) => this.#caseOf(edit, index, b))
     const judgeAll = (judge: typeof judgeEdit, steps: number): Verdict[] =>
       withEffort(steps, () => cases.map((at) => answering(() => judge(this.#context, at))))

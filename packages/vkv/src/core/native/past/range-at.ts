@@ -1,6 +1,7 @@
 // Writes one page of a range as it was after a given entry, or of the differences between then and now. Both walk the
 // current keys together with the keys that a search of the journal has collected.
 import type { Millis, Writer } from '@coppice/protocol'
+import { ValueNotLoaded } from '@coppice/replica'
 import { KeyState } from '../../store/history/key-state.js'
 import type { Bounds, RangeSearch } from '../../store/history/range-search.js'
 import type { KeyStore } from '../../store/key-store.js'
@@ -61,9 +62,13 @@ export function writeChanged(store: KeyStore, range: PastRange, now: Millis, out
       if (collected === 0) was.clear(KEY_MISSING)
       else search.read(collected, was)
       compared += was.valueLength
-      differs = !was.equals(readCurrent(store, current, is))
-      // The comparison may have waited for the disk.
-      if ((was.stored ?? is.stored) !== undefined && !keys.values!.isFast) compared = Infinity
+      try {
+        differs = !was.equals(readCurrent(store, current, is))
+      } catch (error) {
+        // The next page begins with this key, and waits for its values.
+        if (error instanceof ValueNotLoaded && passed > 1) return false
+        throw error
+      }
     }
     if (!differs) {
       page.pass(table, handle)

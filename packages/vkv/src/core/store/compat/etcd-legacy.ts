@@ -36,9 +36,14 @@ export function applySideRecord(record: Uint8Array, meta: KeyMeta): void {
   meta.lease = BigInt.asIntN(64, BigInt(/"lease":"(\d{1,19})"/.exec(text)?.[1] ?? meta.lease))
 }
 
+/** Returns the value of a reserved key. A longer one than earlier releases wrote means nothing, and is not read. */
+export function legacyRecordOf(keys: Table, handle: number): Uint8Array {
+  return keys.valueLengthOf(handle) > MAX_TEXT_BYTES ? new Uint8Array(0) : keys.valueOf(handle)
+}
+
 export function legacyCompaction(keys: Table): number {
   const handle = keys.find(COMPACTED_KEY, 0, COMPACTED_KEY.length)
-  return handle === 0 ? 0 : Number(/^\d{1,15}$/.exec(textOf(keys.valueOf(handle)))?.[0] ?? 0)
+  return handle === 0 ? 0 : Number(/^\d{1,15}$/.exec(textOf(legacyRecordOf(keys, handle)))?.[0] ?? 0)
 }
 
 /** Maps the ID of every lease to its session. */

@@ -172,7 +172,15 @@ export class KeyState {
     const endsAlike = Math.abs(this.expiry - other.expiry) < SAME_END_MS
     if (this.kind !== other.kind || !endsAlike || this.session !== other.session) return false
     if (this.typeVersion !== other.typeVersion || compare(this.type, other.type) !== 0) return false
-    return this.valueLength === other.valueLength && compare(this.value, other.value) === 0
+    if (this.valueLength !== other.valueLength || !this.#mayEqual(other) || !other.#mayEqual(this)) return false
+    return compare(this.value, other.value) === 0
+  }
+
+  /** Returns false if the checksum of a stored value shows that the other value differs. */
+  #mayEqual(other: KeyState): boolean {
+    if (this.stored === undefined) return true
+    if (other.stored === undefined) return this.stored.mayEqual(other.value)
+    return this.stored.reference.crc === other.stored.reference.crc
   }
 }
 

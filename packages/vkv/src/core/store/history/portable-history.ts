@@ -23,10 +23,11 @@ import { CHANGE_DELETE, CHANGE_PUT, STREAM_KEYS } from '../../wire/changes.js'
 import type { KeyMeta } from '../../wire/etcd/model.js'
 import { isReserved } from '../../wire/etcd/reserved-keys.js'
 import { KEY_MISSING } from '../../wire/past-replies.js'
-import { applySideRecord, sideKeyOf } from '../compat/etcd-legacy.js'
+import { applySideRecord, legacyRecordOf, sideKeyOf } from '../compat/etcd-legacy.js'
 import { META_BYTES, readMeta, writeMeta } from '../etcd-state.js'
 import type { KeyStore } from '../key-store.js'
 import { KeyState } from './key-state.js'
+import { ValueNotLoaded } from '@coppice/replica'
 
 /** An import pauses after this many records, so that the journal can be written to the disk. */
 const RECORDS_PER_STEP = 4_096
@@ -155,7 +156,7 @@ export class HistoryImport {
       writeMeta(handle !== 0 ? this.#meta : this.#metaOf(after, key), journal.opened, at - extensionBytes)
     }
     const changed = kind ?? (after.kind === KEY_MISSING ? CHANGE_DELETE : CHANGE_PUT)
-    journal.change(STREAM_KEYS, changed, key, 0, key.length, after.value, 0, after.valueLength)
+    journal.change(STREAM_KEYS, changed, key, 0, key.length, valueOrGap(after, journal), 0, after.valueLength)
     if (after.stored !== undefined) journal.endChangeWith(after.stored.reference)
     this.#buffers[number] = EMPTY_BYTES
   }
@@ -183,10 +184,22 @@ export class HistoryImport {
     const name = sideKeyOf(key)
     const handle = keys.find(name, 0, name.length)
     const isCurrent = handle !== 0 && keys.versionOf(handle) === version
-    return isCurrent ? keys.valueOf(handle) : this.#sideRecords.get(`${version} ${name.join()}`)
+    return isCurrent ? legacyRecordOf(keys, handle) : this.#sideRecords.get(`${version} ${name.join()}`)
   }
 }
 
 function keyOf(b: Uint8Array, start: number): Uint8Array {
   return b.subarray(start + CHANGE_HEADER_BYTES + PORTABLE_UNDO_HEAD_BYTES, changeTopicEnd(b, start))
+}
+
+/** A damaged value costs the history up to the journal's present entry. */
+function valueOrGap(state: KeyState, journal: Journal): Uint8Array {
+  try {
+    return state.value
+  } catch (error) {
+    if (!(error instanceof ValueNotLoaded)) throw error
+    journal.floor = Math.max(journal.floor, journal.index + 1)
+    journal.undoFloor = Math.max(journal.undoFloor, journal.index + 1)
+    return new Uint8Array(state.valueLength)
+  }
 }

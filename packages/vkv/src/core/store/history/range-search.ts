@@ -94,7 +94,7 @@ export class RangeSearch {
       if (this.window !== this.bounds && !contains(this.window, b, start)) return true
       maxBytes ??= shareOf()
       keys.put(keys.find(b, keyStart, keyEnd), 1, b, keyStart, keyEnd, b, undoAt, start)
-      const stored = StoredValue.before(this.#journal, b, start)
+      const stored = StoredValue.before(this.#journal, b, undoAt, start)
       if (stored !== undefined) this.#stored.set(keys.find(b, keyStart, keyEnd), stored)
       scanner.left -= RECORDS_PER_KEY + (start - undoAt) / BYTES_PER_RECORD
       while (keys.usedBytes > maxBytes && keys.count > 1) this.#shrink()

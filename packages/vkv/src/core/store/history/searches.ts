@@ -100,7 +100,7 @@ export class Searches {
     let isFound = false
     search.position = this.#scanner.scan(search.position, journal.end, only(key), (b, undoAt, start, index) => {
       isFound = index > at
-      if (isFound) into.previous(b, undoAt, start, StoredValue.before(journal, b, start))
+      if (isFound) into.previous(b, undoAt, start, StoredValue.before(journal, b, undoAt, start))
       return !isFound
     })
     if (!isFound && search.position < journal.end) return void this.#states.keep(search, this.askedAt, false)
@@ -159,7 +159,9 @@ export class Searches {
       const stop = this.#scanner.scan(from, to, only(key), (b, undoAt, start, index) => {
         if (index >= before) return true
         search.bytes += UNDO.head + start - undoAt
-        return found.push({ index, undo: b.slice(undoAt, start), stored: StoredValue.before(journal, b, start) }) > 0
+        return (
+          found.push({ index, undo: b.slice(undoAt, start), stored: StoredValue.before(journal, b, undoAt, start) }) > 0
+        )
       })
       return [found.reverse(), stop]
     }

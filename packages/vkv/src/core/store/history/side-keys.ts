@@ -5,7 +5,7 @@ import type { Journal, Position } from '@coppice/replica'
 import { Table } from '../../table/table.js'
 import { compareKeys, type KeyMeta } from '../../wire/etcd/model.js'
 import { RESERVED_START } from '../../wire/etcd/reserved-keys.js'
-import { applySideRecord, sideKeyOf } from '../compat/etcd-legacy.js'
+import { applySideRecord, legacyRecordOf, sideKeyOf } from '../compat/etcd-legacy.js'
 import { readMeta, writeMeta } from '../etcd-state.js'
 import type { Keys } from './key-state.js'
 
@@ -56,14 +56,14 @@ export class SideKeys {
     const { keys } = this.#ended
     const name = sideKeyOf(key)
     const handle = keys.find(name, 0, name.length)
-    if (handle !== 0 && keys.versionOf(handle) === version) applySideRecord(keys.valueOf(handle), into)
+    if (handle !== 0 && keys.versionOf(handle) === version) applySideRecord(legacyRecordOf(keys, handle), into)
   }
 
   #end(index: Index, handle: number, name: Uint8Array): void {
     if (this.#ended?.index !== index) this.#ended = { index, keys: new Table() }
     const { keys } = this.#store
     const ended = this.#ended.keys
-    const value = keys.valueOf(handle)
+    const value = legacyRecordOf(keys, handle)
     ended.put(ended.find(name, 0, name.length), keys.versionOf(handle), name, 0, name.length, value, 0, value.length)
   }
 }

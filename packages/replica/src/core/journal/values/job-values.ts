@@ -1,0 +1,178 @@
+// The large values of the entry or query that is running (PROTOCOL 7 V3). A job that lacks a value pauses until the loader
+// has found it, and the replica handles its other inputs meanwhile.
+import { assert, type Index, type Writer } from '@coppice/protocol'
+import { VALUES } from '../../tuning.js'
+import type { NamedGap, NamedValue, NeededValue } from './ports.js'
+import { ReplyGaps } from './reply-gaps.js'
+import { DamagedValueError, ValueNotLoaded } from './value-errors.js'
+import { bufferFor, type ValueLoader } from './value-loader.js'
+
+type Waiting<Result> = Generator<void, Result, void>
+
+/** The bytes of values, by address. */
+export type HeldValues = Map<number, Uint8Array>
+
+export class JobValues {
+  readonly reply = new ReplyGaps()
+  /** False for a stopped store, which has no core that could ask other replicas. */
+  mayWait = false
+  /** Whether the job cannot continue until a load has ended. */
+  isWaiting = false
+  /** The value on which the entry's result depends, if no replica has supplied it. */
+  stuckOn: NamedValue | undefined
+  readonly #loader: ValueLoader
+  #isQuery = false
+  #held: HeldValues | undefined
+  /** Whether only `retry` ends the wait. */
+  #awaitsRetry = false
+  /** The values that the latest entries have read, oldest first. Members that lag behind may ask for them. */
+  #used: NamedValue[] = []
+
+  constructor(loader: ValueLoader) {
+    this.#loader = loader
+  }
+
+  /** Begins a job whose replies go to `out`. `held` has the values that earlier attempts of a query have asked for. */
+  begin(kind: 'entry' | 'query', out: Writer, held?: HeldValues): void {
+    this.#isQuery = kind === 'query'
+    this.reply.out = out
+    this.#held = held
+  }
+
+  /**
+   * Returns a value in a buffer that never changes, for code that cannot pause. Throws ValueNotLoaded if that would take
+   * waiting, so the caller must not have changed the state yet.
+   */
+  read(value: NamedValue): Uint8Array {
+    const { cache, counts } = this.#loader
+    this.#noteUse(value)
+    const known = this.#held?.get(value.address) ?? cache.get(value.address)
+    if (known !== undefined) {
+      counts.hits++
+      return known
+    }
+    const bytes = new Uint8Array(value.length)
+    if (!this.#loader.copy(value, bytes, 0)) throw new ValueNotLoaded(value)
+    cache.set(value.address, bytes)
+    return bytes
+  }
+
+  /** Like `read`, for code that can pause. A query pauses only if it has been repeated too often, as entries wait for it. */
+  *readOrWait(value: NamedValue): Waiting<Uint8Array> {
+    try {
+      return this.read(value)
+    } catch (error) {
+      const isRepeated = this.#isQuery && (this.#held?.size ?? 0) < VALUES.maxCachedPerQuery
+      if (isRepeated || !(error instanceof ValueNotLoaded)) throw error
+    }
+    const [bytes] = yield* this.load([value])
+    this.#loader.cache.set(value.address, bytes!)
+    return bytes!
+  }
+
+  /** Appends a value to `out`. In a reply, it only leaves a gap. */
+  writeTo(value: NamedValue, out: Writer): void {
+    if (out === this.reply.out) this.reply.add(value)
+    else out.raw(this.read(value))
+  }
+
+  /** Loads `needed`, and calls `attempt` until it no longer throws ValueNotLoaded. */
+  *repeat<Result>(needed: readonly NeededValue[], attempt: () => Result): Waiting<Result> {
+    const held: HeldValues = new Map()
+    for (let lacking = needed; ;) {
+      const loaded = yield* this.load(lacking)
+      for (const [i, { address }] of lacking.entries()) held.set(address, loaded[i]!)
+      this.#held = held
+      try {
+        return attempt()
+      } catch (error) {
+        if (!(error instanceof ValueNotLoaded)) throw error
+        lacking = [error.value]
+      } finally {
+        this.#held = undefined
+      }
+    }
+  }
+
+  /** Returns the bytes of values on which the job's result depends. */
+  *load(needed: readonly NeededValue[]): Waiting<Uint8Array[]> {
+    const { into, gaps, views } = bufferFor(needed)
+    const missing: NamedGap[] = []
+    for (const gap of yield* this.#fill(into, gaps)) {
+      const { operand } = needed[gaps.indexOf(gap)]!
+      if (operand === undefined || this.#isQuery) missing.push(gap)
+      else into.set(operand, gap.at)
+    }
+    yield* this.#insistOn(into, missing)
+    return views
+  }
+
+  /** Fills the gaps of the reply in progress. Returns false if a value is lost, unless the state needs the reply. */
+  *completeReply(isNeeded = false): Waiting<boolean> {
+    const { buffer } = this.reply.out!
+    const missing = yield* this.#fill(buffer, this.reply.take())
+    if (isNeeded) yield* this.#insistOn(buffer, missing)
+    return isNeeded || missing.length === 0
+  }
+
+  /** Lets an entry look for its missing values again. */
+  retry(): void {
+    if (this.#awaitsRetry) this.isWaiting = false
+    this.#awaitsRetry = false
+  }
+
+  #noteUse(value: NamedValue): void {
+    if (this.#isQuery) return
+    this.#used.push(value)
+    if (this.#used.length > 2 * VALUES.maxUsed) this.#used = this.#used.slice(VALUES.maxUsed)
+  }
+
+  /** Returns the values of a version that the latest entries have read, whether or not the state still has them. */
+  usedOf(version: Index): NamedValue[] {
+    return this.#used.filter((each) => each.version === version)
+  }
+
+  /** Returns the gaps of which no intact copy was found. */
+  *#fill(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<readonly NamedGap[]> {
+    const loader = this.#loader
+    const cold: NamedGap[] = []
+    for (const gap of gaps) {
+      this.#noteUse(gap)
+      if (!loader.copy(gap, into, gap.at)) cold.push(gap)
+      yield
+    }
+    if (cold.length === 0 || !this.mayWait) return cold
+    if (!loader.isConnected) yield* this.#awaitRetry()
+    let missing: readonly NamedGap[] = []
+    const then = (notFound: readonly NamedGap[]): void => {
+      missing = notFound
+      this.isWaiting = false
+    }
+    this.isWaiting = true
+    // Entries wait behind this job, so a query does not wait for other replicas.
+    loader.load(into, cold, then, () => !this.#isQuery)
+    yield* this.#pause()
+    return missing
+  }
+
+  /** An entry has no other result than that of the other members, so it waits for as long as a value is missing. */
+  *#insistOn(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<void> {
+    for (let missing = gaps; missing.length > 0; missing = yield* this.#fill(into, missing)) {
+      if (this.#isQuery || !this.mayWait) throw new DamagedValueError(missing[0]!)
+      this.stuckOn = missing[0]
+      yield* this.#awaitRetry()
+    }
+    this.stuckOn = undefined
+  }
+
+  *#awaitRetry(): Waiting<void> {
+    this.isWaiting = true
+    this.#awaitsRetry = true
+    yield* this.#pause()
+  }
+
+  *#pause(): Waiting<void> {
+    yield
+    assert(!this.isWaiting, 'a job that waits for a value is not continued')
+  }
+}

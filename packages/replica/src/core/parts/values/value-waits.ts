@@ -1,0 +1,41 @@
+// Connects the loader of large values to a running core (PROTOCOL 7 V3): to the other replicas, and to the passing of time.
+import type { Millis } from '@coppice/protocol'
+import type { NamedValue } from '../../journal/values/ports.js'
+import { lostValueMessage } from '../../journal/values/value-errors.js'
+import type { Services } from '../../services/services.js'
+import { VALUES } from '../../tuning.js'
+import type { BlockFetcher } from '../history/block-fetcher.js'
+import type { LoadAhead } from '../writes/load-ahead.js'
+
+type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'step'>
+
+export class ValueWaits {
+  readonly #s: Needs
+  readonly #ahead: LoadAhead
+  #retryAt: Millis = -Infinity
+  #reported: NamedValue | undefined
+
+  constructor(s: Needs, fetcher: BlockFetcher, ahead: LoadAhead) {
+    this.#s = s
+    this.#ahead = ahead
+    const { values } = s.recovered.changes
+    values?.loader.connect(({ key, version, length, crc }, then) =>
+      fetcher.fetch({ key: s.bytes.latin1(key, 0, key.length), firstIndex: version, length, crc }, true, then),
+    )
+    // The replay of the log may have stopped at a damaged value.
+    values?.job.retry()
+  }
+
+  onHealth(): void {
+    const { bytes, due, recovered, step } = this.#s
+    const { index, values } = recovered.changes
+    if (values === undefined) return
+    if (this.#ahead.isIdle && !due.isBehind) values.loader.ahead.age()
+    const { stuckOn } = values.job
+    if (stuckOn === undefined || step.now < this.#retryAt) return
+    if (stuckOn !== this.#reported) step.event('entryWaits', { index, reason: lostValueMessage(stuckOn, bytes) })
+    this.#reported = stuckOn
+    this.#retryAt = step.now + VALUES.lostRetryMs
+    values.job.retry()
+  }
+}

@@ -1,0 +1,165 @@
+// The primary loads the large values of an operation before it logs the operation (PROTOCOL 7 V3). Only the caller's session
+// then waits for the disk, and an operation whose value is lost never enters the log.
+import { ownOps, readU32, type ConnectionId, type RequestId, type RequestsMessage } from '@coppice/protocol'
+import { bytesIn } from '../../journal/values/packing.js'
+import type { NamedValue, ValueBatch } from '../../journal/values/ports.js'
+import { lostValueRefusal } from '../../journal/values/value-errors.js'
+import { bufferFor } from '../../journal/values/value-loader.js'
+import type { Services } from '../../services/services.js'
+import type { ClerkSession } from '../../state/clerk-session.js'
+import { refusalOf, type Permit } from '../../state/tokens/permit.js'
+import { VALUES } from '../../tuning.js'
+
+type Needs = Pick<Services, 'access' | 'bytes' | 'due' | 'recovered' | 'role' | 'rules' | 'state'>
+
+/** Some values of one request. */
+interface Batch extends ValueBatch {
+  readonly id: RequestId
+}
+
+/** The loading for a session's requests [from, to). */
+interface Load {
+  readonly from: RequestId
+  to: RequestId
+  isDone: boolean
+  bytes: number
+  /** The refusals of the requests that need a lost value. */
+  readonly problems: Map<RequestId, string>
+}
+
+export class LoadAhead {
+  /** Called when a session's requests no longer wait. */
+  onLoaded: () => void = () => undefined
+  readonly #s: Needs
+  readonly #loads = new WeakMap<ClerkSession, Load>()
+  /** The number of unfinished loads, and the size of their reads in flight. */
+  #unfinished = 0
+  #readingBytes = 0
+  /** The reads that wait for memory. */
+  readonly #queued: (() => void)[] = []
+
+  constructor(s: Needs) {
+    this.#s = s
+  }
+
+  get isIdle(): boolean {
+    return this.#unfinished === 0
+  }
+
+  /** Whether the first request of a message waits for values. */
+  holdsBack({ clerkId, firstRequestId }: RequestsMessage): boolean {
+    const session = this.isIdle ? undefined : this.#s.recovered.table.get(clerkId)
+    const load = session && this.#loads.get(session)
+    return load?.isDone === false && firstRequestId >= load.from && firstRequestId < load.to
+  }
+
+  problemsOf(session: ClerkSession): ReadonlyMap<RequestId, string> | undefined {
+    return this.#loads.get(session)?.problems
+  }
+
+  /** Returns the id of the first request that may not be admitted yet, and starts to load its values. */
+  readyTo(connection: ConnectionId, m: RequestsMessage): RequestId {
+    const { access, recovered, state } = this.#s
+    const end = m.firstRequestId + m.count
+    if (recovered.changes.values?.isInUse !== true) return end
+    const session = state.tableFor(m.clerkId).get(m.clerkId)
+    const permit = access.permitOf(connection)
+    if (session === undefined || permit.refusal !== undefined) return end
+    if (session.token !== 0 && permit.token !== 0 && session.token !== permit.token) return end
+    const next = Math.max(m.firstRequestId, session.maxApplied + 1)
+    const load = this.#loads.get(session)
+    if (load !== undefined && next >= load.from && next < load.to) return Math.min(end, load.isDone ? load.to : next)
+    this.#loads.delete(session)
+    const from = this.#firstCold(this.#batchesOf(m, next, permit))
+    if (from === undefined) return end
+    const begun = { from, to: end, isDone: false, bytes: 0, problems: new Map() }
+    this.#loads.set(session, begun)
+    this.#unfinished++
+    this.#continue(session, begun, this.#batchesOf({ ...m, ops: ownOps(m.ops) }, from, permit))
+    return from
+  }
+
+  /** Returns the first request that has many values, or one that cannot be read at once. */
+  #firstCold(batches: Iterable<Batch>): RequestId | undefined {
+    const { loader } = this.#s.recovered.changes.values!
+    let scans = 0
+    let bytes = 0
+    for (const { id, values, isScan } of batches) {
+      if (isScan) scans++
+      bytes += bytesIn(values)
+      if (scans > VALUES.maxScansAtOnce || bytes > VALUES.batchBytes) return id
+      for (const value of values) {
+        const known = loader.cache.get(value.address) ?? loader.ahead.get(value.address)
+        const copy = known ?? new Uint8Array(value.length)
+        if (known === undefined && !loader.copy(value, copy, 0)) return id
+        loader.ahead.set(value.address, copy)
+      }
+    }
+    return undefined
+  }
+
+  *#batchesOf(m: RequestsMessage, from: RequestId, { allowed }: Permit): Generator<Batch, void> {
+    const { rules } = this.#s
+    const table = rules.journalUser!.values!
+    const { buffer } = m.ops
+    let end = m.ops.start
+    for (let id = m.firstRequestId; id < m.firstRequestId + m.count; id++) {
+      const start = end + 4
+      end = start + readU32(buffer, end)
+      const batches = id < from ? undefined : table.neededBy(buffer, start, end)
+      if (batches === undefined) continue
+      // A caller learns nothing about the keys that it may not use.
+      if (allowed !== undefined && refusalOf(rules, 'operation', buffer, start, end, allowed) !== undefined) continue
+      for (const batch of batches) yield { id, ...batch }
+    }
+  }
+
+  #continue(session: ClerkSession, load: Load, batches: Iterator<Batch, void>): void {
+    const { due, role } = this.#s
+    due.between(() => {
+      // The caller may have cancelled its requests.
+      const isWanted = role.leading && this.#loads.get(session) === load && session.maxApplied < load.from
+      if (!isWanted) load.to = load.from
+      const taken = isWanted ? take(load, batches) : []
+      if (taken.length > 0) return this.#read(load, taken, () => this.#continue(session, load, batches))
+      load.isDone = true
+      this.#unfinished--
+      this.onLoaded()
+    })
+  }
+
+  #read(load: Load, batches: readonly Batch[], then: () => void): void {
+    if (this.#readingBytes >= VALUES.maxAheadBytes) return void this.#queued.push(() => this.#read(load, batches, then))
+    const { bytes, recovered, role, rules } = this.#s
+    const { loader } = recovered.changes.values!
+    const { into, gaps, views } = bufferFor(batches.flatMap(({ values }) => values))
+    const ids = batches.flatMap(({ id, values }) => values.map(() => id))
+    this.#readingBytes += into.length
+    const onLoaded = (notFound: readonly NamedValue[]): void => {
+      const missing = new Set(notFound)
+      for (const [i, gap] of gaps.entries()) {
+        if (!missing.has(gap)) loader.ahead.set(gap.address, views[i]!)
+        // A value that has been overwritten meanwhile is no longer needed.
+        else if (role.leading && rules.journalUser!.values!.find(gap.key, gap.version) !== undefined)
+          load.problems.set(ids[i]!, lostValueRefusal(gap, bytes))
+      }
+      this.#readingBytes -= into.length
+      for (const read of this.#queued.splice(0)) read()
+      then()
+    }
+    loader.load(into, gaps, onLoaded)
+  }
+}
+
+/** Takes the batches of one read. A load that has filled the memory for it ends before its next request. */
+function take(load: Load, batches: Iterator<Batch, void>): Batch[] {
+  const taken: Batch[] = []
+  for (const limit = load.bytes + VALUES.batchBytes; load.bytes < limit && taken.at(-1)?.isScan !== true;) {
+    const next = batches.next()
+    if (next.done === true || next.value.id >= load.to) break
+    taken.push(next.value)
+    load.bytes += bytesIn(next.value.values)
+    if (load.bytes >= VALUES.maxAheadBytes / 4) load.to = next.value.id + 1
+  }
+  return taken
+}

@@ -1,0 +1,141 @@
+// Predicts which values of the value files an etcd transaction reads (PROTOCOL 7 V3). Other entries may precede it, so the
+// values on which its result could depend are named for both branches. Those of its reply are named for the likely one.
+import { MAX_ETCD_WRITE_REPLY_BYTES } from '@coppice/protocol'
+import type { NamedValue, ValueBatch } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
+import { batchesOf, StoredKeyValue } from '../store/stored-value.js'
+import {
+  comparatorOf,
+  compareKeys,
+  CompareTarget,
+  plainRange,
+  someStep,
+  SortTarget,
+  spanOf,
+} from '../wire/etcd/model.js'
+import type { Compare, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
+import { accepts, compareInMemory, holdsFor, isOrdering } from './comparisons.js'
+import { currentParts } from './parts.js'
+import { passesFilters } from './select.js'
+
+type Batches<Result = void> = Generator<ValueBatch, Result, void>
+
+/** Returns undefined for a transaction that reads no value in any state. */
+export function valuesOfEtcdTxn(txn: TxnRequest, store: KeyStore): Iterable<ValueBatch> | undefined {
+  const mayRead = comparesValues(txn) || someStep(txn, readsValues)
+  return mayRead ? new Prediction(store).ofTxn(txn, true) : undefined
+}
+
+function comparesValues({ compare }: TxnRequest): boolean {
+  return compare.some(({ target }) => target === CompareTarget.VALUE)
+}
+
+function readsValues({ requestPut, requestDeleteRange, requestTxn }: RequestOp): boolean {
+  if (requestPut !== undefined) return requestPut.prevKv || requestPut.ignoreValue
+  return requestTxn === undefined ? (requestDeleteRange?.prevKv ?? true) : comparesValues(requestTxn)
+}
+
+class Prediction {
+  readonly #store: KeyStore
+  /** The gateway reads a range that does not fit into the rest of the reply. */
+  #replyBytesLeft = MAX_ETCD_WRITE_REPLY_BYTES
+
+  constructor(store: KeyStore) {
+    this.#store = store
+  }
+
+  *ofTxn(txn: TxnRequest, isLikely: boolean): Batches {
+    const results: (boolean | undefined)[] = []
+    for (const compare of txn.compare) results.push(yield* this.#ofComparison(compare))
+    for (const step of txn.success) yield* this.#ofStep(step, isLikely && !results.includes(false))
+    for (const step of txn.failure) yield* this.#ofStep(step, isLikely && !results.every(Boolean))
+  }
+
+  /** Returns the likely result, or undefined if it is unknown. */
+  *#ofComparison(compare: Compare): Batches<boolean | undefined> {
+    const span = spanOf(compare)
+    let isEmpty = true
+    for (const part of currentParts(this.#store, span)) {
+      const { holds, count, cold } = compareInMemory(part, compare)
+      if (!holds) return false
+      isEmpty &&= count === 0
+      if (span.single) {
+        if (cold.length === 0) break
+        yield { values: cold, isScan: false }
+        return isOrdering(compare) ? undefined : accepts(compare, 0)
+      }
+      for (const values of batchesOf(cold)) {
+        yield { values, isScan: true }
+        if (values.length > 0 && !this.#compareLoaded(values, compare)) return false
+      }
+    }
+    return !isEmpty || holdsFor(undefined, compare)
+  }
+
+  /** Keeps the results for the entry, because the values of a range may not stay in memory. */
+  #compareLoaded(batch: readonly NamedValue[], compare: Compare): boolean {
+    const { elapsedMs, keys, searches } = this.#store
+    const known = searches.beginQuery(elapsedMs).valueOrders.of(keys.values!, compare.value, elapsedMs)
+    if (known !== undefined) known.askedAt = elapsedMs
+    let holds = true
+    for (const { address } of batch) {
+      const value = keys.values!.loader.ahead.get(address)
+      if (value === undefined) continue
+      const order = compareKeys(value, compare.value)
+      known?.orders.set(address, order)
+      holds &&= accepts(compare, order)
+    }
+    return holds
+  }
+
+  *#ofStep(
+    { requestRange: range, requestPut: put, requestDeleteRange: remove, requestTxn }: RequestOp,
+    isLikely: boolean,
+  ): Batches {
+    if (requestTxn !== undefined) yield* this.ofTxn(requestTxn, isLikely)
+    else if (put?.ignoreValue === true) yield* this.#ofWholeRange(plainRange(put.key))
+    else if (put?.prevKv === true && isLikely) yield* this.#ofReply(plainRange(put.key))
+    else if (remove?.prevKv === true && isLikely) yield* this.#ofReply(plainRange(remove.key, remove.rangeEnd))
+    else if (range !== undefined && !range.countOnly && (range.revision || Infinity) >= this.#store.etcd.revision) {
+      // Only a sort would show which keys are within a limit.
+      const isKnown = range.limit <= 0 || comparatorOf(range) === undefined
+      if (range.sortTarget === SortTarget.VALUE) yield* this.#ofWholeRange({ ...range, limit: 0 })
+      else if (isLikely && isKnown && !range.keysOnly) yield* this.#ofReply(range)
+    }
+  }
+
+  *#ofWholeRange(range: RangeRequest): Batches {
+    for (const { stored } of this.#scan(range))
+      for (const values of batchesOf(stored)) yield { values, isScan: range.rangeEnd.length > 0 }
+  }
+
+  *#ofReply(range: RangeRequest): Batches {
+    const all: NamedValue[] = []
+    let bytesLeft = this.#replyBytesLeft
+    for (const { stored, bytes } of this.#scan(range)) {
+      all.push(...stored)
+      bytesLeft -= bytes
+      if (bytesLeft < 0) return
+      if (range.rangeEnd.length > 0) yield { values: [], isScan: true }
+    }
+    this.#replyBytesLeft = bytesLeft
+    for (const values of batchesOf(all)) yield { values, isScan: false }
+  }
+
+  /** Yields the stored values and the size of each part of a range's result, in key order. */
+  *#scan(range: RangeRequest): Generator<{ stored: NamedValue[]; bytes: number }> {
+    let keysLeft = range.limit > 0 ? range.limit : Infinity
+    for (const part of currentParts(this.#store, spanOf(range))) {
+      const found = { stored: [] as NamedValue[], bytes: 0 }
+      part.scan((kv) => {
+        if (!passesFilters(kv, range)) return true
+        if (kv instanceof StoredKeyValue) found.stored.push(kv.stored.reference)
+        found.bytes += kv.key.length + (kv.stored ?? kv.value).length
+        keysLeft--
+        return keysLeft > 0
+      })
+      yield found
+      if (keysLeft === 0) return
+    }
+  }
+}

@@ -1,0 +1,115 @@
+// Finds the values of the value files that a native operation reads (PROTOCOL 7 V3).
+import { MAX_STORED_REPLY_BYTES, readU32 } from '@coppice/protocol'
+import { ValueNotLoaded, type NamedValue, type NeededValue } from '@coppice/replica'
+import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
+import type { KeyStore } from '../store/key-store.js'
+import type { Table } from '../table/table.js'
+import { LEASED_KEY_AT, OP_CACHE_LEASE } from '../wire/cache-operations.js'
+import { OP_MERGE } from '../wire/merge-operations.js'
+import { readU16 } from '../wire/operation-parts.js'
+import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations.js'
+import { STEP_GET } from '../wire/step-cursor.js'
+import { OP_TXN, OP_TXN_TIMED, operandBytes, VALUE_EQUAL, VALUE_NOT_EQUAL } from '../wire/txn-operations.js'
+import { firstFailed } from './apply-txn.js'
+
+/** A merge reaches its limit of work before it has read more than this. */
+const MAX_MERGED_BYTES = 256 * 1024 * 1024
+
+/** Returns the values on which the operation's result may depend. */
+export function decidingValues(op: ParsedOperation, b: Uint8Array, { keys, merges }: KeyStore): NeededValue[] {
+  switch (op.kind) {
+    case OP_COND_PUT:
+      return op.hasExpected ? maybeEqual(keys, b, op.keyStart, op.keyEnd, op.expectedStart, op.expectedEnd) : []
+    case OP_TXN:
+    case OP_TXN_TIMED:
+      return comparedValues(op, b, keys)
+    case OP_MERGE: {
+      const edits = op.merge.edits.filter(({ keyStart, keyEnd }) => merges.has(b, keyStart, keyEnd))
+      return upTo(
+        MAX_MERGED_BYTES,
+        edits.flatMap(({ keyStart, keyEnd }) => storedAt(keys, b, keyStart, keyEnd)),
+      )
+    }
+    default:
+      return []
+  }
+}
+
+/** Returns the values that the operation's reply is likely to contain. */
+export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: KeyStore): NamedValue[] {
+  switch (op.kind) {
+    case OP_COND_PUT:
+      return storedAt(keys, b, op.keyStart, op.keyEnd)
+    case OP_PUT:
+    case OP_DELETE:
+      if (op.ifVersion < 0) return []
+      return storedAt(keys, b, op.keyStart, op.keyEnd).filter(({ version }) => version !== op.ifVersion)
+    case OP_TXN:
+    case OP_TXN_TIMED:
+      return valuesOfGets(op, b, keys)
+    case OP_CACHE_LEASE:
+      return upTo(MAX_LEASED_VALUE_BYTES, storedAt(keys, b, op.keyStart + LEASED_KEY_AT, op.keyEnd))
+    default:
+      return []
+  }
+}
+
+function comparedValues({ txn }: ParsedOperation, b: Uint8Array, keys: Table): NeededValue[] {
+  const found: NeededValue[] = []
+  for (let i = 0, at = txn.comparisonsAt; i < txn.comparisons; i++) {
+    const relation = b[at]!
+    const keyEnd = at + 3 + readU16(b, at + 1)
+    if (relation === VALUE_EQUAL || relation === VALUE_NOT_EQUAL)
+      found.push(...maybeEqual(keys, b, at + 3, keyEnd, keyEnd + 4, keyEnd + 4 + readU32(b, keyEnd)))
+    at = keyEnd + operandBytes(relation, b, keyEnd)
+  }
+  return found
+}
+
+function valuesOfGets({ txn, onceStart, onceEnd }: ParsedOperation, b: Uint8Array, keys: Table): NamedValue[] {
+  const valuesOf = (branch: 'success' | 'failure'): NamedValue[] => {
+    const found: NamedValue[] = []
+    for (const steps = txn.stepsOf(branch); steps.next(b);)
+      if (steps.kind === STEP_GET) found.push(...storedAt(keys, b, steps.keyStart, steps.keyEnd))
+    return upTo(MAX_STORED_REPLY_BYTES, found)
+  }
+  const [success, failure] = [valuesOf('success'), valuesOf('failure')]
+  const both = [...success, ...failure]
+  // An idempotency key makes the reply a part of the state.
+  if (both.length === 0 || onceEnd > onceStart) return both
+  try {
+    return firstFailed(txn, b, keys) < 0 ? success : failure
+  } catch (error) {
+    if (error instanceof ValueNotLoaded) return both
+    throw error
+  }
+}
+
+/** Returns the key's stored value unless its length or its checksum shows that it differs from b[from, to). */
+function maybeEqual(
+  keys: Table,
+  b: Uint8Array,
+  keyStart: number,
+  keyEnd: number,
+  from: number,
+  to: number,
+): NeededValue[] {
+  return storedAt(keys, b, keyStart, keyEnd)
+    .filter((value) => value.length === to - from && keys.values!.matches(value, b, from))
+    .map((value) => ({ ...value, operand: b.subarray(from, to) }))
+}
+
+/** Returns the key's value if it is in the value files. */
+function storedAt(keys: Table, b: Uint8Array, start: number, end: number): NamedValue[] {
+  const handle = keys.find(b, start, end)
+  const value = handle === 0 ? undefined : keys.namedValueOf(handle)
+  return value === undefined ? [] : [value]
+}
+
+function upTo(maxBytes: number, values: readonly NamedValue[]): NamedValue[] {
+  let bytes = 0
+  return values.filter(({ length }) => {
+    bytes += length
+    return bytes <= maxBytes
+  })
+}

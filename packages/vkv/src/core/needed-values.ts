@@ -1,0 +1,29 @@
+// Tells the primary which large values to load before it logs an operation of either API (PROTOCOL 7 V3).
+import type { ValueBatch } from '@coppice/replica'
+import { valuesOfEtcdTxn } from './etcd/needed-values.js'
+import { decidingValues, returnedValues } from './native/needed-values.js'
+import type { KeyStore } from './store/key-store.js'
+import { batchesOf } from './store/stored-value.js'
+import { OP_ETCD_TXN } from './wire/etcd/requests.js'
+import { ParsedOperation } from './wire/operations.js'
+
+/** No result refers to it, so all stores can share it. */
+const op = new ParsedOperation()
+
+/** See `ValueTable.neededBy`. */
+export function valuesNeededBy(
+  store: KeyStore,
+  b: Uint8Array,
+  start: number,
+  end: number,
+): Iterable<ValueBatch> | undefined {
+  if (op.parse(b, start, end) !== undefined) return undefined
+  if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN) return valuesOfEtcdTxn(op.etcd.txn, store)
+  const deciding = decidingValues(op, b, store)
+  const returned = returnedValues(op, b, store)
+  if (deciding.length + returned.length === 0) return undefined
+  // A repeated operation only gets its stored reply.
+  if (op.onceEnd > op.onceStart && store.once.find(op, b) !== 'new') return undefined
+  const distinct = new Map([...deciding, ...returned].map((value) => [value.address, value]))
+  return batchesOf([...distinct.values()]).map((values) => ({ values, isScan: false }))
+}
