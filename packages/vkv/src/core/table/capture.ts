@@ -20,7 +20,7 @@ import {
   type Index,
   type Millis,
 } from '@coppice/protocol'
-import type { Gap, StateCapture, StateLoader, ValueRef } from '@coppice/replica'
+import type { Gap, StateCapture, StateLoader, ValueRef, ValueTable } from '@coppice/replica'
 import { CopyOnWriteBuffer } from './copy-on-write-buffer.js'
 import { MAX_WORDWISE_BYTES } from './slab.js'
 import type { Table } from './table.js'
@@ -201,17 +201,19 @@ export function locateValues(
   piece: Uint8Array,
   minBytes: number,
   tablesIn: (format: number) => number,
-): Pick<Gap, 'at' | 'length'>[] {
+): ReturnType<ValueTable['locate']> {
   const places = []
   for (const r = new Reader(piece); r.at < r.end;) {
     const number = r.u8()
     if (number === HEADER) r.skip(MARKS_BYTES + TABLE_HEAD_BYTES * tablesIn(r.u8()))
     else if (number !== NOTHING) {
-      r.skip(8)
-      r.skip(r.u8() | (r.u8() << 8))
+      const version = r.u53()
+      const keyStart = r.skip(r.u8() | (r.u8() << 8))
+      const keyEnd = r.at
       const length = r.u32()
       const at = r.skip(length)
-      if (number === 0 && length >= minBytes) places.push({ at, length })
+      if (number === 0 && length >= minBytes)
+        places.push({ at, length, version, key: piece.subarray(keyStart, keyEnd) })
     }
   }
   return places

@@ -102,6 +102,6 @@ export interface ValueTable {
   find(key: Uint8Array, version: Index): ValueRef | Uint8Array | undefined
   /** Stores the unchanged value of a key at a new address. */
   rewrite(key: Uint8Array, value: Uint8Array): void
-  /** Returns the places of the large values in a piece of a state. Throws a DecodeError if it is malformed. */
-  locate(piece: Uint8Array): readonly Pick<Gap, 'at' | 'length'>[]
+  /** Finds the large values in a piece of a state. The keys refer to `piece`. Throws a DecodeError if it is malformed. */
+  locate(piece: Uint8Array): readonly Pick<NamedGap, 'at' | 'length' | 'key' | 'version'>[]
 }
