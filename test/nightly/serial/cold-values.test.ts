@@ -51,16 +51,17 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   expect(Object.keys(await above('0'))).toEqual(['header'])
   expect(lock.signal.reason).toBeUndefined()
 
-  // This entry reads every value before the next one is applied, and so counts as a stall.
+  // The result of this write depends on every value.
   const { ID } = await etcd.call('grant', { TTL: 3 })
-  const stalls = etcd.call('txn', {
+  const compares = etcd.call('txn', {
     compare: [{ ...all, target: VALUE, result: GREATER, value: b64('!') }],
     success: [{ request_put: { key: b64('first') } }],
   })
   // These need the whole state, as does the version switch that the first lease causes.
   const [verified, tokens] = [coppice('verify'), coppice('token', 'list')]
-  while ((await Promise.race([stalls, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
-  expect(await stalls).toMatchObject({ succeeded: true })
+  while ((await Promise.race([compares, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
+  expect(await compares).toMatchObject({ succeeded: true })
+  expect(lock.signal.reason).toBeUndefined()
   const lease = await etcd.call('timeToLive', { ID })
   expect(await cluster.whole(), (await coppice('epochs')).out).toBe(epoch)
   expect(lease).toMatchObject({ grantedTTL: '3' })

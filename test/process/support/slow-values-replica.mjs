@@ -1,4 +1,5 @@
-// Runs `coppice server replica` on a disk on which every read of a value file takes 20 ms.
+// Runs `coppice server replica` on a disk on which every read of a value file takes 20 ms, and a read in the background
+// as much for each 4 KiB. Reading neighbors together therefore does not shorten a scan.
 import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,7 +16,9 @@ fs.promises.open = async (path, ...rest) => {
   if (!String(path).endsWith('.values')) return handle
   const read = handle.read.bind(handle)
   slow.add(handle)
-  return Object.assign(handle, { read: (...args) => sleep(READ_MS).then(() => read(...args)) })
+  return Object.assign(handle, {
+    read: (...args) => sleep(READ_MS * Math.ceil(args[2] / 4_096)).then(() => read(...args)),
+  })
 }
 fs.readSync = (fd, ...rest) => {
   if ([...slow].some((handle) => handle.fd === fd))

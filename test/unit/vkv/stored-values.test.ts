@@ -96,6 +96,45 @@ test('where a value lies changes no reply, no hash and no block of the journal',
   fc.assert(check, { numRuns: rounds(10, 2_000) })
 })
 
+test('the values that are loaded ahead of an operation are all that it reads from the disk', () => {
+  let loaded = 0
+  const check = fc.property(fc.array(operation, { minLength: 40, maxLength: 60 }), (operations) => {
+    const [, m] = machines()
+    const values = m.journal.values!
+    const read = vi.spyOn(m.disk.values, 'read')
+    for (const each of operations) {
+      for (const batch of m.machine.journalUser.values!.neededBy(each, 0, each.length) ?? []) {
+        for (const needed of batch.values) values.loader.ahead.set(needed.address, values.job.read(needed))
+        loaded += batch.values.length
+      }
+      read.mockClear()
+      m.apply(each)
+      expect(read).not.toHaveBeenCalled()
+      values.loader.ahead.age()
+      values.loader.ahead.age()
+    }
+  })
+  fc.assert(check, { numRuns: rounds(20, 2_000) })
+  expect(loaded).toBeGreaterThan(100)
+})
+
+test('nothing is loaded for a write that only replaces a value, also if its other branch would read it', () => {
+  const [, m] = machines()
+  const key = KEYS[0]!
+  m.apply(kv.encodePut(key, VALUES[4]!))
+  const update = (modRevision: number) => {
+    const fields = { version: 0, createRevision: 0, modRevision, lease: 0n, value: EMPTY_BYTES }
+    const compare = [{ key, rangeEnd: EMPTY_BYTES, target: etcd.CompareTarget.MOD, result: 0, ...fields }]
+    const requestPut = { key, value: VALUES[0]!, lease: 0n, prevKv: false, ignoreValue: false, ignoreLease: false }
+    const txn = { compare, success: [{ requestPut }], failure: [{ requestRange: etcd.plainRange(key) }] }
+    return etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn })
+  }
+  const countFor = (entry: Uint8Array) =>
+    [...(m.machine.journalUser.values!.neededBy(entry, 0, entry.length) ?? [])].flatMap(({ values }) => values).length
+  const entries = [kv.encodePut(key, VALUES[0]!), kv.encodeDelete(key), update(m.log.length), update(1)]
+  expect(entries.map(countFor)).toEqual([0, 0, 0, 1])
+})
+
 test.each([
   ['a merge', merge('other')],
   [

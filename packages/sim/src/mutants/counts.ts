@@ -10,8 +10,8 @@ export const COUNT_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'if (isDone)',
-        replace: "if (isDone && OPERATIONS[op.kind].name !== 'increment')",
+        find: 'if (!isDone)',
+        replace: "if (!isDone || OPERATIONS[op.kind].name === 'increment')",
       },
     ],
     scenario: SCENARIO,

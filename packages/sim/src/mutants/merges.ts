@@ -10,8 +10,8 @@ export const MERGE_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'if (isDone)',
-        replace: 'if (isDone && op.kind !== OP_MERGE)',
+        find: 'if (!isDone)',
+        replace: 'if (!isDone || op.kind === OP_MERGE)',
       },
     ],
     scenario: SCENARIO,

@@ -295,7 +295,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: `${CORE}/services/replicated-state.js`,
-        find: 'this.#due.settle();\n        return this.#machine;',
+        find: 'this.#settle();\n        return this.#machine;',
         replace: 'return this.#machine;',
       },
       {

@@ -31,8 +31,8 @@ export const SLICE_MUTANTS: readonly MutantDefinition[] = [
   mutant(
     'a seal waits for the rest of a long entry',
     'parts/epochs/seal',
-    's.due.settleVersion();',
-    's.due.settle();',
+    's.due.settleVersion()',
+    's.due.settle()',
     'primary-dies-during-a-long-delete',
   ),
 ]

@@ -88,8 +88,8 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/kv-machine.js',
-        find: 'if (isDone)',
-        replace: 'if (isDone && op.kind !== OP_TXN && op.kind !== OP_TXN_TIMED)',
+        find: 'if (!isDone)',
+        replace: 'if (!isDone || op.kind === OP_TXN || op.kind === OP_TXN_TIMED)',
       },
     ],
     scenario: 'transaction-repeated-under-its-idempotency-key',

@@ -37,9 +37,9 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '',
   ]),
   mutant('V3', 'values that are read at once are not verified', REPAIR, [
-    STORE,
-    'SLICE.work;',
-    'SLICE.work; return true;',
+    'journal/values/value-loader',
+    'this.#files.matches(value, into, at)',
+    'true',
   ]),
   mutant('V3', 'values that are read in the background are not verified', REPAIR, [
     STORE,
@@ -53,20 +53,35 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'block.length < length',
     'true',
   ]),
-  mutant('V3', 'a reply is sent without its cold values', COLD, [
-    'parts/writes/operations',
-    'coldGaps.length === 0',
+  mutant('V3', 'an operation is logged before its values are loaded', COLD, [
+    'parts/writes/load-ahead',
+    'from === undefined',
     'true',
   ]),
-  mutant('V3', 'a retry does not wait for a cold reply', COLD, [
-    'parts/writes/cold-replies',
-    '!this.#recipients.has(segment)',
-    'true',
-  ]),
-  mutant('V3', 'ordered replies overtake a cold one', COLD, [
+  mutant('V3', 'an operation that needs a lost value is logged', 'values-of-an-operation-are-lost', [
     'parts/writes/operations',
-    'segment.first + segment.count - 1',
-    '0',
+    'lost?.get(id)',
+    'undefined',
+  ]),
+  mutant('V3', 'an entry asks no peer for a value', 'values-of-a-replay-are-damaged-on-every-member', [
+    'journal/values/job-values',
+    '() => !this.#isQuery',
+    '() => false',
+  ]),
+  mutant('V3', 'a peer supplies no value from its history', 'values-of-a-replay-are-only-in-the-history', [
+    'parts/values/value-source',
+    'while (blocks.length > 0)',
+    'while (false)',
+  ]),
+  mutant('V3', 'a replica that cannot apply its log takes no snapshot', 'values-of-a-replay-are-gone', [
+    'parts/epochs/learn',
+    's.state.rebuildAfter !== undefined',
+    'false',
+  ]),
+  mutant('V3', 'a token change behind a waiting entry is acknowledged', 'values-delay-a-token-change', [
+    'parts/writes/backup',
+    '!this.#s.due.owesTokenChange',
+    'true',
   ]),
   mutant('V4', 'the values of the open block are reclaimed', HISTORY, [
     'journal/journal-io',

@@ -315,7 +315,7 @@ export class Oracle {
   compareHashes(): void {
     for (const host of this.replicas) {
       const { view } = host
-      if (view === undefined || view.stateless || view.isBehind || view.nextIndex <= 1) continue
+      if (view === undefined || view.stateless || view.isBehind || view.nextIndex <= 1 || !view.settle()) continue
       const place = `${view.epochAt(view.nextIndex - 1)}/${view.nextIndex}`
       const hash = view.stateHash()
       const newestChange = this.journals.check(host)

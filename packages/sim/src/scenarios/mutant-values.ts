@@ -5,6 +5,7 @@ import { check } from '../kernel/violation.js'
 import { damagedValuesOf } from '../oracle/journals.js'
 import { JOURNAL_SCENARIOS } from './mutant-journal.js'
 import { scripted, type Script } from './mutant-kit.js'
+import { VALUE_LOAD_SCENARIOS } from './mutant-value-loads.js'
 import type { Scenario } from './scenarios.js'
 
 const PLAN = { valueFiles: true, changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 30_000 }
@@ -53,6 +54,7 @@ export function withValueFiles(scenario: Scenario): Scenario {
 }
 
 export const VALUE_SCENARIOS: readonly Scenario[] = [
+  ...VALUE_LOAD_SCENARIOS,
   ...JOURNAL_SCENARIOS.filter(({ name }) => name === 'journal-arrives-with-a-snapshot').map(withValueFiles),
   // A backup whose disk is slow crashes right after each of its snapshots.
   scripted(

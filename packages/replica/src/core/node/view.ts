@@ -50,6 +50,8 @@ export interface ReplicaView {
   readonly stateless: boolean
   /** Whether the replica is in the middle of long work, which the hashes below would finish in one step. */
   readonly isBehind: boolean
+  /** Applies all pending entries. Returns false if one of them waits for a value, so that the state cannot be read. */
+  settle(): boolean
   /** Whether the replica is quiescent, because its group has no work. */
   readonly resting: boolean
   /** The parts of the core that wait for something but would not be woken. */
@@ -110,6 +112,7 @@ export function viewOf(s: Needs, lease: Lease): ReplicaView {
     get isBehind() {
       return s.due.isBehind
     },
+    settle: () => s.due.settle(),
     get forgottenTasks() {
       return s.scheduler.forgotten
     },

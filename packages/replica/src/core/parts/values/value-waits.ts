@@ -1,7 +1,6 @@
 // Connects the loader of large values to a running core (PROTOCOL 7 V3): to the other replicas, and to the passing of time.
 import type { Millis } from '@coppice/protocol'
 import type { NamedValue } from '../../journal/values/ports.js'
-import { lostValueMessage } from '../../journal/values/value-errors.js'
 import type { Services } from '../../services/services.js'
 import { VALUES } from '../../tuning.js'
 import type { BlockFetcher } from '../history/block-fetcher.js'
@@ -27,13 +26,15 @@ export class ValueWaits {
   }
 
   onHealth(): void {
-    const { bytes, due, recovered, step } = this.#s
+    const { due, recovered, step } = this.#s
     const { index, values } = recovered.changes
     if (values === undefined) return
     if (this.#ahead.isIdle && !due.isBehind) values.loader.ahead.age()
     const { stuckOn } = values.job
     if (stuckOn === undefined || step.now < this.#retryAt) return
-    if (stuckOn !== this.#reported) step.event('entryWaits', { index, reason: lostValueMessage(stuckOn, bytes) })
+    // Events are read by callers who may not see every key.
+    const reason = `no server has an intact copy of a value of version ${stuckOn.version}`
+    if (stuckOn !== this.#reported) step.event('entryWaits', { index, reason })
     this.#reported = stuckOn
     this.#retryAt = step.now + VALUES.lostRetryMs
     values.job.retry()
