@@ -409,7 +409,7 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
       const [cert, key] = ['crt', 'key'].map((ending) => readFileSync(join(scratch, `${user}.${ending}`)))
       return (await ask(addresses.replica, '/v3/kv/range', { key: base64('/service/config') }, { cert, key })).status
     }
-    expect([await readAs('added-robot'), await readAs('removed-robot')]).toEqual([200, 401])
+    expect([await readAs('added-robot'), await readAs('removed-robot')]).toEqual([200, 403])
   })
 
   test('appended and rewritten value files have all values, and a postponed lock is kept until it expires', async () => {

@@ -34,12 +34,12 @@ export const CORRECTED: readonly Difference[] = [
 
 /** The test asserts something that applications cannot rely on. */
 export const INTERNAL: readonly Difference[] = [
-  {
-    release: '0.6.0',
+  ...['0.6.0', '0.7.0'].map((release) => ({
+    release,
     file: 'vkv/delete-range.test.ts',
     titles: ['each added custom type exists in all versions'],
     line: 103,
-    error: '+   "vkv/10",',
+    error: '+   "vkv/11",',
     reason: 'The test lists every data format of the store, and a later release adds formats to that list.',
-  },
+  })),
 ]
