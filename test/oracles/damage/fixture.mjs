@@ -1,0 +1,139 @@
+// Three members with intact data, from whose saved directories each trial starts. All values are in committed snapshots,
+// so the log cannot stand in for them. A replica begins a new value file at each start, which divides them among files.
+import { cpSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { Cluster } from '../../kit/cluster.mjs'
+import { COMMAND } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import { seeded } from '../../kit/random.mjs'
+import { Model, valueOf } from './model.mjs'
+import { NAMES } from './operations.mjs'
+
+const MB = 1_000_000
+/** A value of this length completes a block of the journal. */
+const BLOCK_BYTES = 300_000
+
+/** The history to keep, and the megabytes of overwritten values after each of the three sets of keys. */
+const LAYOUTS = {
+  small: { history: '64MiB', garbage: [0, 0, 0] },
+  /** A file of the journal covers 16 MiB, and an overwrite counts twice. */
+  longHistory: { history: '64MiB', garbage: [9, 9, 0] },
+  /** Values are reclaimed only when the newest 40 MiB of changes no longer include them. */
+  rewritten: { history: '4MiB', garbage: [0, 0, 80] },
+}
+
+export const keysOf = (name) => [0, 1, 2].map((n) => `${name}/${n}`)
+export const isRewritten = (path) => /\d-\d+\.values$/.test(path)
+
+export class Fixture {
+  model = new Model()
+
+  constructor(cluster) {
+    this.cluster = cluster
+  }
+
+  static async create(layout, seed) {
+    const script = join(import.meta.dirname, 'fixture-replica.mjs')
+    const cluster = await Cluster.start({
+      configServers: 1,
+      replicas: 3,
+      scripts: { r1: script, r2: script, r3: script },
+      replicaFlags: ['--value-cache', '0', '--history', LAYOUTS[layout].history],
+    })
+    try {
+      const fixture = new Fixture(cluster)
+      await fixture.#write(layout, seeded(seed))
+      await fixture.killAll()
+      for (const server of cluster.processes)
+        cpSync(server.dataDir, fixture.savedDirOf(server), {
+          recursive: true,
+          filter: (path) => !statSync(path).isSocket(),
+        })
+      for (const replica of cluster.replicas) replica.command.splice(0, 1, COMMAND, 'server', 'replica')
+      return fixture
+    } catch (error) {
+      await cluster.stop()
+      throw error
+    }
+  }
+
+  savedDirOf({ dataDir }) {
+    return `${dataDir}.saved`
+  }
+
+  async killAll() {
+    await Promise.all(this.cluster.processes.map((server) => server.kill()))
+  }
+
+  /** Gives the stopped servers their intact directories back. */
+  restore() {
+    for (const server of this.cluster.processes) {
+      rmSync(server.dataDir, { recursive: true, force: true })
+      cpSync(this.savedDirOf(server), server.dataDir, { recursive: true })
+      server.events.length = 0
+    }
+  }
+
+  async #write(layout, random) {
+    const { cluster, model } = this
+    const db = await cluster.connect()
+    // The reply of the range delete is too large to be stored.
+    const lengthOf = (key) => (key.startsWith('etcdDelete/') ? 30_000 : 512 + Math.floor(random() * 3_000))
+    async function put(key, length = lengthOf(key)) {
+      const value = valueOf(`${key} ${model.writes.length}`, length)
+      const [{ version }] = key.startsWith('merge/')
+        ? await db.kv.merge([{ key, type: 'set', lca: { version: 0 }, incoming: { value } }])
+        : [await db.kv.put(key, value)]
+      model.current.set(key, value)
+      model.writes.push({ key, value, version })
+    }
+
+    // The first merge switches the group to a version that has etcd's revisions.
+    await put('merge/first')
+    await until('vkv/7', async () =>
+      (await cluster.admin.status(cluster.replicas[0].address, 'replica')).machine.startsWith('vkv/7'),
+    )
+    for (const [n, megabytes] of LAYOUTS[layout].garbage.entries()) {
+      for (const name of NAMES.all) await put(keysOf(name)[n])
+      for (let i = 0; i < megabytes; i++) await db.kv.put('garbage', 'g'.repeat(MB))
+      await db.kv.delete('garbage')
+      await this.#snapshot(db)
+      if (layout === 'rewritten' && megabytes > 0)
+        for (const { dataDir } of cluster.replicas)
+          await until('rewritten file', () => readdirSync(join(dataDir, 'values')).some(isRewritten))
+      await this.#restart()
+    }
+    await put('before the overwrites')
+    model.beforeOverwrites = model.writes.at(-1).version
+    if (layout === 'rewritten') model.historyAfter = model.beforeOverwrites
+    for (const key of NAMES.history.flatMap(keysOf)) await put(key)
+    await put('end of a block', BLOCK_BYTES)
+    await put('next block')
+    await this.#snapshot(db)
+    await this.#restart()
+    for (const key of keysOf('lost')) await put(key)
+    await this.#snapshot(db)
+    await db.close()
+  }
+
+  /** Writes whose condition fails fill the log, and nothing else. */
+  async #snapshot(db) {
+    const { version } = await db.kv.put('small', 'value')
+    this.model.current.set('small', 'value')
+    const hasSnapshot = ({ events }) =>
+      events.some(({ event, index }) => event === 'snapshotCommitted' && index > version)
+    await until('snapshots', async () => {
+      await db.kv.put('small', 'x'.repeat(MB / 2), { ifAbsent: true })
+      return this.cluster.replicas.every(hasSnapshot)
+    })
+  }
+
+  /** The config server starts last, so that no member is left out and then copies the state into other files. */
+  async #restart() {
+    const { cluster } = this
+    await this.killAll()
+    await Promise.all(cluster.replicas.map((replica) => replica.start()))
+    await cluster.configServers[0].start()
+    await cluster.whole()
+  }
+}

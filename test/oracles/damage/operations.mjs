@@ -1,0 +1,211 @@
+// Every operation that reads a value, with the result that the model expects. Each has the keys NAME/0 to NAME/2 to
+// itself, and those are in different files.
+import assert from 'node:assert/strict'
+import { randomUUID } from 'node:crypto'
+import { rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { Dev } from '../../kit/dev.mjs'
+import { assertSame } from './model.mjs'
+
+const valuesOf = (kvs = []) => kvs.map(({ value }) => atob(value))
+const spanOf = (prefix) => ({ key: btoa(prefix), range_end: btoa(prefix.replace(/\/$/, '0')) })
+
+export async function collect(iterable, limit = Infinity) {
+  const items = []
+  for await (const item of iterable) {
+    if (item.type !== 'sync') items.push(item)
+    if (items.length === limit) break
+  }
+  return items
+}
+
+const READS = {
+  async get({ kv, keys, values }) {
+    assertSame(await Promise.all(keys.map((key) => kv.get(key))), values)
+  },
+  async getMany({ kv, keys, values }) {
+    assertSame(await kv.getMany(keys), values)
+  },
+  async range({ kv, prefix, values }) {
+    assertSame(
+      (await collect(kv.range({ prefix }))).map(({ value }) => value),
+      values,
+    )
+  },
+  async etcdRange({ etcd, prefix, values }) {
+    assertSame(valuesOf((await etcd('range', spanOf(prefix))).kvs), values)
+  },
+  async etcdSort({ etcd, prefix, keys, values }) {
+    const { kvs } = await etcd('range', {
+      ...spanOf(prefix),
+      sort_target: 'VALUE',
+      sort_order: 'ASCEND',
+      keys_only: true,
+    })
+    assertSame(
+      kvs.map(({ key }) => atob(key)),
+      values.toSorted().map((value) => keys[values.indexOf(value)]),
+    )
+  },
+}
+
+/** These writes cannot be decided without their values, or at least without their checksums. */
+const COMPARISONS = {
+  async condPut({ kv, model, keys, values }) {
+    for (const [i, key] of keys.entries()) {
+      assertSame((await kv.condPut(key, values[i], 'swapped')).ok, true)
+      model.current.set(key, 'swapped')
+    }
+  },
+  async txnCompare({ kv, model, prefix, keys, values }) {
+    const txn = keys.reduce((all, key, i) => all.if(key, { value: values[i] }), kv.txn())
+    assertSame((await txn.put(`equal/${prefix}`, 'yes').commit()).ok, true)
+    model.current.set(`equal/${prefix}`, 'yes')
+  },
+  async etcdCompare({ etcd, model, prefix, values }) {
+    const compare = [
+      { ...spanOf(prefix), target: 'VALUE', result: 'GREATER', value: btoa(values.toSorted()[0].slice(0, -1)) },
+    ]
+    const success = [{ request_put: { key: btoa(`greater/${prefix}`), value: btoa('yes') } }]
+    assertSame((await etcd('txn', { compare, success })).succeeded, true)
+    model.current.set(`greater/${prefix}`, 'yes')
+  },
+}
+
+const OTHER_WRITES = {
+  async failedCondition({ kv, keys, values }) {
+    const results = await Promise.all(keys.map((key) => kv.put(key, 'never', { ifAbsent: true })))
+    assertSame(
+      results.map(({ current }) => current?.value),
+      values,
+    )
+  },
+  async txnGet({ kv, model, keys, values }) {
+    const { results } = await keys
+      .reduce((all, key) => all.get(key), kv.txn())
+      .delete(keys[0])
+      .commit()
+    model.current.delete(keys[0])
+    assertSame(
+      results.slice(0, -1).map(({ value }) => value),
+      values,
+    )
+  },
+  /** The reply becomes a part of the replicated state. */
+  async idempotentTxn({ kv, model, keys, values }) {
+    for (const [i, key] of keys.entries()) {
+      const replace = () => kv.txn().get(key).put(key, 'replaced').commit({ idempotencyKey: key })
+      const replies = [await replace(), await replace()]
+      model.current.set(key, 'replaced')
+      assertSame(
+        replies.map(({ results }) => results[0].value),
+        [values[i], values[i]],
+      )
+    }
+  },
+  async increment({ kv, keys }) {
+    for (const key of keys) await assert.rejects(kv.increment(key), { code: 'CONFLICT' })
+  },
+  async merge({ kv, model, keys, values }) {
+    for (const [i, key] of keys.entries()) {
+      const [element] = JSON.parse(values[i])
+      const lca = { version: model.firstWriteOf(key).version }
+      for (const added of ['~a', '~b'])
+        await kv.merge([{ key, type: 'set', lca, incoming: { value: JSON.stringify([element, added]) } }])
+      model.current.set(key, JSON.stringify([element, '~a', '~b']))
+      assertSame(await kv.get(key), model.current.get(key))
+    }
+  },
+  /** With `ignore_value`, the previous value is written again. */
+  async etcdPut({ etcd, keys, values }) {
+    const replies = await Promise.all(
+      keys.map((key) => etcd('put', { key: btoa(key), ignore_value: true, prev_kv: true })),
+    )
+    assertSame(valuesOf(replies.map((reply) => reply.prev_kv)), values)
+  },
+  async etcdDelete({ etcd, model, prefix, keys, values }) {
+    const reply = await etcd('deleterange', { ...spanOf(prefix), prev_kv: true })
+    for (const key of keys) model.current.delete(key)
+    assertSame(valuesOf(reply.prev_kvs), values)
+  },
+}
+
+/** The fixture writes the keys of these operations twice. */
+const HISTORY = {
+  async rangeAt({ kv, model, prefix, firstValues }) {
+    const entries = await collect(kv.range({ prefix, at: model.beforeOverwrites }))
+    assertSame(
+      entries.map(({ value }) => value),
+      firstValues,
+    )
+  },
+  async history({ kv, keys, values, firstValues }) {
+    for (const [i, key] of keys.entries())
+      assertSame(
+        (await collect(kv.history(key), 2)).map(({ value }) => value),
+        [values[i], firstValues[i]],
+      )
+  },
+  async changed({ kv, model, prefix, firstValues }) {
+    const changes = await collect(kv.changed({ prefix, since: model.beforeOverwrites }))
+    assertSame(
+      changes.map(({ before }) => before?.value),
+      firstValues,
+    )
+  },
+  async watch({ kv, model, prefix }) {
+    const writes = model.writes.filter(({ key, version }) => key.startsWith(prefix) && version > model.historyAfter)
+    const events = await collect(kv.watch(prefix, { from: writes[0].version }), writes.length)
+    assertSame(
+      events.map(({ key, value, version }) => ({ key, value, version })),
+      writes,
+    )
+  },
+  async etcdRevision({ etcd, prefix, firstValues }) {
+    const { kvs } = await etcd('range', { ...spanOf(prefix), keys_only: true })
+    const revision = Math.min(...kvs.map((each) => Number(each.mod_revision))) - 1
+    assertSame(valuesOf((await etcd('range', { ...spanOf(prefix), revision })).kvs), firstValues)
+  },
+}
+
+/** These read all values. */
+const COPIES = {
+  async backup({ trial }) {
+    const file = join(trial.cluster.dir, `${randomUUID()}.backup`)
+    const { code, err } = await trial.coppice('backup', file)
+    assert.equal(code, 0, err)
+    const dev = new Dev(`${file}.restored`)
+    try {
+      await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
+      await trial.checkState(await trial.connect(dev.url))
+    } finally {
+      await dev.remove()
+      rmSync(file)
+    }
+  },
+  async newMember({ trial }) {
+    const { cluster } = trial
+    const ids = (await cluster.members()).filter(({ isRunning }) => isRunning).map(({ id }) => id)
+    const added = await cluster.addReplica('r4')
+    try {
+      await added.start()
+      await trial.makeMembers([added.id, ...ids])
+      await trial.checkState()
+      await trial.replaceIfStopped()
+      await trial.makeMembers(trial.replicas.map(({ id }) => id))
+    } finally {
+      await added.kill()
+      rmSync(added.dataDir, { recursive: true, force: true })
+      cluster.replicas.pop()
+    }
+  },
+}
+
+export const OPERATIONS = { ...READS, ...COMPARISONS, ...OTHER_WRITES, ...HISTORY, ...COPIES }
+export const NAMES = {
+  all: Object.keys(OPERATIONS),
+  reads: Object.keys(READS),
+  comparisons: Object.keys(COMPARISONS),
+  history: Object.keys(HISTORY),
+  copies: Object.keys(COPIES),
+}
