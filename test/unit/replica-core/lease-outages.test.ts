@@ -7,11 +7,11 @@ import { change } from './harness/setup.js'
 import { StoreClient } from './harness/store-client.js'
 
 /** An old config leader keeps the group at its version. */
-function withLease(ttlSeconds: number, version = 'vkv/10', servers = {}) {
-  const client = new StoreClient(version === 'vkv/9' ? { configSpeaks: 3 } : servers, version)
+function withLease(ttlSeconds: number, version = 'vkv/11', servers = {}) {
+  const client = new StoreClient(version === 'vkv/11' ? servers : { ...servers, configSpeaks: 3 }, version)
   client.submit([etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_GRANT, id: 1n, ttlSeconds })])
   const { c } = client.setup
-  const hasEnded = (): boolean => (c.server('a').machine as unknown as KvMachine).counts.sessions === 0
+  const hasEnded = (id = 'a'): boolean => (c.server(id).machine as unknown as KvMachine).counts.sessions === 0
   return { client, c, hasEnded }
 }
 
@@ -20,6 +20,7 @@ test.each([
   [1_600, 'vkv/9', 3],
   [700, 'vkv/10', 2],
   [4_000, 'vkv/10', 2],
+  [4_000, 'vkv/11', 2],
 ])('a group that needs %i ms for a commit at %s answers each write within %i commits', (commitMs, version, commits) => {
   const { client, c, hasEnded } = withLease(40, version)
   const send = c.send.bind(c)
@@ -34,7 +35,7 @@ test.each([
   expect(c.run(version === 'vkv/9' ? 45_000 : 300_000, hasEnded)).toBe(true)
 })
 
-test.each(['vkv/9', 'vkv/10'])(
+test.each(['vkv/9', 'vkv/10', 'vkv/11'])(
   'at %s, a lease survives a restart of all replicas, and then ends within its TTL',
   (version) => {
     const { client, c, hasEnded } = withLease(10, version)
@@ -52,6 +53,7 @@ test.each([
   ['vkv/9', 5],
   // Each one uses up 3.3 s of the TTL and the minute.
   ['vkv/10', 22],
+  ['vkv/11', 22],
 ])('at %s, the lease of a dead holder ends after %i long failovers', (version, failovers) => {
   const { client, c, hasEnded } = withLease(10, version)
   const ended: boolean[] = []
@@ -70,14 +72,17 @@ test.each([
 
 const HEALTH = { kind: 'health', wallMs: 0, sleptMs: 0, freeDiskBytes: 2 ** 40 } as const
 
-test.each(['vkv/9', 'vkv/10'])('at %s, a lease survives backups that fall silent 1.1 s before its end', (version) => {
-  const { c, hasEnded } = withLease(10, version)
-  c.run(8_900)
-  c.cut.add('b>a').add('c>a')
-  c.run(30_000)
-  c.cut.clear()
-  expect([c.run(9_500, hasEnded), c.run(2_000, hasEnded)]).toEqual([false, true])
-})
+test.each(['vkv/9', 'vkv/10', 'vkv/11'])(
+  'at %s, a lease survives backups that fall silent 1.1 s before its end',
+  (version) => {
+    const { c, hasEnded } = withLease(10, version)
+    c.run(8_900)
+    c.cut.add('b>a').add('c>a')
+    c.run(30_000)
+    c.cut.clear()
+    expect([c.run(9_500, hasEnded), c.run(2_000, hasEnded)]).toEqual([false, true])
+  },
+)
 
 test('without trouble, a lease ends on time, and only its tick is logged', () => {
   const { c, hasEnded } = withLease(10)
@@ -87,20 +92,31 @@ test('without trouble, a lease ends on time, and only its tick is logged', () =>
   expect(c.events.filter(({ name }) => name === 'expiryPostponed')).toEqual([])
 })
 
-test.each([
-  { server: 'a', cause: 'backlog' },
-  { server: 'b', cause: 'backlog' },
-  { server: 'a', cause: 'stall' },
-  { server: 'b', cause: 'stall' },
-  { server: 'b', cause: 'stopping' },
-  { server: 'b', cause: 'epoch' },
-])('the trouble "$cause" at $server restarts the TTL, and a metric and an event name it', ({ server, cause }) => {
-  const { client, c, hasEnded } = withLease(10)
+test.each(
+  [
+    { server: 'a', cause: 'backlog' },
+    { server: 'b', cause: 'backlog' },
+    { server: 'a', cause: 'stall' },
+    { server: 'b', cause: 'stall' },
+    { server: 'b', cause: 'stopping' },
+    { server: 'b', cause: 'epoch' },
+  ].flatMap((row) => [
+    { ...row, version: 'vkv/10', leftMs: 10_000 },
+    { ...row, version: 'vkv/11', leftMs: 8_000 },
+  ]),
+)('at $version, "$cause" at $server leaves a lease $leftMs ms, and a metric and an event name it', (row) => {
+  const { server, cause, version, leftMs } = row
+  const { client, c, hasEnded } = withLease(10, version)
   c.run(4_000)
   if (cause === 'epoch') change(client.setup, ['a', 'c'])
   if (cause === 'stopping') c.input(server, { kind: 'leave' })
-  c.input(server, { ...HEALTH, hasBacklog: cause === 'backlog', sleptMs: cause === 'stall' ? 1_000 : 0 })
-  expect([c.run(9_800, hasEnded), c.run(1_000, hasEnded)]).toEqual([false, true])
+  c.input(server, {
+    ...HEALTH,
+    hasLeases: true,
+    hasBacklog: cause === 'backlog',
+    sleptMs: cause === 'stall' ? 1_000 : 0,
+  })
+  expect([c.run(leftMs - 200, hasEnded), c.run(1_000, hasEnded)]).toEqual([false, true])
   expect(c.events.filter(({ name }) => name === 'expiryPostponed').map(({ fields }) => fields)).toMatchObject([
     { cause },
   ])
@@ -118,6 +134,35 @@ test('a backlog at a spare restarts the TTL', () => {
   c.run(4_000)
   c.input('d', { ...HEALTH, hasBacklog: true })
   expect([c.run(9_800, hasEnded), c.run(1_000, hasEnded)]).toEqual([false, true])
+})
+
+test.each([
+  { what: 'a storm at the primary', at: 'a', health: { hasBacklog: true, hasStorm: true }, leftMs: 10_000 },
+  { what: 'a storm at a spare', at: 'd', health: { hasBacklog: true, hasStorm: true }, leftMs: 10_000 },
+  { what: 'a long stall of a spare with leases', at: 'd', health: { sleptMs: 4_000, hasLeases: true }, leftMs: 8_000 },
+  { what: 'a stall of a spare without leases', at: 'd', health: { sleptMs: 4_000 }, leftMs: 6_000 },
+  { what: 'a further member', members: ['a', 'b', 'c', 'd'], leftMs: 6_000 },
+  { what: 'a failover', members: ['b', 'c'], leftMs: 10_000 },
+])('after $what, a lease with 6 s left lasts $leftMs ms', ({ at, health, members, leftMs }) => {
+  const { client, c, hasEnded } = withLease(10, 'vkv/11', { ids: ['a', 'b', 'c', 'd'], members: ['a', 'b', 'c'] })
+  c.run(4_000)
+  if (members === undefined) c.input(at, { ...HEALTH, ...health })
+  else change(client.setup, members)
+  const isOver = () => hasEnded(members?.[0])
+  expect([c.run(leftMs - 200, isOver), c.run(400, isOver)]).toEqual([false, true])
+})
+
+test('large values that are due together expire at one time, in several ticks', () => {
+  const client = new StoreClient()
+  const { c } = client.setup
+  const keys = () => (c.server('a').machine as unknown as KvMachine).counts.keys
+  const dueAt = c.now + 5_000
+  for (let i = 0; i < 5; i++)
+    client.submit([encodePut(bytes(`${i}`), new Uint8Array(600_000), {}, { ttlMs: Math.floor(dueAt - c.now) })])
+  const { nextIndex } = c.view('a')
+  c.run(6_000, () => keys() < 5)
+  c.run(15)
+  expect([keys(), c.view('a').nextIndex]).toEqual([0, nextIndex + 5])
 })
 
 test('trouble before the first lease is not logged, and does not extend that lease', () => {

@@ -1,5 +1,5 @@
 // The effect of the cluster's own trouble on leases, sessions, locks and keys with a ttl (rules G2 and G3).
-import { readU53 } from '@coppice/protocol'
+import { readU53, type ShortTrouble } from '@coppice/protocol'
 import { finish } from '@coppice/replica'
 import { encodePut } from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
@@ -48,10 +48,10 @@ function store(version = 'vkv/10'): DrivenMachine {
 }
 
 /** Nothing is logged from second `from`, until the trouble is at second `to`. */
-function trouble(driven: DrivenMachine, from: number, to = from): void {
+function trouble(driven: DrivenMachine, from: number, to = from, short?: ShortTrouble): void {
   driven.passTo(from * 1_000)
   driven.now = to * 1_000
-  finish(driven.machine.slicing.tick(++driven.index, driven.now, { change: () => undefined }, from * 1_000))
+  finish(driven.machine.slicing.tick(++driven.index, driven.now, { change: () => undefined }, from * 1_000, short))
 }
 
 /** Lets all holders expire, and returns the second in which the last one did. */
@@ -150,14 +150,86 @@ test('the remaining time of an etcd lease includes its postponement', () => {
   expect(etcd.readLeaseInfo(etcd.decodeEtcdReply(reply).body).remainingMs).toBe(9_999)
 })
 
-test('etcd leases and an empty keep-alive ask for vkv/10, and plain locks and sessions do not', () => {
-  const wanted = (use: (driven: DrivenMachine) => unknown): string[] => {
-    const driven = store('vkv/7')
+test('etcd leases and an empty keep-alive ask for vkv/11, and plain locks and sessions do so only at vkv/10', () => {
+  const wanted = (use: (driven: DrivenMachine) => unknown, version = 'vkv/7'): string[] => {
+    const driven = store(version)
     use(driven)
-    return [1, 2, 3].flatMap(() => driven.machine.takeWantedVersion() ?? [])
+    return [1, 2, 3, 4].flatMap(() => driven.machine.takeWantedVersion() ?? [])
   }
-  expect(wanted((driven) => HOLDERS.lease(driven, 10_000))).toEqual(['vkv/9', 'vkv/10'])
-  expect(wanted((driven) => driven.apply(encodeKeepAlive([])))).toEqual(['vkv/10'])
-  for (const kind of ['lock', 'session'] as const)
-    expect(wanted((each) => HOLDERS[kind](each, 10_000)(each))).toEqual([])
+  expect(wanted((driven) => HOLDERS.lease(driven, 10_000))).toEqual(['vkv/9', 'vkv/10', 'vkv/11'])
+  expect(wanted((driven) => driven.apply(encodeKeepAlive([])))).toEqual(['vkv/10', 'vkv/11'])
+  for (const kind of ['lock', 'session'] as const) {
+    const use = (each: DrivenMachine) => HOLDERS[kind](each, 10_000)(each)
+    expect([wanted(use), wanted(use, 'vkv/10')]).toEqual([[], ['vkv/11']])
+  }
 })
+
+test.each(
+  KINDS.flatMap((kind) => [
+    { kind, short: 'delay', from: 1, to: 1, end: 11 } as const,
+    { kind, short: 'delay', from: 7, to: 7, end: 12 } as const,
+    { kind, short: 'delay', from: 9.9, to: 12.8, end: 13 } as const,
+    { kind, short: 'delay', from: 5, to: 8, end: 18 } as const,
+    { kind, short: 'failover', from: 6, to: 7, end: kind === 'lease' ? 17 : 12 } as const,
+    { kind, short: undefined, from: 7, to: 7, end: 17 },
+  ]),
+)('at vkv/11, a $kind of 10 s ends at $end s after $short from $from s to $to s', ({ kind, short, from, to, end }) => {
+  const driven = store('vkv/11')
+  HOLDERS[kind](driven, 10_000)
+  trouble(driven, from, to, short)
+  const loaded = driven.reloaded()
+  expect([lastSecond(driven), lastSecond(loaded)]).toEqual([end, end])
+  expect(loaded.machine.hash()).toBe(driven.machine.hash())
+})
+
+test.each(KINDS)('short troubles do not add up for a %s, but adjacent stalls do', (kind) => {
+  const [often, adjacent] = [store('vkv/11'), store('vkv/11')]
+  for (const driven of [often, adjacent]) HOLDERS[kind](driven, 10_000)
+  for (let second = 1; second < 12; second++) trouble(often, second - 0.8, second, 'delay')
+  for (const from of [9, 11, 13]) trouble(adjacent, from, from + 2, 'delay')
+  expect([lastSecond(often), lastSecond(adjacent)]).toEqual([12, 16])
+})
+
+test.each([
+  { renewals: [11], end: 13 },
+  { renewals: [11, 12.5], end: 14.5 },
+  { renewals: [11, 12.5, 14], end: 24 },
+])('after short trouble, late renewals at $renewals s keep the others until $end s', ({ renewals, end }) => {
+  const driven = store('vkv/11')
+  HOLDERS.lock(driven, 10_000)
+  const late = renewals.map((second) => ({ second, renew: HOLDERS.lease(driven, 10_000) }))
+  trouble(driven, 5, 5, 'delay')
+  for (const { second, renew } of late) {
+    driven.passTo(1_000 * second)
+    expect(renew(driven)).toBe(true)
+  }
+  driven.passTo(1_000 * end - 1)
+  expect(driven.machine.counts.locks).toBe(1)
+  driven.passTo(1_000 * end + 1)
+  expect(driven.machine.counts.locks).toBe(0)
+})
+
+test.each([
+  { version: 'vkv/10', owner: 'session', sizes: [300, 300, 300, 300], ticks: [8] },
+  { version: 'vkv/11', owner: 'session', sizes: [200, 200, 200, 900, 1, 1], ticks: [4, 2, 2, 4] },
+  { version: 'vkv/11', owner: 'ttl', sizes: [300, 300, 900], ticks: [3, 1, 1, 1] },
+])(
+  'at $version, pairs of keys with a $owner and $sizes KB expire in ticks of $ticks',
+  ({ version, owner, sizes, ticks }) => {
+    const driven = store(version)
+    for (const [i, size] of sizes.entries()) {
+      const lifetime =
+        owner === 'ttl' ? { ttlMs: 1_000 } : { session: readU53(driven.apply(encodeOpenSession(1_000, ME)), 1) }
+      for (const key of [`${i}a`, `${i}b`])
+        driven.apply(encodePut(bytes(key), new Uint8Array(1_000 * size), {}, lifetime))
+    }
+    driven.now = 2_000
+    const expired: number[] = []
+    do {
+      const before = driven.machine.counts.keys
+      driven.tick()
+      expired.push(before - driven.machine.counts.keys)
+    } while (driven.machine.continuesTick)
+    expect(expired).toEqual(ticks)
+  },
+)

@@ -33,10 +33,10 @@ test.each([
   }
 })
 
-test('opening or renewing a sticky session asks for vkv/10, and can do with vkv/9', () => {
+test('opening or renewing a sticky session asks for vkv/10 and vkv/11, and can do with vkv/9', () => {
   expect(new DrivenMachine().machine.versionsFor(OPEN, 0, OPEN.length)).toEqual(['vkv/9', 'vkv/10'])
   const driven = registered('vkv/9')
-  expect([driven.machine.takeWantedVersion(), driven.machine.takeWantedVersion()]).toEqual(['vkv/10', undefined])
+  expect([1, 2, 3].map(() => driven.machine.takeWantedVersion())).toEqual(['vkv/10', 'vkv/11', undefined])
   driven.apply(encodeKeepAlive([1]))
   expect(driven.machine.takeWantedVersion()).toBe('vkv/10')
 })

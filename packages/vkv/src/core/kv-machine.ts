@@ -1,7 +1,7 @@
 // vKV, the versioned key-value store, as a replicated state machine (PROTOCOL 9, Grove §6). It maps each key to a value
 // and a version, and also holds locks. A version is the index of the log entry that wrote the value, and is part of the
 // state.
-import { copyOfRange, type BytesPort, type Index, type Millis, type Writer } from '@coppice/protocol'
+import { copyOfRange, type BytesPort, type Index, type Millis, type ShortTrouble, type Writer } from '@coppice/protocol'
 import { finish, ValueNotLoaded } from '@coppice/replica'
 import type {
   Allowed,
@@ -42,7 +42,7 @@ import { readMany } from './native/read-many.js'
 import { Repeats } from './native/repeats.js'
 import { NAMES, OPERATIONS } from './operation-table.js'
 import type { CacheLeases } from './store/cache-leases.js'
-import { endDue } from './store/expiry.js'
+import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
 import { captureHistory, HistoryImport } from './store/history/portable-history.js'
 import { KeyStore } from './store/key-store.js'
 import { largeValuesOf } from './store/large-values.js'
@@ -61,7 +61,8 @@ import {
 import { TableHash } from './table/table-hash.js'
 import type { Table } from './table/table.js'
 import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
-import { isEtcdQuery, OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, parseEtcdRequest } from './wire/etcd/requests.js'
+import { WantedVersions } from './wanted-versions.js'
+import { isEtcdQuery, OP_ETCD_KEEP_ALIVE, parseEtcdRequest } from './wire/etcd/requests.js'
 import { OP_ONCE } from './wire/idempotency.js'
 import { OP_MERGE } from './wire/merge-operations.js'
 import { OP_COND_PUT, OP_PUT, ParsedOperation } from './wire/operations.js'
@@ -81,15 +82,16 @@ import {
   TABLE_LOCKS,
 } from './wire/queries.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
-import { OP_KEEP_ALIVE, OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
+import { OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
 import {
   SINCE_ETCD,
   SINCE_FIRST,
   SINCE_FORGOTTEN_LOCKS,
   SINCE_GRACE,
   SINCE_LEASE_GRACE,
-  SINCE_MERGE_PATCHES,
   SINCE_OWN_LIFETIMES,
+  SINCE_SHORT_GRACE,
+  SINCE_SMALL_TICKS,
   SINCE_USERS,
 } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
@@ -113,7 +115,7 @@ export class KvMachine implements StateMachine {
         return this.#applyWhenLoaded(buffer, this.#apply.bind(this, index, elapsedMs, buffer, start, end, out, changes))
       }
     },
-    tick: (index, elapsedMs, changes, stalledAt) => this.#tick(index, elapsedMs, changes, stalledAt),
+    tick: (index, elapsedMs, changes, stalledAt, short) => this.#tick(index, elapsedMs, changes, stalledAt, short),
     read: (buffer, start, end, out, position, caller) => {
       const before = out.length
       const version = this.#read(buffer, start, end, out, position, caller)
@@ -133,12 +135,9 @@ export class KvMachine implements StateMachine {
   /** The history within the snapshot that was loaded last, from its first piece until it is in the journal. */
   #import: HistoryImport | undefined
   #lastIndex: Index = 0
-  /** Whether the store's first mergeable value was written under the old rules since the last `takeWantedVersion`. */
-  #firstMergeWasLegacy = false
-  /** Whether an etcd lease was granted or renewed since the last `takeWantedVersion`. */
-  #leaseWasUsed = false
-  /** Whether a sticky session or a keep-alive that names no session has asked for vkv/10 since then. */
-  #wantsVkv10 = false
+  readonly #wanted: WantedVersions
+  /** The expirations of the latest ticks in a row that their size has ended. It is not part of the state. */
+  #continuedEnds = 0
 
   /**
    * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
@@ -147,6 +146,7 @@ export class KvMachine implements StateMachine {
   constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
     this.#bytes = bytes
     this.#registry = new MergeRegistry(own, bytes)
+    this.#wanted = new WantedVersions(this.#registry)
     this.#digest = this.versions[0]!
     this.repeats = new Repeats(bytes, { caches: () => this.#store.caches, lastIndex: () => this.#lastIndex })
     this.#historyBytes = historyBytes
@@ -262,25 +262,9 @@ export class KvMachine implements StateMachine {
     return wanted.map((each) => this.#registry.versionWith(each))
   }
 
-  /**
-   * A group that reached vkv/5 or vkv/6 for another operation must not be left with the old merge rules, and only
-   * vkv/8 can forget abandoned locks. An etcd lease needs vkv/10 before any trouble begins. Under vkv/9, the end of a
-   * sticky session deletes a key that another write has given a TTL.
-   * @internal
-   */
+  /** @internal */
   takeWantedVersion(): string | undefined {
-    if (this.#store.locks.abandoned.takeOverflow() && !this.#registry.has(SINCE_FORGOTTEN_LOCKS))
-      return this.#registry.versionWith(SINCE_FORGOTTEN_LOCKS)
-    if (this.#firstMergeWasLegacy) {
-      this.#firstMergeWasLegacy = false
-      return this.#registry.versionWith(SINCE_MERGE_PATCHES)
-    }
-    if (!(this.#leaseWasUsed || this.#wantsVkv10) || this.#registry.has(SINCE_GRACE)) return undefined
-    // A lease asks for vkv/9 first, which is as far as a group with a member of 0.6.0 gets.
-    const asksFor9 = this.#leaseWasUsed && !this.#registry.has(SINCE_LEASE_GRACE)
-    this.#leaseWasUsed = false
-    this.#wantsVkv10 = asksFor9
-    return this.#registry.versionWith(asksFor9 ? SINCE_LEASE_GRACE : SINCE_GRACE)
+    return this.#wanted.take(this.#store)
   }
 
   allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
@@ -398,10 +382,7 @@ export class KvMachine implements StateMachine {
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
     if (op.onceEnd > op.onceStart) return this.#once(index, buffer, start, end, out, changes)
-    if (op.kind === OP_ETCD_GRANT || op.kind === OP_ETCD_KEEP_ALIVE) this.#leaseWasUsed = true
-    if (!store.ttlUnbinds)
-      this.#wantsVkv10 ||= (op.kind === OP_KEEP_ALIVE && op.ids === 0) || store.sessions.usesSticky(op, buffer)
-    if (op.kind === OP_MERGE) this.#firstMergeWasLegacy ||= this.#registry.isLegacy && store.merges.types.count === 0
+    this.#wanted.note(op, buffer, store)
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
   }
@@ -438,22 +419,34 @@ export class KvMachine implements StateMachine {
     return this.#store.grace.postponed
   }
 
+  /** @internal */
+  get knowsShortTrouble(): boolean {
+    return this.#registry.has(SINCE_SHORT_GRACE)
+  }
+
+  /** @internal Large values thus expire at the same rate as small ones. */
+  get continuesTick(): boolean {
+    return this.#continuedEnds > 0
+  }
+
   get #mustForgetLocks(): boolean {
     return this.#store.locks.abandoned.areTooMany && this.#registry.has(SINCE_FORGOTTEN_LOCKS)
   }
 
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void {
-    finish(this.#tick(index, elapsedMs, changes, stalledAt))
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): void {
+    finish(this.#tick(index, elapsedMs, changes, stalledAt, short))
   }
 
-  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job {
+  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): Job {
     this.#lastIndex = index
     const store = this.#store
     const now = store.passTo(elapsedMs)
     store.locks.at(index, now, changes)
-    if (stalledAt !== undefined) store.grace.onTrouble(index, now, stalledAt)
+    if (stalledAt !== undefined) store.grace.onTrouble(index, now, stalledAt, short)
     yield* store.vkv9Grace.tick(index, now)
-    yield* endDue(store, index, now, changes)
+    const maxBytes = this.#registry.has(SINCE_SMALL_TICKS) ? BYTES_PER_TICK : Infinity
+    const ends = yield* endDue(store, index, now, changes, maxBytes)
+    this.#continuedEnds = ends > 0 && this.#continuedEnds + ends < ENDS_PER_TICK ? this.#continuedEnds + ends : 0
     if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
   }
 

@@ -109,6 +109,16 @@ export class ReplicatedState {
     return this.stateless ? undefined : this.#machine.holders
   }
 
+  /** Whether ticks may record short trouble, as of the last applied entry. */
+  get knowsShortTrouble(): boolean {
+    return this.#machine.knowsShortTrouble === true
+  }
+
+  /** Whether the last tick has been applied, and the next one should follow at once. */
+  get continuesTick(): boolean {
+    return !this.#due.any && this.#machine.continuesTick === true
+  }
+
   /** The state machine's object counts, as of the last applied entry. */
   get machineHolds(): Readonly<Record<string, number>> {
     return this.stateless ? {} : (this.#machine.counts ?? {})

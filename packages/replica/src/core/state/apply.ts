@@ -16,7 +16,7 @@ import {
   readU32,
   writeU32,
 } from '@coppice/protocol'
-import type { BytesPort, ClerkId, Index, Millis, RecordHeader, RequestId } from '@coppice/protocol'
+import type { BytesPort, ClerkId, Index, Millis, RecordHeader, RequestId, ShortTrouble } from '@coppice/protocol'
 import { ContinuedRecord } from './continued-record.js'
 import type { AccessChange, TokenTable } from './tokens/token-table.js'
 import { skippedReplies } from './clerk-session.js'
@@ -138,7 +138,7 @@ export class Applier {
           case 'outcomes':
             break
           case 'tick':
-            yield* this.tick(index, header.elapsedMs, run.stalledAt)
+            yield* this.tick(index, header.elapsedMs, run.stalledAt, run.short)
             break
           case 'switch':
             this.versions.use(this.#bytes.utf8(bytes, run.nameStart, run.nameEnd), index)
@@ -284,10 +284,10 @@ export class Applier {
   }
 
   /** Applies a tick entry, which tells the state machine the log's time. */
-  *tick(index: Index, elapsedMs: Millis, stalledAt?: Millis): Job {
+  *tick(index: Index, elapsedMs: Millis, stalledAt?: Millis, short?: ShortTrouble): Job {
     this.#changes.index = index
-    if (this.#slicing === undefined) this.#machine.tick?.(index, elapsedMs, this.#changes, stalledAt)
-    else yield* this.#slicing.tick(index, elapsedMs, this.#changes, stalledAt)
+    if (this.#slicing === undefined) this.#machine.tick?.(index, elapsedMs, this.#changes, stalledAt, short)
+    else yield* this.#slicing.tick(index, elapsedMs, this.#changes, stalledAt, short)
   }
 
   /**

@@ -30,6 +30,14 @@ import type { LockTable } from './locks/lock-table.js'
  */
 export const ENDS_PER_TICK = 1_000
 
+/**
+ * From vkv/11 on, the watch events of a tick take at most this many bytes, unless they belong to one key or one session.
+ * A revision is one message in etcd's API, and gRPC clients accept 4 MiB.
+ */
+export const BYTES_PER_TICK = 1024 * 1024
+/** An upper bound on the size of an event without its keys and its previous value. */
+const EVENT_BYTES = 80
+
 export interface Endable {
   readonly expiries: ExpiryIndex
   readonly sessions: SessionTable
@@ -40,24 +48,42 @@ export interface Endable {
   readonly etcd: EtcdState
   /** Moves one batch of side keys (etcd metadata that earlier releases kept in ordinary keys) into `etcd`. */
   migrate(index: Index, changes: ChangeSink): void
+  valueBytes(key: Uint8Array, start: number, end: number): number
   /** Deletes a key because its TTL has run out or its session has ended. */
   expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void
 }
 
-/** Expires the items that are due at `now`, up to the limit of one tick. The rest stay due. */
-export function* endDue(state: Endable, index: Index, now: Millis, changes: ChangeSink): Job {
+/**
+ * Expires the items that are due at `now`, up to the limits of one tick. The rest stay due. Returns the number of
+ * expirations if `maxBytes` has ended the tick, and otherwise 0.
+ */
+export function* endDue(state: Endable, index: Index, now: Millis, changes: ChangeSink, maxBytes: number): Job<number> {
+  let bytes = 0
+  const reserve = (more: number): boolean => {
+    if (bytes > 0 && bytes + more > maxBytes) return false
+    bytes += more
+    return true
+  }
   for (let ends = 0; ends < ENDS_PER_TICK;) {
+    const { dueAt } = state.expiries
     const due = state.expiries.takeDue(index, now)
-    if (due === undefined) return
+    if (due === undefined) break
     ends++
     switch (due.kind) {
       case EXPIRY_KEY:
+        if (!reserve(eventBytes(state, due.name, 0, due.nameEnd))) {
+          state.expiries.add(index, dueAt, EXPIRY_KEY, due.name, 0, due.nameEnd)
+          return ends - 1
+        }
         state.expire(index, due.name, 0, due.nameEnd, changes)
         break
-      case EXPIRY_SESSION:
-        if (state.sessions.postpone(index, now, readOrdered(due.name, 0))) break
-        ends += Math.max(0, yield* endSession(state, index, readOrdered(due.name, 0), END_EXPIRED, changes))
+      case EXPIRY_SESSION: {
+        const id = readOrdered(due.name, 0)
+        if (state.sessions.postpone(index, now, id)) break
+        if (maxBytes < Infinity && !reserve(yield* sessionBytes(state, id, maxBytes))) return ends - 1
+        ends += Math.max(0, yield* endSession(state, index, id, END_EXPIRED, changes))
         break
+      }
       case EXPIRY_ONCE:
         state.once.remove(index, due.name, 0, due.nameEnd)
         break
@@ -79,6 +105,22 @@ export function* endDue(state: Endable, index: Index, now: Millis, changes: Chan
     }
     yield
   }
+  return 0
+}
+
+function eventBytes(state: Endable, key: Uint8Array, start: number, end: number): number {
+  return EVENT_BYTES + 2 * (end - start) + state.valueBytes(key, start, end)
+}
+
+/** The size of the events at the end of a session. Counting stops above `maxBytes`. */
+function* sessionBytes(state: Endable, id: Index, maxBytes: number): Job<number> {
+  let bytes = 0
+  for (const name of state.sessions.boundTo(id)) {
+    if (name[0] === BOUND_KEY) bytes += eventBytes(state, name, 1, name.length)
+    if (bytes > maxBytes) break
+    yield
+  }
+  return bytes
 }
 
 /**

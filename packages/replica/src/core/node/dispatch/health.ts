@@ -27,7 +27,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
     s.disk.forgive(now, sleptMs)
     parts.replication.forgive(sleptMs)
   }
-  parts.trouble.onHealth(sleptMs, health.hasBacklog === true)
+  parts.trouble.onHealth(health, health.hasLeases === true || parts.forwardedRenewals.hasRenewers)
   if (health.hasBacklog === true) parts.watches.deferred.noteBusy(now, 'backlog')
   parts.replication.sampleWaits()
   parts.alarms.look()

@@ -38,7 +38,7 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
       if (m.isEcho && m.round === TROUBLE.probeRound) return parts.trouble.onEcho(from.id)
       return parts.timing.onProbe(from.id, m)
     case 'trouble':
-      return parts.trouble.onReport(m.epoch, m.cause)
+      return parts.trouble.onReport(m.epoch, m.cause, m.isShort === true)
     case 'fetchLog':
       return parts.source.onFetchLog(from, m)
     case 'fetchSnapshot':

@@ -50,6 +50,7 @@ export class MachineTime implements Task {
     const { machineDueAt } = s.state
     const { logAt } = this.#trouble
     if (machineDueAt === Infinity) return logAt
+    if (s.state.continuesTick && machineDueAt <= this.#lastElapsed) return s.step.now
     const dueAt = Math.max(machineDueAt, this.#lastElapsed + UPKEEP.tickMs)
     return Math.min(logAt, s.step.now + Math.max(0, dueAt - s.time.elapsedMs))
   }
@@ -67,6 +68,7 @@ export class MachineTime implements Task {
     if (this.#s.step.now < this.#tickAt) return
     this.#lastElapsed = this.#s.time.elapsedMs
     this.#proposer.machineTick(this.#trouble)
+    if (this.#s.state.continuesTick) this.#logTickIfDue()
   }
 
   /**

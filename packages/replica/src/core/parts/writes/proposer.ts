@@ -17,7 +17,7 @@ import type { Job } from '../../state/slicing.js'
 import { ABORTS_LOG_FORMAT } from '../../state/versions.js'
 import type { PendingReplies } from './pending-replies.js'
 import type { Replication } from './replication.js'
-import type { Trouble } from './trouble.js'
+import type { LoggedTrouble, Trouble } from './trouble.js'
 
 type Needs = Pick<
   Services,
@@ -123,17 +123,17 @@ export class Proposer {
     if (this.open.entries > 0 && this.open.elapsedMs < s.time.elapsedMs) this.#replication.close()
     this.reserve(0)
     const index = s.log.nextIndex
-    const stalledAt = trouble.take()
-    this.open.tick(stalledAt)
+    const logged = trouble.take()
+    this.open.tick(logged?.stalledAt, logged?.short)
     s.log.nextIndex = index + 1
-    s.due.add(this.#applyTick(index, this.open.elapsedMs, stalledAt, trouble))
+    s.due.add(this.#applyTick(index, this.open.elapsedMs, logged, trouble))
     s.due.advance()
   }
 
-  *#applyTick(index: Index, elapsedMs: Millis, stalledAt: Millis | undefined, trouble: Trouble): Job {
+  *#applyTick(index: Index, elapsedMs: Millis, logged: LoggedTrouble | undefined, trouble: Trouble): Job {
     const s = this.#s
     const before = s.state.machine.postponedHolders ?? 0
-    yield* s.state.applier.tick(index, elapsedMs, stalledAt)
+    yield* s.state.applier.tick(index, elapsedMs, logged?.stalledAt, logged?.short)
     const postponed = (s.state.machine.postponedHolders ?? 0) - before
     if (postponed > 0) trouble.onPostponed(postponed)
     for (const { command, failure: reason } of s.state.machine.timerRuns ?? []) {

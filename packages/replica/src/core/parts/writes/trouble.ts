@@ -1,18 +1,31 @@
 // Notices the times in which the cluster may not hear the holders of leases and locks (PROTOCOL 6, rule G1). Other
 // servers report their trouble to the primary, which logs it with its next tick (machine-time.ts).
-import type { Epoch, Millis, NodeId, TroubleCause } from '@coppice/protocol'
+import type { Epoch, Millis, NodeId, ShortTrouble, TroubleCause } from '@coppice/protocol'
+import type { ReplicaInput } from '../../io.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { TROUBLE } from '../../tuning.js'
 import type { Replication } from './replication.js'
 
 type Needs = Pick<Services, 'counts' | 'due' | 'options' | 'role' | 'state' | 'step' | 'time'>
+type Health = Extract<ReplicaInput, { kind: 'health' }>
+
+/** The kinds of harm, the least first. In a storm, any client may need a whole TTL to get through. */
+const HARMS = ['delay', 'failover', 'storm'] as const
+type Harm = (typeof HARMS)[number]
+
+export interface LoggedTrouble {
+  /** The log time since which the group has served nobody. The store tells an outage by this. */
+  readonly stalledAt: Millis
+  /** Undefined if all TTLs restart. */
+  readonly short: ShortTrouble | undefined
+}
 
 export class Trouble implements Task {
   readonly #s: Needs
   readonly #replication: Replication
-  /** The trouble that is not logged yet: its longest stall, and the log time at which it was last seen. */
-  #pending: { readonly stalledMs: Millis; readonly seenAt: Millis } | undefined
+  /** The trouble that is not logged yet: its longest stall, its greatest harm, and when it was last seen in log time. */
+  #pending: { readonly stalledMs: Millis; readonly harm: Harm; readonly seenAt: Millis } | undefined
   #cause: TroubleCause = 'epoch'
   /** The time of the oldest unanswered probe, for each backup that has one. */
   readonly #unanswered = new Map<NodeId, Millis>()
@@ -22,6 +35,7 @@ export class Trouble implements Task {
   #committedAt: Millis = -Infinity
   /** When this replica last logged or reported trouble. */
   #toldAt: Millis = -Infinity
+  #toldStorm = false
   #eventAt: Millis = -Infinity
 
   constructor(s: Needs, replication: Replication) {
@@ -35,10 +49,23 @@ export class Trouble implements Task {
     this.#unanswered.clear()
     this.#toldAt = -Infinity
     if (pending !== undefined && pending.seenAt < heardAt - TROUBLE.stallMs) this.#pending = undefined
-    this.#note('epoch', this.#s.time.elapsedMs - heardAt)
+    const gapMs = this.#s.time.elapsedMs - heardAt
+    const harm = this.#harmOfEpoch(gapMs)
+    if (harm !== undefined) this.#note('epoch', gapMs, harm)
   }
 
-  onHealth(sleptMs: Millis, hasBacklog: boolean): void {
+  #harmOfEpoch(gapMs: Millis): Harm | undefined {
+    const { drain, formerMembers, members, meta, primary } = this.#s.role
+    const isPlanned = drain?.epoch === meta.epoch
+    // After a restart of the group, all clients reconnect, and log time may not show how long it was down.
+    if (!isPlanned && formerMembers.length === 0) return 'storm'
+    if (formerMembers[0] !== primary) return isPlanned ? 'delay' : 'failover'
+    const onlyAdds = members.length > formerMembers.length && formerMembers.every((id) => members.includes(id))
+    return onlyAdds && gapMs < TROUBLE.stallMs ? undefined : 'delay'
+  }
+
+  /** `hasHolders` tells whether clients renew through this server. */
+  onHealth({ sleptMs, hasBacklog = false, hasStorm = false }: Health, hasHolders: boolean): void {
     const { due, options, role, state, step } = this.#s
     // An entry whose values were not loaded ahead delays later ones, which may include a renewal.
     const isReading = role.leading && due.isWaiting
@@ -50,18 +77,22 @@ export class Trouble implements Task {
       this.#probe(step.now - sleptMs)
     const cause = hasSlept ? 'stall' : role.leaving ? 'stopping' : hasBacklog ? 'backlog' : undefined
     if (cause === undefined) return
-    if (role.leading) return this.#note(cause, sleptMs)
+    if (role.leading) return this.#note(cause, sleptMs, hasStorm ? 'storm' : 'delay')
+    // Holders that this server has not seen yet may be in its backlog.
+    if (!hasHolders && !hasBacklog) return
     const { members = [], epoch = 0 } = role.configuration ?? {}
     const [primary = options.id] = members
     // A spare serves etcd's API too, but its state does not show whether the group has holders.
     if (!state.holders && members.includes(options.id)) return
-    if (primary === options.id || step.now < this.#toldAt + TROUBLE.tellEveryMs) return
+    const isNews = step.now >= this.#toldAt + TROUBLE.tellEveryMs || (hasStorm && !this.#toldStorm)
+    if (primary === options.id || !isNews) return
+    this.#toldStorm = hasStorm
     this.#toldAt = step.now
-    step.send(primary, { kind: 'trouble', group: role.meta.group, epoch, cause })
+    step.send(primary, { kind: 'trouble', group: role.meta.group, epoch, cause, isShort: !hasStorm })
   }
 
-  onReport(epoch: Epoch, cause: TroubleCause): void {
-    if (this.#s.role.leading && epoch === this.#s.role.meta.epoch) this.#note(cause, 0)
+  onReport(epoch: Epoch, cause: TroubleCause, isShort: boolean): void {
+    if (this.#s.role.leading && epoch === this.#s.role.meta.epoch) this.#note(cause, 0, isShort ? 'delay' : 'storm')
   }
 
   onEcho(from: NodeId): void {
@@ -86,14 +117,18 @@ export class Trouble implements Task {
     return Math.max(this.#s.step.now, this.#toldAt + TROUBLE.tellEveryMs)
   }
 
-  /** Called for each tick that is logged. If it must record trouble, returns the log time at which the stall began. */
-  take(): Millis | undefined {
+  /** Called for each tick that is logged. Returns the trouble that it must record. */
+  take(): LoggedTrouble | undefined {
     this.#noteStall()
     const pending = this.#pending
     this.#pending = undefined
     if (pending === undefined) return undefined
     this.#toldAt = this.#s.step.now
-    return Math.max(0, Math.floor(this.#s.time.elapsedMs - pending.stalledMs))
+    const { state, time } = this.#s
+    return {
+      stalledAt: Math.max(0, Math.floor(time.elapsedMs - pending.stalledMs)),
+      short: pending.harm === 'storm' || !state.knowsShortTrouble ? undefined : pending.harm,
+    }
   }
 
   /** Called when a tick has kept holders past their own deadlines. */
@@ -138,11 +173,16 @@ export class Trouble implements Task {
     if (this.stalledMs >= TROUBLE.stallMs) this.#note('stall', this.stalledMs)
   }
 
-  #note(cause: TroubleCause, stalledMs: Millis): void {
+  #note(cause: TroubleCause, stalledMs: Millis, harm: Harm = 'delay'): void {
     const { due, state, time } = this.#s
     this.#cause = cause
     // Trouble does not concern the holders that begin after it.
     if (state.holders === undefined || (state.holders === 0 && !due.any)) return
-    this.#pending = { stalledMs: Math.max(stalledMs, this.#pending?.stalledMs ?? 0), seenAt: time.elapsedMs }
+    const earlier = this.#pending ?? { stalledMs, harm }
+    this.#pending = {
+      stalledMs: Math.max(stalledMs, earlier.stalledMs),
+      harm: HARMS.indexOf(harm) > HARMS.indexOf(earlier.harm) ? harm : earlier.harm,
+      seenAt: time.elapsedMs,
+    }
   }
 }
