@@ -88,6 +88,7 @@ test.each([
   'backup-is-killed-under-locks',
   'holders-return-late',
   'dead-holders-in-endless-trouble',
+  'dead-holders-after-short-trouble',
 ])('trouble takes nothing from a live holder, and a dead one is freed: %s', async (scenario) => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === scenario)!,

@@ -7,7 +7,7 @@ import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 /** The length of the piece that holds the count. No piece of the key-value store has it. */
 export const COUNT_BYTES = 8
 const FIRST = 'vkv/3'
-const COUNTING = 'vkv/10 counting'
+const COUNTING = 'vkv/11 counting'
 /** Digests of the two versions, oldest first. */
 export const TWO_VERSIONS: readonly string[] = [FIRST, COUNTING]
 

@@ -349,6 +349,7 @@ export class ReplicaHost extends Host {
       freeDiskBytes: this.freeDiskBytes,
       diskMs: this.#diskMs * this.disk.slowness,
       hasBacklog: this.accepts?.hasBacklog === true,
+      hasStorm: this.accepts?.hasStorm === true,
     })
   }
   override reportHealth(lateMs = 0): void {

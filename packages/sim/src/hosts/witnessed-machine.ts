@@ -1,7 +1,7 @@
 // The key-value state machine, instrumented for the oracle. The oracle is notified of every operation that is actually
 // applied, so that it can check exactly-once execution on the committed log. The oracle is also notified of every
 // change that the state machine emits.
-import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, ShortTrouble } from '@coppice/protocol'
 import { finish } from '@coppice/replica'
 import type {
   Allowed,
@@ -130,11 +130,17 @@ export class WitnessedMachine implements StateMachine {
   get postponedHolders(): number {
     return this.#machine.postponedHolders
   }
+  get knowsShortTrouble(): boolean {
+    return this.#machine.knowsShortTrouble
+  }
+  get continuesTick(): boolean {
+    return this.#machine.continuesTick
+  }
   get dueAt(): Millis {
     return this.#machine.dueAt
   }
-  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): void {
-    finish(this.#tick(index, elapsedMs, changes, stalledAt))
+  tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): void {
+    finish(this.#tick(index, elapsedMs, changes, stalledAt, short))
   }
   apply(...args: Parameters<Slicing['apply']>): void {
     finish(this.#apply(...args))
@@ -142,10 +148,10 @@ export class WitnessedMachine implements StateMachine {
   read(...args: Parameters<Slicing['read']>): Index {
     return finish(this.#read(...args))
   }
-  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis): Job {
+  *#tick(index: Index, elapsedMs: Millis, changes: ChangeSink, stalledAt?: Millis, short?: ShortTrouble): Job {
     this.#changes = changes
-    yield* this.#machine.slicing.tick(index, elapsedMs, this.#sink, stalledAt)
-    this.#endings?.ticked(index, elapsedMs, this.#published.splice(0), stalledAt)
+    yield* this.#machine.slicing.tick(index, elapsedMs, this.#sink, stalledAt, short)
+    this.#endings?.ticked(index, elapsedMs, this.#published.splice(0), stalledAt, short)
   }
   *#apply(...[index, elapsedMs, buffer, start, end, out, changes, asker]: Parameters<Slicing['apply']>): Job {
     this.#count.applied()

@@ -98,9 +98,9 @@ class ListeningMachine implements StateMachine {
     this.#index = index
     this.#machine.apply(index, elapsedMs, buffer, start, end, out, this.#sink, asker)
   }
-  tick(index: Index, elapsedMs: Millis, _changes: ChangeSink, stalledAt?: Millis): void {
+  tick(...[index, elapsedMs, , stalledAt, short]: Parameters<KvMachine['tick']>): void {
     this.#index = index
-    this.#machine.tick(index, elapsedMs, this.#sink, stalledAt)
+    this.#machine.tick(index, elapsedMs, this.#sink, stalledAt, short)
   }
   read(buffer: Uint8Array, start: number, end: number, out: Writer): Index {
     return this.#machine.read(buffer, start, end, out)

@@ -1,14 +1,21 @@
 // Checks expiry by the log's time, at a state machine that has seen every entry:
 // - A key must expire in the first tick at or after its expiry time, and in no other entry.
 // - A session must expire in one entry, together with everything that is bound to it.
-// - A session lasts for a whole TTL after logged trouble (G2), and for at most a minute of serving time longer (G3).
+// - A session lasts as long as the logged trouble earns (G2), and for at most a minute of serving time longer (G3).
 // - Watchers must be notified of each expiry once.
 // - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
 // stops while there is no primary.
 //
 // State machines that were loaded from a snapshot are not checked here; their state is compared with that of the others
 // (I9).
-import { MAX_SESSION_KEYS, readU53, type BytesPort, type Index, type Millis } from '@coppice/protocol'
+import {
+  MAX_SESSION_KEYS,
+  readU53,
+  type BytesPort,
+  type Index,
+  type Millis,
+  type ShortTrouble,
+} from '@coppice/protocol'
 import { CHANGE_DELETE, CHANGE_EXPIRE, CHANGE_PUT, STREAM_KEYS } from '@coppice/vkv/core'
 import { OP_ETCD_GRANT, OP_ETCD_KEEP_ALIVE, OP_ETCD_REVOKE, OP_ETCD_TXN } from '@coppice/vkv/etcd'
 import {
@@ -38,8 +45,12 @@ const ENDS_PER_TICK = 1_000
 /** The primary's interval between two ticks, in ms of the log's time. */
 const TICK_MS = 10
 const MAX_GRACE_MS = 60_000
+const OUTAGE_FROM_MS = 3_000
+const SHORT_GRACE_MS = 2_000
+const AFTER_STALL_MS = 500
 
 interface Session {
+  readonly isLease: boolean
   readonly ttlMs: Millis
   /** Its own deadline, without trouble. */
   expiry: Millis
@@ -67,9 +78,11 @@ export class Endings {
   readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
-  /** The last logged trouble, and the latest time to which late renewals may have prolonged it. */
+  /** The last outage or storm, and the latest time to which late renewals may have prolonged it. */
   #loggedAt: Millis = -Infinity
   #prolongedTo: Millis = -Infinity
+  /** The short troubles. The group has served nobody for `stallMs` before each, counting adjacent stalls as one. */
+  readonly #shorts: { readonly at: Millis; readonly stallMs: Millis; readonly kind: ShortTrouble }[] = []
   /** The parts of stalls that do not count as serving time. */
   readonly #outages: { readonly from: Millis; readonly to: Millis }[] = []
   /** No key or session expires before this log time. */
@@ -130,18 +143,18 @@ export class Endings {
     if (etcd?.kind === OP_ETCD_KEEP_ALIVE) this.#renew(this.#leases.get(etcd.id) ?? 0, now)
     if (etcd?.kind === OP_ETCD_GRANT) {
       this.#leases.set(etcd.id, index)
-      this.#open(index, now, etcd.ttlSeconds * 1_000)
+      this.#open(index, now, etcd.ttlSeconds * 1_000, true)
     }
   }
 
-  #open(index: Index, now: Millis, ttlMs: Millis): void {
+  #open(index: Index, now: Millis, ttlMs: Millis, isLease = false): void {
     const expiry = now + ttlMs + 1
-    this.#sessions.set(index, { ttlMs, expiry })
+    this.#sessions.set(index, { isLease, ttlMs, expiry })
     this.#dueAt = Math.min(this.#dueAt, expiry)
   }
 
   #prolong(now: Millis): void {
-    if (now < this.#loggedAt + MAX_GRACE_MS) this.#prolongedTo = now
+    if (now < Math.max(this.#loggedAt, this.#shorts.at(-1)?.at ?? -Infinity) + MAX_GRACE_MS) this.#prolongedTo = now
   }
 
   #renew(id: Index, now: Millis): void {
@@ -151,11 +164,17 @@ export class Endings {
     session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
   }
 
-  /** The expiry of a session, if trouble has ended at `troubleAt`. No workload lets a lease of over a minute expire. */
-  #endOf({ expiry, ttlMs }: Session, troubleAt: Millis): Millis {
+  /** A bound on the expiry of a session. No workload lets a lease of over a minute expire. */
+  #endOf({ expiry, isLease, ttlMs }: Session, bound: 'earliest' | 'latest'): Millis {
     let limit = expiry + MAX_GRACE_MS
     for (const { from, to } of this.#outages) if (from < limit) limit += Math.max(0, to - Math.max(from, expiry))
-    return Math.max(expiry, Math.min(troubleAt + ttlMs + 1, limit))
+    let end = (bound === 'earliest' ? this.#loggedAt : this.#prolongedTo) + ttlMs + 1
+    for (const { at, stallMs, kind } of this.#shorts) {
+      const latest = limit - MAX_GRACE_MS + Math.max(SHORT_GRACE_MS, stallMs + AFTER_STALL_MS)
+      const earned = bound === 'earliest' ? expiry + SHORT_GRACE_MS : latest
+      end = Math.max(end, Math.min(at + ttlMs + 1, isLease && kind === 'failover' ? Infinity : earned))
+    }
+    return Math.max(expiry, Math.min(end, limit))
   }
 
   /** The expiry that the operation requests for the key that it wrote, or undefined if the key does not expire. */
@@ -195,11 +214,21 @@ export class Endings {
    * Checks the expiries after the state machine has received a tick with the log's time. `published` lists the changes that
    * the state machine emitted.
    */
-  ticked(index: Index, elapsedMs: Millis, published: readonly PublishedChange[], stalledAt?: Millis): void {
+  ticked(
+    index: Index,
+    elapsedMs: Millis,
+    published: readonly PublishedChange[],
+    stalledAt?: Millis,
+    short?: ShortTrouble,
+  ): void {
     const now = Math.floor(elapsedMs)
-    if (stalledAt !== undefined) {
+    if (stalledAt !== undefined && short !== undefined && now - stalledAt < OUTAGE_FROM_MS) {
+      const adjacent = stalledAt < now ? this.#shorts.filter(({ at }) => stalledAt < at + AFTER_STALL_MS) : []
+      const from = Math.min(stalledAt, ...adjacent.map(({ at, stallMs }) => at - stallMs))
+      this.#shorts.push({ at: now, stallMs: now - from, kind: short })
+    } else if (stalledAt !== undefined) {
       this.#loggedAt = this.#prolongedTo = now
-      const from = Math.max(stalledAt + 3_000, this.#outages.at(-1)?.to ?? 0)
+      const from = Math.max(stalledAt + OUTAGE_FROM_MS, this.#outages.at(-1)?.to ?? 0)
       if (from < now) this.#outages.push({ from, to: now })
     }
     const ended = published
@@ -207,7 +236,7 @@ export class Endings {
       .map((t) => sessionOf(t.topic))
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
     const sessions = [...this.#sessions]
-      .filter(([id, session]) => this.#endOf(session, ended.includes(id) ? this.#loggedAt : this.#prolongedTo) <= now)
+      .filter(([id, session]) => this.#endOf(session, ended.includes(id) ? 'earliest' : 'latest') <= now)
       .map(([id]) => id)
     if (keys.length + sessions.length < ENDS_PER_TICK) this.#ends(index, keys, sessions, published)
   }
@@ -215,9 +244,7 @@ export class Endings {
   #findsNothingLate(index: Index, now: Millis): void {
     const lateAt = now - TICK_MS
     if (this.#dueAt > lateAt) return
-    const sessions = [...this.#sessions].map(
-      ([id, each]) => [id, { expiry: this.#endOf(each, this.#prolongedTo) }] as const,
-    )
+    const sessions = [...this.#sessions].map(([id, each]) => [id, { expiry: this.#endOf(each, 'latest') }] as const)
     const all = [...this.#keys, ...sessions]
     this.#dueAt = all.reduce((least, [, { expiry }]) => Math.min(least, expiry), Infinity)
     const late = all.filter(([, { expiry }]) => expiry <= lateAt)

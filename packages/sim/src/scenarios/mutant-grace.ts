@@ -13,6 +13,9 @@ import { repeat, untilDone } from './slow-kit.js'
 
 const TTL_MS = 3_000
 const MAX_GRACE_MS = 60_000
+const SHORT_GRACE_MS = 2_000
+/** The time in which a waiter gets a lock that has expired. */
+const GRANT_MS = 300
 /** A plan with `sliceWork` uses the newest version of the store. */
 const PLAN = { etcd: false, sliceWork: 100_000, healMs: 150_000 }
 
@@ -127,7 +130,52 @@ async function restartPrimary(s: Script): Promise<void> {
   primary!.start()
 }
 
+/** Faults, and the delay of a dead holder that each justifies. The bounds rest on the fault, whatever the primary logs. */
+const HARMS: readonly (readonly [what: string, delayMs: number, fault: (s: Script) => Promise<void> | void])[] = [
+  [
+    'the pause of a spare without clients',
+    0,
+    (s) => s.c.replicas.find((host) => !s.members.includes(host))!.pause(1_500),
+  ],
+  ['the crash of a backup', SHORT_GRACE_MS, (s) => s.members[2]!.crash()],
+  ['the crash of a backup without a spare', SHORT_GRACE_MS, (s) => s.members[2]!.crash()],
+  ['the return of a member', 0, (s) => s.c.replicas.find((host) => !s.members.includes(host))!.start()],
+  ['the crash of the primary', SHORT_GRACE_MS, restartPrimary],
+  ['the pause of a backup', SHORT_GRACE_MS, (s) => s.members[1]!.pause(1_500)],
+  ['short-lived connections', SHORT_GRACE_MS, keepAcceptsBusy],
+]
+
+/** The accept queues are never empty, and never long. */
+async function keepAcceptsBusy(s: Script): Promise<void> {
+  limitAccepts(s, 50)
+  const arrive = (): void => s.members.forEach((member) => member.accepts?.add(() => true))
+  for (let i = 0; i < 4; i++) arrive()
+  const stop = repeat(s, 50, arrive)
+  await s.sleep(4_000)
+  stop()
+  limitAccepts(s, undefined)
+}
+
+/** Each fault comes halfway through the TTL of another dead holder. */
+async function deadHoldersAfterFaults(s: Script): Promise<void> {
+  const ttlMs = 12_000
+  const rival = nativeClient(s, 'rival').db
+  for (const [i, [what, delayMs, fault]] of HARMS.entries()) {
+    const dead = nativeClient(s, `dead-${i}`, true)
+    await dead.db.lock(what, { ttl: ttlMs })
+    dead.host.crash()
+    const diedAt = s.c.kernel.now
+    await s.sleep(ttlMs / 2)
+    await fault(s)
+    const lock = await rival.lock(what, { timeout: PLAN.healMs })
+    const lateMs = (s.c.kernel.now - diedAt) * (1 - s.c.plan.params.drift) - ttlMs
+    check(lateMs <= delayMs + GRANT_MS, 'endings', () => `${what} has kept a dead holder for ${Math.round(lateMs)} ms`)
+    await lock.release()
+  }
+}
+
 export const GRACE_SCENARIOS: readonly Scenario[] = [
+  untilDone('dead-holders-after-short-trouble', deadHoldersAfterFaults, { ...PLAN, spares: 1 }),
   // Nothing reaches the primary during an outage. The config servers stop too, so that it keeps its epoch and its log.
   untilDone(
     'holders-through-outages',
@@ -186,6 +234,8 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
       const dueAt = s.c.kernel.now + TTL_MS
       await isHeld()
       limitAccepts(s, 100)
+      // Only a long queue is a storm.
+      for (let i = 0; i < 20; i++) s.members.forEach((member) => s.reader(member))
       const stop = repeat(s, 80, () => s.members.forEach((member) => s.reader(member)))
       while (s.c.kernel.now < dueAt + MAX_GRACE_MS - 10_000) {
         await restartPrimary(s)
