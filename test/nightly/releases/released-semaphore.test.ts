@@ -51,7 +51,7 @@ test.each([
   await using other = await connect(dev.url, PATIENT)
   await other.kv.register('instance', 'up')
   expect(await old.kv.get('instance')).toBe('up')
-  expect((await dev.succeed('status')).includes('vkv/10')).toBe(switches)
+  expect((await dev.succeed('status')).includes('vkv/11')).toBe(switches)
 })
 
 test('a thousand simultaneous callers get a permit, and /locks lists them as one semaphore', async () => {

@@ -34,7 +34,7 @@ test.each([
 })
 
 test('opening or renewing a sticky session asks for vkv/10 and vkv/11, and can do with vkv/9', () => {
-  expect(new DrivenMachine().machine.versionsFor(OPEN, 0, OPEN.length)).toEqual(['vkv/9', 'vkv/10'])
+  expect(new DrivenMachine().machine.versionsFor(OPEN, 0, OPEN.length)).toEqual(['vkv/9', 'vkv/10', 'vkv/11'])
   const driven = registered('vkv/9')
   expect([1, 2, 3].map(() => driven.machine.takeWantedVersion())).toEqual(['vkv/10', 'vkv/11', undefined])
   driven.apply(encodeKeepAlive([1]))

@@ -258,7 +258,7 @@ export class KvMachine implements StateMachine {
     this.#op.parse(buffer, start, end)
     const { kind, since } = this.#op
     if (kind === OP_MERGE) return this.#registry.versionsForMerge(this.#op.merge, buffer)
-    const wanted = kind === OP_OPEN_STICKY_SESSION ? [since, SINCE_OWN_LIFETIMES] : [since]
+    const wanted = kind === OP_OPEN_STICKY_SESSION ? [since, SINCE_OWN_LIFETIMES, SINCE_SHORT_GRACE] : [since]
     return wanted.map((each) => this.#registry.versionWith(each))
   }
 
