@@ -10,12 +10,16 @@ interface Layout extends Partial<Pick<GroupLiveness, 'wanted' | 'minReplicas' | 
   readonly spares?: number
   readonly down?: readonly string[]
   readonly undialable?: readonly string[]
+  readonly failedDials?: Liveness['failedDials']
   /** The host and the zone of the servers cN and rN. By default each pair has a host of its own, and no zone. */
   readonly hosts?: string
   readonly zones?: string
 }
 
 const named = (letter: string, count: number): string[] => Array.from({ length: count }, (_, i) => `${letter}${i + 1}`)
+
+/** The failed dials of two hosts that do not reach each other. */
+const apart = (a: number, b: number) => ({ [`r${a}`]: [`r${b}`], [`r${b}`]: [`r${a}`] })
 
 function livenessOf(layout: Layout): Liveness {
   const { spares = 0, down = [], full = [], undialable = [], hosts = 'abcdefghij', zones } = layout
@@ -36,6 +40,7 @@ function livenessOf(layout: Layout): Liveness {
     configServers: { ...split(voters), count: voters.length },
     places: Object.fromEntries([...voters, ...replicas].map((id) => [id, placeOf(id)])),
     undialable,
+    failedDials: layout.failedDials ?? {},
     groups: { main: { ...split(replicas), members, wanted, minReplicas, eligible, full } },
   }
 }
@@ -54,6 +59,15 @@ test.for<[string, Layout, object]>([
   ['a full member', { voters: 3, members: 3, full: ['r2'] }, { hosts: 0, limit: 'space', limitedBy: ['r2'] }],
   ['a full member and a spare', { voters: 3, members: 3, spares: 1, full: ['r2'] }, { hosts: 1 }],
   ['a closed firewall', { voters: 3, members: 3, undialable: ['c2', 'r2'] }, { hosts: 0, limit: 'reachability' }],
+  [
+    'two hosts that reach only the first',
+    { voters: 3, members: 3, failedDials: apart(2, 3) },
+    { hosts: 0, limit: 'reachability' },
+  ],
+  ['a link that only one end can dial', { voters: 3, members: 3, failedDials: { r2: ['c3', 'r3'] } }, { hosts: 1 }],
+  ['a spare that misses a member', { voters: 3, members: 3, spares: 1, failedDials: apart(2, 4) }, { hosts: 1 }],
+  ['five hosts with a broken pair', { voters: 5, members: 5, failedDials: apart(2, 3) }, { hosts: 1 }],
+  ['five hosts with two', { voters: 5, members: 5, failedDials: { ...apart(2, 3), ...apart(4, 5) } }, { hosts: 0 }],
   ['one machine', { voters: 3, members: 3, hosts: 'aaa' }, { hosts: 0, servers: 1, limit: 'shared-host' }],
   ['two machines', { voters: 3, members: 3, hosts: 'aab' }, { hosts: 0, limitedBy: ['c1', 'c2', 'r1', 'r2'] }],
   ['a group that needs every copy', { voters: 3, members: 3, minReplicas: 3 }, { hosts: 0, promised: 0 }],

@@ -64,6 +64,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
     await refuseOlderVoters(admin, before.main)
     const areHosts = await retrying(deadline, () => areVotersHosts(ofMain, before.main))
     const asked = groupsToAsk(before, settings.group)
+    for (const notice of moveNotices(before, asked, size, areHosts)) onStep(notice)
     for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
         change((id) => ofGroup.setSize(size, id)),
@@ -119,6 +120,25 @@ function groupsToAsk({ main, groups }: Registers, named: string): string[] {
   const usual = [main.wanted, main.configServers.length]
   const others = groups.filter(({ group, wanted }) => group !== DEFAULT_GROUP && usual.includes(wanted))
   return [...others.map(({ group }) => group), DEFAULT_GROUP]
+}
+
+/** Names the groups among `asked` whose members the size will change, and that an operator may have placed. */
+export function moveNotices(
+  { main, groups }: Registers,
+  asked: readonly string[],
+  size: ClusterSize,
+  areHosts: boolean,
+): string[] {
+  return groups.flatMap(({ group, members, servers, followsSize }) => {
+    if (!asked.includes(group) || followsSize === true || members.length === 0) return []
+    const elsewhere = servers.filter((replica) => !main.configServers.some((voter) => sharesHost(voter, replica)))
+    const moves = areHosts && elsewhere.some(({ id }) => members.includes(id))
+    if (!moves && members.length === size) return []
+    const effect = moves
+      ? `moves from ${members.join(', ')} to the hosts that vote`
+      : `goes from ${members.length} to ${size} members`
+    return `group ${group} will follow the size, and ${effect}; to place it again: coppice reconfigure --group ${group} --to ${members.join()}`
+  })
 }
 
 /** An older leader would never answer the request. */

@@ -182,7 +182,9 @@ export class Leadership {
     const voters = this.#electorate.servers
     const up = voters.filter((voter) => this.#isVoterUp(voter))
     const places = [...this.#places]
-    const undialable = places.map(([id]) => id).filter((id) => this.#reachability.isUndialable(now, id))
+    const ids = places.map(([id]) => id)
+    const undialable = ids.filter((id) => this.#reachability.isUndialable(now, id))
+    const failedDials = this.#reachability.failedDials(now, ids)
     // A newly elected leader lists no voter as down, because the voters have not had time to answer yet.
     const down = this.electedAt > since ? [] : voters.filter((voter) => !up.includes(voter))
     const groups = [...this.#controllerByGroup].flatMap(([name, c]) =>
@@ -194,6 +196,7 @@ export class Leadership {
       size: this.chosen(DEFAULT_GROUP)?.size,
       places: Object.fromEntries(places.map(([id, { address, zone }]) => [id, { address, zone }])),
       ...(undialable.length === 0 ? {} : { undialable }),
+      ...(failedDials.length === 0 ? {} : { failedDials: Object.fromEntries(failedDials) }),
       groups: Object.fromEntries(groups),
     }
   }

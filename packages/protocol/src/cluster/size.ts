@@ -49,3 +49,9 @@ export function sharesHost(configServer: { readonly address: string }, replica: 
   const [own, other] = [parseHostPort(configServer.address), parseHostPort(replica.address)]
   return own !== undefined && own.host === other?.host && own.port + REPLICA_PORT_OFFSET === other.port
 }
+
+/** @internal Whether `init` or `join` can have given these ids to one host. An id that is taken is raised by 1,000. */
+export function areIdsOfOneHost(configServer: NodeId, replica: NodeId): boolean {
+  const [, own, other] = /^c(\d+) r(\d+)$/.exec(`${configServer} ${replica}`) ?? []
+  return own !== undefined && (Number(own) - Number(other)) % 1_000 === 0
+}

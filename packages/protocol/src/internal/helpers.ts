@@ -3,6 +3,7 @@ export {
   CLUSTER_SIZES,
   DEFAULT_CLUSTER_SIZE,
   REPLICA_PORT_OFFSET,
+  areIdsOfOneHost,
   clusterSizeSchema,
   isClusterSize,
   sizeFor,
@@ -11,4 +12,6 @@ export {
 } from '../cluster/size.js'
 export { hostOfAddress, isLoopback } from '../parsing/address.js'
 export { failureTolerance } from '../monitoring/failure-tolerance.js'
+export { separatedHosts } from '../monitoring/separated-hosts.js'
 export { withConfirmed } from '../identity/relocation.js'
+export type { TrustSource } from '../monitoring/trust-source.js'

@@ -2,6 +2,7 @@
 // result is a promise, so whatever may not work is not counted.
 import type { GroupName, NodeId } from '../cluster/ids.js'
 import { hostOfAddress } from '../parsing/address.js'
+import { choicesToLeaveOut } from './separated-hosts.js'
 import type { GroupLiveness, Liveness } from './stats.js'
 
 /**
@@ -51,8 +52,11 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
     Math.min(ofVoters(domainOf, unfit), marginOfGroup(group, minReplicas, unfit, domainOf))
   const itself: DomainOf = (id) => id
   const hostOf: DomainOf = (id) => hostOfAddress(places[id]!.address)
-  const unfit = [...full, ...undialable]
-  const [hosts, servers] = [ofBoth(hostOf, unfit), ofBoth(itself, unfit)]
+  const choices = choicesToLeaveOut(liveness)
+  // Only servers that all reach each other count.
+  const ofConnected = (domainOf: DomainOf): number =>
+    Math.max(...choices.map((leftOut) => ofBoth(domainOf, [...full, ...undialable, ...leftOut])))
+  const [hosts, servers] = [ofConnected(hostOf), ofConnected(itself)]
   const promised = promiseOf(group, minReplicas, liveness.size)
   const running = [...configServers.up, ...up]
 
@@ -61,7 +65,8 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
       ids.filter((id) => ids.some((other) => other !== id && hostOf(other) === hostOf(id)))
     // Spreading the servers does not help while there are too few of them.
     if (hosts < servers && servers >= promised) return ['shared-host', [...shares(configServers.up), ...shares(up)]]
-    if (servers < ofBoth(itself, full)) return ['reachability', running.filter((id) => undialable.includes(id))]
+    const unreached = [...undialable, ...choices.flat()]
+    if (servers < ofBoth(itself, full)) return ['reachability', running.filter((id) => unreached.includes(id))]
     if (servers < ofBoth(itself, [])) return ['space', full]
     return ofVoters(itself, []) < marginOfGroup(group, minReplicas, [], itself)
       ? ['voters', configServers.up]
@@ -79,7 +84,7 @@ export function failureTolerance(liveness: Liveness, name: GroupName): FailureTo
   return {
     hosts: Math.max(0, hosts),
     servers: Math.max(0, servers),
-    zones: hasZones ? Math.max(0, ofBoth(zoneOf, unfit)) : null,
+    zones: hasZones ? Math.max(0, ofConnected(zoneOf)) : null,
     promised,
     limit,
     limitedBy,

@@ -156,6 +156,8 @@ export interface Liveness {
   readonly places?: Readonly<Record<NodeId, { readonly address: string; readonly zone?: string | undefined }>>
   /** The servers that are up, but that most replicas on other hosts cannot dial. */
   readonly undialable?: readonly NodeId[]
+  /** For each running replica, the running servers that it cannot dial. Since 0.8.0. */
+  readonly failedDials?: Readonly<Record<NodeId, readonly NodeId[]>>
   readonly groups: Readonly<Record<GroupName, GroupLiveness>>
 }
 

@@ -35,13 +35,25 @@ export class Reachability {
     else this.#byWitness.set(witness, { until: now + DIAL_FAILURES_VALID_MS, failures })
   }
 
+  /** For each of these servers that runs, the running ones that it cannot dial, if there are any. */
+  failedDials(now: Millis, servers: readonly NodeId[]): (readonly [NodeId, NodeId[]])[] {
+    return [...this.#byWitness].flatMap(([witness, testimony]) => {
+      const ids = servers.filter((id) => hasFailed(now, testimony, id) && this.#peers.isUp(id))
+      return ids.length > 0 && servers.includes(witness) && this.#peers.isUp(witness) ? [[witness, ids] as const] : []
+    })
+  }
+
   /** A majority is required, because a single witness may itself be unable to dial out. */
   isUndialable(now: Millis, id: NodeId): boolean {
-    const failing = [...this.#byWitness].flatMap(([witness, { until, failures }]) =>
-      now < until && (failures.get(id) ?? 0) >= FAILURES_IN_A_ROW ? witness : [],
+    const failing = [...this.#byWitness].flatMap(([witness, testimony]) =>
+      hasFailed(now, testimony, id) ? witness : [],
     )
     if (failing.length === 0 || !this.#peers.isUp(id)) return false
     const witnesses = this.#peers.witnessesOf(id)
     return 2 * witnesses.filter((witness) => failing.includes(witness)).length > witnesses.length
   }
+}
+
+function hasFailed(now: Millis, { until, failures }: Testimony, id: NodeId): boolean {
+  return now < until && (failures.get(id) ?? 0) >= FAILURES_IN_A_ROW
 }

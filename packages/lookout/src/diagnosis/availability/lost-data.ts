@@ -9,15 +9,17 @@ import { commandOf, manually, run, together, type Context } from '../remedies.js
 const NAME = 'lost-data'
 const RESTART = manually('If its previous directory still exists, start it with that directory')
 
-export function emptyConfigServerFindings(ids: readonly NodeId[], { hasQuorum }: Context): Finding[] {
+export function emptyConfigServerFindings(ids: readonly NodeId[], context: Context): Finding[] {
+  // A host starts its config server only for a vacant vote.
+  const replace = (id: NodeId): string =>
+    context.by === 'run'
+      ? `Otherwise remove it, and a spare host or the next one that joins gets its vote: ${commandOf(context, `configsvc remove ${id}`)}`
+      : `Otherwise replace it: coppice configsvc replace ${id} --with NEW=HOST:PORT`
   return ids.map((id) => ({
     name: NAME,
     cause: `${id} is a config server, but its data directory was lost, deleted or not mounted`,
     effect: 'It has no vote and counts as failed',
-    ...together(
-      RESTART,
-      hasQuorum ? manually(`Otherwise replace it: coppice configsvc replace ${id} --with NEW=HOST:PORT`) : undefined,
-    ),
+    ...together(RESTART, context.hasQuorum ? manually(replace(id)) : undefined),
   }))
 }
 

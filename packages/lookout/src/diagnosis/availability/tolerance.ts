@@ -1,10 +1,18 @@
 // States how many hosts may fail, and finds layouts that survive less than they seem to.
 import type { FailureTolerance, GroupName, Liveness } from '@coppice/protocol'
-import { failureTolerance, hostOfAddress, isLoopback, sharesHost, sizeFor } from '@coppice/protocol/internal/helpers'
+import {
+  failureTolerance,
+  hostOfAddress,
+  isLoopback,
+  separatedHosts,
+  sharesHost,
+  sizeFor,
+} from '@coppice/protocol/internal/helpers'
 import { listOf, mergedAcrossGroups, type Finding } from '../finding.js'
 import { commandOf, manually, run, together, type Remedy } from '../remedies.js'
 import type { Assessment } from '../view/assessment.js'
 import type { InspectedCluster } from '../view/inspection.js'
+import { spreadOverZones } from './zones.js'
 
 const NAME = 'failure-tolerance'
 /** The loss of a zone can be survived only with this many zones. */
@@ -35,19 +43,62 @@ export function isLessThanPromised({ servers, promised }: FailureTolerance): boo
 
 /** The findings are advice, because nothing has failed. The findings about failed servers state their own effect. */
 export function toleranceFindings(assessment: Assessment, { servers }: InspectedCluster): Finding[] {
-  const { liveness, groups } = assessment
+  const { state, liveness, groups } = assessment
+  if (state === undefined) return []
   // Individual servers may use the same ports as hosts do.
   const mayBeHosts = servers.every(({ kind, vitals }) => kind !== 'config' || (vitals?.startedBy ?? 'run') === 'run')
+  const isOfHosts =
+    mayBeHosts && state.configServers.every((voter) => state.servers.some((replica) => sharesHost(voter, replica)))
   const found = groups.flatMap(({ group, wanted }) => {
     const tolerance = liveness && failureTolerance(liveness, group)
     // The register alone shows a lack of voters, so that finding does not depend on a leader that is new or slow.
     const promised = tolerance?.promised ?? minorityOf(wanted)
     const finding =
-      tooFewVoters(group, promised, assessment, mayBeHosts) ??
-      (tolerance && badPlacement({ group, ...tolerance }, liveness))
+      tooFewVoters(group, promised, assessment, isOfHosts) ??
+      (tolerance && badPlacement({ group, ...tolerance }, assessment, isOfHosts))
     return finding === undefined ? [] : { name: NAME, ...finding, groups: [group], isAdvice: true as const }
   })
-  return mergedAcrossGroups(found)
+  return [...separatedFindings(liveness), ...interruptedResizeFindings(assessment), ...mergedAcrossGroups(found)]
+}
+
+function separatedFindings(liveness: Liveness | undefined): Finding[] {
+  const pairs = liveness === undefined ? [] : separatedHosts(liveness)
+  if (pairs.length === 0) return []
+  const isLimiting = tolerancesOf(liveness).some(({ limit }) => limit === 'reachability')
+  return [
+    {
+      name: 'separated-hosts',
+      cause: `some hosts cannot reach each other: ${pairs.map(listOf).join('; ')}`,
+      effect: 'Only hosts that all reach each other count towards the failure tolerance',
+      next: 'Check the routes and firewalls between them: each host must reach the ports of all other hosts',
+      isAdvice: true,
+      ...(!isLimiting && { isHint: true }),
+    },
+  ]
+}
+
+/** A cluster grows by itself, but only the command takes votes, and it records a first size last. */
+function interruptedResizeFindings({ state, liveness, context }: Assessment): Finding[] {
+  const { size, hasQuorum } = context
+  const voters = state!.configServers.length
+  const isFollowed = Object.values(liveness?.groups ?? {}).some(({ followsSize }) => followsSize === true)
+  if (!hasQuorum || (size === undefined ? !isFollowed : voters <= size)) return []
+  const sign =
+    size === undefined
+      ? 'groups follow a size that is not set'
+      : `the size is ${size}, but ${voters} config servers vote`
+  return [
+    {
+      name: 'size',
+      cause: `a change of the size is incomplete: ${sign}`,
+      effect: 'The cluster does not complete it by itself',
+      ...run(
+        'Unless the command is still running, set the size again',
+        commandOf(context, `size ${size ?? sizeFor(voters)}`),
+      ),
+      isAdvice: true,
+    },
+  ]
 }
 
 type Text = Pick<Finding, 'cause' | 'effect' | 'isHint'> & Remedy
@@ -60,11 +111,10 @@ function tooFewVoters(
   group: GroupName,
   promised: number,
   { state, context }: Assessment,
-  mayBeHosts: boolean,
+  isOfHosts: boolean,
 ): Text | undefined {
   const { configServers, servers } = state!
   const voters = configServers.length
-  const isOfHosts = mayBeHosts && configServers.every((voter) => servers.some((replica) => sharesHost(voter, replica)))
   // Before 0.7.0 a cluster had no size, and never more than three of its hosts got a vote.
   const isUnsized = isOfHosts && context.size === undefined && 2 * promised + 1 <= voters
   const needed = sizeFor(isUnsized ? servers.length : 2 * promised + 1)
@@ -91,7 +141,8 @@ function tooFewVoters(
   }
 }
 
-function badPlacement(tolerance: GroupTolerance, { places = {} }: Liveness): Text | undefined {
+function badPlacement(tolerance: GroupTolerance, assessment: Assessment, isOfHosts: boolean): Text | undefined {
+  const { places = {} } = assessment.liveness!
   const { group, hosts, zones, promised, limit, limitedBy } = tolerance
   const shared = [...new Set(limitedBy.map((id) => hostOfAddress(places[id]!.address)))]
   if (limit === 'shared-host' && hosts < promised && !shared.every(isLoopback))
@@ -107,7 +158,7 @@ function badPlacement(tolerance: GroupTolerance, { places = {} }: Liveness): Tex
     cause: `the hosts are in ${all.size} zones, but one of them has too many of the config servers or members`,
     effect: `Group ${group} does not survive the loss of that zone`,
     isHint: true,
-    ...manually('Spread them over the zones, with "coppice configsvc replace" and "coppice replica replace"'),
+    ...spreadOverZones(group, assessment, isOfHosts),
   }
 }
 
