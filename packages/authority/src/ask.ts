@@ -22,7 +22,14 @@ const PAUSE_MS = 500
  * Requests to these paths carry secrets or the CA's key. They are therefore sent only to a server that presents a
  * config server's certificate.
  */
-const OF_CONFIG_SERVERS: readonly string[] = ['/join', '/dial-back', '/renew', '/authority', '/client-certificate']
+const OF_CONFIG_SERVERS: readonly string[] = [
+  '/join',
+  '/dial-back',
+  '/renew',
+  '/reissue',
+  '/authority',
+  '/client-certificate',
+]
 
 /** An error response from a server. */
 class Refused extends Error {

@@ -1,6 +1,7 @@
 // A config server stores the CA in tls/authority.key and tls/authority.crt below its data directory. Only the server's
 // user can read these files. The order of writes ensures that a reader finds a matching key and certificate at every
 // moment.
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError } from '@coppice/runtime/server'
@@ -35,4 +36,10 @@ export function writeAuthority(dataDir: string, { key, certificates, leftOut }: 
   if (before !== key) replaceSecret(files.key, key + before)
   replaceSecret(files.certificates, certificates)
   if (before !== '' && before !== key) replaceSecret(files.key, key)
+}
+
+/** The certificates go first, because a server does not start if it has them without their key. */
+export function removeAuthority(dataDir: string): void {
+  const { certificates, key, leftOut } = filesBelow(dataDir)
+  for (const file of [certificates, key, leftOut]) rmSync(file, { force: true })
 }

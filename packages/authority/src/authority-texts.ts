@@ -46,8 +46,18 @@ export async function readAuthorityTexts({ key, certificates, leftOut }: Authori
     publicKey: await publicKeyOf(own),
   }
   const roots = [own, ...others].filter((each) => each.issuer === each.subject)
-  const rank = 2 * Number(number) + (own.issuer === own.subject ? 1 : 0)
-  return { texts: { key: fitting, certificates, leftOut }, cluster, signer, roots, rank }
+  return { texts: { key: fitting, certificates, leftOut }, cluster, signer, roots, rank: rankOf(own) }
+}
+
+/** The rank of the CA that has issued a server's chain of certificates, or 0 if that is not the CA of a cluster. */
+export function rankOfChain(chain: string): number {
+  const [, issuer] = certificatesIn(chain)
+  return issuer === undefined ? 0 : rankOf(issuer)
+}
+
+function rankOf({ subject, issuer }: X509Certificate): number {
+  const number = SUBJECT.exec(subject)?.[2]
+  return number === undefined ? 0 : 2 * Number(number) + (issuer === subject ? 1 : 0)
 }
 
 /** The first CA of a cluster. */

@@ -3,8 +3,14 @@
 import type { NodeId } from '@coppice/protocol'
 import { textOfCertificateName, wallMs, type CertificateName } from '@coppice/runtime'
 import { StartupError } from '@coppice/runtime/server'
-import { readAuthority, writeAuthority } from './authority-files.js'
-import { firstAuthority, readAuthorityTexts, type AuthorityTexts, type ReadAuthority } from './authority-texts.js'
+import { readAuthority, removeAuthority, writeAuthority } from './authority-files.js'
+import {
+  firstAuthority,
+  rankOfChain,
+  readAuthorityTexts,
+  type AuthorityTexts,
+  type ReadAuthority,
+} from './authority-texts.js'
 import { clientCertificate, leafCertificate } from './certificates.js'
 import { readNames, withNames } from './names.js'
 import type { X509Certificate } from './node-types.js'
@@ -18,6 +24,8 @@ export class Authority {
   readonly #dataDir: string
   readonly #nowMs: () => number
   #read: ReadAuthority | undefined
+  /** A CA below this rank is known to have been replaced, and signs nothing. */
+  #leastRank = 0
 
   private constructor(dataDir: string, nowMs: () => number, read: ReadAuthority | undefined) {
     this.#dataDir = dataDir
@@ -49,7 +57,23 @@ export class Authority {
 
   /** False until the CA has been replicated from another config server. */
   get ready(): boolean {
-    return this.#read !== undefined
+    return this.#read !== undefined && this.#read.rank >= this.#leastRank
+  }
+
+  /** @internal The rank of the stored CA, even if it has been replaced; undefined if there is none. */
+  get storedRank(): number | undefined {
+    return this.#read?.rank
+  }
+
+  /** @internal Stops using a CA that is older than the issuer of `chain`, the server's own certificate. */
+  requireIssuerOf(chain: string): void {
+    this.#leastRank = rankOfChain(chain)
+  }
+
+  /** @internal Deletes this copy of the CA. */
+  remove(): void {
+    removeAuthority(this.#dataDir)
+    this.#read = undefined
   }
 
   /** Random name of the cluster, as in certificates. */
@@ -64,7 +88,7 @@ export class Authority {
 
   /** @internal The CA, for replication. */
   get texts(): AuthorityTexts | undefined {
-    return this.#read?.texts
+    return this.ready ? this.#known.texts : undefined
   }
 
   /**
@@ -106,7 +130,7 @@ export class Authority {
    * @internal
    */
   leavesOut(id: NodeId): boolean {
-    return this.#known.texts.leftOut.includes(id)
+    return this.#read?.texts.leftOut.includes(id) === true
   }
 
   /** @internal Adopts another config server's CA if it is newer. Throws for the CA of another cluster. */
@@ -121,7 +145,7 @@ export class Authority {
   }
 
   get #known(): ReadAuthority {
-    if (this.#read === undefined)
+    if (this.#read === undefined || !this.ready)
       throw new Error('this config server has not received the CA from another config server yet')
     return this.#read
   }

@@ -2,7 +2,8 @@
 // Each server stores a copy in tls/client-trust.json. Like the additional names, copies merge in any order.
 import { X509Certificate } from 'node:crypto'
 import { dirname, join } from 'node:path'
-import { certificatesIn, makeDirectory } from '@coppice/runtime'
+import type { TrustSource } from '@coppice/protocol/internal/helpers'
+import { certificatesIn, fingerprintOf, makeDirectory } from '@coppice/runtime'
 import { readSecret, replaceSecret, StartupError, type ClientTrust } from '@coppice/runtime/server'
 import { z } from 'zod'
 import { currentNames, mergedNames, type Names } from './names.js'
@@ -62,6 +63,25 @@ export function currentTrust(items: TrustItems): ClientTrust {
   const subjects = inForce(items)
   const cas = subjects.flatMap((each) => (each === REQUIRED ? [] : new X509Certificate(Buffer.from(each, 'base64'))))
   return { cas: cas.join(''), requiresCertificate: subjects.includes(REQUIRED) }
+}
+
+/** @internal The CAs that the flags of this replica named at its last start, as PEM. */
+export function casNamedBy(items: TrustItems, id: string): string {
+  return currentTrust(items.filter(([item]) => sourceOf(item) === id)).cas
+}
+
+/** Says for each part of the trust whether a command has added it, and the flags of which replicas name it. */
+export function trustSources(items: TrustItems): TrustSource[] {
+  const current = currentNames(items)
+  return inForce(items).map((subject) => {
+    const sources = current.filter((item) => subjectOf(item) === subject).map(sourceOf)
+    const ca = subject === REQUIRED ? null : new X509Certificate(Buffer.from(subject, 'base64'))
+    return {
+      ca: ca && { subject: (ca.subject ?? '').replaceAll('\n', ', '), fingerprint: fingerprintOf(ca) },
+      isAdded: sources.includes(ADDED),
+      replicas: sources.filter((source) => source !== ADDED && source !== RESTORED),
+    }
+  })
 }
 
 /** Applies an operator's command, which takes precedence over the flags. */

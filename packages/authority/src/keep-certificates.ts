@@ -1,5 +1,6 @@
 // The certificate management of one server process: it renews its own certificate, and handles the requests of other
 // servers.
+import type { ConfigState } from '@coppice/protocol'
 import type { CertificateName, Credentials } from '@coppice/runtime'
 import { HttpError, jsonEndpoint, router, type OnRequest } from '@coppice/runtime/server'
 import { Authority } from './authority.js'
@@ -10,6 +11,7 @@ import { answering, type Answer } from './http-answers.js'
 import { answerJoin } from './join-answer.js'
 import { exchangeSchema, joinSchema, renewNowSchema, renewSchema } from './messages.js'
 import type { ClusterClient } from './ports.js'
+import { answerReissue, reissueSchema } from './reissue.js'
 import { answerRenew } from './renew-answer.js'
 import { currentNames } from './names.js'
 import { Renewal } from './renewal.js'
@@ -23,6 +25,8 @@ export interface CertificatesOptions {
   readonly cluster: ClusterClient
   /** host:port of config servers, as they are known now. */
   readonly configServers: () => readonly string[]
+  /** A config server's own copy of the register of `main`, once it has one. */
+  readonly register?: (() => ConfigState | undefined) | undefined
   /**
    * Returns the host that the server advertises, or undefined while that host is not known. The server's certificate
    * must be valid for this host.
@@ -49,9 +53,13 @@ export interface KeptCertificates {
 export async function keepCertificates(options: CertificatesOptions): Promise<KeptCertificates> {
   const { dataDir, credentials, configServers, host, log } = options
   const authority = credentials.name.role === 'config' ? await Authority.open(dataDir) : undefined
+  authority?.requireIssuerOf(credentials.chain)
+  const unsubscribe = authority && credentials.onChange(() => authority.requireIssuerOf(credentials.chain))
   const shared = new SharedNames(options)
   const renewal = new Renewal({ credentials, authority, configServers, host, log, names: () => shared.names })
-  const handOver = authority && new HandOver(authority, credentials, configServers)
+  const hasNoVote = (): boolean =>
+    options.register?.()?.configServers.every(({ id }) => id !== credentials.name.id) === true
+  const handOver = authority && new HandOver(authority, { credentials, configServers, hasNoVote, log })
   const answers = {
     ...answersOfAll(options, renewal, shared),
     ...(authority && answersOfConfigServers(options, authority)),
@@ -67,6 +75,7 @@ export async function keepCertificates(options: CertificatesOptions): Promise<Ke
       void shared.catchUp(() => void (renewal.hasNames || renewal.start()))
     },
     close: () => {
+      unsubscribe?.()
       handOver?.close()
       shared.close()
       renewal.close()
@@ -97,7 +106,7 @@ function answersOfAll(
 }
 
 function answersOfConfigServers(
-  { dataDir, credentials, cluster }: CertificatesOptions,
+  { dataDir, credentials, cluster, register }: CertificatesOptions,
   authority: Authority,
 ): Record<string, Answer> {
   return {
@@ -112,9 +121,14 @@ function answersOfConfigServers(
       checkReady(authority)
       return answerRenew(asked, authority)
     }),
+    '/reissue': answering(reissueSchema, (asked, peer) => {
+      checkReady(authority)
+      return answerReissue(asked, peer, authority, register?.())
+    }),
     [CLIENT_CERTIFICATE_PATH]: clientCertificateAnswer(authority),
     '/authority': answering(exchangeSchema, async (asked, peer) => {
       await checkConfigServer(peer, cluster)
+      if (authority.leavesOut(peer!.id)) throw new HttpError(403, `${peer!.id} was excluded when the CA was replaced`)
       if (asked.authority !== null) await authority.adopt(asked.authority)
       return { authority: authority.texts ?? null }
     }),

@@ -5,6 +5,7 @@ import { sign } from 'node:crypto'
 import { clearTimeout, setTimeout, wallMs, type Credentials, type Timer } from '@coppice/runtime'
 import { askFirst, askServer } from './ask.js'
 import type { Authority } from './authority.js'
+import { rankOfChain } from './authority-texts.js'
 import { certificateOf, hostsIn, namesHost } from './certificates.js'
 import { followsNames, type Names } from './names.js'
 import { renewedSchema } from './messages.js'
@@ -123,9 +124,12 @@ export class Renewal {
   }
 
   async #renew(): Promise<void> {
-    const { credentials, authority } = this.#options
+    const { credentials, authority, configServers } = this.#options
     const { key, request } = await newRequest(this.#options.host?.())
-    const renewed = authority?.ready === true ? await this.#byItself(authority, request) : await this.#asked(request)
+    const renewed =
+      authority?.ready === true
+        ? await this.#byItself(authority, request)
+        : await askToRenew(credentials, configServers(), request)
     credentials.replace({ key, ...renewed })
     this.#logOnce(`has a new certificate, which expires on ${dayOf(credentials.notAfterMs)}`)
   }
@@ -138,25 +142,36 @@ export class Renewal {
     }
   }
 
-  /**
-   * Requests a new certificate from a config server. The current certificate is sent in the request body, because it
-   * may have expired and would then fail the TLS handshake.
-   */
-  async #asked(request: string): Promise<{ chain: string; roots: string }> {
-    const { credentials, configServers } = this.#options
-    const certificate = certificateOf(credentials.chain)!.toString()
-    const signature = sign('sha256', Buffer.from(request), String(credentials.contextOptions.key)).toString('base64')
-    const question = { certificate, request, signature }
-    return askFirst(configServers(), (address) =>
-      askServer(address, { ca: credentials.roots }, '/renew', question, renewedSchema),
-    )
-  }
-
   /** Logs a message unless it repeats the last one. */
   #logOnce(message: string): void {
     if (message !== this.#lastLogged) this.#options.log(message)
     this.#lastLogged = message
   }
+}
+
+/**
+ * Requests a new certificate from a config server whose CA has at least this rank. The current certificate is sent in the
+ * request body, because it may have expired and would then fail the TLS handshake.
+ */
+export function askToRenew(
+  credentials: Credentials,
+  configServers: readonly string[],
+  request: string,
+  leastRank = rankOfChain(credentials.chain),
+): Promise<{ chain: string; roots: string }> {
+  const certificate = certificateOf(credentials.chain)!.toString()
+  const signature = sign('sha256', Buffer.from(request), String(credentials.contextOptions.key)).toString('base64')
+  const question = { certificate, request, signature }
+  return askFirst(configServers, async (address) => {
+    const answer = await askServer(address, { ca: credentials.roots }, '/renew', question, renewedSchema)
+    checkNotOlder(address, answer.chain, leastRank)
+    return answer
+  })
+}
+
+/** A config server that has missed a step of a rotation must not take another server back to the old CA. */
+export function checkNotOlder(address: string, chain: string, leastRank: number): void {
+  if (rankOfChain(chain) < leastRank) throw new Error(`${address}: the config server has an outdated CA`)
 }
 
 function dayOf(ms: number): string {

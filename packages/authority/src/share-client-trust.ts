@@ -2,6 +2,7 @@
 // servers when it starts, and then hourly. A config server that learns of a change sends it to every server, until each
 // has answered.
 import type { ConfigState } from '@coppice/protocol'
+import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import { clearTimeout, setTimeout, type Credentials, type Timer } from '@coppice/runtime'
 import { HttpError, jsonEndpoint } from '@coppice/runtime/server'
 import { showsServerCertificate } from '@coppice/runtime/internal/helpers'
@@ -16,6 +17,7 @@ import {
   readClientTrust,
   storeClientTrust,
   trustItemsSchema,
+  trustSources,
   withdrawForFormer,
 } from './client-trust.js'
 import type { TrustItems, TrustPart } from './client-trust.js'
@@ -85,6 +87,7 @@ export interface ClientTrustOptions {
 /** @internal One server's copy of the trust. */
 export class SharedClientTrust implements ChangingClientTrust {
   current: ClientTrust
+  sources: readonly TrustSource[]
   readonly #options: ClientTrustOptions
   readonly #listeners = new Set<() => void>()
   #items: TrustItems
@@ -100,6 +103,7 @@ export class SharedClientTrust implements ChangingClientTrust {
     this.#options = options
     this.#items = this.#withFlags(readClientTrust(options.dataDir))
     this.current = currentTrust(this.#items)
+    this.sources = trustSources(this.#items)
     for (const warning of flagWarnings(this.#items, options.flags, this.#withdrawn)) options.log(warning)
   }
 
@@ -154,6 +158,7 @@ export class SharedClientTrust implements ChangingClientTrust {
   #apply(merged: TrustItems): void {
     this.#items = merged
     this.current = currentTrust(merged)
+    this.sources = trustSources(merged)
     for (const run of [...this.#listeners]) run()
     this.#informed = new Set()
     this.#retryMs = FIRST_RETRY_MS

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Authority, keepCertificates, newRequest } from '@coppice/authority'
 import type { ClusterClient, JoinLine, KeptCertificates, ServerName } from '@coppice/authority'
+import type { ConfigState } from '@coppice/protocol'
 import { Credentials, tokenHash, type Listener } from '@coppice/runtime'
 import { secureTransport } from '@coppice/runtime/server'
 import { afterEach } from 'vitest'
@@ -52,6 +53,8 @@ export class TestCluster implements ClusterClient {
   readonly #looking = new Set<() => void>()
   /** Ids of more servers that the register knows. */
   readonly others: string[] = []
+  /** The config servers' own copy of the register. */
+  register: ConfigState | undefined
 
   static async start(): Promise<TestCluster> {
     const cluster = new TestCluster()
@@ -70,6 +73,7 @@ export class TestCluster implements ClusterClient {
       dataDir,
       credentials,
       cluster: this,
+      register: () => this.register,
       host: () => host,
       configServers: () => this.addresses,
       log: (message) => {

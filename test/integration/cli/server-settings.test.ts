@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { followFlags, storeClientTrust } from '../../../packages/authority/src/client-trust.js'
 import { settingsOf } from '../../../packages/cli/src/base/settings.js'
 import { newMachine } from '../../../packages/cli/src/host/new-machine.js'
 import { placeAt } from '../../../packages/cli/src/host/place.js'
@@ -14,6 +15,7 @@ import { SERVER_SETTINGS } from '../../../packages/cli/src/settings/table.js'
 import { readMachine } from '../../../packages/server/src/host/machine-file.js'
 import { addressesOf } from '../../../packages/server/src/start/options.js'
 import { filesFor } from '../../../scripts/settings-docs.mjs'
+import { TestCa } from '../../conformance/tls-kit.js'
 
 let dir = ''
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), 'coppice-settings-'))))
@@ -62,6 +64,7 @@ test('every setting is passed on to the servers that use it', async () => {
     const read = new Set<unknown>(['logLevel'])
     await optionsOf(
       new Proxy({ backupTo: dir }, { get: (values, name) => read.add(name) && Reflect.get(values, name) }),
+      { id: 'r1', dataDir: dir },
     )
     // This field is no setting. It names the durations that were given without a unit.
     read.delete('unitless')
@@ -167,4 +170,20 @@ test.each(['*', 'localhost:8080', 'https://a.test/shop'])('the origin "%s" is ig
     'https://b.test',
   ])
   expect(write.mock.calls.join()).toContain(`"${item}" is not an origin, and is ignored`)
+})
+
+test('a host starts with the stored CAs of users when their file is gone, but refuses a new name of a missing file', async () => {
+  const [{ pem }, file] = [await TestCa.create(), join(dir, 'users.crt')]
+  const replica = { id: 'r1', dataDir: join(dir, 'r1') }
+  const casAfter = async (line: string, env = {}) =>
+    (await replicaOptionsOf(await start(line, env), replica)).etcdClientCa?.trim()
+  writeFileSync(file, pem)
+  await start(`init --etcd-client-ca ${file}`)
+  rmSync(file)
+  await expect(casAfter('run')).rejects.toThrow('users.crt')
+  storeClientTrust(replica.dataDir, followFlags([], 'r1', { cas: pem }).items)
+  expect(await casAfter('run')).toBe(pem.trim())
+  expect(await casAfter(`run --etcd-client-ca ${file}`)).toBe(pem.trim())
+  expect(await casAfter('run', { COPPICE_ETCD_CLIENT_CA: file })).toBe(pem.trim())
+  await expect(start(`run --etcd-client-ca ${file}.new`)).rejects.toThrow('users.crt.new')
 })

@@ -145,7 +145,7 @@ export class ServerQueries {
     const tookMs = performance.now() - askedAt
     const [security, details] = await Promise.all([
       this.depth === 'roles' ? {} : this.#security(address, status),
-      this.depth === 'full' ? this.#details(server) : {},
+      this.depth === 'full' ? this.#details(server, status) : {},
     ])
     return { askedAt, status, tookMs, ...security, ...details }
   }
@@ -169,18 +169,27 @@ export class ServerQueries {
     }
   }
 
-  async #details(server: KnownServer): Promise<Details> {
+  async #details(server: KnownServer, { role }: ProcessStatus): Promise<Details> {
     const { address, kind } = server
     const events = new ServerEvents(server, this.way)
     const isReplica = kind === 'replica'
-    const [seen, vitals, groups, stats] = await Promise.all([
+    const [seen, vitals, groups, stats, clientTrust] = await Promise.all([
       events.next(false, this.#parts.timeoutMs).catch(() => undefined),
       this.#json<Vitals>(address, '/process', this.way),
       // Only the group that the process was started for knows which other groups the process hosts.
       isReplica ? this.#json<GroupHere[]>(address, '/groups', { ...this.way, group: undefined }) : undefined,
       isReplica && this.way.trust !== undefined ? this.#json<ServerStats>(address, '/stats', this.way) : undefined,
+      role === 'leader' && this.way.trust !== undefined
+        ? this.#json<{ sources?: Details['trustSources'] }>(address, '/client-ca', { ...this.way, group: undefined })
+        : undefined,
     ])
-    return { vitals, groups, stats, ...(seen && { clockAheadMs: events.aheadMs, events: seen.map(withAge) }) }
+    return {
+      vitals,
+      groups,
+      stats,
+      trustSources: clientTrust?.sources,
+      ...(seen && { clockAheadMs: events.aheadMs, events: seen.map(withAge) }),
+    }
   }
 
   /**

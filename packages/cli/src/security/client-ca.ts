@@ -1,4 +1,5 @@
 // Reads the CAs of users from a file, or from a server.
+import { existsSync } from 'node:fs'
 import type { ClientTrust } from '@coppice/runtime/server'
 import type { Settings } from '../base/settings.js'
 import { readKeyFile } from '../base/text-file.js'
@@ -9,6 +10,13 @@ export async function readClientCa(file: string, flag = '--etcd-client-ca'): Pro
   const { checkClientCa } = await import('@coppice/server/internal/security')
   checkClientCa(pem, `${flag}: ${file}`)
   return pem
+}
+
+/** If the file of --etcd-client-ca is gone, returns the CAs that this replica has stored from it, if there are any. */
+export async function storedClientCa(file: string, dataDir: string, id: string): Promise<string | undefined> {
+  if (existsSync(file)) return undefined
+  const { casNamedBy, readClientTrust } = await import('@coppice/authority/internal/helpers')
+  return casNamedBy(readClientTrust(dataDir), id) || undefined
 }
 
 const ASK_TIMEOUT_MS = 5_000

@@ -16,7 +16,7 @@ import { COMMAND_FILE } from '../base/command-file.js'
 import { freePorts } from '../base/free-ports.js'
 import { namesOption } from '../base/options.js'
 import type { Settings } from '../base/settings.js'
-import { readClientCa } from '../security/client-ca.js'
+import { readClientCa, storedClientCa } from '../security/client-ca.js'
 import { argumentsOf, settingFlagsOf, type SettingFlags } from './flags.js'
 import { configOptionsOf } from './server-options.js'
 import { readFlags } from './stored-flags.js'
@@ -39,6 +39,7 @@ export interface HostSettings {
 export async function hostSettingsOf(command: Command, given: Settings, known?: Machine): Promise<HostSettings> {
   const flags = settingFlagsOf(command)
   await check(given, flags)
+  await checkClientCa(given, flags, known)
   const stored = known === undefined ? {} : { ...readFlags(given.data), ...flagsIn(known) }
   const { unset = [] } = command.opts<{ unset?: SettingName[] }>()
   for (const name of unset) delete stored[name]
@@ -88,12 +89,21 @@ async function check(settings: Settings, flags: SettingFlags): Promise<void> {
     await freePorts(bind!, 1).catch((error: Error) => {
       throw new ExitError(EXIT.usage, `--bind: this host cannot listen on ${bind}: ${error.message}`)
     })
-  if (settings.etcdClientCa !== undefined) await readClientCa(settings.etcdClientCa)
   if (flags.mergeables !== undefined && !existsSync(mergeables!))
     throw new ExitError(EXIT.usage, `--mergeables: ${mergeables} does not exist`)
   if (flags.backupTo !== undefined) await (await import('@coppice/server/internal/backup')).checkLocation(backupTo!)
   if (flags.backupEncryptTo !== undefined)
     await (await import('@coppice/server/internal/backup')).encrypterFor(backupEncryptTo!)
+}
+
+/** A unit file may repeat the name of a file that is gone. A new name of a missing file is a mistake. */
+async function checkClientCa({ etcdClientCa, data }: Settings, flags: SettingFlags, known?: Machine): Promise<void> {
+  if (etcdClientCa === undefined) return
+  if (known !== undefined && [undefined, readFlags(data).etcdClientCa].includes(flags.etcdClientCa)) {
+    const { id } = known.replica
+    if ((await storedClientCa(etcdClientCa, join(data, id), id)) !== undefined) return
+  }
+  await readClientCa(etcdClientCa)
 }
 
 function flagsIn({ zone, clockErrorMs, machine, machines, tlsMinVersion }: Partial<Machine>): SettingFlags {

@@ -2,8 +2,10 @@
 import type { ServeConfigOptions, ServeReplicaOptions } from '@coppice/server'
 import { COMMAND_FILE } from '../base/command-file.js'
 import type { Settings } from '../base/settings.js'
-import { readClientCa } from '../security/client-ca.js'
+import { readClientCa, storedClientCa } from '../security/client-ca.js'
 import { BACKUP_EVERY_MS, BACKUP_KEEP, type ServerSettings } from './table.js'
+
+type Replica = Pick<ServeReplicaOptions, 'id' | 'dataDir' | 'logger'>
 
 function commonOptionsOf({ bind, allowOrigin, tlsMinVersion, tlsSan, holdVersion }: ServerSettings) {
   return { bind, allowOrigins: allowOrigin, tlsMinVersion, tlsSan, holdVersion }
@@ -15,6 +17,7 @@ export function configOptionsOf(settings: ServerSettings): Partial<ServeConfigOp
 
 export async function replicaOptionsOf(
   settings: ServerSettings & Pick<Settings, 'unitless'>,
+  replica: Replica,
 ): Promise<Partial<ServeReplicaOptions>> {
   const { mergeables, backupTo } = settings
   return {
@@ -25,7 +28,7 @@ export async function replicaOptionsOf(
     valueCacheBytes: settings.valueCache,
     etcdMetrics: settings.etcdMetrics,
     etcdVersion: settings.etcdVersion,
-    etcdClientCa: settings.etcdClientCa === undefined ? undefined : await readClientCa(settings.etcdClientCa),
+    etcdClientCa: settings.etcdClientCa === undefined ? undefined : await clientCaOf(settings.etcdClientCa, replica),
     etcdClientCertAuth: settings.etcdClientCertAuth,
     mergeables:
       mergeables === undefined
@@ -48,4 +51,11 @@ export async function replicaOptionsOf(
             commandFile: COMMAND_FILE,
           },
   }
+}
+
+async function clientCaOf(file: string, { id, dataDir, logger }: Replica): Promise<string> {
+  const stored = await storedClientCa(file, dataDir, id)
+  if (stored === undefined) return readClientCa(file)
+  logger?.warn(`--etcd-client-ca: ${file} does not exist, so the CAs of the last start stay in force`)
+  return stored
 }

@@ -60,7 +60,7 @@ export async function startConfigServer(options: StartConfigServerOptions): Prom
 export async function hostConfigServer(options: HostConfigServerOptions): Promise<HostedConfigServer> {
   refuseWrong(options)
   const host = new ConfigHost(options)
-  return { ...(await host.life.begin()), chosenVersion: () => host.chosenVersion }
+  return { ...(await host.life.begin()), chosenVersion: () => host.chosenVersion, register: () => host.register }
 }
 
 function refuseWrong(options: Omit<StartConfigServerOptions, 'dataDir'>): void {
@@ -270,6 +270,10 @@ class ConfigHost implements LivingServer {
   #peerAddresses(): string[] {
     const { configServers = [], servers = [] } = this.#usableMain ?? {}
     return [...configServers.filter(({ id }) => id !== this.#options.id), ...servers].map(({ address }) => address)
+  }
+
+  get register(): ConfigState | undefined {
+    return this.#usableMain
   }
 
   get chosenVersion(): number | undefined {

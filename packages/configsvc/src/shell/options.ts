@@ -1,6 +1,6 @@
 // The options and the result types of starting a config server.
 import { advertiseProblem, isEveryInterface, parseHostPort } from '@coppice/protocol'
-import type { ElectionParams, NodeId, Params, Release } from '@coppice/protocol'
+import type { ConfigState, ElectionParams, NodeId, Params, Release } from '@coppice/protocol'
 import type { ServerSupervisor } from '@coppice/lookout'
 import type { Transport } from '@coppice/runtime'
 import type { HostedServer, Logger, RunningServer, ServerStopped } from '@coppice/runtime/server'
@@ -70,6 +70,8 @@ export type ConfigServerStopped = ServerStopped
 export type RunningConfigServer = RunningServer & {
   /** The version of the newest configuration of `main` that this server knows to be chosen, if it knows any. */
   chosenVersion(): number | undefined
+  /** @internal The newest register of `main` that this server has accepted. Reading it needs no quorum. */
+  register?(): ConfigState | undefined
 }
 
 /** @internal A config server that its caller can pause, resume and crash. */

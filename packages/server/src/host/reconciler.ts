@@ -6,11 +6,11 @@ import { needsConfigServer } from '@coppice/protocol/internal/helpers'
 import { askNamedServer } from '../base/ask-server.js'
 import { messageOf } from '../base/exit.js'
 import { note } from '../base/note.js'
+import { HostCertificates } from './certificates.js'
 import { nextStep, sizeOf } from './growth.js'
 import { recordLearned } from './learned-servers.js'
 import { writeMachine } from './machine-file.js'
 import type { Machine, MachineServer } from './machine-file.js'
-import { renewReserve } from './reserve.js'
 import type { MachineServers } from './servers.js'
 
 const GROWING_MS = 1_000
@@ -32,6 +32,8 @@ export class HostReconciler {
   #isCandidate = false
   /** The version of the last configuration in which this host had nothing to do, and when to look again regardless. */
   #done: { readonly version: number; readonly until: number } | undefined
+  /** The version of the configuration at which the certificates of this host were last found usable. */
+  #certifiedAt: number | undefined
 
   constructor(dataDir: string, machine: Machine, servers: MachineServers, admin: AdminClient) {
     this.#dataDir = dataDir
@@ -65,6 +67,8 @@ export class HostReconciler {
     // Each request needs a TLS handshake, which costs as much as several seconds of an idle server.
     const done = this.#done
     if (done !== undefined && done.version === this.#servers.configVersion && performance.now() < done.until) return
+    // This comes first, because outdated certificates may have cost the quorum.
+    const isCertified = await this.#replaceOutdatedCertificates()
     const { state } = await this.#admin.getGroup().catch(async (error: unknown) => {
       // Every config server may have moved since the last look. The leader tells the replica, which keeps its own list.
       await this.#admin.learnFrom(this.#machine.replica.address).catch(() => Promise.reject(error))
@@ -82,7 +86,7 @@ export class HostReconciler {
     if (this.#stopped) return
     this.#isCandidate = step?.do === 'addConfigServer'
     if (step === undefined) {
-      if (settled && known.every(({ address }, i) => address === state.configServers[i]!.address))
+      if (settled && isCertified && known.every(({ address }, i) => address === state.configServers[i]!.address))
         this.#done = { version: state.version, until: performance.now() + UNCHANGED_MS }
       if (!settled && state.servers.length < size)
         this.#logOnce(
@@ -117,18 +121,46 @@ export class HostReconciler {
   }
 
   async #configServerAsNeeded(needed: boolean): Promise<void> {
-    if (!needed && !this.#servers.runsConfigServer) return this.#renewReserve()
-    if (needed === this.#servers.runsConfigServer) return
-    if (needed) await this.#servers.startConfigServer(this.#machine)
-    else await this.#servers.stopConfigServer()
+    if (this.#servers.runsConfigServer) {
+      if (needed) return
+      await this.#servers.stopConfigServer()
+    }
+    const { id } = this.#machine.configServer
+    await this.#withCertificates(`update the standby config server ${id}`, async (certificates, voters) => {
+      try {
+        await certificates.renewStandby(voters)
+      } finally {
+        if (!needed) await certificates.giveUpCa(voters)
+      }
+    })
+    if (needed && !this.#stopped) await this.#servers.startConfigServer(this.#machine)
   }
 
-  async #renewReserve(): Promise<void> {
-    await renewReserve(this.#dataDir, this.#machine).catch((error: Error) => {
-      this.#logOnce(
-        `cannot renew the certificate of the standby config server ${this.#machine.configServer.id}: ${error.message}`,
-      )
-    })
+  /** A rotation reaches every voter, so a running config server is checked only after a change of the configuration. */
+  async #replaceOutdatedCertificates(): Promise<boolean> {
+    const version = this.#servers.configVersion
+    if (version !== undefined && version === this.#certifiedAt) return true
+    const isDone = await this.#withCertificates('replace a certificate of a dropped CA', (certificates, voters) =>
+      certificates.replaceOutdated(voters),
+    )
+    if (isDone) this.#certifiedAt = version
+    return isDone
+  }
+
+  /** Logs a failure, which must not keep the host from its other work. Resolves with whether there was none. */
+  async #withCertificates(
+    what: string,
+    work: (certificates: HostCertificates, voters: readonly string[]) => Promise<void>,
+  ): Promise<boolean> {
+    try {
+      const certificates = HostCertificates.open(this.#dataDir, this.#machine)
+      const voters = this.#machine.configServers.map(({ address }) => address)
+      if (certificates !== undefined) await work(certificates, voters)
+      return true
+    } catch (error) {
+      this.#logOnce(`cannot ${what}: ${messageOf(error)}`)
+      return false
+    }
   }
 
   async #answering(state: GroupView['state']): Promise<NodeId[]> {

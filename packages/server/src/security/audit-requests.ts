@@ -9,6 +9,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
   ['/close', 'tls.enforce'],
   // Each step of a CA rotation asks every server to renew its certificate.
   ['/renew-now', 'ca.rotate'],
+  ['/reissue', 'certificate.renew'],
 ])
 /**
  * Servers request these paths routinely, so only refused requests are recorded here. A successful join is recorded by

@@ -6,7 +6,7 @@ import { isReachable, openTo } from '@coppice/lookout/internal/helpers'
 import type { KeptCertificates } from '@coppice/authority'
 import type { SharedClientTrust } from '@coppice/authority/internal/helpers'
 import type { AdminClient } from '@coppice/clerk'
-import { parseHostPort } from '@coppice/protocol'
+import { parseHostPort, type ConfigState } from '@coppice/protocol'
 import { Credentials, secureDial, type CertificateName, type Transport } from '@coppice/runtime'
 import {
   HttpError,
@@ -47,6 +47,7 @@ interface Running {
   readonly address: string
   readonly advertised?: string | undefined
   readonly configServers?: (() => readonly string[]) | undefined
+  readonly register?: (() => ConfigState | undefined) | undefined
   readonly stopped: Promise<unknown>
 }
 
@@ -151,6 +152,7 @@ export class ServerSecurity {
       credentials,
       cluster,
       configServers,
+      register: () => this.#running?.register?.(),
       addNames: this.#options.tlsSan,
       host: () => this.#host,
       log,
@@ -180,7 +182,10 @@ export class ServerSecurity {
       case DIAL_BACK_PATH:
         return this.#dialBackEndpoint()
       case '/client-ca':
-        return { methods: ['GET'], handle: ({ response }) => sendJson(response, this.#clientTrust) }
+        return {
+          methods: ['GET'],
+          handle: ({ response }) => sendJson(response, { ...this.#clientTrust, sources: this.#trust?.sources }),
+        }
       default:
         return this.#trust?.endpointOf(path)
     }

@@ -124,7 +124,7 @@ Example:
         const { serveReplica } = await import('@coppice/server')
         const { createLogger } = await import('@coppice/runtime/server')
         const common = commonOptions(settings, flags, logger)
-        const options = await replicaOptionsOf(settings)
+        const options = await replicaOptionsOf(settings, common)
         if (settings.config === undefined)
           throw new ExitError(
             EXIT.usage,

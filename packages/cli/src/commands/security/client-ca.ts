@@ -19,7 +19,7 @@ export function addClientCa(certs: Command, credentialsOf: (settings: Settings) 
   certs
     .command('client-ca')
     .description('show or change the CAs whose client certificates identify users of the etcd API')
-    .option('--add <file>', 'trust the CAs in this file')
+    .option('--add <file>', 'trust the CAs in this file, or keep trusting the CA with this fingerprint')
     .option('--remove <ca>', 'stop trusting the CA with this fingerprint, or the CAs in this file')
     .option('--require', "accept a user's password only together with a client certificate")
     .option('--no-require', 'accept a password without a certificate')
@@ -41,7 +41,8 @@ async function changeOrList(settings: Settings, credentials: Credentials, flags:
   const { changeClientTrust } = await import('@coppice/authority/internal/helpers')
   const { certificatesIn, fingerprintOf } = await import('@coppice/runtime')
   const { checkServerIsNoUser } = await import('@coppice/server/internal/security')
-  const added = flags.add === undefined ? '' : await readClientCa(flags.add, '--add')
+  const isKept = flags.add?.startsWith('sha256:') === true
+  const added = flags.add === undefined || isKept ? '' : await readClientCa(flags.add, '--add')
   checkServerIsNoUser(credentials, added, '--add')
   const unwanted =
     flags.remove === undefined
@@ -51,7 +52,10 @@ async function changeOrList(settings: Settings, credentials: Credentials, flags:
         : certificatesIn(await readClientCa(flags.remove, '--remove')).map(fingerprintOf)
   const { state } = await withAdmin(settings, TIMEOUT_MS, (admin) => admin.getGroup())
   const { cas, requiresCertificate, missing } = await changeClientTrust(credentials, state, (trust) => {
-    if (added === '' && unwanted.length === 0 && flags.require === undefined) return undefined
+    if (flags.add === undefined && unwanted.length === 0 && flags.require === undefined) return undefined
+    const kept = certificatesIn(trust.cas).find((ca) => fingerprintOf(ca) === flags.add)
+    if (isKept && kept === undefined)
+      throw new ExitError(EXIT.conditionNotMet, `--add: ${flags.add} is not among the CAs of users: name its file`)
     const removed = certificatesIn(trust.cas).filter((ca) => unwanted.includes(fingerprintOf(ca)))
     if (unwanted.length > 0 && removed.length === 0)
       throw new ExitError(
@@ -59,7 +63,7 @@ async function changeOrList(settings: Settings, credentials: Credentials, flags:
         `--remove: ${flags.remove} is not among the CAs of users, so nothing was changed`,
       )
     return {
-      add: { cas: added, requiresCertificate: flags.require === true },
+      add: { cas: kept?.toString() ?? added, requiresCertificate: flags.require === true },
       remove: { cas: removed.join(''), requiresCertificate: flags.require === false },
     }
   })

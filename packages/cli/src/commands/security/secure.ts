@@ -64,6 +64,7 @@ async function secure(settings: Settings, dataDir: string, had: Credentials | un
   const { Authority } = await import('@coppice/authority')
   const authority =
     had === undefined ? await Authority.create(dataDir, randomBytes(8).toString('hex')) : await Authority.open(dataDir)
+  if (had !== undefined) authority.requireIssuerOf(had.chain)
   await certifyAll(authority, authModes, (id) => note(`${id} now accepts TLS`))
   const credentials = Credentials.open(dataDir)!
   const token = await withAdmin(settings, DEFAULT_TIMEOUT_MS, firstToken)

@@ -4,8 +4,10 @@ import type { InspectedCluster } from '../view/inspection.js'
 import { authModeFindings } from './auth-mode.js'
 import { certificateFindings } from './certificates.js'
 import { clientCertificateFindings } from './client-certificates.js'
+import { storedTrustFindings } from './stored-trust.js'
 
-export function securityFindings({ servers, atMs = 0 }: InspectedCluster): Finding[] {
+export function securityFindings(looked: InspectedCluster): Finding[] {
+  const { servers, atMs = 0 } = looked
   const certificates = servers.flatMap(({ id, certificate }) => (certificate ? { id, ...certificate } : []))
   return [
     ...authModeFindings(
@@ -13,5 +15,6 @@ export function securityFindings({ servers, atMs = 0 }: InspectedCluster): Findi
     ),
     ...certificateFindings(certificates, atMs),
     ...clientCertificateFindings(servers.flatMap(({ stats }) => stats ?? [])),
+    ...storedTrustFindings(looked),
   ]
 }

@@ -11,6 +11,7 @@ import type {
   StrandedReport,
   CopiedStore,
 } from '@coppice/protocol'
+import type { TrustSource } from '@coppice/protocol/internal/helpers'
 import type { PeerLink } from '@coppice/runtime/server'
 import type { LoggedEvent } from '../../events/event-messages.js'
 import type { BackupStatus, ServerStats } from '../../metrics/stats.js'
@@ -99,6 +100,8 @@ export interface InspectedServer {
   readonly lacking?: number | undefined
   /** The end of the certificate that the server presents, and the fingerprints of the CAs in its chain. */
   readonly certificate?: { readonly endsMs: number; readonly cas: readonly string[] } | undefined
+  /** @internal Why the cluster trusts each CA of users. Only the config leader is asked. */
+  readonly trustSources?: readonly TrustSource[] | undefined
   readonly stats?: Pick<ServerStats, 'atMs' | 'clientCertificates'> | undefined
   /** How far the server's clock is ahead of the inspecting host's clock, in ms. */
   readonly clockAheadMs?: number | undefined

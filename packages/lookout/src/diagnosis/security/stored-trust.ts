@@ -1,0 +1,31 @@
+// Finds requirements for the certificates of users that are in force although no present host or command names them.
+import { listOf, type Finding } from '../finding.js'
+import type { InspectedCluster } from '../view/inspection.js'
+
+export function storedTrustFindings({ state, servers, liveness, options = '' }: InspectedCluster): Finding[] {
+  // Only the config leader's view has the replicas of all groups.
+  if (state === undefined || liveness?.places === undefined) return []
+  const present = Object.keys(liveness.places)
+  const isOnHost = /(^| )--data /.test(options)
+  const commandFor = (flags: string): string => `coppice certs client-ca ${flags} ${isOnHost ? options : '--data DIR'}`
+  const sources = servers.find(({ trustSources }) => trustSources !== undefined)?.trustSources ?? []
+  return sources
+    .filter(({ isAdded, replicas }) => !isAdded && !replicas.some((id) => present.includes(id)))
+    .map(({ ca, replicas }) => {
+      const what = ca
+        ? `the CA ${JSON.stringify(ca.subject)} is trusted for users`
+        : 'passwords need a client certificate'
+      const origin = replicas.length === 0 ? 'a restored backup' : `the former ${listOf(replicas)}`
+      const keep = commandFor(ca ? `--add ${ca.fingerprint}` : '--require')
+      const end = commandFor(ca ? `--remove ${ca.fingerprint}` : '--no-require')
+      return {
+        name: 'stored-trust',
+        cause: `${what}, but no present host or command says so: the setting comes from ${origin}`,
+        effect: ca ? 'Whoever has the key of that CA can act as any user of the etcd API' : '',
+        next: `To keep it, run on a host of the cluster: "${keep}". To end it: "${end}"`,
+        isAdvice: true,
+        // A restore is meant to bring the trust back.
+        ...(replicas.length === 0 && { isHint: true }),
+      }
+    })
+}

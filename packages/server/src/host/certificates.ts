@@ -1,0 +1,45 @@
+// Does for the certificates of a host's servers what those servers cannot do themselves.
+import { join } from 'node:path'
+import { Credentials } from '@coppice/runtime'
+import { note } from '../base/note.js'
+import type { Machine } from './machine-file.js'
+
+export class HostCertificates {
+  readonly #configDir: string
+  readonly #config: Credentials
+  readonly #replica: Credentials
+
+  private constructor(configDir: string, config: Credentials, replica: Credentials) {
+    this.#configDir = configDir
+    this.#config = config
+    this.#replica = replica
+  }
+
+  /** Returns undefined for a host without certificates. */
+  static open(dataDir: string, machine: Machine): HostCertificates | undefined {
+    const configDir = join(dataDir, machine.configServer.id)
+    const [config, replica] = [Credentials.open(configDir), Credentials.open(join(dataDir, machine.replica.id))]
+    return config && replica && new HostCertificates(configDir, config, replica)
+  }
+
+  /** A server with a certificate of a dropped CA is refused everywhere. */
+  async replaceOutdated(voters: readonly string[]): Promise<void> {
+    if (this.#config.roots === this.#replica.roots) return
+    const { reissueOutdated } = await import('@coppice/authority/internal/helpers')
+    if (await reissueOutdated(this.#config, this.#replica, voters))
+      note('a certificate of a dropped CA has been replaced on this host')
+  }
+
+  /** A config server on standby does not run, but must have a valid certificate when it is started. */
+  async renewStandby(voters: readonly string[]): Promise<void> {
+    const { renewIdle } = await import('@coppice/authority')
+    await renewIdle(this.#config, this.#replica, voters)
+  }
+
+  /** Only voters hold the key of the CA. */
+  async giveUpCa(voters: readonly string[]): Promise<void> {
+    const { Authority } = await import('@coppice/authority')
+    const { giveUpAuthority } = await import('@coppice/authority/internal/helpers')
+    await giveUpAuthority(await Authority.open(this.#configDir), this.#replica, voters)
+  }
+}

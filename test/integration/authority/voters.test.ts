@@ -1,0 +1,101 @@
+// No server signs with a CA that it does not trust, and only voters hold the CA's key.
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { askServer, Authority, newRequest, readAuthority, replaceAuthority, writeAuthority } from '@coppice/authority'
+import { giveUpAuthority, reissueOutdated } from '@coppice/authority/internal/helpers'
+import { Credentials } from '@coppice/runtime'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { exchange } from '../../../packages/authority/src/hand-over.js'
+import { askToRenew } from '../../../packages/authority/src/renewal.js'
+import { until } from '../../kit/index.mjs'
+import { equip, TestCluster } from './kit.js'
+
+async function start() {
+  const cluster = await TestCluster.start()
+  const first = cluster.configServers[0]!
+  return {
+    cluster,
+    first,
+    oldCa: readAuthority(first.dataDir)!,
+    newServer: async (id: string) =>
+      equip(await Authority.open(first.dataDir), { role: id.startsWith('c') ? 'config' : 'replica', id }),
+    async rotate(steps: readonly ('begin' | 'drop-old')[] = ['begin', 'drop-old'], without: string[] = []) {
+      for (const step of steps)
+        await replaceAuthority(first.credentials, (await cluster.getGroup()).state, { do: step, without }, () => {})
+    },
+  }
+}
+
+test('a returning voter signs nothing with the dropped CA, and gets the current one', async () => {
+  const { cluster, first, oldCa, newServer, rotate } = await start()
+  await rotate()
+  const dataDir = await newServer('c2')
+  writeAuthority(dataDir, oldCa)
+  const returning = await cluster.run(dataDir, false)
+  await askServer(returning.listener.address, { credentials: first.credentials }, '/renew-now', {}, z.object({}))
+  expect(returning.credentials.roots).toBe(first.credentials.roots)
+  cluster.configServers.push(returning)
+  await until('current CA', () => readAuthority(dataDir)?.key === readAuthority(first.dataDir)!.key)
+})
+
+test('a server takes no certificate from a config server that has missed a step of the rotation', async () => {
+  const { cluster, first, newServer, rotate } = await start()
+  await rotate(['begin'])
+  const dataDir = await newServer('c2')
+  writeAuthority(dataDir, readAuthority(first.dataDir)!)
+  const behind = await cluster.run(dataDir, false)
+  await rotate(['drop-old'])
+  const addresses = [behind.listener.address, ...cluster.addresses]
+  const { roots } = await askToRenew(first.credentials, addresses, (await newRequest()).request)
+  expect(roots).toBe(first.credentials.roots)
+})
+
+test('a config server that loses its vote deletes the CA', async () => {
+  const { cluster, newServer } = await start()
+  const { dataDir } = await cluster.run(await newServer('c2'))
+  await until('copy of the CA', () => readAuthority(dataDir))
+  cluster.configServers.pop()
+  cluster.register = (await cluster.getGroup()).state
+  await until('deletion', () => readdirSync(join(dataDir, 'tls')).every((name) => !name.startsWith('authority')))
+})
+
+test('the last copy of the CA stays until the voter that has replaced its server has fetched it', async () => {
+  const { cluster, first, oldCa, newServer } = await start()
+  const second = await cluster.run(await newServer('c2'), false)
+  const giveUp = async () =>
+    giveUpAuthority(await Authority.open(first.dataDir), first.credentials, [second.listener.address])
+  await expect(giveUp()).rejects.toThrow('has not received the CA')
+  cluster.configServers.splice(0, 1, second)
+  expect(await until('copy of the CA', () => readAuthority(second.dataDir))).toEqual(oldCa)
+  await giveUp()
+  expect(readAuthority(first.dataDir)).toBeUndefined()
+})
+
+test('an excluded voter cannot fetch the new CA', async () => {
+  const { cluster, first, newServer, rotate } = await start()
+  const { credentials } = await cluster.run(await newServer('c2'))
+  await rotate(['begin'], ['c2'])
+  await expect(exchange(first.listener.address, credentials, null)).rejects.toThrow('c2 was excluded')
+})
+
+test("a replica gets a certificate for its own host's config server that has missed a rotation, and for no other", async () => {
+  const { cluster, first, newServer, rotate } = await start()
+  const outdated = new Map<string, Credentials>()
+  for (const id of ['c1', 'c2', 'c3', 'c4']) outdated.set(id, Credentials.open(await newServer(id))!)
+  await rotate(undefined, ['c3'])
+  const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: `${id}.test:7111` }))
+  cluster.register = { ...(await cluster.getGroup()).state, servers }
+  const reissue = async (id: string, by: string) =>
+    reissueOutdated(outdated.get(id)!, Credentials.open(await newServer(by))!, cluster.addresses)
+  // c1 votes on another host than that of r1, and r4 is not registered.
+  for (const [id, by] of [
+    ['c1', 'r1'],
+    ['c2', 'r3'],
+    ['c4', 'r4'],
+  ] as const)
+    await expect(reissue(id, by)).rejects.toThrow('are not the servers of one host')
+  await expect(reissue('c3', 'r3')).rejects.toThrow('c3 was excluded')
+  expect([await reissue('c2', 'r2'), await reissue('c2', 'r2')]).toEqual([true, false])
+  expect(outdated.get('c2')).toMatchObject({ roots: first.credentials.roots, name: { role: 'config', id: 'c2' } })
+})
