@@ -3,9 +3,9 @@
 import { cpSync, readdirSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { Cluster } from '../../kit/cluster.mjs'
-import { COMMAND } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
+import { FixtureReplicas } from './fixture-replicas.mjs'
 import { Model, valueOf } from './model.mjs'
 import { NAMES } from './operations.mjs'
 
@@ -15,11 +15,11 @@ const BLOCK_BYTES = 300_000
 
 /** The history to keep, and the megabytes of overwritten values after each of the three sets of keys. */
 const LAYOUTS = {
-  small: { history: '64MiB', garbage: [0, 0, 0] },
+  small: { historyMib: 64, garbage: [0, 0, 0] },
   /** A file of the journal covers 16 MiB, and an overwrite counts twice. */
-  longHistory: { history: '64MiB', garbage: [9, 9, 0] },
+  longHistory: { historyMib: 64, garbage: [9, 9, 0] },
   /** Values are reclaimed only when the newest 40 MiB of changes no longer include them. */
-  rewritten: { history: '4MiB', garbage: [0, 0, 80] },
+  rewritten: { historyMib: 4, garbage: [0, 0, 80] },
 }
 
 export const keysOf = (name) => [0, 1, 2].map((n) => `${name}/${n}`)
@@ -33,23 +33,21 @@ export class Fixture {
   }
 
   static async create(layout, seed) {
-    const script = join(import.meta.dirname, 'fixture-replica.mjs')
+    const { historyMib } = LAYOUTS[layout]
     const cluster = await Cluster.start({
       configServers: 1,
       replicas: 3,
-      scripts: { r1: script, r2: script, r3: script },
-      replicaFlags: ['--value-cache', '0', '--history', LAYOUTS[layout].history],
+      replicaFlags: ['--value-cache', '0', '--history', `${historyMib}MiB`],
     })
     try {
       const fixture = new Fixture(cluster)
-      await fixture.#write(layout, seeded(seed))
-      await fixture.killAll()
+      const replicas = new FixtureReplicas(cluster, historyMib * 2 ** 20)
+      await fixture.#write(replicas, layout, seeded(seed)).finally(() => replicas.stop())
       for (const server of cluster.processes)
         cpSync(server.dataDir, fixture.savedDirOf(server), {
           recursive: true,
           filter: (path) => !statSync(path).isSocket(),
         })
-      for (const replica of cluster.replicas) replica.command.splice(0, 1, COMMAND, 'server', 'replica')
       return fixture
     } catch (error) {
       await cluster.stop()
@@ -74,7 +72,8 @@ export class Fixture {
     }
   }
 
-  async #write(layout, random) {
+  async #write(replicas, layout, random) {
+    await replicas.restart()
     const { cluster, model } = this
     const db = await cluster.connect()
     // The reply of the range delete is too large to be stored.
@@ -101,7 +100,7 @@ export class Fixture {
       if (layout === 'rewritten' && megabytes > 0)
         for (const { dataDir } of cluster.replicas)
           await until('rewritten file', () => readdirSync(join(dataDir, 'values')).some(isRewritten))
-      await this.#restart()
+      await replicas.restart()
     }
     await put('before the overwrites')
     model.beforeOverwrites = model.writes.at(-1).version
@@ -110,7 +109,7 @@ export class Fixture {
     await put('end of a block', BLOCK_BYTES)
     await put('next block')
     await this.#snapshot(db)
-    await this.#restart()
+    await replicas.restart()
     for (const key of keysOf('lost')) await put(key)
     await this.#snapshot(db)
     await db.close()
@@ -126,14 +125,5 @@ export class Fixture {
       await db.kv.put('small', 'x'.repeat(MB / 2), { ifAbsent: true })
       return this.cluster.replicas.every(hasSnapshot)
     })
-  }
-
-  /** The config server starts last, so that no member is left out and then copies the state into other files. */
-  async #restart() {
-    const { cluster } = this
-    await this.killAll()
-    await Promise.all(cluster.replicas.map((replica) => replica.start()))
-    await cluster.configServers[0].start()
-    await cluster.whole()
   }
 }
