@@ -33,7 +33,7 @@ test('the dashboard may load only its own files, and cannot be framed', async ()
   // A proxy may serve the page below a path of its own.
   expect(named.filter((path) => path.startsWith('/'))).toEqual([])
   const own = [FILES, join(FILES, '../dist/browser')]
-    .flatMap((each) => readdirSync(each))
+    .flatMap((each) => readdirSync(each, { recursive: true, encoding: 'utf8' }))
     .filter((name) => /\.(js|css|svg)$/.test(name))
   for (const path of [...named, ...own.map((name) => `/page/${name}`), '/page/uplot.js']) {
     const file = await fetch(new URL(path, origin))
@@ -42,8 +42,26 @@ test('the dashboard may load only its own files, and cannot be framed', async ()
   }
 })
 
+test('every module that the page imports is served', async () => {
+  const urls = new Set([`${origin}/page/main.js`])
+  for (const url of urls) {
+    const file = await fetch(url)
+    expect([url, file.status]).toEqual([url, 200])
+    for (const [, path] of (await file.text()).matchAll(/^import .*'(.+)';$/gm)) urls.add(new URL(path!, url).href)
+  }
+  expect(urls).toContain(`${origin}/page/uplot.js`)
+})
+
 test('no file outside the dashboard is served', async () => {
-  for (const path of ['/page/', '/page/index.html', '/page/..%2fpackage.json', '/page/nothing.js', '/page/a/b.js'])
+  for (const path of [
+    '/page/',
+    '/page/index.html',
+    '/page/..%2fpackage.json',
+    '/page/nothing.js',
+    '/page/a/b.js',
+    '/page/base/..%2f..%2findex.js',
+    '/page//main.js',
+  ])
     expect([path, (await fetch(origin + path)).status]).toEqual([path, 404])
 })
 

@@ -12,7 +12,8 @@ const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml',
 }
-const NAME = /^[a-z-]{1,64}\.(js|css|svg)$/
+/** A name has at most one folder. It has no dot before its extension, so it cannot leave the dashboard's files. */
+const NAME = /^([a-z]{1,64}\/)?[a-z-]{1,64}\.(js|css|svg)$/
 
 /** @internal A file and its media type. */
 export interface Asset {

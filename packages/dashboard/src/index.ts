@@ -1,4 +1,4 @@
 // What a server needs in order to serve the dashboard: its files, and the types of the messages that it expects.
 export { readAsset, readStartPage, type Asset } from './assets.js'
-export type { KeyAction, KeyAnswers, Rights } from './browser/keys-api.js'
-export type { ClusterLook, ClusterUpdate } from './browser/cluster-api.js'
+export type { KeyAction, KeyAnswers, Rights } from './browser/api/keys-api.js'
+export type { ClusterLook, ClusterUpdate } from './browser/api/cluster-api.js'

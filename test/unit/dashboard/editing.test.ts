@@ -8,7 +8,7 @@ import {
   problemOf,
   render,
   textOf,
-} from '../../../packages/dashboard/src/browser/value-text.js'
+} from '../../../packages/dashboard/src/browser/base/value-text.js'
 import fc from '../seeded-fast-check.js'
 
 function saved(stored: string, edit: (shown: string) => string): string {

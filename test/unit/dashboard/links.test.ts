@@ -1,7 +1,7 @@
 // The addresses of the dashboard's views.
 import { expect, test } from 'vitest'
-import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/links.js'
-import { hexOf } from '../../../packages/dashboard/src/browser/value-text.js'
+import { addressOf, foldersOf, linkTo } from '../../../packages/dashboard/src/browser/base/links.js'
+import { hexOf } from '../../../packages/dashboard/src/browser/base/value-text.js'
 import fc from '../seeded-fast-check.js'
 
 test('every key has a link that leads back to it', () => {

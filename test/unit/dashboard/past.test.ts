@@ -1,6 +1,13 @@
 // What the charts of the page make of the rows that servers have noted.
 import { expect, test } from 'vitest'
-import { growth, isolatedPoints, Past, rate, SPANS, type Line } from '../../../packages/dashboard/src/browser/past.js'
+import {
+  growth,
+  isolatedPoints,
+  Past,
+  rate,
+  SPANS,
+  type Line,
+} from '../../../packages/dashboard/src/browser/charts/past.js'
 
 const START_MS = 1_800_000_000_000
 const columns = ['atMs', 'isPrimary', 'writes']

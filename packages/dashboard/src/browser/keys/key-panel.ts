@@ -1,13 +1,13 @@
 // The view of one key: its live value, its lifetime and its history. Every change names the version that the viewer has
 // seen, so it never overwrites a write that the viewer has not seen.
-import { button, byId, list, make, onClick, report, say, showFacts } from './dom.js'
-import type { KeyAction, KeyAnswers } from './keys-api.js'
-import { linkTo, type Address } from './links.js'
-import { ask, change, poller } from './requests.js'
-import { may, whyUnreadable } from './rights.js'
-import { bytes, duration } from './text.js'
+import { button, byId, list, make, onClick, report, say, showFacts } from '../base/dom.js'
+import type { KeyAction, KeyAnswers } from '../api/keys-api.js'
+import { linkTo, type Address } from '../base/links.js'
+import { ask, change, poller } from '../base/requests.js'
+import { may, whyUnreadable } from '../base/rights.js'
+import { bytes, duration } from '../base/text.js'
 import { draftOf, ValueEditor, type Draft } from './value-editor.js'
-import { hexOf, isText, labelOf, textOf } from './value-text.js'
+import { hexOf, isText, labelOf, textOf } from '../base/value-text.js'
 
 const HISTORY_PAGE = 10
 /** Stands for a key that is being created. No key is empty. */

@@ -1,10 +1,10 @@
 // The keys and folders under a prefix, one page at a time.
-import { byId, list, make, onClick, say } from './dom.js'
-import type { KeyAnswers } from './keys-api.js'
-import { foldersOf, linkTo, type Address } from './links.js'
-import { ask, poller } from './requests.js'
-import { coveredWithin, may, whyUnreadable } from './rights.js'
-import { hexOf, labelOf, textOf } from './value-text.js'
+import { byId, list, make, onClick, say } from '../base/dom.js'
+import type { KeyAnswers } from '../api/keys-api.js'
+import { foldersOf, linkTo, type Address } from '../base/links.js'
+import { ask, poller } from '../base/requests.js'
+import { coveredWithin, may, whyUnreadable } from '../base/rights.js'
+import { hexOf, labelOf, textOf } from '../base/value-text.js'
 
 const input = byId<HTMLInputElement>('key-prefix')
 const create = byId<HTMLAnchorElement>('key-create')

@@ -1,7 +1,7 @@
 // The list of epochs, each with its write pause.
-import type { ClusterLook } from './cluster-api.js'
-import { byId, list, make, say } from './dom.js'
-import { duration, moment, names } from './text.js'
+import type { ClusterLook } from '../api/cluster-api.js'
+import { byId, list, make, say } from '../base/dom.js'
+import { duration, moment, names } from '../base/text.js'
 
 const box = byId('epochs')
 /** Users do not notice a shorter pause. */

@@ -1,9 +1,9 @@
 // The recent events of all servers, newest first.
-import type { ClusterUpdate, SeenEvent } from './cluster-api.js'
-import { byId, list, make } from './dom.js'
-import { linkTo, type Address } from './links.js'
-import { moment } from './text.js'
-import { hexOf, textOf } from './value-text.js'
+import type { ClusterUpdate, SeenEvent } from '../api/cluster-api.js'
+import { byId, list, make } from '../base/dom.js'
+import { linkTo, type Address } from '../base/links.js'
+import { moment } from '../base/text.js'
+import { hexOf, textOf } from '../base/value-text.js'
 
 const MAX_ENTRIES = 500
 const filter = byId<HTMLInputElement>('event-filter')

@@ -1,10 +1,10 @@
 // The view of a user-defined machine's pending timers, calls and effects.
-import { offer } from './actions.js'
-import { byId } from './dom.js'
-import type { Listing } from './locks-api.js'
-import { get, poller, post, urlOf } from './requests.js'
+import { offer } from '../base/actions.js'
+import { byId } from '../base/dom.js'
+import type { Listing } from '../api/locks-api.js'
+import { get, poller, post, urlOf } from '../base/requests.js'
 import { table, TABLE_POLL_MS } from './table.js'
-import { count } from './text.js'
+import { count } from '../base/text.js'
 
 interface Work {
   readonly id: string

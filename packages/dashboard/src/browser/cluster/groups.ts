@@ -1,7 +1,7 @@
 // One row for each group of the cluster, with a link to that group's dashboard.
-import type { ClusterLook } from './cluster-api.js'
-import { byId, list, make, say } from './dom.js'
-import { names } from './text.js'
+import type { ClusterLook } from '../api/cluster-api.js'
+import { byId, list, make, say } from '../base/dom.js'
+import { names } from '../base/text.js'
 
 const table = byId<HTMLTableElement>('groups')
 

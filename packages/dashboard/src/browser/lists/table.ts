@@ -1,6 +1,6 @@
 // A table that shows a list from a replica, and keeps its rows across updates.
-import { byId, list, make, say } from './dom.js'
-import type { Listing } from './locks-api.js'
+import { byId, list, make, say } from '../base/dom.js'
+import type { Listing } from '../api/locks-api.js'
 
 /** The tables are refreshed at this interval, in ms. */
 export const TABLE_POLL_MS = 2_000

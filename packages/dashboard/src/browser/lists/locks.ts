@@ -1,12 +1,12 @@
 // The view of locks, semaphores and sessions.
-import { button, byId, list, make, report, say } from './dom.js'
-import { linkTo, type Address } from './links.js'
-import type { Listing, LockEntry, SessionEntry } from './locks-api.js'
-import { change, get, poller } from './requests.js'
-import { coveredWithin, covers, may } from './rights.js'
+import { button, byId, list, make, report, say } from '../base/dom.js'
+import { linkTo, type Address } from '../base/links.js'
+import type { Listing, LockEntry, SessionEntry } from '../api/locks-api.js'
+import { change, get, poller } from '../base/requests.js'
+import { coveredWithin, covers, may } from '../base/rights.js'
 import { table, TABLE_POLL_MS } from './table.js'
-import { count, duration } from './text.js'
-import { hexOf, labelOf, textOf } from './value-text.js'
+import { count, duration } from '../base/text.js'
+import { hexOf, labelOf, textOf } from '../base/value-text.js'
 
 const input = byId<HTMLInputElement>('prefix')
 const done = byId('lock-done')

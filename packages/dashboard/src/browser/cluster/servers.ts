@@ -1,9 +1,9 @@
 // One row for each server, with its role and its replication lag.
-import type { ClusterLook, ClusterUpdate, SeenServer } from './cluster-api.js'
-import { byId, list, make, report, say } from './dom.js'
-import { bytes, count, duration } from './text.js'
-import { offer, type Action } from './actions.js'
-import { post, urlOf } from './requests.js'
+import type { ClusterLook, ClusterUpdate, SeenServer } from '../api/cluster-api.js'
+import { byId, list, make, report, say } from '../base/dom.js'
+import { bytes, count, duration } from '../base/text.js'
+import { offer, type Action } from '../base/actions.js'
+import { post, urlOf } from '../base/requests.js'
 import { isStillTrue, type ServerAction } from './server-notice.js'
 
 const table = byId<HTMLTableElement>('servers')
