@@ -17,7 +17,7 @@ import type {
 } from '@coppice/protocol'
 import { JOIN_TIMEOUT_MS, MAX_CONFIG_SERVERS, MAX_FORMER_CONFIG_SERVERS } from './tuning.js'
 import { withResult } from './group/operators.js'
-import type { Asker } from './group/operators.js'
+import type { Asker } from './group/pending-admin.js'
 import type { ConfigOptions } from './io.js'
 import type { Outbox } from './outbox.js'
 import type { Electorate } from './register/electorate.js'

@@ -4,15 +4,11 @@
 import { assert, backoffMs, configurationOf, firstStoreOf, unreachable } from '@coppice/protocol'
 import type {
   AdminResult,
-  Ballot,
-  ClusterSize,
-  ConfigState,
   ConnectionId,
   GroupStats,
   GroupLiveness,
   Millis,
   NodeId,
-  Release,
   ReplicaToConfig,
   Report,
   Sender,
@@ -32,11 +28,10 @@ import type {
 } from '../attempt/attempt.js'
 import { reconfigure } from '../attempt/reconfigure.js'
 import { MAX_SERVERS, RETRY_MAX_MS, RETRY_MIN_MS, UNKNOWN_STORE_LOG_MS } from '../tuning.js'
+import type { ControllerHost } from './controller-host.js'
 import { groupIsFull } from './cures.js'
 import { Detector } from '../liveness/detector.js'
 import { hasEnded } from './ended.js'
-import type { IdlePace } from '../liveness/idle-pace.js'
-import type { Judge } from '../liveness/evidence.js'
 import { Leases } from '../liveness/leases.js'
 import { MeasuredLines } from './measured-lines.js'
 import { Operators } from './operators.js'
@@ -45,9 +40,8 @@ import { Pauses } from '../liveness/pauses.js'
 import type { MeasuredPauses } from '../liveness/pauses.js'
 import { nextPlan } from './planner.js'
 import type { Planned, Situation } from './plan.js'
-import type { Processes, Voucher } from '../liveness/processes.js'
+import type { Voucher } from '../liveness/processes.js'
 import { SlowServers } from './slow-servers.js'
-import type { Outbox } from '../outbox.js'
 import type { Done, Mutate } from '../register/proposer.js'
 import { register, registrationOf, refuseOtherHistory } from './registration.js'
 import { withRestoredStart } from '../register/restored-start.js'
@@ -55,26 +49,6 @@ import { interruptionOf } from './interruption.js'
 import { isHistoryNeeded } from './history-holders.js'
 import { statsOf, livenessOf } from './overview.js'
 import { cannotDoWithout, failoverTrigger, leavers } from './triggers.js'
-
-export interface ControllerHost extends Judge {
-  readonly id: NodeId
-  readonly ballot: Ballot
-  readonly electedAt: Millis
-  /** The group's newest chosen register value. This leader has already completed its recommit (P3). */
-  readonly chosen: ConfigState
-  update(mutate: Mutate, done: Done): void
-  /** The size of the cluster, if one is set. */
-  readonly size: ClusterSize | undefined
-  /** The config servers that are known to lack this protocol version. */
-  votersBefore(protocol: number): readonly NodeId[]
-  readonly holdVersion?: Release | undefined
-  /** The liveness of the server processes, shared by all groups. */
-  readonly processes: Processes
-  readonly pace: Pick<IdlePace, 'defer'>
-  /** P4: calls `run` once a quorum has confirmed this server's leadership, in a round that began after this call. */
-  afterRound(run: () => void): void
-  readonly out: Outbox
-}
 
 interface Running {
   readonly plan: AttemptPlan

@@ -2,49 +2,14 @@
 // every client that submitted the request, and is stored in the register under the request's id.
 import { holdRefusal, readsTimeoutBounds, MAX_ADMIN_RESULTS, withTimeouts } from '@coppice/protocol'
 import { DEFAULT_GROUP, SIZE_PROTOCOL, TIMEOUTS_PROTOCOL } from '@coppice/protocol'
-import type {
-  AdminResult,
-  Affinity,
-  ClientToConfig,
-  ClusterSize,
-  ConfigState,
-  ConnectionId,
-  NodeId,
-  TimeoutsChange,
-} from '@coppice/protocol'
+import type { AdminResult, ClientToConfig, ClusterSize, ConfigState, ConnectionId, NodeId } from '@coppice/protocol'
 import { MAX_WAITING_ADMINS, OPERATOR_TRIES } from '../tuning.js'
-import type { ControllerHost } from './controller.js'
+import type { ControllerHost } from './controller-host.js'
 import { ended } from './ended.js'
+import type { Asker, PendingAdmin } from './pending-admin.js'
 import { agreesWithSize, following } from './size.js'
 
 export type AdminRequest = Extract<ClientToConfig, { kind: 'admin' }>
-
-/** A client that waits for the result. */
-export interface Asker {
-  readonly connection: ConnectionId
-  readonly requestId: number
-}
-
-/** A request that this leader has accepted and not yet answered. */
-export interface PendingAdmin {
-  readonly adminId: string
-  readonly to: readonly NodeId[]
-  /** True if `to` names only the next primary, and the set of members does not change. */
-  readonly handover: boolean
-  /** The affinity mode to set. A request with this field changes nothing else. */
-  readonly affinity: Affinity['mode'] | undefined
-  /** The timeouts to set. A request with this field changes nothing else. */
-  readonly timeouts: TimeoutsChange | undefined
-  /** The size of the cluster, which the group is to follow. A request with this field changes nothing else. */
-  readonly size: ClusterSize | undefined
-  /** Whether to remove the group. A request with this field changes nothing else. */
-  readonly remove: boolean
-  /** Lost replicas to remove from the register. A request with this field changes nothing else. */
-  readonly unregister: readonly NodeId[] | undefined
-  readonly askers: Asker[]
-  /** The number of times that a failover has interrupted the request. */
-  overtaken: number
-}
 
 export class Operators {
   readonly #host: ControllerHost

@@ -3,7 +3,7 @@ import type { AdminResult, ClusterSize, ConfigState, Millis, NodeId } from '@cop
 import type { AttemptPlan } from '../attempt/attempt.js'
 import type { Detector } from '../liveness/detector.js'
 import type { PrimaryAffinity } from './affinity.js'
-import type { PendingAdmin } from './operators.js'
+import type { PendingAdmin } from './pending-admin.js'
 import type { Probation } from './probation.js'
 import type { SlowServers } from './slow-servers.js'
 

@@ -1,0 +1,27 @@
+// What the config leader provides to the controller of one group and to its parts.
+import type { Ballot, ClusterSize, ConfigState, Millis, NodeId, Release } from '@coppice/protocol'
+import type { Judge } from '../liveness/evidence.js'
+import type { IdlePace } from '../liveness/idle-pace.js'
+import type { Processes } from '../liveness/processes.js'
+import type { Outbox } from '../outbox.js'
+import type { Done, Mutate } from '../register/proposer.js'
+
+export interface ControllerHost extends Judge {
+  readonly id: NodeId
+  readonly ballot: Ballot
+  readonly electedAt: Millis
+  /** The group's newest chosen register value. This leader has already completed its recommit (P3). */
+  readonly chosen: ConfigState
+  update(mutate: Mutate, done: Done): void
+  /** The size of the cluster, if one is set. */
+  readonly size: ClusterSize | undefined
+  /** The config servers that are known to lack this protocol version. */
+  votersBefore(protocol: number): readonly NodeId[]
+  readonly holdVersion?: Release | undefined
+  /** The liveness of the server processes, shared by all groups. */
+  readonly processes: Processes
+  readonly pace: Pick<IdlePace, 'defer'>
+  /** P4: calls `run` once a quorum has confirmed this server's leadership, in a round that began after this call. */
+  afterRound(run: () => void): void
+  readonly out: Outbox
+}
