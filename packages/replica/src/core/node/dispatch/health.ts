@@ -29,7 +29,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   }
   parts.trouble.onHealth(health, health.hasLeases === true || parts.forwardedRenewals.hasRenewers)
   if (health.hasBacklog === true) parts.watches.deferred.noteBusy(now, 'backlog')
-  parts.replication.sampleWaits()
+  parts.replication.latency.sampleWaits()
   parts.alarms.look()
 }
 

@@ -66,8 +66,9 @@ export class Timing {
     if (blockedMs > 0 && this.#checked.at > -Infinity) this.#reads.add(now, blockedMs - this.#checked.blockedMs)
     this.#checked = { at: now, cpuMs, blockedMs }
     this.#load.cpu.add(now, Number(cpuUsage >= HEALTH.loadedPart))
-    const { tail, sizes } = this.#replication
-    const hasBulk = tail.bytes >= HEALTH.loadedBytes || sizes.over(now, CURRENT_MS).max >= HEALTH.largeEntryBytes
+    const { tail, latency } = this.#replication
+    const hasBulk =
+      tail.bytes >= HEALTH.loadedBytes || latency.sizes.over(now, CURRENT_MS).max >= HEALTH.largeEntryBytes
     // A backup that is behind with applying holds back its acknowledgements (R10), which looks like a slow link.
     this.#load.link.add(now, Number(isSending || hasBulk || due.isOverfull))
     this.#load.disk.add(now, Number(disk.writesSnapshot))
@@ -90,14 +91,14 @@ export class Timing {
     if (!probe.isEcho) this.#s.step.send(from, { ...probe, isEcho: true })
     // A backup of 0.4.0 says so that it is still running user code.
     else if (probe.round === 0) this.#replication.onProgress(from)
-    else this.#replication.waitsFor(from).add(this.#s.step.now, this.#s.step.now - probe.round)
+    else this.#replication.latency.onAnswer(from, this.#s.step.now - probe.round)
   }
 
   /** Returns the measurements for a report that is sent now. */
   measure(): NonNullable<Report['timing']> {
     const { disk, role } = this.#s
     const { now } = this.#s.step
-    const { recent, waits } = this.#replication
+    const { commits, oldestMs, waits } = this.#replication.latency
     const writes = disk.recent.over(now, CURRENT_MS)
     const writeMs = Math.round(Math.max(writes.mean, now - disk.oldestBegunAt))
     this.#stalls.onWrite(now, writeMs)
@@ -112,7 +113,7 @@ export class Timing {
         (resource === 'cpu' && isReading) ||
         (this.#load[resource].over(now, TYPICAL_MS).mean >= HEALTH.loadedPart && !(resource === 'cpu' && isStopped)),
     )
-    const { count, max } = recent.over(now)
+    const { count, max } = commits.over(now)
     const roundTrips = [...waits].flatMap(([id, each]) => {
       const typical = each.typical(now)
       return typical === undefined ? [] : [{ id, ...typical }]
@@ -127,13 +128,13 @@ export class Timing {
       meanLateMs: Math.round(this.#stalls.recent.over(now, CURRENT_MS).mean),
       stallMs,
       overloaded: this.#stalls.isOverloaded(now),
-      jitterMs: Math.round(Math.max(this.lateMs, recent.over(now, CURRENT_MS).max / 2)),
+      jitterMs: Math.round(Math.max(this.lateMs, commits.over(now, CURRENT_MS).max / 2)),
       writeMs,
       syncMs: disk.recent.typical(now)?.ms ?? 0,
       ...(load.length === 0 ? {} : { load, busy: true as const }),
       // Requests also wait while the primary's own process is held up.
       ...(role.leading && count > 0
-        ? { commits: { count, worstMs: Math.round(Math.max(max, lateMs, this.#replication.oldestMs)) } }
+        ? { commits: { count, worstMs: Math.round(Math.max(max, lateMs, oldestMs)) } }
         : {}),
       ...(overdue === undefined ? {} : { overdue }),
       ...(roundTrips.length === 0 ? {} : { roundTrips: roundTrips.slice(0, MAX_PROBED) }),
@@ -153,6 +154,6 @@ export class Timing {
   get #awaited(): NodeId | undefined {
     const s = this.#s
     if (!s.role.leading) return s.role.primary === s.options.id ? undefined : s.role.primary
-    return this.#replication.tail.bytes < HEALTH.loadedBytes ? this.#replication.straggler : undefined
+    return this.#replication.tail.bytes < HEALTH.loadedBytes ? this.#replication.latency.straggler : undefined
   }
 }

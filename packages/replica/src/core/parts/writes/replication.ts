@@ -6,7 +6,6 @@ import {
   FRAGMENT_BYTES,
   MAX_RECORD_BYTES,
   RangeCounter,
-  Recent,
   SLOWEST_BYTES_PER_MS,
 } from '@coppice/protocol'
 import type { AppendAckMessage, AppendMessage, Index, Millis, NodeId, Sender } from '@coppice/protocol'
@@ -17,6 +16,7 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { Supervision } from '../../state/supervision.js'
 import { REPLICATION } from '../../tuning.js'
+import { Latency } from './latency.js'
 
 type Needs = Pick<
   Services,
@@ -46,12 +46,7 @@ interface Backup {
 
 export class Replication implements Task {
   readonly tail = new Tail()
-  /** How long the recently committed records waited for the members. */
-  readonly recent = new Recent()
-  /** The bytes per entry of those records. */
-  readonly sizes = new Recent()
-  /** How long this replica has waited for each other server. */
-  readonly waits = new Map<NodeId, Recent>()
+  readonly latency: Latency
   readonly #s: Needs
   readonly #open: OpenRecord
   #backups: Backup[] = []
@@ -66,6 +61,7 @@ export class Replication implements Task {
   constructor(s: Needs, open: OpenRecord) {
     this.#s = s
     this.#open = open
+    this.latency = new Latency(s, this.tail, () => this.#backups)
   }
 
   /**
@@ -75,8 +71,7 @@ export class Replication implements Task {
   begin(start: Index): void {
     const s = this.#s
     this.stop()
-    // S5: a removed member has to show anew that it answers.
-    for (const id of this.waits.keys()) if (!s.role.members.includes(id)) this.waits.delete(id)
+    this.latency.begin()
     this.#closedTo = s.log.nextIndex
     const backup = (id: NodeId): Backup => {
       const rest = {
@@ -228,7 +223,7 @@ export class Replication implements Task {
       const tookMs = s.step.now - (this.tail.at(b.durable)?.closedAt ?? s.step.now)
       b.usualMs = Math.min(b.tookMs, tookMs)
       b.tookMs = tookMs
-      this.waitsFor(b.id).add(s.step.now, b.tookMs)
+      this.latency.onAnswer(b.id, tookMs)
     }
     b.durable = Math.max(b.durable, m.durableIndex)
     // R1: a backup's log may end at a lower index than it reported before, because a restart loses the entries that
@@ -261,22 +256,6 @@ export class Replication implements Task {
     }
   }
 
-  waitsFor(id: NodeId): Recent {
-    return this.waits.get(id) ?? this.waits.set(id, new Recent()).get(id)!
-  }
-
-  /** Counts the wait of a record that is still under way, which may last for many periods of measurement. */
-  sampleWaits(): void {
-    const { oldest } = this.tail
-    if (oldest === undefined) return
-    const { role, step } = this.#s
-    for (const b of this.#backups) {
-      // While another backup holds up all writes, one late answer of this one must not become its typical wait.
-      const answerMs = this.oldestMs > role.params.failMs ? Math.min(b.tookMs, b.usualMs) : b.tookMs
-      this.waitsFor(b.id).add(step.now, b.durable < oldest.end ? this.oldestMs : answerMs, false)
-    }
-  }
-
   /** Raises the commit index as far as the members' disks allow. */
   advanceCommit(): void {
     const s = this.#s
@@ -287,35 +266,13 @@ export class Replication implements Task {
     while (this.#chains.length > 0 && this.#chains[0]!.to <= least) this.#chains.shift()
     if (this.#chains.length > 0) least = Math.min(least, this.#chains[0]!.from) // R8: a chain commits as a whole
     s.role.commitUpTo(least)
-    this.tail.trim(Math.max(durable, s.role.commitIndex), this.#committed)
+    this.tail.trim(Math.max(durable, s.role.commitIndex), this.latency.onCommitted)
     this.#fillWindow()
-  }
-
-  readonly #committed = ({ firstIndex, end, bytes, openedAt, closedAt }: TailRecord): void => {
-    const { counts } = this.#s
-    const { now } = this.#s.step
-    counts.writes.add(now - openedAt, end - firstIndex)
-    this.recent.add(now, now - closedAt)
-    this.sizes.add(now, bytes.length / (end - firstIndex))
-  }
-
-  /** The backup for which the oldest record waits, if all other members have that record on their disks. */
-  get straggler(): NodeId | undefined {
-    const end = this.tail.oldest?.end ?? 0
-    const behind = this.#backups.filter((b) => b.durable < end)
-    return behind.length === 1 && this.#s.disk.durableIndex >= end ? behind[0]!.id : undefined
   }
 
   /** For how long the oldest closed record has waited for some member. */
   get oldestMs(): Millis {
-    const { oldest } = this.tail
-    return oldest === undefined ? 0 : this.#s.step.now - oldest.closedAt
-  }
-
-  /** How many entries each backup lacks on its disk. */
-  get lag(): Readonly<Record<NodeId, number>> {
-    const { nextIndex } = this.#s.log
-    return Object.fromEntries(this.#backups.map(({ id, durable }) => [id, nextIndex - durable]))
+    return this.latency.oldestMs
   }
 
   get isActive(): boolean {
