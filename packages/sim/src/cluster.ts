@@ -9,11 +9,12 @@ import type {
   NodeId,
   TextPort,
 } from '@coppice/protocol'
-import { DEFAULT_GROUP, NEWEST_PROTOCOL, PROTOCOL_VERSION } from '@coppice/protocol'
+import { DEFAULT_GROUP, NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { StateMachine } from '@coppice/replica'
 import { ClientHost } from './hosts/client-host.js'
 import { ConfigHost } from './hosts/config-host.js'
 import type { Host, Surroundings } from './hosts/host.js'
+import { WIRE_VERSIONS } from './hosts/releases.js'
 import { ReplicaHost } from './hosts/replica-host.js'
 import { NodeClock } from './kernel/clock.js'
 import { check } from './kernel/violation.js'
@@ -125,7 +126,7 @@ export class Cluster {
     }
     this.#makeHosts()
     this.oracle.replicas = this.replicas
-    this.oracle.times.isHandedOn = plan.programs === 'newest'
+    this.oracle.times.isHandedOn = plan.programs === 'newest' || plan.oldRelease === 'previous'
   }
 
   get hosts(): Host[] {
@@ -285,9 +286,9 @@ export class Cluster {
   }
 
   #versionOfStart(isFirst: boolean): number {
-    const { programs } = this.plan
+    const { programs, oldRelease = 'first' } = this.plan
     const isOld = programs === 'oldAtFirst' ? isFirst : programs === 'mixed' && this.random.chance(0.4)
-    return isOld ? PROTOCOL_VERSION : NEWEST_PROTOCOL
+    return isOld ? WIRE_VERSIONS[oldRelease] : NEWEST_PROTOCOL
   }
 
   #onEnd(host: Host): void {
@@ -310,7 +311,7 @@ export class Cluster {
       versionOfStart: (isFirst) => this.#versionOfStart(isFirst),
       makeMachine: this.#makeMachine && ((id) => this.#makeMachine!(this.oracle, id)),
       chainRecords: this.plan.chainRecords,
-      hasTwoVersions:
+      switchesVersions:
         plan.orderedWrites === true ||
         plan.merges ||
         (plan.sliceWork !== undefined && plan.programs === 'newest') ||

@@ -4,6 +4,7 @@ import { NEWEST_PROTOCOL } from '@coppice/protocol'
 import type { Cluster } from './cluster.js'
 import type { ConfigHost } from './hosts/config-host.js'
 import type { Host, Placement } from './hosts/host.js'
+import { runsFirstRelease } from './hosts/releases.js'
 import type { ReplicaHost } from './hosts/replica-host.js'
 import type { Switchboard } from './hosts/switchboard.js'
 import type { Nemesis } from './nemesis.js'
@@ -81,19 +82,19 @@ export class Copies {
           kernel.at(random.between(kernel.now, plan.healMs - CALM_MS), () => this.#start(copy, hosts[index]!, nemesis))
         })
     }
-    kernel.at(plan.healMs + 2 * CALM_MS, () => this.#upgradeIfStopped())
+    kernel.at(plan.healMs + 2 * CALM_MS, () => this.upgradeIfStopped())
   }
 
   /**
-   * M8 needs a leader of this release. The oldest wire version does not tell a leader that a rolled-back member could run
+   * M8 needs a leader of a later release than the first. The oldest wire version does not tell a leader that a rolled-back member could run
    * the group's state machine. If that member is still missing, an operator therefore upgrades the config servers.
    */
-  #upgradeIfStopped(): void {
+  upgradeIfStopped(): void {
     const { configs, replicas, oracle, leader } = this.#cluster
     const { epoch = 0, members = [] } = oracle.registers.newest ?? {}
     const isRolledBack = ({ id, view }: ReplicaHost): boolean => members.includes(id) && (view?.meta.epoch ?? 0) < epoch
-    if (leader === undefined || leader.speaks === NEWEST_PROTOCOL || !replicas.some(isRolledBack)) return
-    for (const host of configs.filter(({ alive, speaks }) => alive && speaks !== NEWEST_PROTOCOL)) {
+    if (leader === undefined || !runsFirstRelease(leader) || !replicas.some(isRolledBack)) return
+    for (const host of configs.filter((each) => each.alive && runsFirstRelease(each))) {
       host.crash('upgrade')
       host.speaks = NEWEST_PROTOCOL
       host.start()
@@ -104,7 +105,7 @@ export class Copies {
     const { random, hosts, network, kernel } = this.#cluster
     const startInstead = (): void => void (this.#isObsolete(copy) || this.startInstead(copy))
     const start = random.chance(0.3) ? startInstead : () => copy.start()
-    if (copy.address.startsWith(copy.name) && hosts.every(({ speaks }) => speaks === NEWEST_PROTOCOL)) {
+    if (copy.address.startsWith(copy.name) && !hosts.some(runsFirstRelease)) {
       for (const { name } of random.chance(0.5)
         ? hosts.filter((host) => host === original || random.chance(0.3))
         : []) {

@@ -142,6 +142,8 @@ export interface Plan {
    * release until its first restart.
    */
   readonly programs: 'newest' | 'mixed' | 'oldAtFirst'
+  /** The old release of `programs`: 0.1.0, or the release before this one. Default: `first`. */
+  readonly oldRelease?: 'first' | 'previous' | undefined
   /**
    * The hosts that may be suspended, which stops their monotonic clocks. With `clients` or `all`, the wall clocks
    * reveal each suspension afterwards. With `untold`, any host may be suspended, and no clock reveals that.
@@ -247,6 +249,7 @@ export function planOf(random: Prng): Plan {
     verifier,
     tokens,
     programs,
+    oldRelease: Math.floor(plan.healMs) % 2 === 0 ? 'first' : 'previous',
     sleeps,
     clockErrorMs,
     orderedWrites,

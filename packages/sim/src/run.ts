@@ -80,6 +80,7 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           endings: false,
           tokens: false,
           programs: 'newest' as const,
+          oldRelease: 'first' as const,
           sleeps: 'none' as const,
           clockErrorMs: undefined,
           orderedWrites: false,

@@ -49,8 +49,8 @@ export interface Surroundings {
    * oracle.
    */
   readonly makeMachine: ((id: string) => StateMachine) | undefined
-  /** If true, a process with the newest protocol version also supports a second version of the state machine. */
-  readonly hasTwoVersions: boolean
+  /** If true, a process supports all versions of the state machine that its release has, and otherwise only the first. */
+  readonly switchesVersions: boolean
   /** See `Plan.chainRecords`. */
   readonly chainRecords?: number | undefined
   /** The duration of a granted lease. */

@@ -1,4 +1,4 @@
-// The second version of the simulated store supports merges, and also counts operations. Because of the count, a
+// The later versions of the simulated store support merges, and also count operations. Because of the count, a
 // replica that applies an entry with the wrong version ends up in a different state. The oracle detects that difference
 // (I9).
 import { readU53, writeU53 } from '@coppice/protocol'
@@ -7,17 +7,13 @@ import type { StateCapture, StateHashing, StateLoader } from '@coppice/replica'
 /** The length of the piece that holds the count. No piece of the key-value store has it. */
 export const COUNT_BYTES = 8
 const FIRST = 'vkv/3'
-const COUNTING = 'vkv/11 counting'
-/** Digests of the two versions, oldest first. */
-export const TWO_VERSIONS: readonly string[] = [FIRST, COUNTING]
+/** The digests of the first release's version, of the previous release's newest one, and of today's. */
+export const VERSIONS: readonly string[] = [FIRST, 'vkv/10 counting', 'vkv/11 counting']
 
 /** Given the name of a simulated version, returns the version of the underlying key-value store. */
 export function versionBelow(version: string): string {
   return version.split(' ')[0]!
 }
-
-/** The log format that programs with the first protocol version can write. */
-export const OLD_LOG_FORMAT = 2
 
 export class OperationCount {
   digest = FIRST
@@ -29,12 +25,12 @@ export class OperationCount {
   }
 
   applied(): void {
-    if (this.digest === COUNTING) this.value++
+    if (this.digest !== FIRST) this.value++
   }
 
   /** Prepends the operation count to a capture of the state, if the current version counts operations. */
   before(capture: StateCapture): StateCapture {
-    if (this.digest !== COUNTING) return capture
+    if (this.digest === FIRST) return capture
     let head: Uint8Array | undefined = new Uint8Array(COUNT_BYTES)
     writeU53(head, 0, this.value)
     const next = (maxBytes: number): Uint8Array | undefined => {
@@ -52,7 +48,7 @@ export class OperationCount {
   }
 
   loadedBefore(loader: StateLoader): StateLoader {
-    let isFirst = this.digest === COUNTING
+    let isFirst = this.digest !== FIRST
     const add = (piece: Uint8Array): void => {
       if (isFirst) this.value = readU53(piece, 0)
       else loader.add(piece)

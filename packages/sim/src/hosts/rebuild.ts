@@ -11,7 +11,7 @@ const NO_WITNESS = { applied: () => undefined, answered: () => undefined, change
 
 /** Builds a state by applying the snapshot and all log records in a store, committed or not. */
 export function stateIn(store: StoreContent, bytes: BytesPort): StoredState {
-  const machine = new WitnessedMachine(bytes, NO_WITNESS, false, undefined)
+  const machine = new WitnessedMachine(bytes, NO_WITNESS, undefined, undefined)
   const state = new StoredState({ minLogBytesKept: 0 }, store.meta.lineage, machine, bytes)
   const header = store.snapshot
   if (header !== undefined)

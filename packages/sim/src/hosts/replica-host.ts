@@ -1,6 +1,6 @@
 // Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
 // disk, reloads and health reports.
-import { NEWEST_PROTOCOL, replicaFactsOf, storeIdWithin } from '@coppice/protocol'
+import { replicaFactsOf, storeIdWithin } from '@coppice/protocol'
 import type { BytesPort, ClusterFacts, ListHistory, Message, NodeId } from '@coppice/protocol'
 import { MachineWaits, ReplicaLoader } from '@coppice/replica'
 import type {
@@ -20,7 +20,7 @@ import type { HostObserver } from './observer.js'
 import { JournalDisk } from './journal-disk.js'
 import type { AcceptQueue } from '../kernel/accept-queue.js'
 import { Host } from './host.js'
-import { OLD_LOG_FORMAT } from './operation-count.js'
+import { machineVersionsOf, OLD_LOG_FORMAT, runsFirstRelease } from './releases.js'
 import type { Placement, Surroundings } from './host.js'
 import { ReplicaDisk } from './replica-disk.js'
 import { ReplicaStore } from './replica-store.js'
@@ -248,17 +248,17 @@ export class ReplicaHost extends Host {
   #load(rebuilt: Rebuilt | undefined): void {
     const { store } = this
     const { chainRecords } = this.around
-    const isNew = this.around.hasTwoVersions && this.speaks === NEWEST_PROTOCOL
+    const versions = this.around.switchesVersions ? machineVersionsOf(this) : undefined
     const { values: disk } = store.journal
     if (store.unfinished === undefined) disk.truncate(store.snapshot?.values?.end ?? 0)
-    // An older program would refuse a store that has value files. A plan's downgrade changes only the protocol of such a host.
-    const hasFiles = (this.speaks === NEWEST_PROTOCOL && this.hasJournalFiles) || disk.end > 0
+    // The first release would refuse a store that has value files. A plan's downgrade changes only the protocol of such a host.
+    const hasFiles = (!runsFirstRelease(this) && this.hasJournalFiles) || disk.end > 0
     const options: ReplicaOptions = {
       ...this.#options,
       listHistory: this.#listHistory,
       storedCommitIndex: store.commitIndex,
       seed: this.around.random.int(0x7fff_ffff),
-      ...(this.speaks === NEWEST_PROTOCOL && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
+      ...(!runsFirstRelease(this) && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
       ...(hasFiles && { journalStart: store.journal.startFor(store.snapshot) }),
       ...(hasFiles && this.hasValueFiles && { values: { disk, ...TINY_VALUES } }),
     }
@@ -266,7 +266,7 @@ export class ReplicaHost extends Host {
     this.guarded(() => {
       const machine =
         this.around.makeMachine?.(this.id) ??
-        new WitnessedMachine(this.#bytes, this.#witness(), isNew, options.changeLogBytes)
+        new WitnessedMachine(this.#bytes, this.#witness(), versions, options.changeLogBytes)
       if (chainRecords !== undefined) Object.assign(machine, { supervision: fillerOutcomes(chainRecords) })
       const fromDisk = this.#recovered(options, machine)
       this.#node = rebuilt === undefined ? fromDisk : this.#recovered(options, rebuilt)

@@ -1,9 +1,10 @@
 // The addresses and links of servers, for runs in which stores are copied. An id then no longer names one process, so a
 // message follows a link, and each link begins with a handshake that the production `StoreGuard` of both ends judges.
-import { NEWEST_PROTOCOL, StoreGuard, UNKNOWN_ADDRESS } from '@coppice/protocol'
+import { StoreGuard, UNKNOWN_ADDRESS } from '@coppice/protocol'
 import type { GuardHost, Inquiry, InquiryAnswer, NodeId, ServerProcess } from '@coppice/protocol'
 import type { NetworkNode, Router } from '../kernel/network.js'
 import type { Host, Surroundings } from './host.js'
+import { runsFirstRelease } from './releases.js'
 
 /** As in production, a silent link or inquiry ends after this many ms. */
 export const DEAD_MS = 3_000
@@ -49,8 +50,7 @@ export class Switchboard implements Router {
   onStart(host: Host): void {
     const { id, storeId, address } = host
     const self = { id, storeId, address, incarnation: `${host.name}.${host.incarnation}` }
-    const guard =
-      host.speaks === NEWEST_PROTOCOL ? new StoreGuard(this.#portsOf(host), self, host.residences) : undefined
+    const guard = runsFirstRelease(host) ? undefined : new StoreGuard(this.#portsOf(host), self, host.residences)
     const process = (): ServerProcess => guard?.process ?? { ...self, moves: 0 }
     this.#running.set(host, { host, guard, process, addresses: new Map(), links: new Map() })
   }

@@ -18,7 +18,7 @@ import type {
   Job,
 } from '@coppice/replica'
 import { KvMachine } from '@coppice/vkv/core'
-import { COUNT_BYTES, OperationCount, TWO_VERSIONS, versionBelow } from './operation-count.js'
+import { COUNT_BYTES, OperationCount, versionBelow } from './operation-count.js'
 import { Endings, type PublishedChange } from '../oracle/expiry.js'
 
 export interface ApplyWitness {
@@ -40,7 +40,7 @@ export class WitnessedMachine implements StateMachine {
   readonly #witness: ApplyWitness
   readonly #bytes: BytesPort
   readonly #count = new OperationCount()
-  /** The two state machine versions that the program supports, or undefined if it supports only the first version. */
+  /** The state machine versions that the program supports, or undefined if it supports only the first version. */
   readonly versions?: readonly string[]
   /**
    * The checker of expiries. Undefined if this state machine was loaded from a snapshot, and so has not seen all
@@ -51,9 +51,14 @@ export class WitnessedMachine implements StateMachine {
   #changes: ChangeSink | undefined
   readonly #sink: ChangeSink
 
-  constructor(bytes: BytesPort, witness: ApplyWitness, hasTwoVersions: boolean, historyBytes: number | undefined) {
+  constructor(
+    bytes: BytesPort,
+    witness: ApplyWitness,
+    versions: readonly string[] | undefined,
+    historyBytes: number | undefined,
+  ) {
     this.#machine = new KvMachine(bytes, [], historyBytes)
-    if (hasTwoVersions) this.versions = TWO_VERSIONS
+    if (versions !== undefined) this.versions = versions
     this.#witness = witness
     this.#bytes = bytes
     this.#endings = new Endings(bytes)

@@ -63,7 +63,7 @@ export class Fleet {
       dial: (from, to) => void board.route(router.processOf(from), to),
       versionOfStart: () => NEWEST_PROTOCOL,
       makeMachine: () => new KvMachine(ports.bytes),
-      hasTwoVersions: false,
+      switchesVersions: false,
       leaseMs: NEW_GROUP_PARAMS.leaseMs,
       poison: false,
       onEnd: (server) => this.hostOf(server.id).onExit(server),

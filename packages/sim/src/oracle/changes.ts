@@ -4,7 +4,7 @@ import type { BytesPort, Index, LineageEntry, Millis, Writer } from '@coppice/pr
 import { formatMeta, ReplicaLoader } from '@coppice/replica'
 import type { Asker, ChangeSink, StateCapture, StateHashing, StateLoader, StateMachine } from '@coppice/replica'
 import { KvMachine } from '@coppice/vkv/core'
-import { TWO_VERSIONS, versionBelow } from '../hosts/operation-count.js'
+import { versionBelow, VERSIONS } from '../hosts/operation-count.js'
 
 export interface TrueChange {
   readonly index: Index
@@ -70,8 +70,8 @@ class ListeningMachine implements StateMachine {
     this.#bytes = bytes
   }
 
-  digest = TWO_VERSIONS[0]!
-  readonly versions = TWO_VERSIONS
+  digest = VERSIONS[0]!
+  readonly versions = VERSIONS
   use(version: string): void {
     this.digest = version
     this.#machine.use(versionBelow(version))

@@ -1,38 +1,49 @@
-// A directed scenario about a rolling upgrade of a group's programs.
+// Directed scenarios about a rolling upgrade of a group's programs.
 import { check } from '../kernel/violation.js'
 import { scripted } from './mutant-kit.js'
 import type { Script } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
 
+const PLAN = { programs: 'oldAtFirst', healMs: 40_000 } as const
+
 export const VERSION_SCENARIOS: readonly Scenario[] = [
-  // Every server is restarted with a newer program while a client writes. The version switches once, after the last
-  // restart. Then one member replays the log from before the switch.
-  scripted(
-    'rolling-upgrade',
-    async (s) => {
-      const client = s.client('writer')
-      const { ledger } = s.c.oracle
-      await client.puts('x', 3)
-      for (const host of s.c.configs) await restart(s, host)
-      const members = [...s.members]
-      for (const host of members) {
-        // Wait for longer than the interval at which the primary asks its members for their versions.
-        await s.sleep(1_500)
-        await client.puts('x', 3)
-        check(ledger.switches === 0, 'D1', () => 'the version changed before all members had it')
-        await restart(s, host)
-      }
-      check(await s.until(() => ledger.switches > 0, 5_000), 'I10', () => 'the version never changes')
-      await client.puts('x', 3)
-      await restart(s, s.members[1]!)
-      await client.puts('x', 3)
-      check(ledger.switches === 1, 'D1', () => 'the version changed more than once')
-    },
-    { programs: 'oldAtFirst', healMs: 40_000 },
-  ),
+  scripted('rolling-upgrade', rollingUpgrade, PLAN),
+  scripted('rolling-upgrade-from-the-previous-release', rollingUpgrade, {
+    ...PLAN,
+    oldRelease: 'previous',
+    valueFiles: true,
+  }),
 ]
 
-async function restart(s: Script, host: { crash(): void; start(): void }): Promise<void> {
+/**
+ * Every server is restarted with a newer program while a client writes. The version switches once, after the last
+ * restart. Then one member replays the log from before the switch.
+ */
+async function rollingUpgrade(s: Script): Promise<void> {
+  const client = s.client('writer')
+  const { ledger } = s.c.oracle
+  await client.puts('x', 3)
+  // Members of the previous release first switch to the newest version that they have.
+  const before = s.c.plan.oldRelease === 'previous' ? 1 : 0
+  check(await s.until(() => ledger.switches === before, 5_000), 'I10', () => 'the old members keep their first version')
+  for (const host of s.c.configs) await restart(s, host)
+  const members = [...s.members]
+  for (const host of members) {
+    // Wait for longer than the interval at which the primary asks its members for their versions.
+    await s.sleep(1_500)
+    await client.puts('x', 3)
+    check(ledger.switches === before, 'D1', () => 'the version changed before all members had it')
+    await restart(s, host)
+  }
+  check(await s.until(() => ledger.switches > before, 5_000), 'I10', () => 'the version never changes')
+  await client.puts('x', 3)
+  await restart(s, s.members[1]!)
+  await client.puts('x', 3)
+  check(ledger.switches === before + 1, 'D1', () => 'the version changed more than once')
+}
+
+/** Restarts a server, which upgrades it, and waits until the group is whole again. */
+export async function restart(s: Script, host: { crash(): void; start(): void }): Promise<void> {
   host.crash()
   await s.sleep(50)
   host.start()

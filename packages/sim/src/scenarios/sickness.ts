@@ -72,11 +72,16 @@ async function play(s: Script, random: Prng): Promise<void> {
       const first = random.pick(Object.keys(FAULTS))
       const names = Object.keys(FAULTS).filter((name) => name === first || random.chance(0.15))
       if (trace.enabled) trace.line(kernel.now, host.id, `** sick: ${names.join(', ')}`)
+      s.c.onEvent?.(host.id, 'sick', { role: roleOf(s, host), names })
       sickUntil.set(host.id, Infinity)
       return names.map((name) => FAULTS[name]!(s, host, random))
     })
     // A machine that blocks is no sickness, and must cost nobody its place.
-    if (random.chance(0.3)) random.pick(s.members).waitForMachine(random.between(200, 3_000))
+    if (random.chance(0.3)) {
+      const member = random.pick(s.members)
+      s.c.onEvent?.(member.id, 'machineBlocks', { role: roleOf(s, member) })
+      member.waitForMachine(random.between(200, 3_000))
+    }
     const isWell = (host: ReplicaHost | ConfigHost): boolean => !sick.includes(host)
     const canRecover = (): boolean =>
       s.members.filter(isWell).length > plan.wanted / 2 && configs.filter(isWell).length > configs.length / 2
@@ -87,4 +92,10 @@ async function play(s: Script, random: Prng): Promise<void> {
     for (const { id } of sick) sickUntil.set(id, network.bytesPerMsByHost.has(id) ? network.drainedAt(id) : kernel.now)
     for (const cure of cures) cure()
   }
+}
+
+function roleOf({ members }: Script, host: ReplicaHost | ConfigHost): string {
+  if (host.role === 'config') return 'config'
+  if (host === members[0]) return 'primary'
+  return members.some((member) => member === host) ? 'backup' : 'spare'
 }

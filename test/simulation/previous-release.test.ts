@@ -1,0 +1,37 @@
+// The simulator with servers of the previous release beside today's.
+import { readFileSync } from 'node:fs'
+import { EARLIER_RELEASES, releasesReading } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
+import { MUTANT_SCENARIOS } from '@coppice/sim'
+import { KvMachine } from '@coppice/vkv/core'
+import { expect, test } from 'vitest'
+import { VERSIONS } from '../../packages/sim/dist/hosts/operation-count.js'
+import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/releases.js'
+import { rounds } from '../kit/index.mjs'
+import { runCleanScenario, runCleanSeed } from './clean-run.js'
+
+const PREVIOUS = EARLIER_RELEASES.at(-1)!
+
+test('the simulated releases have the wire version and the newest stores of the real ones', () => {
+  const changelog = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8')
+  expect(changelog.split('\n').find((line) => line.startsWith(`| ${PREVIOUS} `))).toContain(
+    `wire ${WIRE_VERSIONS.previous}`,
+  )
+  const { versions } = new KvMachine(nodeBytes)
+  const ofPrevious = versions.findLast((name) => releasesReading(name).includes(PREVIOUS))
+  expect(machineVersionsOf({ speaks: WIRE_VERSIONS.previous })!.at(-1)).toBe(`${ofPrevious} counting`)
+  expect(VERSIONS.at(-1)).toBe(`${versions.at(-1)} counting`)
+})
+
+test('a rolling upgrade switches to the newest version only after the last restart', async () => {
+  const upgrade = MUTANT_SCENARIOS.find(({ name }) => name === 'rolling-upgrade-from-the-previous-release')!
+  expect((await runCleanScenario(upgrade, 1)).coverage.versionSwitches).toBe(2)
+})
+
+test.each(Array.from({ length: rounds(2, 300) }, (_, i) => i + 1))(
+  'seed %i holds every invariant in a mixed cluster with value files',
+  async (seed) => {
+    const coverage = await runCleanSeed(seed, { programs: 'mixed', oldRelease: 'previous', valueFiles: true })
+    expect(coverage.versionSwitches).toBeGreaterThan(0)
+  },
+)
