@@ -79,8 +79,9 @@ async function play(s: Script, random: Prng): Promise<void> {
     // A machine that blocks is no sickness, and must cost nobody its place.
     if (random.chance(0.3)) {
       const member = random.pick(s.members)
-      s.c.onEvent?.(member.id, 'machineBlocks', { role: roleOf(s, member) })
-      member.waitForMachine(random.between(200, 3_000))
+      const ms = random.between(200, 3_000)
+      s.c.onEvent?.(member.id, 'machineBlocks', { role: roleOf(s, member), ms })
+      member.waitForMachine(ms)
     }
     const isWell = (host: ReplicaHost | ConfigHost): boolean => !sick.includes(host)
     const canRecover = (): boolean =>

@@ -270,11 +270,6 @@ export class Replication implements Task {
     this.#fillWindow()
   }
 
-  /** For how long the oldest closed record has waited for some member. */
-  get oldestMs(): Millis {
-    return this.latency.oldestMs
-  }
-
   get isActive(): boolean {
     return this.#s.role.leading
   }

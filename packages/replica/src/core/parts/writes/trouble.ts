@@ -106,7 +106,7 @@ export class Trouble implements Task {
   /** For how long a commit or the answer to a probe has been outstanding. */
   get stalledMs(): Millis {
     const { now } = this.#s.step
-    let ms = Math.min(this.#replication.oldestMs, now - this.#committedAt)
+    let ms = Math.min(this.#replication.latency.oldestMs, now - this.#committedAt)
     for (const at of this.#unanswered.values()) ms = Math.max(ms, now - at)
     return ms
   }
