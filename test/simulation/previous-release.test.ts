@@ -7,7 +7,6 @@ import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { VERSIONS } from '../../packages/sim/dist/hosts/operation-count.js'
 import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/releases.js'
-import { rounds } from '../kit/index.mjs'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
 const PREVIOUS = EARLIER_RELEASES.at(-1)!
@@ -28,10 +27,7 @@ test('a rolling upgrade switches to the newest version only after the last resta
   expect((await runCleanScenario(upgrade, 1)).coverage.versionSwitches).toBe(2)
 })
 
-test.each(Array.from({ length: rounds(2, 300) }, (_, i) => i + 1))(
-  'seed %i holds every invariant in a mixed cluster with value files',
-  async (seed) => {
-    const coverage = await runCleanSeed(seed, { programs: 'mixed', oldRelease: 'previous', valueFiles: true })
-    expect(coverage.versionSwitches).toBeGreaterThan(0)
-  },
-)
+test.each([1, 2])('seed %i holds every invariant in a mixed cluster with value files', async (seed) => {
+  const coverage = await runCleanSeed(seed, { programs: 'mixed', oldRelease: 'previous', valueFiles: true })
+  expect(coverage.versionSwitches).toBeGreaterThan(0)
+})

@@ -249,7 +249,6 @@ export function planOf(random: Prng): Plan {
     verifier,
     tokens,
     programs,
-    oldRelease: Math.floor(plan.healMs) % 2 === 0 ? 'first' : 'previous',
     sleeps,
     clockErrorMs,
     orderedWrites,

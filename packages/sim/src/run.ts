@@ -80,7 +80,6 @@ async function runOnce(seed: number, options: RunOptions, trace: Trace): Promise
           endings: false,
           tokens: false,
           programs: 'newest' as const,
-          oldRelease: 'first' as const,
           sleeps: 'none' as const,
           clockErrorMs: undefined,
           orderedWrites: false,

@@ -7,7 +7,7 @@ type MachineHooks = 'answered' | 'applied' | 'changed'
 
 export interface HostObserver extends Pick<Oracle, ConfigHooks | ReplicaHooks | MachineHooks | 'stores'> {
   readonly acceptors: Pick<Oracle['acceptors'], 'sent' | 'written'>
-  readonly registers: Pick<Oracle['registers'], 'learned'>
+  readonly registers: Pick<Oracle['registers'], 'learned' | 'newest'>
   readonly times: Pick<Oracle['times'], 'stoodStill'>
 }
 
@@ -19,7 +19,7 @@ export function observerOf(hooks: Partial<HostObserver>): HostObserver {
     ...{ durable: ignore, loaded: ignore, proposed: ignore, replied: ignore, sentByReplica: ignore, stepped: ignore },
     stores: new Map(),
     acceptors: { sent: ignore, written: ignore },
-    registers: { learned: ignore },
+    registers: { learned: ignore, newest: undefined },
     times: { stoodStill: false },
     ...hooks,
   }

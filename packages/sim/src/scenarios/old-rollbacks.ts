@@ -31,7 +31,15 @@ export const OLD_ROLLBACK_SCENARIOS: readonly Scenario[] = [
   withCopies(
     'rollback-under-an-old-config-leader',
     async (s, copies) => {
+      // A group switches only under an upgraded leader, so the old ones may lead only afterwards.
+      const upgraded = s.c.leader!
+      const hear = s.lose((from, _to, { kind }) => kind === 'preVote' && from !== upgraded.id)
+      await restart(s, upgraded)
       const copy = await upgradeAndShrink(s, copies)
+      hear()
+      upgraded.crash()
+      expect(await s.until(() => s.c.leader !== undefined, DECIDED_MS), 'an old config server leads')
+      upgraded.start()
       copies.startInstead(copy)
       await s.sleep(DECIDED_MS)
       copies.upgradeIfStopped()
