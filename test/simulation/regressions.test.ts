@@ -1,37 +1,84 @@
-// Seeds that have found a fault, and the scenarios that were made from such seeds or stand for a feature.
-import { MUTANT_SCENARIOS, randomSickness, SCENARIOS } from '@coppice/sim'
-import { test } from 'vitest'
-import { runCleanScenario, runCleanSeed } from './clean-run.js'
+// Seeds that have found a fault, and the scenarios that were made from such seeds or stand for a feature. Any change to the
+// code can lead a seed elsewhere, so each checks that its situation still occurs. If it does not, find another seed for
+// that situation, or direct it in a scenario.
+import { MUTANT_SCENARIOS, randomSickness, SCENARIOS, type Scenario } from '@coppice/sim'
+import { expect, test } from 'vitest'
+import { runCleanScenario } from './clean-run.js'
 
-test.each([90, 2_736, 630_129_372])('seed %i holds every invariant', async (seed) => {
-  await runCleanSeed(seed)
+/** Runs a scenario, whose events must match these patterns in order. An event is a line: server, name, values of its fields. */
+async function expectSituation({ plan, play }: Scenario, seed: number, patterns: readonly RegExp[]): Promise<void> {
+  const events: string[] = []
+  const recorded: Scenario['play'] = (cluster, ...rest) => {
+    play(cluster, ...rest)
+    const { onEvent } = cluster
+    cluster.onEvent = (node, name, fields) => {
+      events.push([node, name, ...Object.values(fields)].join(' '))
+      onEvent?.(node, name, fields)
+    }
+  }
+  await runCleanScenario({ plan, play: recorded }, seed)
+  const missing = [...patterns]
+  for (const event of events) if (missing[0]?.test(event) === true) missing.shift()
+  expect(missing, `the situation no longer occurs in:\n${events.join('\n')}`).toEqual([])
+}
+
+test.each([
+  ['half-entered-attempt-and-a-lost-disk', [/attemptAbandoned/, /attemptBegun .*has entered epoch/]],
+  [
+    'ordered-cut-outlives-its-leader',
+    [/transferBegun .*truncate/, /leaderElected/, /tooFewServers/, /attemptActivated/],
+  ],
+])('the scenario %s holds every invariant', async (name, situation) => {
+  await expectSituation(
+    SCENARIOS.find((each) => each.name === name)!,
+    1,
+    situation,
+  )
 })
 
-test.each(['half-entered-attempt-and-a-lost-disk', 'ordered-cut-outlives-its-leader'])(
-  'the scenario %s holds every invariant',
+test.each(['rollback-beside-a-spare-that-is-too-old', 'rollback-under-an-old-config-leader'])(
+  'a rolled-back member that its group cannot do without is rebuilt: %s',
   async (name) => {
-    await runCleanScenario(
-      SCENARIOS.find((each) => each.name === name)!,
+    await expectSituation(
+      MUTANT_SCENARIOS.find((each) => each.name === name)!,
       1,
+      [/versionSwitched/, /tooFewServers/, /transferDone/],
     )
   },
 )
 
-test('a group whose spares are too old for its state machine survives the rollback of a member', async () => {
-  await runCleanSeed(1499, { copies: true })
-})
+const THIN_PRIMARY = /sick primary .*bandwidth/
+const THIN_BACKUP = /sick backup .*bandwidth/
+const LOSSY_PRIMARY = /sick primary .*loss/
+const LOSSY_BACKUP = /sick backup .*loss/
+const HANDOVER = /attemptBegun .*fills its link/
+const JOIN = /attemptBegun .* joins? /
 
-test('a member that was rolled back under an old config leader is rebuilt after the upgrade', async () => {
-  await runCleanSeed(2243, { copies: true })
+test.each([
+  [
+    157,
+    'the members change under a saturated primary, beside a lossy backup',
+    [THIN_PRIMARY, LOSSY_BACKUP, JOIN, HANDOVER],
+  ],
+  [616, 'a primary on a thin link waits for a stalling backup', [THIN_PRIMARY, /sick backup .*stalls/, HANDOVER]],
+  [746, 'a stalling primary has a backup on a thin link', [/sick primary .*stalls/, THIN_BACKUP]],
+  [779, 'a backup waits for its machine while another is sick', [THIN_BACKUP, /machineBlocks backup/, /attemptBegun/]],
+  [1_316, 'a backup joins a lossy primary', [LOSSY_PRIMARY, JOIN, /attemptBegun .*loses packets/]],
+  [1_486, 'a primary loses packets after a backup has joined', [JOIN, LOSSY_PRIMARY]],
+  [1_759, 'the primary and a backup both have thin links', [THIN_PRIMARY, THIN_BACKUP, HANDOVER]],
+  [2_015, 'a primary on a thin link pauses', [THIN_PRIMARY, /machineBlocks primary/]],
+  [2_210, 'a saturated primary hands over on a slow link', [/sick primary delay.*bandwidth/, LOSSY_BACKUP, HANDOVER]],
+  [
+    2_402,
+    'a member enters an epoch over a slow, thin and lossy link',
+    [/r1 sick primary delay,loss,bandwidth/, /r1 entered/],
+  ],
+  [2_553, 'a backup holds up all writes for over a second', [/machineBlocks backup \d{4}/]],
+  [2_586, 'a spare on a thin link copies the state', [/r7 sick spare .*bandwidth/, /r7 transferBegun/]],
+  [2_952, 'a member is replaced while a spare has a thin link', [/sick spare .*bandwidth/, JOIN]],
+])('with seed %i, latency recovers and no healthy member is removed when %s', async (seed, _, situation) => {
+  await expectSituation(randomSickness(seed), seed, situation)
 })
-
-// These seeds combine thin, lossy or slow links with retransmissions, changes of members or a paused member.
-test.each([157, 616, 746, 779, 1_316, 1_486, 1_759, 2_015, 2_210, 2_402, 2_553, 2_586, 2_952])(
-  'with the sicknesses of seed %i, latency recovers and no healthy member is removed',
-  async (seed) => {
-    await runCleanScenario(randomSickness(seed), seed)
-  },
-)
 
 test.each([
   'primary-dies-while-it-serves-rare-calls',

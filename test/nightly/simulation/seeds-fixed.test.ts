@@ -19,3 +19,7 @@ test('the first seeds hold every invariant, and together exercise everything', a
 test('the seeds 609 to 620 hold every invariant', async () => {
   for (let seed = 609; seed <= 620; seed++) await runCleanSeed(seed)
 })
+
+test.each([90, 2_736, 630_129_372])('seed %i holds every invariant', async (seed) => {
+  await runCleanSeed(seed)
+})
