@@ -101,7 +101,10 @@ export interface ObservedServer {
    * Streams a backup file to an authorised caller. Absent on servers that hold no state of a
    * group.
    */
-  backup?(who: CallerCredentials): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  backup?(
+    who: CallerCredentials,
+    options?: { readonly mayLackValues?: boolean },
+  ): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** The metrics that other protocols on this port export under their own names. */
   readonly foreignMetrics?: () => Promise<Metric[]>
   /** Additional routes of the server's state machine. */

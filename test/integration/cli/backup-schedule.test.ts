@@ -2,7 +2,13 @@
 import { mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileNameOf, parseFileName, Schedule, type ScheduleOptions } from '@coppice/server/internal/backup'
+import {
+  fileNameOf,
+  LostValuesError,
+  parseFileName,
+  Schedule,
+  type ScheduleOptions,
+} from '@coppice/server/internal/backup'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { holdAfterRelocation } from '../../../packages/server/src/backup/relocated-schedule.js'
 import { Placement } from '../../../packages/server/src/start/placement.js'
@@ -55,6 +61,19 @@ test('a schedule keeps its last files, leaves all other files alone, and removes
   expect(readdirSync(location)).toHaveLength(9)
   expect(await runUntilItWaits()).toEqual({ taken: [4], failures: [], waitMs: HOUR_MS })
   expect(readdirSync(location).sort()).toEqual([old[2], nameOf(4), ...others].sort())
+})
+
+test('backups that lack values replace only each other, count as failures, and keep the interval', async () => {
+  const partial = (sequence: number) => nameOf(sequence, 0).replace('.backup', '-partial.backup')
+  const whole = [nameOf(1, 0), nameOf(2, 0)]
+  create(...whole, partial(3), partial(4))
+  const error = new LostValuesError('own', 'it lacks keys')
+  const takeBackup = (_dir: string, sequence: number) => {
+    create(partial(sequence))
+    return Promise.reject(error)
+  }
+  expect(await runUntilItWaits({ takeBackup })).toMatchObject({ failures: [error], waitMs: HOUR_MS })
+  expect(readdirSync(location).sort()).toEqual([...whole, partial(4), partial(5)])
 })
 
 test('a restarted schedule continues the interval of its own last file', async () => {

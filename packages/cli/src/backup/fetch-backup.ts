@@ -3,9 +3,10 @@
 import { existsSync, readdirSync } from 'node:fs'
 import { setPriority } from 'node:os'
 import type { IncomingMessage } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { BackupHead, GroupName } from '@coppice/protocol'
 import { BackupError, encodeBackupFile, packBackup, type BackupTaker } from '@coppice/replica/server'
-import { encrypterFor, type BackupTarget } from '@coppice/server/internal/backup'
+import { encrypterFor, missingInFile, type BackupTarget, type MissingItem } from '@coppice/server/internal/backup'
 import { endProgress, ExitError, EXIT, messageOf, showProgress } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
@@ -23,11 +24,14 @@ const SILENCE_MS = 30_000
  */
 const PRIORITY = 10
 const THREADS_DIR = '/proc/self/task'
+/** A replica that has found damage takes a new snapshot, which needs no value that has been overwritten since the last. */
+const NEW_SNAPSHOT_MS = 2_000
 
 export interface Fetched {
   /** One header per group, in the order of the file. */
   readonly heads: readonly BackupHead[]
   readonly bytes: number
+  readonly lost: readonly MissingItem[]
 }
 
 /**
@@ -36,16 +40,24 @@ export interface Fetched {
  */
 class Interrupted extends ExitError {}
 
-/** `targetFor` receives the header of the first group, because the name of a scheduled file depends on it. */
+/**
+ * A group may lack values only after each of its replicas has been tried, or if the target cannot begin again. `targetFor`
+ * receives the facts on which the name of a scheduled file depends.
+ */
 export async function fetchBackup(
   settings: Settings,
   { manifest, sources }: BackupPlan,
-  targetFor: (first: BackupHead) => BackupTarget,
+  targetFor: (first: BackupHead, mayLackValues: boolean) => BackupTarget,
   signal: AbortSignal,
 ): Promise<Fetched> {
   lowerPriority()
   const encrypt = settings.encryptTo === undefined ? undefined : await encrypterFor(settings.encryptTo)
+  /** The replicas of each group that were passed over because they lack values. */
+  const lacking = new Map(manifest.groups.map((group) => [group, [] as string[]]))
+  const mayLackValues = new Set<GroupName>()
   for (;;) {
+    const lost: MissingItem[] = []
+    let target: BackupTarget | undefined
     const heads: BackupHead[] = []
     let bytes = 0
     // Closes the connection to the replica if the target fails.
@@ -53,7 +65,12 @@ export async function fetchBackup(
     const either = AbortSignal.any([signal, attempt.signal])
     const plain = encodeBackupFile(manifest, (group) => {
       const source = sources.get(group)!
-      return { settings: source.settings, bytes: readGroup(settings, group, source.addresses, heads, either) }
+      const onLost = (items: readonly MissingItem[]): void => {
+        if (mayLackValues.has(group) || target?.canRepeat === false) return void lost.push(...items)
+        lacking.get(group)!.push(source.addresses[0]!)
+        throw new ExitError(EXIT.error, 'a value is damaged, and no other server has supplied it')
+      }
+      return { settings: source.settings, bytes: readGroup(settings, group, source.addresses, heads, onLost, either) }
     })
     const start: Uint8Array[] = []
     async function* whole(): AsyncGenerator<Uint8Array, void, void> {
@@ -66,18 +83,26 @@ export async function fetchBackup(
         yield part
       }
     }
-    let target: BackupTarget | undefined
     try {
       while (heads.length === 0) start.push((await plain.next()).value as Uint8Array)
-      target = targetFor(heads[0]!)
+      target = targetFor(heads[0]!, mayLackValues.size > 0)
       await target.write(counted(), signal)
-      return { heads, bytes }
+      return { heads, bytes, lost }
     } catch (error) {
       // Check the signal first, because an interruption by the user causes the same error as a failed replica.
       signal.throwIfAborted()
-      const hasReplicas = [...sources.values()].every(({ addresses }) => addresses.length > 0)
-      if (!(error instanceof Interrupted && target?.canRepeat !== false && hasReplicas)) throw error
-      note(`${error.message}; trying the next replica`)
+      const [exhausted, source] = [...sources].find(([, { addresses }]) => addresses.length === 0) ?? []
+      if (target?.canRepeat === false) throw error
+      if (exhausted === undefined) {
+        if (!(error instanceof Interrupted)) throw error
+        note(`${error.message}; trying the next replica`)
+        continue
+      }
+      if (lacking.get(exhausted)!.length === 0) throw error
+      source!.addresses.push(...lacking.get(exhausted)!.splice(0))
+      mayLackValues.add(exhausted)
+      note(`${messageOf(error)}; saving all that is intact`)
+      await sleep(NEW_SNAPSHOT_MS, undefined, { signal })
     } finally {
       attempt.abort()
       endProgress()
@@ -94,6 +119,7 @@ async function* readGroup(
   group: GroupName,
   addresses: string[],
   heads: BackupHead[],
+  onLost: (items: readonly MissingItem[]) => void,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
   const response = await openFirst({ ...settings, group }, addresses, signal)
@@ -105,7 +131,10 @@ async function* readGroup(
         `the replica returned group ${head.group}, not ${group}; select the group with --group`,
       )
     heads.push(head)
-    return { progress: (phrase) => showProgress(`backing up group ${group}: ${phrase}`) }
+    return {
+      lostValues: (lost) => onLost(missingInFile(group, lost)),
+      progress: (phrase) => showProgress(`backing up group ${group}: ${phrase}`),
+    }
   }
   try {
     yield* packBackup(response as AsyncIterable<Uint8Array>, onHead)
@@ -120,7 +149,7 @@ async function openFirst(settings: Settings, addresses: string[], signal: AbortS
   let exitCode: number = EXIT.error
   for (; addresses.length > 0; addresses.shift()) {
     try {
-      const response = await openHttp(addresses[0]!, '/backup', way, signal)
+      const response = await openHttp(addresses[0]!, '/backup?lost=list', way, signal)
       const silence = new ExitError(EXIT.error, `the replica has sent nothing for ${SILENCE_MS / 1_000} s`)
       // Do not time out while received data is still unread: in that case the backup's destination is slow, not the
       // replica.

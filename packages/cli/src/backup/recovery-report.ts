@@ -1,16 +1,18 @@
 // Describes a recovery plan to the operator who must confirm it. It claims only what the survivor's disks prove.
+import { describeMissing, lostField } from '@coppice/server/internal/backup'
 import type { GroupPlan, RecoveryPlan } from '@coppice/server/internal/rebuild'
 
 export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): string {
-  const { clusterId, configServer, replica, groups, missing, silent } = plan
+  const { clusterId, configServer, replica, groups, missing, lost, silent } = plan
   return [
     `Recovery of cluster ${clusterId} from this host (${configServer.id}, ${replica.id}):`,
     ...groups.map((group) => `  group ${group.group}: ${describeGroup(group)}`),
     ...missing.map(({ group, reason }) => `  group ${group}: LOST, because ${reason}`),
+    ...lost.map((item) => `  ${describeMissing(item)}`),
     '',
     ...(plan.fenced ? [describeSuccessor(plan)] : []),
     ...(silent.length === 0 || plan.fenced ? [] : [describeSilence(silent)]),
-    plan.lossless
+    plan.lossless && lost.length === 0
       ? 'No acknowledged write is lost, provided that the other hosts did not continue without this one before they failed.'
       : 'The recovered cluster will lack acknowledged writes. Prefer another surviving host or a newer backup file, if there is one.',
     'Writes that were in flight may take effect.',
@@ -45,14 +47,15 @@ function describeGroup({ standing, completeThrough, newestEpoch }: GroupPlan): s
     : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group continued to epoch ${newestEpoch} without this host`
 }
 
-export function planAsJson({ clusterId, lossless, groups, missing, silent, successor }: RecoveryPlan): object {
+export function planAsJson({ clusterId, lossless, groups, missing, lost, silent, successor }: RecoveryPlan): object {
   return {
     replaces: clusterId,
-    lossless,
+    lossless: lossless && lost.length === 0,
     groups: groups.map(({ group, standing, completeThrough, newestEpoch, store }) => {
       return { group, standing, completeThrough, newestEpoch, index: store.end }
     }),
     missing,
+    ...lostField(lost),
     unreachable: silent,
     replacedBy: successor ?? null,
   }

@@ -1,5 +1,6 @@
 // Restores backup files into the directory of a new cluster's first replica, for `restore`, `dev` and `init`.
 import type { ClusterId } from '@coppice/protocol'
+import { missingInState, type MissingItem } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { loadMergeables } from '@coppice/server/internal/machines'
 import { restoreDirectory, type GroupSource, type RestoredGroup } from '@coppice/server/internal/rebuild'
@@ -7,6 +8,7 @@ import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import type { OpenedBackup } from './open-backup.js'
 import { withBackups } from './read-backups.js'
+import { reportMissing } from './report-missing.js'
 
 /** The replica that receives the data. */
 export interface RestoreTarget {
@@ -62,7 +64,12 @@ export async function restoreFiles(
   for (const omitted of files.flatMap(({ manifest }) => manifest?.omitted ?? []))
     if (restored.every((each) => each.group !== omitted.group))
       note(`group ${omitted.group} is not restored, because it is not in the file: ${omitted.reason}`)
+  reportMissing(lostIn(restored))
   return restored
+}
+
+export function lostIn(groups: readonly RestoredGroup[]): MissingItem[] {
+  return groups.flatMap(({ group, loss }) => missingInState(group, loss))
 }
 
 /** One line per group. */

@@ -10,6 +10,7 @@ import { withAdmin } from '../base/context.js'
 import { note, print, printJson } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { fencedHostIn } from '../inspection/fences.js'
+import { reportMissing } from './report-missing.js'
 
 const TIMEOUT_MS = 10_000
 
@@ -42,6 +43,7 @@ export async function exportStrandedWrites(settings: Settings, into: string): Pr
     note(
       `This host knows of no newer cluster that has any data of ${whole.join(', ')}, so it exports all of that data.`,
     )
+  reportMissing(groups.flatMap(({ changes }) => changes?.lost ?? []))
   if (settings.output === 'json') return printJson({ groups })
   if (groups.length === 0) return print('This host holds no acknowledged write that the new cluster lacks.')
   for (const group of groups) print(describeExport(group))

@@ -1,4 +1,5 @@
-// /backup: streams one group of this server as a backup file.
+// /backup: streams one group of this server as a backup file. With ?lost=list, lost values are listed in the file, and
+// do not fail it.
 import { pipeline } from 'node:stream/promises'
 import type { ObservedServer } from '../observed-server.js'
 import { sendText, type Route } from '../http/route.js'
@@ -9,8 +10,8 @@ export function backupRoute(server: ObservedServer, taken: () => void): Route {
     for: 'readers',
     isStream: true,
     audit: 'backup.download',
-    answer: async ({ response, who }) => {
-      const backup = await server.backup?.(who)
+    answer: async ({ response, url, who }) => {
+      const backup = await server.backup?.(who, { mayLackValues: url.searchParams.get('lost') === 'list' })
       if (backup === undefined)
         return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)

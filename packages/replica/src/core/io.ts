@@ -22,7 +22,7 @@ import type {
 import type { Journal } from './journal/journal.js'
 import type { Position } from './journal/record.js'
 import type { JournalDone, JournalEffect } from './journal/requests.js'
-import type { ValueRef } from './journal/values/packing.js'
+import type { NamedGap } from './journal/values/ports.js'
 import type { ValueMark, ValueOptions } from './journal/values/ports.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import type { TokenTable } from './state/tokens/token-table.js'
@@ -277,8 +277,13 @@ export type ReplicaInput =
       /** Whether clients hold etcd leases through this process. */
       readonly hasLeases?: boolean
     }
-  /** A backup could not read this value. */
-  | { readonly kind: 'valueDamaged'; readonly value: ValueRef }
+  /** A backup file needs these damaged values. The core fills the gaps of which it finds a copy, and repairs them. */
+  | {
+      readonly kind: 'loadValues'
+      readonly token: number
+      readonly into: Uint8Array
+      readonly gaps: readonly NamedGap[]
+    }
   /** A slow message to or from another replica has made progress (R6). */
   | { readonly kind: 'progress'; readonly peer: NodeId }
 
@@ -308,6 +313,8 @@ export type ReplicaEffect =
   | { readonly kind: 'left'; readonly reason: string }
   /** The answer to `stop`: all writes of the last snapshot have been started, or that snapshot cannot be completed. */
   | { readonly kind: 'mayStop' }
+  /** The answer to `loadValues`. It waits for as long as a member that may have a copy is silent. */
+  | { readonly kind: 'valuesLoaded'; readonly token: number }
   /**
    * Asks the host to replace this core with a new one that is built from the disk. The state in memory no longer
    * matches the store, because the log was truncated, a snapshot was installed, or the state was discarded. `rebuilt`,

@@ -6,6 +6,7 @@ import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import { within, type ClusterId } from '@coppice/protocol'
 import { ExitError, EXIT } from '../base/exit.js'
 import { parseResult, RESULT_FD, WANTS_RESULT } from '../base/result-channel.js'
+import { LostValuesError } from './missing-keys.js'
 
 /** The end of a crashed child's stderr that is kept for the error message. */
 const CRASH_OUTPUT_CHARS = 2_000
@@ -39,6 +40,7 @@ export class BackupProcess {
     // The end is not awaited, because even a killed process may hang in a file system.
     if (ending === undefined) child.kill('SIGKILL')
     const { cluster, failure } = parseResult(result)
+    if (cluster !== undefined && failure !== undefined) throw new LostValuesError(cluster, failure)
     if (cluster !== undefined) return cluster
     if (ending === undefined) {
       const minutes = Math.round(this.#limitMs / 60_000)

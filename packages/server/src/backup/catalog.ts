@@ -13,7 +13,7 @@ export interface BackupContent {
   readonly epoch: number
   readonly index: number
   readonly hasCaKey: boolean
-  /** Whether the file lacks a group because no replica could supply it. */
+  /** Whether the file lacks a group or a value because no replica could supply it. */
   readonly isPartial: boolean
 }
 

@@ -12,6 +12,7 @@ import { syncDirectory } from '@coppice/runtime/server'
 import { ExitError, EXIT } from '../base/exit.js'
 import { codeInUse } from '../machines/archive.js'
 import { UNFINISHED } from './backup-file.js'
+import { lostField, missingInState, type MissingItem } from './missing-keys.js'
 import type { StrandedGroup } from './stranded-writes.js'
 
 export interface ExportedGroup {
@@ -26,6 +27,8 @@ export interface ExportedGroup {
     readonly deleted: number
     /** False if the store no longer knows all deletions, so that some may be missing from the file. */
     readonly hasAllDeletions: boolean
+    /** What both files lack because values are damaged. */
+    readonly lost?: readonly MissingItem[]
   }
 }
 
@@ -68,10 +71,10 @@ async function exportKeys(
 }
 
 async function writeKeys(
-  { from, isCounted }: StrandedGroup,
+  { group, from, isCounted }: StrandedGroup,
   file: string,
   { keys }: KvMachine,
-  { changes, completeFrom }: Awaited<ReturnType<typeof loadChanges>>,
+  { changes, completeFrom, loss }: Awaited<ReturnType<typeof loadChanges>>,
 ): Promise<ExportedGroup['changes']> {
   const written: { version: Index; handle: number }[] = []
   keys.scan(EMPTY_BYTES, 0, 0, false, (handle) => {
@@ -82,6 +85,8 @@ async function writeKeys(
   for (const { stream, kind, topic, index } of changes)
     if (stream === STREAM_KEYS && kind === CHANGE_DELETE && keys.find(topic, 0, topic.length) === 0)
       deleted.set(Buffer.from(topic).toString('latin1'), { version: index, key: topic })
+  // A key that was deleted and then written again is not deleted, even if its value is lost.
+  for (const key of loss.keys) deleted.delete(Buffer.from(key).toString('latin1'))
   function* lines(): Generator<string> {
     for (const each of [...written, ...deleted.values()].sort((a, b) => a.version - b.version)) {
       const fields =
@@ -92,7 +97,13 @@ async function writeKeys(
     }
   }
   await writeUnfinished(file, lines())
-  return { file, written: written.length, deleted: deleted.size, hasAllDeletions: isCounted || completeFrom === from }
+  return {
+    file,
+    written: written.length,
+    deleted: deleted.size,
+    hasAllDeletions: isCounted || completeFrom === from,
+    ...lostField(missingInState(group, loss)),
+  }
 }
 
 /** Bytes that are not UTF-8 go into the field `keyBase64` or `valueBase64`. */

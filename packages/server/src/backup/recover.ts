@@ -18,8 +18,10 @@ import {
   writeSuccession,
 } from '@coppice/runtime/server'
 import { z } from 'zod'
+import { ExitError, EXIT } from '../base/exit.js'
 import { readStateFile, writeStateFile } from '../base/state-file.js'
 import { serverCredentials } from '../security/external-certificates.js'
+import { missingInState, missingItemSchema, type MissingItem } from './missing-keys.js'
 import { surveyCluster, type RecoveryPlan, type Survivor } from './recovery-plan.js'
 import { foundedGroups, moveStaged, restoreGroups } from './restore-groups.js'
 import type { GroupSource, RestoredGroup, RestoreOptions } from './restore-groups.js'
@@ -41,6 +43,7 @@ const intentSchema = z.object({
   /** The newest successor of the old cluster that the operator has agreed to replace too. */
   successor: z.string().optional(),
   createsCa: z.boolean().optional(),
+  lost: z.array(missingItemSchema).optional(),
 })
 
 export interface Recovered {
@@ -72,6 +75,12 @@ export async function prepareRecovery(
       above: aboveSuccessors(plan),
     }
     const restored = await restoreGroups(sourcesOf(plan), target)
+    const lost = restored.flatMap(({ group, loss }) => missingInState(group, loss))
+    if (lost.length > 0 && plan.lost.length === 0)
+      throw new ExitError(
+        EXIT.conditionNotMet,
+        'nothing was changed: values were damaged after the plan was made. Run the command again',
+      )
     const groups = foundedGroups(restored, { address: replica.address, zone }, `recovered from ${replica.id}`)
     const founding = { clusterId, groups, removedGroups, formerConfigServers: plan.retired, size: plan.size }
     await foundRegister(stagingDirs[0], configServer, founding)
@@ -83,7 +92,7 @@ export async function prepareRecovery(
     for (const dir of stagingDirs) writeSuccession(dir, succession)
     const oldDataDir = `before-recovery-${new Date().toISOString().replaceAll(/[-:.]/g, '')}`
     const replaces = { clusterId: plan.clusterId, voters, quorum: quorumSize }
-    writeStateFile(intent, { format: 1, clusterId, oldDataDir, replaces, successor: plan.successor, createsCa })
+    writeStateFile(intent, { format: 1, clusterId, oldDataDir, replaces, successor: plan.successor, createsCa, lost })
     for (const dir of [...stagingDirs, configDir, replicaDir]) await syncDirectory(dir)
     await whileLocked(plan, () => Promise.resolve(setFence(replicaDir, INTERRUPTED, 'recovery')))
   } catch (error) {
@@ -152,6 +161,11 @@ export function recordRestore(
 /** Whether a recovery has been committed and not finished. An intent file without the fence is a leftover. */
 export function hasPendingRecovery({ replicaDir }: Survivor): boolean {
   return isInterrupted(replicaDir) && existsSync(join(replicaDir, INTENT_FILE))
+}
+
+/** Returns what a pending recovery lacks because values are damaged. */
+export function lostInPending({ replicaDir }: Survivor): MissingItem[] {
+  return readStateFile(join(replicaDir, INTENT_FILE), intentSchema)!.lost ?? []
 }
 
 /** Whether a recovery was interrupted while it replaced the replica's data files, so that they form no store. */

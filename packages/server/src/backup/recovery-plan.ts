@@ -13,11 +13,13 @@ import type {
 } from '@coppice/protocol'
 import { claimOf, type SurvivorClaim } from '@coppice/replica'
 import { groupDirectory, groupsIn, readGroup, readMachineCode, readStoppedStore } from '@coppice/replica/server'
-import type { StoppedStore } from '@coppice/replica/server'
-import { plainConnect, type Connect } from '@coppice/runtime'
+import { loadChanges, type StoppedStore } from '@coppice/replica/server'
+import { nodeBytes, plainConnect, type Connect } from '@coppice/runtime'
 import { askSuccession, fenceOf, StartupError } from '@coppice/runtime/server'
+import { KvMachine, type Mergeable } from '@coppice/vkv/core'
 import { ExitError, EXIT } from '../base/exit.js'
 import type { MachineServer } from '../host/machine-file.js'
+import { missingInState, type MissingItem } from './missing-keys.js'
 import { answering, PROBE_TIMEOUT_MS, retiredConfigServers } from './old-cluster.js'
 import { connectAs, isInterrupted, successionOf } from './stranded-writes.js'
 
@@ -51,6 +53,8 @@ export interface RecoveryPlan extends Survivor {
   readonly groups: readonly GroupPlan[]
   /** Groups of which this host has no usable data. Their names stay free for `group create --restore`. */
   readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
+  /** What the recovered groups will lack because values are damaged. `lossless` does not consider it. */
+  readonly lost: readonly MissingItem[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
   /** The size of the old cluster, if this host's config server has stored one. */
@@ -81,7 +85,7 @@ export interface RecoveryPlan extends Survivor {
   readonly quorum: readonly string[] | undefined
 }
 
-export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
+export async function planRecovery(survivor: Survivor, mergeables?: readonly Mergeable[]): Promise<RecoveryPlan> {
   const { configDir, replicaDir } = survivor
   const register = await readStoppedRegister(configDir)
   const first = await readStoppedStore(replicaDir)
@@ -113,6 +117,8 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
     else missing.push({ group, reason: found })
   }
 
+  const lost = await findLost(groups, replicaDir, mergeables)
+
   const voters = main?.configServers ?? first.meta.configServers ?? survivor.configServers ?? []
   const others = voters.filter((each) => each.id !== configServer.id)
   const { notices, formerAddresses, replacedBy, reports } = successionOf([configDir, replicaDir])
@@ -134,6 +140,7 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
     clusterId,
     groups,
     missing,
+    lost,
     removedGroups,
     size: main?.size,
     retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
@@ -149,6 +156,22 @@ export async function planRecovery(survivor: Survivor): Promise<RecoveryPlan> {
     lossless: !fenced && missing.length === 0 && groups.every(({ standing }) => standing === 'member'),
     quorum: up.length > 0 && up.length + ownVote >= quorumSize ? up : undefined,
   }
+}
+
+/** Only a replay of the log shows which keys still have a damaged value. It uses temporary files in `scratchDir`. */
+async function findLost(
+  groups: readonly GroupPlan[],
+  scratchDir: string,
+  mergeables: readonly Mergeable[] | undefined,
+): Promise<MissingItem[]> {
+  const lost: MissingItem[][] = []
+  for (const { group, store } of groups) {
+    if (!(await store.lacksValues())) continue
+    const { loss, close } = await loadChanges(store, new KvMachine(nodeBytes, mergeables), store.end, scratchDir)
+    await close()
+    lost.push(missingInState(group, loss))
+  }
+  return lost.flat()
 }
 
 /** The servers that answer now at the addresses of a cluster. */

@@ -6,6 +6,7 @@ import type { BackupHead, ClusterId, GroupName, GroupSettings, Index, NodeId, Re
 import type { FoundedGroup } from '@coppice/configsvc'
 import { markCodeReplaceable } from '@coppice/machine'
 import { hasOutcomes, type ReplicaMeta } from '@coppice/replica'
+import type { Loss } from '@coppice/replica/internal/helpers'
 import { beginRestore, endRestore, groupDirectory, refuseExistingStore, restoreReplica } from '@coppice/replica/server'
 import { writeGroup, type GroupSection, type MakeMachine } from '@coppice/replica/server'
 import { makeDirectory } from '@coppice/runtime'
@@ -25,7 +26,7 @@ import { loadMachine } from '../machines/own-machine.js'
 const STAGING_DIR = 'restore-staging'
 
 /** A group's state with its settings. `epoch` is the highest epoch that the old cluster is known to have reserved. */
-export interface GroupSource extends Omit<GroupSection, 'head'> {
+export interface GroupSource extends Omit<GroupSection, 'head' | 'lost'> {
   readonly head: Pick<BackupHead, 'group' | 'epoch'> & { readonly version: string | undefined }
 }
 
@@ -55,6 +56,7 @@ export interface RestoredGroup {
   /** The first index of the new log. */
   readonly index: Index
   readonly meta: ReplicaMeta
+  readonly loss: Loss
 }
 
 /** Restores groups into a directory that holds no replica data yet. Either all groups are restored, or none. */

@@ -7,6 +7,7 @@ import { EXIT, exitCodeOf } from '../base/exit.js'
 import { backupAt, filesBelow, isS3, pathBelow, removeFile, removeUnfinished } from './backup-file.js'
 import { contentOf, expiredFiles, highestSequence, lastWritten, parseFileName } from './catalog.js'
 import type { BackupContent, ScheduledFile } from './catalog.js'
+import { LostValuesError } from './missing-keys.js'
 
 export interface ScheduleOptions {
   /** A directory or an S3 prefix, which other schedules may share. */
@@ -69,7 +70,7 @@ export class Schedule {
     }
   }
 
-  /** Takes one backup. Files are removed only after it has succeeded, so a series of failures removes nothing. */
+  /** Takes one backup. Complete files are removed only after it has succeeded, so a series of failures removes none. */
   async backUp(): Promise<void> {
     const { location, folder, group, everyMs, keep, takeBackup, onListed } = this.#options
     const nextDueMs = performance.now() + everyMs
@@ -78,9 +79,11 @@ export class Schedule {
     if (holdMs > 0) return void (this.#dueMs = performance.now() + holdMs)
     const sequence = highestSequence(before) + 1
     if (!isS3(location)) makeDirectory(this.#dir)
-    const cluster = await takeBackup(this.#dir, sequence).catch((error: unknown) => {
-      // The file was written without some groups. Quick retries would fill the location with such files.
-      if (exitCodeOf(error) === EXIT.incomplete) this.#dueMs = nextDueMs
+    const cluster = await takeBackup(this.#dir, sequence).catch(async (error: unknown) => {
+      if (exitCodeOf(error) !== EXIT.incomplete) throw error
+      // The file was written without some groups or values. Quick retries would fill the location with such files.
+      this.#dueMs = nextDueMs
+      if (error instanceof LostValuesError) await this.#removeOldPartial(error.cluster)
       throw error
     })
     this.#dueMs = nextDueMs
@@ -91,6 +94,13 @@ export class Schedule {
       const file = name.includes('/') ? undefined : parseFileName(name, group)
       return file !== undefined && file.content?.cluster === cluster && file.sequence <= sequence
     })
+  }
+
+  /** A lost value makes every backup partial until its key is written, so partial files replace each other. */
+  async #removeOldPartial(cluster: ClusterId): Promise<void> {
+    const { location, folder, keep } = this.#options
+    const partial = (await this.#list()).filter((file) => file.content?.isPartial === true)
+    for (const { path } of expiredFiles(partial, folder, cluster, keep)) await removeFile(pathBelow(location, path))
   }
 
   /** Continues the interval of the last file that this schedule wrote before it was restarted. */

@@ -3,6 +3,8 @@ import { writeFileSync } from 'node:fs'
 import { DEFAULT_GROUP, whenAborted, type BackupHead, type BackupManifest, type ClusterId } from '@coppice/protocol'
 import { checkLocation, encrypterFor, isS3, newIdentity, PIPE, Schedule } from '@coppice/server/internal/backup'
 import { contentOf, fileNameOf, pathBelow, targetAt, unrelatedClusters } from '@coppice/server/internal/backup'
+import { lostField, LostValuesError, missingInFile, type MissingItem } from '@coppice/server/internal/backup'
+import type { BackupTarget } from '@coppice/server/internal/backup'
 import { ExitError, EXIT, messageOf, sendResult } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
@@ -10,6 +12,7 @@ import { describe, factsOf, warningsOf } from '../../backup/describe.js'
 import { ASK_TIMEOUT_MS } from '../../backup/find-replica.js'
 import type { BackupPlan, BackupRequest } from '../../backup/plan-backup.js'
 import type { OpenedBackup } from '../../backup/open-backup.js'
+import { reportMissing } from '../../backup/report-missing.js'
 import { settingsFor, withAdmin } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
 import { addressOption, countOption, durationOption } from '../../base/options.js'
@@ -71,9 +74,7 @@ Examples:
       if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
       if (everyMs === undefined) {
         if (keep !== undefined) throw new ExitError(EXIT.usage, '--keep requires --every')
-        return sendResult({
-          cluster: await interruptible((signal) => backUp(settings, path, sequence, request, signal)),
-        })
+        return sendResult(await interruptible((signal) => backUp(settings, path, sequence, request, signal)))
       }
       if (path === PIPE) throw new ExitError(EXIT.usage, '--every requires a directory, not stdout')
       await backUpEvery(settings, request, { location: path, everyMs, keep: keep ?? BACKUP_KEEP })
@@ -101,14 +102,20 @@ Examples:
 
   backup
     .command('verify')
-    .description('read and check a whole backup file; exit code 4 if it is damaged or incomplete')
+    .description('read and check a whole backup file; exit code 4 if it is damaged or cut off, 8 if it lacks keys')
     .argument('<file>', FILE)
     .action((path: string, _flags, command: Command) =>
       reading(command, path, async (settings, { groups, manifest }) => {
         const { readBackup } = await import('@coppice/replica/server')
         const heads: BackupHead[] = []
-        for await (const { bytes } of groups) heads.push(await readBackup(bytes))
-        show(settings, 'whole: ', { whole: true }, heads, manifest)
+        let lost: MissingItem[] = []
+        for await (const section of groups) {
+          heads.push(await readBackup(section.bytes))
+          lost = lost.concat(missingInFile(section.head.group, section.lost))
+        }
+        const whole = lost.length === 0
+        show(settings, whole ? 'whole: ' : 'partial: ', { whole, ...lostField(lost) }, heads, manifest)
+        reportMissing(lost)
       }),
     )
 
@@ -159,14 +166,14 @@ async function reading(
   await withBackupToExamine(settings, path, (file) => work(settings, file))
 }
 
-/** With a sequence number, `destination` is the directory of a schedule. Resolves with the id of the cluster. */
+/** With a sequence number, `destination` is the directory of a schedule. `failure` is set if the file lacks values. */
 async function backUp(
   settings: Settings,
   destination: string,
   sequence: number | undefined,
   request: BackupRequest,
   signal: AbortSignal,
-): Promise<ClusterId> {
+): Promise<{ cluster: ClusterId; failure?: string }> {
   const atMs = Date.now()
   const named = sequence === undefined ? targetAt(destination) : undefined
   const { planBackup } = await import('../../backup/plan-backup.js')
@@ -177,23 +184,28 @@ async function backUp(
     planBackup(settings, request).then(resolve, reject).finally(forget)
   })
   const { manifest, sources, unavailable } = plan
-  const pathOf = (head: BackupHead): string => {
-    if (sequence === undefined) return destination
-    const content = contentOf(head, manifest, unavailable.length > 0)
-    return pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
+  let path = destination
+  const targetFor = (head: BackupHead, mayLackValues: boolean): BackupTarget => {
+    if (sequence === undefined) return named!
+    const content = contentOf(head, manifest, unavailable.length > 0 || mayLackValues)
+    path = pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
+    return targetAt(path)
   }
-  const { heads, bytes } = await fetchBackup(settings, plan, (head) => named ?? targetAt(pathOf(head)), signal)
-  const path = pathOf(heads[0]!)
+  const { heads, bytes, lost } = await fetchBackup(settings, plan, targetFor, signal)
   if (path === PIPE) {
     note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
     warningsOf(heads, manifest).forEach(warn)
-  } else show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes }, heads, manifest)
+  } else show(settings, `${path}: ${bytesText(bytes)}, `, { file: path, bytes, ...lostField(lost) }, heads, manifest)
   for (const { group, from, epoch } of heads)
     if (epoch < (sources.get(group)!.epoch ?? 0))
       warn(`group ${group}: ${from} is not a member any more, so the writes after epoch ${epoch} are missing`)
+  reportMissing(lost)
   if (unavailable.length > 0)
     throw new ExitError(EXIT.incomplete, `${path} was written without ${unavailable.join(', ')}`)
-  return heads[0]!.cluster
+  const { cluster } = heads[0]!
+  if (lost.length === 0) return { cluster }
+  // A server shows this message to callers who may not read the keys.
+  return { cluster, failure: `${path} lacks keys with damaged values, which "coppice backup verify" lists` }
 }
 
 async function backUpEvery(
@@ -219,7 +231,13 @@ async function backUpEvery(
         withAdmin(settings, ASK_TIMEOUT_MS, async (admin) => (await admin.getGroup()).state.clusterId).catch(
           () => undefined,
         ),
-      takeBackup: (dir, sequence) => backUp(settings, dir, sequence, request, either),
+      takeBackup: async (dir, sequence) => {
+        // The exit code describes the last backup.
+        process.exitCode = EXIT.ok
+        const { cluster, failure } = await backUp(settings, dir, sequence, request, either)
+        if (failure !== undefined) throw new LostValuesError(cluster, failure)
+        return cluster
+      },
       onFailure: (error) => warn(`the backup failed: ${messageOf(error)}`),
       onListed: (files, cluster) => {
         const others = unrelatedClusters(files, cluster).join(', ')

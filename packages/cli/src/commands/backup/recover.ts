@@ -2,12 +2,14 @@
 import { existsSync, renameSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { parseHostPort } from '@coppice/protocol'
+import { lostField } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { readMachine, runHost, withDirectory, type Machine } from '@coppice/server/internal/host'
 import type { Recovered, SincePending, Survivor } from '@coppice/server/internal/rebuild'
 import { certify } from '@coppice/server/internal/security'
 import { Option, type Command } from 'commander'
 import { describePlan, describeSilence, planAsJson } from '../../backup/recovery-report.js'
+import { reportMissing } from '../../backup/report-missing.js'
 import { dismissStrandedWrites, exportStrandedWrites } from '../../backup/stranded-commands.js'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor } from '../../base/context.js'
@@ -38,7 +40,7 @@ export function addRecover(program: Command): void {
     .argument('[replica-dir]', 'the data directory of a replica')
     .option('--dry-run', 'print the plan and change nothing')
     .option('--yes', 'do not ask for confirmation')
-    .option('--allow-data-loss', 'go ahead although this host is known to lack acknowledged writes')
+    .option('--allow-data-loss', 'go ahead although this host is known to lack acknowledged writes or values')
     .option('--force', 'go ahead although enough config servers answer to form a quorum')
     .option('--no-start', 'do not run the servers afterwards')
     .addOption(
@@ -162,11 +164,13 @@ async function recover(
     if (flags.force !== true) refuseOutdated(since)
     note('An earlier recovery was confirmed and then interrupted. This command completes it.')
     if (since.silent.length > 0) note(describeSilence(since.silent))
-    if (flags.dryRun === true) return undefined
+    if (flags.dryRun === true) return void reportMissing(rebuild.lostInPending(survivor))
     if (flags.yes !== true && process.stdin.isTTY === true && !(await confirm('Complete the recovery?')))
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
   } else {
-    const plan = await rebuild.planRecovery(survivor)
+    const { loadMergeables } = await import('@coppice/server/internal/machines')
+    const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
+    const plan = await rebuild.planRecovery(survivor, mergeables)
     const keepsCa = await hasCa?.()
     summary = planAsJson(plan)
     if (plan.quorum !== undefined && flags.force !== true)
@@ -175,8 +179,10 @@ async function recover(
         `the cluster can still form a quorum, because the config servers at ${plan.quorum.join(', ')} answer. ` +
           `${plan.fenced ? 'Run "coppice doctor" on one of those hosts' : 'Start this host again and run "coppice doctor"'}. To replace that cluster anyway, add --force`,
       )
-    if (flags.dryRun === true)
+    if (flags.dryRun === true) {
+      if (plan.lost.length > 0) process.exitCode = EXIT.incomplete
       return void (settings.output === 'json' ? printJson(summary) : print(describePlan(plan, keepsCa)))
+    }
     if (plan.distrusting.length > 0 && flags.force !== true)
       throw new ExitError(
         EXIT.conditionNotMet,
@@ -184,22 +190,22 @@ async function recover(
           'Stop all hosts of that cluster first, and keep their data directories',
       )
     note(describePlan(plan, keepsCa))
-    if (!plan.lossless && flags.allowDataLoss !== true)
+    if ((!plan.lossless || plan.lost.length > 0) && flags.allowDataLoss !== true)
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed: add --allow-data-loss to recover from this host')
     if (flags.yes !== true && process.stdin.isTTY !== true)
       throw new ExitError(EXIT.usage, 'nothing was changed: add --yes to confirm')
     if (flags.yes !== true && !(await confirm('Recover the cluster from this host?')))
       throw new ExitError(EXIT.conditionNotMet, 'nothing was changed')
-    const { loadMergeables } = await import('@coppice/server/internal/machines')
-    const mergeables = settings.mergeables === undefined ? undefined : await loadMergeables(settings.mergeables)
     await rebuild.prepareRecovery(plan, { mergeables, holdVersion: settings.holdVersion, createsCa: keepsCa === false })
   }
+  const lost = rebuild.lostInPending(survivor)
   const { clusterId, oldDataDir } = await rebuild.finishRecovery(survivor, beforeStart)
   const oldData = [survivor.configDir, survivor.replicaDir].map((dir) => join(dir, oldDataDir))
   note(
     `Recovered as cluster ${clusterId}. The old stores are in ${oldData.join(' and ')}; keep them until you have checked the cluster.`,
   )
-  return { ...summary, clusterId, oldData }
+  reportMissing(lost)
+  return { ...summary, ...lostField(lost), clusterId, oldData }
 }
 
 /** The confirmation of an interrupted recovery does not cover a cluster that has served since. */

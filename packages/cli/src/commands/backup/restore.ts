@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { isName } from '@coppice/protocol'
+import { lostField } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { MACHINE_FILE } from '@coppice/server/internal/host'
 import type { Command } from 'commander'
@@ -51,12 +52,13 @@ Examples:
       const id = flags.id ?? basename(directory)
       if (!isName(id)) throw new ExitError(EXIT.usage, `"${id}" is not a valid replica id: give one with --id`)
       refuseSecondCluster(dirname(directory))
-      const { describeRestored, restoreInto } = await import('../../backup/restore-into.js')
+      const { describeRestored, lostIn, restoreInto } = await import('../../backup/restore-into.js')
       const restored = await restoreInto(settings, path, { id, directory, above: flags.above })
       const { group, index, backup } = restored[0]!
       const { cluster, index: backupIndex } = backup
       const groups = restored.map((each) => each.group)
-      if (settings.output === 'json') return printJson({ id, directory, cluster, group, backupIndex, index, groups })
+      if (settings.output === 'json')
+        return printJson({ id, directory, cluster, group, backupIndex, index, groups, ...lostField(lostIn(restored)) })
       print(`${directory}: ${describeRestored(restored)}`)
       note(
         `Start the new config servers ("coppice server configsvc") with --restored-from ${cluster}, so that metrics keep their cluster label.`,

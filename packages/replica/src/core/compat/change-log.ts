@@ -17,7 +17,7 @@ export interface ChangeLoader {
   finish(floor: Index): void
 }
 /** @internal */
-export type ChunkImage = Readonly<PortableChunks['chunks'][number]>
+export type ChunkImage = Readonly<{ bytes: Uint8Array; length: number }>
 
 /**
  * A journal without a disk.

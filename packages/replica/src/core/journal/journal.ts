@@ -21,6 +21,7 @@ import {
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import { BlockFilters } from './filter.js'
 import type { Block, JournalMark } from './mark.js'
+import type { ScratchFile } from './portable.js'
 import {
   changeOf,
   PORTABLE_UNDO_HEAD_BYTES,
@@ -61,6 +62,8 @@ export class Journal implements ChangeSink {
   intactFrom: Position = 0
   /** Called when there is something to write or to remove. */
   onChange: (() => void) | undefined
+  /** Set during a restore. The history of a portable snapshot waits there until it is imported. */
+  scratch: ScratchFile | undefined
   /** Buffers that the next blocks reuse. */
   readonly #spare: Uint8Array[] = []
   readonly #filters = new BlockFilters(JOURNAL.filterBytes)

@@ -14,6 +14,7 @@ import {
   changeStream,
   changeTopicEnd,
   DecodeError,
+  firstWhere,
   MAX_MESSAGE_BYTES,
   Reader,
   Writer,
@@ -145,37 +146,82 @@ export interface PortableRecord {
   readonly index: Index
 }
 
+/** @internal A temporary file, for a process that serves nobody and so may wait for the disk. */
+export interface ScratchFile {
+  /** Returns the offset of the bytes, or undefined if they should stay in memory. */
+  append(bytes: Uint8Array): number | undefined
+  read(offset: number, length: number): Uint8Array
+}
+
+interface Chunk {
+  /** The total length of the earlier chunks. */
+  readonly at: number
+  length: number
+  /** The chunk's buffer, or its offset in the scratch file. */
+  stored: Uint8Array | number
+}
+
 /** @internal Collects the chunks of changes or of undo records that a portable snapshot holds. */
 export class PortableChunks {
-  readonly chunks: { readonly bytes: Uint8Array; length: number }[] = []
+  readonly #chunks: Chunk[] = []
+  readonly #scratch: ScratchFile | undefined
+
+  constructor(scratch?: ScratchFile) {
+    this.#scratch = scratch
+  }
 
   /** Throws a DecodeError if the piece is malformed. */
   add(piece: Uint8Array): void {
     const r = new Reader(piece)
     const kind = r.u8()
-    if (kind === CHUNK_BEGINS) {
-      const capacity = r.u32()
-      if (capacity > MAX_MESSAGE_BYTES)
-        throw new DecodeError(`a chunk of the change log has an invalid size of ${capacity} bytes`)
-      this.chunks.push({ bytes: new Uint8Array(capacity), length: 0 })
-    } else if (kind !== CHUNK_CONTINUES) throw new DecodeError(`a change log contains a piece of unknown kind ${kind}`)
-    const chunk = this.chunks.at(-1)
+    if (kind === CHUNK_BEGINS) this.#begin(r.u32())
+    else if (kind !== CHUNK_CONTINUES) throw new DecodeError(`a change log contains a piece of unknown kind ${kind}`)
+    const chunk = this.#chunks.at(-1)
     const rest = r.rest()
-    if (chunk === undefined || chunk.length + rest.length > chunk.bytes.length)
+    if (typeof chunk?.stored !== 'object' || chunk.length + rest.length > chunk.stored.length)
       throw new DecodeError('a piece of a change log is longer than its chunk')
-    chunk.bytes.set(rest, chunk.length)
+    chunk.stored.set(rest, chunk.length)
     chunk.length += rest.length
   }
 
-  /** Yields the records from index `floor` on, and frees each chunk afterwards. */
-  *take(floor: Index): Generator<PortableRecord, void, void> {
-    for (let chunk = this.chunks.shift(); chunk !== undefined; chunk = this.chunks.shift()) {
-      const b = chunk.bytes
+  /** Yields the records from index `floor` on, each with its position for `read`. */
+  *records(floor: Index, chunks = this.#chunks): Generator<PortableRecord & { readonly at: number }, void, void> {
+    for (const chunk of chunks) {
+      const b = this.#partOf(chunk, 0, chunk.length)
       for (let start = 0; start < chunk.length; start = changeEnd(b, start)) {
         const index = changeIndex(b, start)
-        if (index >= floor) yield { b, start, end: changeEnd(b, start), index }
+        if (index >= floor) yield { b, start, end: changeEnd(b, start), index, at: chunk.at + start }
       }
     }
+  }
+
+  /** Like `records`, but frees each chunk afterwards. */
+  *take(floor: Index): Generator<PortableRecord, undefined, void> {
+    for (; this.#chunks.length > 0; this.#chunks.shift()) yield* this.records(floor, [this.#chunks[0]!])
+  }
+
+  /** Returns the bytes of a record that has not been freed. */
+  read(at: number, length: number): Uint8Array {
+    const chunk = this.#chunks[firstWhere(this.#chunks, (each) => each.at > at) - 1]!
+    return this.#partOf(chunk, at - chunk.at, length)
+  }
+
+  #begin(capacity: number): void {
+    if (capacity > MAX_MESSAGE_BYTES)
+      throw new DecodeError(`a chunk of the change log has an invalid size of ${capacity} bytes`)
+    const last = this.#chunks.at(-1)
+    if (last !== undefined) last.stored = this.#scratch?.append(this.#partOf(last, 0, last.length)) ?? last.stored
+    this.#chunks.push({
+      at: last === undefined ? 0 : last.at + last.length,
+      length: 0,
+      stored: new Uint8Array(capacity),
+    })
+  }
+
+  #partOf({ stored }: Chunk, from: number, length: number): Uint8Array {
+    return typeof stored === 'number'
+      ? this.#scratch!.read(stored + from, length)
+      : stored.subarray(from, from + length)
   }
 }
 

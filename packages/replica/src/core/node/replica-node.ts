@@ -216,8 +216,10 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return parts.source.onSnapshotRead(input)
       case 'journalDone':
         return s.recovered.journalIo.onDone(input)
-      case 'valueDamaged':
-        return s.recovered.changes.values?.suspect(input.value)
+      case 'loadValues':
+        return s.recovered.changes.values?.loader.load(input.into, input.gaps, () =>
+          s.step.effects.push({ kind: 'valuesLoaded', token: input.token }),
+        )
       case 'apply':
         return this.#nextSlice()
       case 'leave':

@@ -213,17 +213,18 @@ export class Applier {
         const head = out.grow(5)
         const changes = this.#changes
         changes.index = index + (id - first)
+        let isCutShort = false
         if (slicing === undefined)
           this.#machine.apply(changes.index, elapsedMs, buffer, at + 4, at + 4 + n, out, changes, asker)
         else {
           const rest = slicing.apply(changes.index, elapsedMs, buffer, at + 4, at + 4 + n, out, changes, asker)
-          if (rest !== undefined) yield* rest
+          if (rest !== undefined) isCutShort = (yield* values?.orStandIn(rest) ?? rest) instanceof Uint8Array
         }
         const length = out.length - head - 5
         const isLarge = length > MAX_STORED_REPLY_BYTES
         // Drop a large reply, which would not be stored anyway. Otherwise a batch of small operations could produce
         // more reply bytes than fit in memory, and crash every replica that applies the batch.
-        let isDropped = isLarge && out.length > MAX_MESSAGE_BYTES
+        let isDropped = isCutShort || (isLarge && out.length > MAX_MESSAGE_BYTES)
         if (values !== undefined && values.reply.gaps.length > 0) {
           isDropped ||= isLarge && large === 'drop'
           if (isDropped) values.reply.take()

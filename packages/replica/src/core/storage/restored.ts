@@ -3,7 +3,7 @@
 // keep growing.
 import { GENESIS_LINEAGE, INDEXES_OF_A_LIFE } from '@coppice/protocol'
 import type { BytesPort, ClusterId, Epoch, Index } from '@coppice/protocol'
-import type { DiskWrite, ReplicaMeta } from '../io.js'
+import type { DiskWrite, ReplicaMeta, SnapshotHeader } from '../io.js'
 import type { StoredState } from './stored-state.js'
 import { StateImage } from './snapshot/state-image.js'
 
@@ -60,13 +60,14 @@ export function refusalOfRestored({ epoch, restored, group }: ReplicaMeta): stri
 /**
  * Returns the disk writes that put a state into an empty store as a snapshot at `index`. The snapshot has no changes
  * for watchers, so watches from older indexes fail. Once a chunk is durable, pass it to `giveBack` so that its memory
- * is reused.
+ * is reused. `marks` describe the files of the state's journal and values, if it has any.
  * @internal
  */
 export function restoredSnapshot(
   state: StoredState,
   index: Index,
   bytes: BytesPort,
+  marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'> = {},
 ): { readonly writes: Iterable<DiskWrite>; giveBack(chunk: Uint8Array): void } {
   const { log, versions } = state
   const image = new StateImage(state, index, log.elapsedMs, bytes, index)
@@ -76,7 +77,6 @@ export function restoredSnapshot(
     for (let chunk = image.next(); chunk !== undefined; chunk = image.next())
       yield { kind: 'snapshotChunk', snapshotId, chunk: chunks++, bytes: chunk }
     const { totalBytes } = image
-    const values = state.changes.values?.mark()
     const header = {
       snapshotId,
       index,
@@ -84,7 +84,7 @@ export function restoredSnapshot(
       chunks,
       totalBytes,
       digest: versions.current,
-      ...(values && { values }),
+      ...marks,
     }
     yield { kind: 'snapshotCommit', header }
   }

@@ -5,8 +5,9 @@
 // A file of format 1 is read as a file with one group, no manifest and no settings.
 import { backupHeadSchema, backupManifestSchema, groupSettingsSchema } from '@coppice/protocol'
 import type { BackupHead, BackupManifest, GroupName, GroupSettings } from '@coppice/protocol'
-import { BackupError, BLOCK_END, BLOCK_HEAD, BLOCK_MANIFEST, BLOCK_SETTINGS } from './blocks.js'
+import { BackupError, BLOCK_END, BLOCK_HEAD, BLOCK_LOST, BLOCK_MANIFEST, BLOCK_SETTINGS } from './blocks.js'
 import { damaged, expectEnd, firstLine, jsonBlock, parseBlock, readBlock, readFormat, truncated } from './blocks.js'
+import { parseLostValues, type LostValue } from './blocks.js'
 import { ByteQueue } from './byte-queue.js'
 
 /**
@@ -18,6 +19,8 @@ export interface GroupSection {
   readonly head: BackupHead
   /** The group's format 1 stream. It can be read once, and only before the next section is requested. */
   readonly bytes: AsyncIterable<Uint8Array>
+  /** The values that the group lacks, as far as `bytes` has been read. */
+  readonly lost: readonly LostValue[]
 }
 
 /**
@@ -92,15 +95,17 @@ async function* section(bytes: ByteQueue, settings: GroupSettings, group?: Group
   if (group !== undefined && head.group !== group)
     throw new BackupError(`is inconsistent: it has group ${head.group} where group ${group} is expected`)
   let number = 0
+  const lost: LostValue[] = []
   async function* stream(): AsyncGenerator<Uint8Array, void, void> {
     yield firstLine()
     yield* block.raw
     while (block.kind !== BLOCK_END) {
       block = await readBlock(bytes, ++number)
+      if (block.kind === BLOCK_LOST) lost.push(...parseLostValues(block.content()))
       yield* block.raw
     }
   }
-  yield { settings, head, bytes: stream() }
+  yield { settings, head, bytes: stream(), lost }
   while (block.kind !== BLOCK_END) block = await readBlock(bytes, ++number)
 }
 

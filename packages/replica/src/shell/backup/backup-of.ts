@@ -21,6 +21,7 @@ export async function backupOf(
   store: ReplicaStorage,
   endNow: () => ReplicaEnd | undefined,
   clientTrust?: BackupPoint['clientTrust'],
+  { mayLackValues }: { readonly mayLackValues?: boolean } = {},
 ): Promise<AsyncIterable<Uint8Array>> {
   const wanted = wholeEnd(endNow()).nextIndex
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
@@ -31,7 +32,7 @@ export async function backupOf(
       if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
       const index = committed ? Math.min(commitIndex, durableIndex) : durableIndex
       const takenAt = new Date(wallMs()).toISOString()
-      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes, clientTrust })
+      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes, clientTrust }, mayLackValues)
     }
     await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
   }

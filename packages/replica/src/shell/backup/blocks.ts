@@ -7,6 +7,8 @@
 //        2   snapshot   one chunk; the following chunks are in the following blocks
 //        3   log        complete records (protocol/src/formats/record.ts), in order
 //        4   end        JSON; the last block
+//        7   lost       JSON: the values that the next chunk lacks. Only an incomplete backup has such blocks, so
+//                       releases up to 0.7.0, which would restore wrong values, reject it.
 //   packing  0: none; 1: raw deflate
 import { promisify } from 'node:util'
 import { constants, crc32, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
@@ -40,6 +42,16 @@ export const BLOCK_END = 4
 /** These two kinds occur in format 2 only (backup-file.ts). */
 export const BLOCK_MANIFEST = 5
 export const BLOCK_SETTINGS = 6
+export const BLOCK_LOST = 7
+
+/** @internal A value of which no intact copy was found. */
+export interface LostValue {
+  /** The value's offset in its chunk. */
+  readonly at: number
+  readonly crc: number
+  /** In base64. A stopped store does not name it. */
+  readonly key?: string
+}
 
 export interface Block {
   readonly kind: number
@@ -130,6 +142,16 @@ export function parseBlock<T>(
   } catch (cause) {
     throw new BackupError(`is inconsistent: its ${what} is missing or invalid`, { cause })
   }
+}
+
+export function parseLostValues(content: Uint8Array): LostValue[] {
+  const isValid = ({ at, crc, key = '' }: LostValue): boolean =>
+    Number.isInteger(at) && Number.isInteger(crc) && typeof key === 'string'
+  const parse = (json: unknown): LostValue[] => {
+    if (!Array.isArray(json) || !json.every(isValid)) throw new Error('expected a list of offsets and checksums')
+    return json as LostValue[]
+  }
+  return parseBlock({ kind: BLOCK_LOST, content }, BLOCK_LOST, { parse }, 'list of lost values')
 }
 
 /** Yields the verified blocks of a format 1 stream in order. Throws a BackupError that names the problem. */

@@ -5,7 +5,7 @@ import { nodeBytes, nodeText } from '@coppice/runtime'
 import { StateImage } from '../../core/storage/snapshot/state-image.js'
 import type { MakeMachine } from '../options.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_SNAPSHOT, encodeBlock, firstLine, jsonBlock } from './blocks.js'
-import { closeMachine, loadBackup } from './restore-replica.js'
+import { closeMachine, loadBackup } from './load-backup.js'
 
 /**
  * Returns a format 1 stream with the same state as `source`. The state is held in memory meanwhile.

@@ -12,19 +12,27 @@ import {
   BLOCK_END,
   BLOCK_HEAD,
   BLOCK_LOG,
+  BLOCK_LOST,
   BLOCK_SNAPSHOT,
   firstLine,
   packBlock,
   parseBlock,
+  parseLostValues,
   readBlocks,
 } from './blocks.js'
-import type { Block } from './blocks.js'
+import type { Block, LostValue } from './blocks.js'
 
 /** The number of blocks that are compressed at once. One thread of Node's pool stays free for writing the file. */
 const PACKED_AT_ONCE = 3
 
 /** @internal Receives the header of a backup, and returns the sink for its snapshot, its log and the progress. */
-export type BackupTaker = (head: BackupHead) => Partial<RecoverySink & { progress(phrase: string): void }>
+export type BackupTaker = (head: BackupHead) => Partial<
+  RecoverySink & {
+    progress(phrase: string): void
+    /** Announces the values that the next chunk lacks. */
+    lostValues(lost: readonly LostValue[]): void
+  }
+>
 
 /** @internal Returns the header of the file's first group, without reading the rest. Rejects with a BackupError. */
 export async function readBackupHead(source: AsyncIterable<Uint8Array>): Promise<BackupHead> {
@@ -111,6 +119,7 @@ class Reading {
       this.#next = this.head.snapshot?.index ?? GENESIS_NEXT
       this.#sink = this.#taker(this.head)
     } else if (kind === BLOCK_SNAPSHOT) this.#takeChunk(this.head, content)
+    else if (kind === BLOCK_LOST) this.#sink.lostValues?.(parseLostValues(content))
     else if (kind === BLOCK_LOG) this.#takeLog(this.head, content)
     else if (kind === BLOCK_END) this.#takeEnd(this.head, block)
     else throw new BackupError(`has a block of kind ${kind}, which this program does not know`)

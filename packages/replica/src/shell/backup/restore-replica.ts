@@ -1,29 +1,22 @@
 // Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from that
 // replica.
-import { MIN_LOG_BYTES_KEPT } from '@coppice/protocol'
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
 import type { ReplicaMeta } from '../../core/io.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
-import { UnknownVersionError } from '../../core/state/versions.js'
-import { StoredState } from '../../core/storage/stored-state.js'
+import type { StoredState } from '../../core/storage/stored-state.js'
 import type { DiskStore } from '../store/disk-store.js'
 import { openReplicaStore } from '../store/open-store.js'
 import type { MakeMachine } from '../options.js'
 import { BackupError } from './blocks.js'
-import { readBackup } from './read-backup.js'
+import { closeMachine, loadBackup, type LoadedBackup } from './load-backup.js'
 import { beginRestore, endRestore } from './restore-mark.js'
-import { RestoredValues } from './restored-values.js'
+import { RestoredFiles, type FileMarks } from './restored-files.js'
+import { NO_LOSS, type Loss } from './salvage.js'
 
 /** The maximum number of bytes that are queued for the disk at a time. */
 const MAX_QUEUED_BYTES = 8 * 1024 * 1024
-
-/**
- * The placeholder version in a backup header, for a stopped store that does not record its version. The store's log
- * then determines the version.
- */
-export const UNKNOWN_VERSION = 'unknown'
 
 /** @internal Options of `restoreReplica`. */
 export interface RestoreReplicaOptions {
@@ -75,6 +68,7 @@ export interface RestoredReplica {
   readonly index: Index
   /** The metadata of the new store. */
   readonly meta: ReplicaMeta
+  readonly loss: Loss
 }
 
 /**
@@ -83,19 +77,18 @@ export interface RestoredReplica {
  * @internal
  */
 export async function restoreReplica(options: RestoreReplicaOptions): Promise<RestoredReplica> {
-  const values = new RestoredValues(options.dataDir)
+  const files = new RestoredFiles(options.dataDir)
   try {
-    const { backup, state } = await loadBackup(options, values)
-    return await createStore(backup, state, values, options).finally(() => closeMachine(state))
+    const loaded = await loadBackup(options, files)
+    return await createStore(loaded, files, options).finally(() => closeMachine(loaded.state))
   } finally {
-    await values.discard()
+    await files.discard()
   }
 }
 
 async function createStore(
-  backup: BackupHead,
-  state: StoredState,
-  values: RestoredValues,
+  { backup, state, loss }: LoadedBackup,
+  files: RestoredFiles,
   options: RestoreReplicaOptions,
 ): Promise<RestoredReplica> {
   const { dataDir, id, above = 0, placement: { as, within, founds, lossless } = {} } = options
@@ -105,7 +98,7 @@ async function createStore(
     throw new BackupError(`cannot be restored: ${above} is too high for log indexes to continue above it`)
   makeDirectory(dataDir)
   beginRestore(dataDir)
-  await values.install(state.changes.values)
+  const marks = await files.install(index, loss === undefined)
   const store = await openReplicaStore(dataDir, { id, group: as ?? backup.group, within })
   const restored = { ...store.meta, restored: { cluster: backup.cluster, index: backup.index } }
   const meta =
@@ -113,66 +106,27 @@ async function createStore(
       ? restored
       : foundingMeta(restored, founds.clusterId, Math.max(founds.afterEpoch, backup.epoch) + 1, index)
   try {
-    await write(store, state, index, meta, (phrase) => options.onProgress?.(`writing group ${meta.group}: ${phrase}`))
+    await write(store, state, index, marks, meta, (phrase) =>
+      options.onProgress?.(`writing group ${meta.group}: ${phrase}`),
+    )
   } finally {
     await store.close()
   }
   endRestore(dataDir)
-  return { backup, index, meta }
-}
-
-/** Ends the process of a user-defined state machine. */
-export const closeMachine = (state: StoredState | undefined): void => state?.machine.supervision?.close?.()
-
-/** Reads and checks the whole file, and returns the state of one group. The caller must call `closeMachine`. */
-export async function loadBackup(
-  options: Pick<RestoreReplicaOptions, 'backup' | 'group' | 'machine' | 'report' | 'onProgress' | 'holdVersion'>,
-  files?: RestoredValues,
-): Promise<{ backup: BackupHead; state: StoredState }> {
-  const { machine, holdVersion, report = () => undefined } = options
-  let state!: StoredState
-  try {
-    const backup = await readBackup(
-      options.backup,
-      ({ lineage, group, version }) => {
-        if (options.group !== undefined && group !== options.group)
-          throw new BackupError(`holds group ${group}, not group ${options.group}`)
-        const empty = machine(nodeBytes, report)
-        const settings = { minLogBytesKept: MIN_LOG_BYTES_KEPT, holdVersion, values: files && { disk: files.disk } }
-        const made = new StoredState(settings, lineage, empty, nodeBytes)
-        state = made
-        if (version !== UNKNOWN_VERSION && !made.versions.has(version))
-          throw new UnknownVersionError(version, made.versions.names)
-        return {
-          snapshotChunk: (header, chunk, bytes) => made.addSnapshotChunk(header, chunk, bytes),
-          record: (bytes) => made.addRecord(bytes),
-          ...files?.sinkInto(made),
-          progress: (phrase) => options.onProgress?.(`reading group ${group}: ${phrase}`),
-        }
-      },
-      options.group,
-    )
-    state.begin()
-    return { backup, state }
-  } catch (error) {
-    closeMachine(state)
-    if (!(error instanceof UnknownVersionError)) throw error
-    throw new BackupError(
-      `cannot be loaded: ${error.message}. If the group has a custom state machine, give its module with --machine`,
-    )
-  }
+  return { backup, index, meta, loss: loss ?? NO_LOSS }
 }
 
 async function write(
   store: DiskStore,
   state: StoredState,
   index: Index,
+  marks: FileMarks,
   meta: ReplicaMeta,
   onProgress: (phrase: string) => void,
 ): Promise<void> {
   const progress = new BulkProgress(monotonicMs())
   const totalBytes = state.machine.size?.bytes ?? state.log.snapshotBytes
-  const snapshot = restoredSnapshot(state, index, nodeBytes)
+  const snapshot = restoredSnapshot(state, index, nodeBytes, marks)
   let writeId = 0
   let queued: Uint8Array[] = []
   let queuedBytes = 0

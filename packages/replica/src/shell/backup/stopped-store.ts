@@ -5,15 +5,17 @@ import { GENESIS_NEXT, readRecordHeader, type Index } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
 import { lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { ReplicaMeta, SnapshotHeader } from '../../core/io.js'
+import { isPacked } from '../../core/journal/values/packing.js'
 import { recordsIn } from '../log/segment-files.js'
 import { LOG_DIR, openReplicaStore, STORE_FILE } from '../store/open-store.js'
+import type { HeldStore } from '../store/storage.js'
 import { needMark, REMEDY } from '../store/store-metadata.js'
 import { TABLES, tablesOf } from '../store/store-tables.js'
-import { UNKNOWN_VERSION } from './restore-replica.js'
+import { UNKNOWN_VERSION } from './load-backup.js'
 import { takeBackup } from './take-backup.js'
 
 /**
- * A store that has been read and verified from start to end.
+ * A store whose snapshot and log have been read and verified.
  * @internal
  */
 export interface StoppedStore {
@@ -24,8 +26,10 @@ export interface StoppedStore {
   readonly hasState: boolean
   /** The state machine version, if the store names it. A log that starts at genesis may not. */
   readonly version: string | undefined
-  /** Everything on the disk as a format 1 backup. */
+  /** Everything on the disk as a format 1 backup, which lacks the values that are damaged. */
   backup(): AsyncIterable<Uint8Array>
+  /** Reads all values, and resolves with whether `backup` would lack any. */
+  lacksValues(): Promise<boolean>
 }
 
 /**
@@ -38,13 +42,15 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
   const identity = { id: meta.id, group: meta.group }
   let end = GENESIS_NEXT
   let { version } = meta
+  const packedChunks: number[] = []
   const store = await openReplicaStore(dir, identity)
   try {
     const record = (bytes: Uint8Array): void => {
       const { firstIndex, entries } = readRecordHeader(bytes)
       end = Math.max(end, firstIndex + entries)
     }
-    const snapshotChunk = ({ index, digest }: SnapshotHeader): void => {
+    const snapshotChunk = ({ index, digest }: SnapshotHeader, chunk: number, bytes: Uint8Array): void => {
+      if (isPacked(bytes)) packedChunks.push(chunk)
       end = index
       version ??= digest
     }
@@ -56,12 +62,32 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
     const source = await openReplicaStore(dir, identity)
     try {
       const takenAt = new Date(wallMs()).toISOString()
-      yield* takeBackup(source.hold(), { takenAt, index: end, committed: false, version: version ?? UNKNOWN_VERSION })
+      yield* takeBackup(
+        source.hold(),
+        { takenAt, index: end, committed: false, version: version ?? UNKNOWN_VERSION },
+        true,
+      )
     } finally {
       await source.close()
     }
   }
-  return { meta, end, version, hasState: end > GENESIS_NEXT || meta.epoch > 0, backup }
+  async function lacksValues(): Promise<boolean> {
+    if (packedChunks.length === 0) return false
+    const source = await openReplicaStore(dir, identity)
+    let held: HeldStore | undefined
+    try {
+      held = source.hold()
+      for (const chunk of packedChunks) {
+        await held.readSnapshot(chunk)
+        if (held.lostIn?.(chunk) !== undefined) return true
+      }
+      return false
+    } finally {
+      held?.release()
+      await source.close()
+    }
+  }
+  return { meta, end, version, hasState: end > GENESIS_NEXT || meta.epoch > 0, backup, lacksValues }
 }
 
 async function readMeta(dir: string): Promise<ReplicaMeta> {

@@ -1,17 +1,15 @@
 // Reads what a stopped store holds from a given index on, for a replica whose cluster was replaced.
-import { MIN_LOG_BYTES_KEPT, Reader, readRecordHeader, readRun, RECORD_HEADER_BYTES } from '@coppice/protocol'
+import { EMPTY_BYTES, Reader, readRecordHeader, readRun, RECORD_HEADER_BYTES } from '@coppice/protocol'
 import { entriesOf, readChanges, type Change, type Index, type Run } from '@coppice/protocol'
-import { nodeBytes, nodeText } from '@coppice/runtime'
+import { nodeText } from '@coppice/runtime'
+import type { Journal } from '../../core/journal/journal.js'
 import type { StateMachine } from '../../core/state/state-machine.js'
-import { StoredState } from '../../core/storage/stored-state.js'
 import { openReplicaStore } from '../store/open-store.js'
 import type { RecoverySink } from '../store/storage.js'
-import { readBackup } from './read-backup.js'
-import { RestoredValues } from './restored-values.js'
+import { loadBackup } from './load-backup.js'
+import { RestoredFiles } from './restored-files.js'
+import { NO_LOSS, type Loss } from './salvage.js'
 import type { StoppedStore } from './stopped-store.js'
-
-/** Large enough that replaying a log drops none of its changes. */
-const CHANGE_LOG_BYTES = 2 ** 40
 
 /**
  * Counts the client requests and token changes from the index `from` on. `countedFrom` is the index at which the log on
@@ -44,8 +42,9 @@ function isWrite(run: Run, bytes: Uint8Array): boolean {
 }
 
 /**
- * Loads the store into the empty `machine`, and returns the changes from the index `from` on. The changes below
- * `completeFrom` are no longer known. With a `scratchDir`, the machine's large values are in files there until `close`.
+ * Loads the store into the empty `machine`, and returns the changes from the index `from` on, without their payloads. The
+ * changes below `completeFrom` are no longer known. With a `scratchDir`, the machine's large values are in files there
+ * until `close`.
  * @internal
  */
 export async function loadChanges(
@@ -53,31 +52,32 @@ export async function loadChanges(
   machine: StateMachine,
   from: Index,
   scratchDir?: string,
-): Promise<{ readonly changes: readonly Change[]; readonly completeFrom: Index; close(): Promise<void> }> {
-  const scratch = scratchDir === undefined ? undefined : new RestoredValues(scratchDir)
+): Promise<{
+  readonly changes: readonly Change[]
+  readonly completeFrom: Index
+  readonly loss: Loss
+  close(): Promise<void>
+}> {
+  const scratch = scratchDir === undefined ? undefined : new RestoredFiles(scratchDir)
   const close = async (): Promise<void> => scratch?.discard()
-  const options = {
-    minLogBytesKept: MIN_LOG_BYTES_KEPT,
-    changeLogBytes: CHANGE_LOG_BYTES,
-    values: scratch && { disk: scratch.disk },
-  }
-  const state = new StoredState(options, stopped.meta.lineage, machine, nodeBytes)
-  // Unlike the store's own snapshot, that of a backup holds the changes before it.
-  await readBackup(stopped.backup(), () => ({
-    snapshotChunk: (header, chunk, bytes) => state.addSnapshotChunk(header, chunk, bytes),
-    record: (bytes) => state.addRecord(bytes),
-    ...scratch?.sinkInto(state),
-  })).catch((error: unknown) => close().then(() => Promise.reject(error)))
-  state.begin()
-  const log = state.changes
   const changes: Change[] = []
-  log.scan(
-    log.seek(Math.max(from, log.floor))!,
-    log.end,
-    Infinity,
-    (chunk, start, end) => changes.push(...readChanges(chunk, start, end)) > 0,
-  )
-  return { changes, completeFrom: Math.max(from, log.floor), close }
+  let position = 0
+  const onChanges = (journal: Journal): void => {
+    position = journal.scan(position, journal.end, Infinity, (block, start, end, index) => {
+      for (const change of index < from ? [] : readChanges(block, start, end))
+        changes.push({ ...change, topic: new Uint8Array(change.topic), payload: EMPTY_BYTES })
+      return true
+    })
+  }
+  try {
+    // Unlike the store's own snapshot, that of a backup holds the changes before it.
+    const options = { backup: stopped.backup(), machine: () => machine, onChanges }
+    const { state, loss = NO_LOSS } = await loadBackup(options, scratch)
+    return { changes, completeFrom: Math.max(from, state.changes.floor), loss, close }
+  } catch (error) {
+    await close()
+    throw error
+  }
 }
 
 async function replay(dir: string, { meta }: StoppedStore, sink: RecoverySink): Promise<void> {

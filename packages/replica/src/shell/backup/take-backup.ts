@@ -4,13 +4,20 @@ import { GENESIS_NEXT, LOG_PIECE_BYTES, type BackupEnd, type BackupHead } from '
 import { nodeText } from '@coppice/runtime'
 import { lineageBelow } from '../../core/storage/log/lineage.js'
 import type { HeldStore } from '../store/storage.js'
-import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
+import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_LOST, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
 
 /** The fields of the backup header that the store cannot supply. */
 export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust'>
 
-/** Yields all entries below `point.index`, which must be durable, and then releases the store. */
-export async function* takeBackup(held: HeldStore, point: BackupPoint): AsyncGenerator<Uint8Array, void, void> {
+/**
+ * Yields all entries below `point.index`, which must be durable, and then releases the store. A lost value fails the
+ * backup unless it `mayLackValues`, because most readers could not report that their file is incomplete.
+ */
+export async function* takeBackup(
+  held: HeldStore,
+  point: BackupPoint,
+  mayLackValues = false,
+): AsyncGenerator<Uint8Array, void, void> {
   let number = 0
   let bytes = 0
   const block = (kind: number, content: Uint8Array): Uint8Array => {
@@ -21,8 +28,14 @@ export async function* takeBackup(held: HeldStore, point: BackupPoint): AsyncGen
     const { meta, snapshot } = held
     yield firstLine()
     yield block(BLOCK_HEAD, json(headOf(held, point)))
-    for (let chunk = 0; chunk < (snapshot?.chunks ?? 0); chunk++)
-      yield block(BLOCK_SNAPSHOT, await held.readSnapshot(chunk))
+    for (let chunk = 0; chunk < (snapshot?.chunks ?? 0); chunk++) {
+      const content = await held.readSnapshot(chunk)
+      const lost = held.lostIn?.(chunk)
+      if (lost !== undefined && !mayLackValues)
+        throw new Error('a value is damaged, and no other server could supply it; "coppice backup" saves all the rest')
+      if (lost !== undefined) yield block(BLOCK_LOST, json(lost))
+      yield block(BLOCK_SNAPSHOT, content)
+    }
     for (let from = snapshot?.index ?? GENESIS_NEXT; from < point.index;) {
       const { next, records } = await held.readLog(from, point.index, LOG_PIECE_BYTES)
       if (next === from) throw new Error(`the log of ${meta.id} ends at ${from}, not at ${point.index}`)

@@ -38,7 +38,7 @@ export interface Loading {
   readonly time: () => KeptTime | undefined
   /** Returns the free disk space, including what the journal could give up. */
   readonly freeDiskBytes: () => number
-  readonly valueHost: ValueHost
+  readonly valueHost: Omit<ValueHost, 'table'>
   readonly logger: Logger
   /** Returns true once the core is no longer needed. */
   readonly given: () => boolean
@@ -61,7 +61,8 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
     thread === undefined
       ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
       : undefined
-  const disk = machine?.journalUser?.values && (await store.journal?.values?.restart(loading.valueHost))
+  const table = machine?.journalUser?.values
+  const disk = table && (await store.journal?.values?.restart({ ...loading.valueHost, table }))
   const { holdVersion = THIS_RELEASE } = loading.options
   if (!readsValueFiles(holdVersion) && store.journal?.values?.isInUse() === true)
     logger.warn(`${store.path} already has value files, which ${holdVersion} cannot read`)

@@ -40,6 +40,7 @@ import { backupOf } from '../backup/backup-of.js'
 import { BackupPace } from '../backup/backup-pace.js'
 import { machineCodeRoute } from '../backup/machine-code.js'
 import { refusalOfAll } from '../backup/authorization.js'
+import { ValueLoads } from '../backup/value-loads.js'
 import { BulkReads } from '../store/bulk-reads.js'
 import { CallersAccess, rightsAt } from './callers-access.js'
 import { ClusterCheck } from './cluster-check.js'
@@ -68,7 +69,7 @@ const IDLE_AFTER_MS = 3_000
 
 type HostEffect = Extract<
   ReplicaEffect,
-  { kind: 'readLog' | 'readSnapshot' | 'journal' | 'keepTime' | 'left' | 'mayStop' | 'reload' }
+  { kind: 'readLog' | 'readSnapshot' | 'journal' | 'keepTime' | 'left' | 'mayStop' | 'valuesLoaded' | 'reload' }
 >
 
 /** The resources that only the first replica of a process owns. */
@@ -107,6 +108,7 @@ export class ReplicaHost implements LivingServer {
    */
   readonly #callers = new Map<ConnectionId, Caller>()
   readonly #reads = new BulkReads()
+  readonly #valueLoads = new ValueLoads((input) => this.#driver?.input(input))
   readonly #backupPace: BackupPace
   readonly #commitTotals = () => this.#core?.end.commits
   readonly #access = new CallersAccess()
@@ -136,9 +138,11 @@ export class ReplicaHost implements LivingServer {
       authMode: () => this.#wire.authMode,
       configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
-      backup: async (who: CallerCredentials) =>
+      backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[3]) =>
         (await refusalOfAll(who, this.#wire)) ??
-        this.#backupPace.paced(await backupOf(this.store, () => this.#core?.end, transport.clientTrust?.current)),
+        this.#backupPace.paced(
+          await backupOf(this.store, () => this.#core?.end, transport.clientTrust?.current, wanted),
+        ),
     }
     const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
@@ -470,6 +474,8 @@ export class ReplicaHost implements LivingServer {
         return this.life.left()
       case 'mayStop':
         return this.#finalSnapshot.end()
+      case 'valuesLoaded':
+        return this.#valueLoads.onLoaded(effect.token)
       case 'reload':
         return this.#reload(effect.rebuilt)
       default:
@@ -530,7 +536,7 @@ export class ReplicaHost implements LivingServer {
       valueHost: {
         cacheBytes: this.#options.valueCacheBytes,
         space: () => spaceOf(this.#machine),
-        onDamaged: (value) => this.#driver?.input({ kind: 'valueDamaged', value }),
+        load: (into, gaps) => this.#valueLoads.load(into, gaps),
         warn: (message) => logger.warn(message),
       },
       logger,

@@ -2,9 +2,9 @@
 import type { Index } from '@coppice/protocol'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
-import type { ValueRef } from '../../core/journal/values/packing.js'
-import type { ValueDisk } from '../../core/journal/values/ports.js'
+import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.js'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
+import type { LostValue } from '../backup/blocks.js'
 
 /** @internal The whole records in [from, next), concatenated. If there are none, it is empty and next = from. */
 export interface LogSlice {
@@ -57,8 +57,9 @@ export interface ValueHost {
   readonly cacheBytes: number | undefined
   /** Returns the latest measurement. Space that the store could give up does not count. */
   space(): DiskSpace
-  /** Called when a backup cannot read a value. */
-  onDamaged(value: ValueRef): void
+  readonly table: Pick<ValueTable, 'locate'>
+  /** Fills the gaps of damaged values with any intact copies. Resolves with false if it has given up waiting for them. */
+  load(into: Uint8Array, gaps: readonly NamedGap[]): Promise<boolean>
   warn(message: string): void
 }
 
@@ -73,6 +74,8 @@ export interface HeldStore {
   readonly snapshot: SnapshotHeader | undefined
   /** Reads one chunk of the snapshot. Rejects if it is corrupt. */
   readSnapshot(chunk: number): Promise<Uint8Array>
+  /** Returns the values that a chunk has lacked when it was read, if any. Their places hold arbitrary bytes. */
+  lostIn?(chunk: number): readonly LostValue[] | undefined
   /** Like the store's `readLog`. */
   readLog(from: Index, to: Index, maxBytes: number): Promise<LogSlice>
   /** Allows the held data to be reclaimed. Idempotent. */

@@ -119,14 +119,9 @@ export class Draft {
   }
 
   *commit(changes: ChangeSink): Job {
-    const store = this.#store
     for (const write of this.#writes) {
       if ('key' in write)
-        this.#commitPut(
-          write,
-          write.ignoreValue ? yield* loadValue(currentKey(store, write.key)!) : write.value,
-          changes,
-        )
+        this.#commitPut(write, write.ignoreValue ? yield* this.#keptValue(write.key) : write.value, changes)
       else if (write.single) this.#remove(write.start, 0, write.start.length, changes)
       else yield* this.#removeRange(write, changes)
       yield
@@ -156,6 +151,12 @@ export class Draft {
   #remove(b: Uint8Array, start: number, end: number, changes: ChangeSink): void {
     const handle = isReserved(b, start, end) ? 0 : this.#store.keys.find(b, start, end)
     if (handle !== 0) this.#store.remove(handle, this.#index, b, start, end, changes)
+  }
+
+  /** A lost value must not cost the transaction's other writes, some of which have been made already. */
+  #keptValue(key: Uint8Array): Job<Uint8Array> {
+    const loading = loadValue(currentKey(this.#store, key)!)
+    return this.#store.keys.values?.job.orStandIn(loading) ?? loading
   }
 
   #commitPut(put: PutRequest, value: Uint8Array, changes: ChangeSink): void {

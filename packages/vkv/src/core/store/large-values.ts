@@ -40,6 +40,15 @@ export function largeValuesOf(store: () => KeyStore, neededBy: ValueTable['neede
       return keys.referenceOf(handle) ?? keys.valueOf(handle)
     },
     rewrite: (key, value) => store().keys.relocate(key, value),
+    deleteIf(key, isLost) {
+      const { history, keys } = store()
+      const handle = keys.find(key, 0, key.length)
+      if (handle === 0 || !isLost(keys.referenceOf(handle) ?? keys.valueOf(handle))) return false
+      // No entry deletes the key. This index leaves the store's revision as it is.
+      const index = Math.max(keys.lastDelete, keys.versionOf(handle))
+      store().remove(handle, index, key, 0, key.length, history.journal)
+      return true
+    },
     locate(piece) {
       const { keys, tables, mergingTables, firstTables } = store()
       const tablesIn = (format: number): number =>

@@ -20,6 +20,8 @@ export class JobValues {
   isWaiting = false
   /** The value on which the entry's result depends, if no replica has supplied it. */
   stuckOn: NamedValue | undefined
+  /** Set by a restore that continues without lost values. It notes that the entry needs one, and returns a stand-in. */
+  onLost: (() => Uint8Array) | undefined
   readonly #loader: ValueLoader
   #isQuery = false
   #held: HeldValues | undefined
@@ -113,6 +115,16 @@ export class JobValues {
     const missing = yield* this.#fill(buffer, this.reply.take())
     if (isNeeded) yield* this.#insistOn(buffer, missing)
     return isNeeded || missing.length === 0
+  }
+
+  /** Runs a job. If it needs a value that a restore lacks, it ends there, and the result is that of `onLost`. */
+  *orStandIn<Result>(job: Waiting<Result>): Waiting<Result | Uint8Array> {
+    try {
+      return yield* job
+    } catch (error) {
+      if (this.onLost === undefined || !(error instanceof DamagedValueError)) throw error
+      return this.onLost()
+    }
   }
 
   /** Lets an entry look for its missing values again. */

@@ -85,7 +85,7 @@ export interface ValueBatch {
 export type ValueCursor = Uint8Array | undefined
 
 /**
- * The large values of a state machine. No method changes the replicated state, and each does a bounded amount of work.
+ * The large values of a state machine. Only `deleteIf` changes the replicated state, and each method does a bounded amount of work.
  * Only `locate` and `find` may be called while an entry or a query is paused.
  * @internal
  */
@@ -102,6 +102,8 @@ export interface ValueTable {
   find(key: Uint8Array, version: Index): ValueRef | Uint8Array | undefined
   /** Stores the unchanged value of a key at a new address. */
   rewrite(key: Uint8Array, value: Uint8Array): void
+  /** For a restore only, because it changes the state. Deletes a key if its value `isLost`, and returns whether it did. */
+  deleteIf(key: Uint8Array, isLost: (value: ValueRef | Uint8Array) => boolean): boolean
   /** Finds the large values in a piece of a state. The keys refer to `piece`. Throws a DecodeError if it is malformed. */
   locate(piece: Uint8Array): readonly Pick<NamedGap, 'at' | 'length' | 'key' | 'version'>[]
 }

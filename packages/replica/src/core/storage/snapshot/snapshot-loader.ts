@@ -19,7 +19,7 @@ export class SnapshotLoader {
   readonly #tokens: TokenTable
   readonly #bytes: BytesPort
   readonly #journal: Journal
-  readonly #changes = new PortableChunks()
+  readonly #changes: PortableChunks
   #changesFloor: Index | undefined
   readonly #state: StateMachine
   readonly #machine: StateLoader
@@ -30,6 +30,7 @@ export class SnapshotLoader {
     this.#tokens = tokens
     this.#bytes = bytes
     this.#journal = journal
+    this.#changes = new PortableChunks(journal.scratch)
     this.#state = machine
     this.#machine = machine.setState()
   }

@@ -3,7 +3,6 @@
 import {
   CHANGE_HEADER_BYTES,
   changeEnd,
-  changeIndex,
   changeKind,
   changeStream,
   changeTopicEnd,
@@ -29,8 +28,9 @@ import type { KeyStore } from '../key-store.js'
 import { KeyState } from './key-state.js'
 import { ValueNotLoaded } from '@coppice/replica'
 
-/** An import pauses after this many records, so that the journal can be written to the disk. */
+/** An import pauses after this many records or bytes, so that the journal can be written to the disk. */
 const RECORDS_PER_STEP = 4_096
+const BYTES_PER_STEP = 4 * 1024 * 1024
 
 /** Captures the history of a journal without a disk, in the pieces that `HistoryImport.add` takes. */
 export function captureHistory(journal: Journal): StateCapture {
@@ -50,12 +50,10 @@ export class HistoryImport {
   /** The oldest index at which the imported history can be read. */
   oldest: Index = 0
   readonly #store: KeyStore
-  readonly #chunks = new PortableChunks()
-  /** The buffer and the offset of each record. A buffer is freed once its records have been appended. */
-  readonly #buffers: Uint8Array[] = []
-  readonly #starts: number[] = []
-  /** The number of the next record of the same key, or 0. */
-  readonly #next: number[] = []
+  readonly #chunks: PortableChunks
+  /** For each record, the position and the length of the next record of the same key. The length is 0 if there is none. */
+  readonly #nextAt: number[] = []
+  readonly #nextLength: number[] = []
   /** The previous values of side keys, by version and name. */
   readonly #sideRecords = new Map<string, Uint8Array>()
   readonly #before = new KeyState()
@@ -64,6 +62,7 @@ export class HistoryImport {
 
   constructor(store: KeyStore) {
     this.#store = store
+    this.#chunks = new PortableChunks(store.history.journal.scratch)
   }
 
   /** Adds a piece: u53 oldest readable index · [chunk of undo records]. Throws a DecodeError if it is malformed. */
@@ -79,25 +78,25 @@ export class HistoryImport {
    */
   *appendTo(journal: Journal, changes: Iterable<PortableRecord>): Generator<void, void, void> {
     yield* this.#link()
-    const count = this.#starts.length
+    const records = this.#chunks.take(this.oldest + 1)
+    const allChanges = changes[Symbol.iterator]()
+    let record = records.next().value
+    let change = allChanges.next().value as PortableRecord | undefined
     let number = 0
-    let steps = 0
-    const nextIndex = (): Index =>
-      number < count ? changeIndex(this.#buffers[number]!, this.#starts[number]!) : Infinity
-    for (const change of changes) {
+    let pausedAt = journal.end
+    for (let steps = 1; record !== undefined || change !== undefined; steps++) {
+      const isPair =
+        change !== undefined && change.index === record?.index && changeStream(change.b, change.start) === STREAM_KEYS
       // The undo records may reach further back than the changes.
-      while (nextIndex() < change.index) {
-        this.#append(journal, nextIndex(), number++, undefined)
-        if (++steps % RECORDS_PER_STEP === 0) yield
-      }
-      const hasUndo = nextIndex() === change.index && changeStream(change.b, change.start) === STREAM_KEYS
-      if (hasUndo) this.#append(journal, change.index, number++, changeKind(change.b, change.start))
-      else appendPortable(journal, change)
-      if (++steps % RECORDS_PER_STEP === 0) yield
-    }
-    while (number < count) {
-      this.#append(journal, nextIndex(), number++, undefined)
-      if (++steps % RECORDS_PER_STEP === 0) yield
+      const isUndoOnly = (record?.index ?? Infinity) < (change?.index ?? Infinity)
+      if (isPair || isUndoOnly) {
+        this.#append(journal, record!, number++, isPair ? changeKind(change!.b, change!.start) : undefined)
+        record = records.next().value
+      } else appendPortable(journal, change!)
+      if (!isUndoOnly) change = allChanges.next().value as PortableRecord | undefined
+      if (steps % RECORDS_PER_STEP !== 0 && journal.end - pausedAt < BYTES_PER_STEP) continue
+      pausedAt = journal.end
+      yield
     }
   }
 
@@ -105,33 +104,36 @@ export class HistoryImport {
   *#link(): Generator<void, void, void> {
     const newest = new Table()
     const value = new Uint8Array(4)
-    for (const { b, start } of this.#chunks.take(this.oldest + 1)) {
-      const number = this.#starts.push(start) - 1
-      this.#buffers.push(b)
-      this.#next.push(0)
+    for (const { b, start, end, at } of this.#chunks.records(this.oldest + 1)) {
+      const number = this.#nextAt.push(0) - 1
+      this.#nextLength.push(0)
       const key = keyOf(b, start)
       const handle = newest.find(key, 0, key.length)
-      if (handle !== 0) this.#next[readU32(newest.pageOf(handle), newest.valueOffset(handle))] = number
+      if (handle !== 0) {
+        const previous = readU32(newest.pageOf(handle), newest.valueOffset(handle))
+        this.#nextAt[previous] = at
+        this.#nextLength[previous] = end - start
+      }
       writeU32(value, 0, number)
       newest.put(handle, 1, key, 0, key.length, value, 0, value.length)
       if (isReserved(key, 0, key.length)) {
-        const state = this.#read(number, this.#before)
-        this.#sideRecords.set(`${state.version} ${key.join()}`, state.value)
+        const state = this.#read(b, start, this.#before)
+        this.#sideRecords.set(`${state.version} ${key.join()}`, new Uint8Array(state.value))
       }
       if (number % RECORDS_PER_STEP === 0) yield
     }
   }
 
   /** `kind` is that of the change, if the snapshot still has it. */
-  #append(journal: Journal, index: Index, number: number, kind: number | undefined): void {
+  #append(journal: Journal, { b, start, index }: PortableRecord, number: number, kind: number | undefined): void {
     const store = this.#store
-    const b = this.#buffers[number]!
-    const start = this.#starts[number]!
     const key = keyOf(b, start)
-    const before = this.#read(number, this.#before)
-    const next = this.#next[number]!
-    const handle = next === 0 ? store.keys.find(key, 0, key.length) : 0
-    const after = next === 0 ? this.#after.present(store, handle, key, 0, key.length) : this.#read(next, this.#after)
+    const before = this.#read(b, start, this.#before)
+    const nextLength = this.#nextLength[number]!
+    const next = nextLength === 0 ? undefined : this.#chunks.read(this.#nextAt[number]!, nextLength)
+    const handle = next === undefined ? store.keys.find(key, 0, key.length) : 0
+    const after =
+      next === undefined ? this.#after.present(store, handle, key, 0, key.length) : this.#read(next, 0, this.#after)
     const isFromSideKey = before.metaStart < 0 && this.#sideRecordOf(before, key) !== undefined
     const hasNewMeta = after.metaStart >= 0 || (handle !== 0 && store.etcd.enabled) || !!this.#sideRecordOf(after, key)
     const extensionBytes = isFromSideKey ? 2 * META_BYTES : hasNewMeta ? META_BYTES : 0
@@ -158,12 +160,9 @@ export class HistoryImport {
     const changed = kind ?? (after.kind === KEY_MISSING ? CHANGE_DELETE : CHANGE_PUT)
     journal.change(STREAM_KEYS, changed, key, 0, key.length, valueOrGap(after, journal), 0, after.valueLength)
     if (after.stored !== undefined) journal.endChangeWith(after.stored.reference)
-    this.#buffers[number] = EMPTY_BYTES
   }
 
-  #read(number: number, into: KeyState): KeyState {
-    const b = this.#buffers[number]!
-    const start = this.#starts[number]!
+  #read(b: Uint8Array, start: number, into: KeyState): KeyState {
     const version = readU53(b, start + CHANGE_HEADER_BYTES)
     const end = changeEnd(b, start)
     return into.decode(changeKind(b, start), changeStream(b, start), version, b, changeTopicEnd(b, start), end)

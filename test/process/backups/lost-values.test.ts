@@ -1,0 +1,157 @@
+// Backups, restores and recoveries with damaged values (V3). The tests run in order, and share a cluster.
+import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { readBackup } from '@coppice/replica/server'
+import type { Db } from '@coppice/vkv'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { runCommand } from '../../kit/command.mjs'
+import { until } from '../../kit/index.mjs'
+import type { ServerProcess } from '../../kit/server-process.mjs'
+import { countOf, makeMembers, upTo, ValueModel } from '../support/large-values.js'
+
+const dir = mkdtempSync(join(tmpdir(), 'coppice-lost-values-'))
+const file = join(dir, 'backup')
+const ODD_KEY = 'lost\n\u001b[2J'
+const IN_TAIL = ['compared', 'copied', 'deleted', 'ordered', 'replaced', 'returned']
+const filler = new ValueModel(500_000)
+const valueOf = (key: string) => `<${key}>`.padEnd(2_000, '.')
+const itemsOf = (...keys: string[]) => keys.map((key) => ({ group: 'main', key }))
+
+let cluster: Cluster
+let db: Db
+let r1: ServerProcess
+let r2: ServerProcess
+
+async function coppice(...args: string[]) {
+  const { code, out, err } = await runCommand([...args, '-o', 'json', '--config', cluster.addresses.join()])
+  return { code, err, ...(out === '' ? {} : JSON.parse(out)) }
+}
+
+function damage({ dataDir }: ServerProcess, key: string): void {
+  const paths = readdirSync(join(dataDir, 'values')).map((name) => join(dataDir, 'values', name))
+  const path = paths.findLast((each) => readFileSync(each).includes(`<${key}>`))!
+  const fd = openSync(path, 'r+')
+  writeSync(fd, '!', readFileSync(path).lastIndexOf(`<${key}>`) + 99)
+  closeSync(fd)
+}
+
+/** Writes enough for a snapshot of an idle replica, and waits for one that has all earlier writes. */
+async function age(...replicas: ServerProcess[]): Promise<void> {
+  const before = replicas.map((each) => countOf(each, 'snapshotCommitted'))
+  await filler.write(db, upTo(80))
+  await until('the snapshots', () => replicas.every((each, i) => countOf(each, 'snapshotCommitted') > before[i]!))
+}
+
+async function etcdTxn(txn: object): Promise<void> {
+  const body = JSON.stringify(txn, (name, value) => (name === 'key' || name === 'value' ? btoa(value) : value))
+  const answer = await fetch(`http://${r1.address}/v3/kv/txn`, { method: 'POST', body })
+  expect(await answer.json()).toMatchObject({ succeeded: true })
+}
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, replicaFlags: ['--value-cache', '0'] })
+  ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
+  db = await cluster.connect()
+  for (const key of ['first', 'second', ODD_KEY]) await db.kv.put(key, valueOf(key), { ttl: '1h' })
+  await age(r1, r2)
+})
+afterAll(async () => {
+  await cluster?.stop()
+  rmSync(dir, { recursive: true, force: true })
+})
+
+test('a backup is whole at the first attempt if each value is intact on some member', async () => {
+  damage(r1, 'first')
+  damage(r2, 'second')
+  expect(await coppice('backup', file)).toMatchObject({ code: 0, err: expect.not.stringContaining('damaged') })
+  expect(await coppice('backup', 'verify', file)).toMatchObject({ code: 0, whole: true })
+})
+
+test('a value that is lost everywhere costs a backup and its restore only that key, which they name', async () => {
+  for (const each of [r1, r2]) damage(each, ODD_KEY)
+  const partial = { code: 8, lost: itemsOf(ODD_KEY), err: expect.stringContaining(JSON.stringify(ODD_KEY)) }
+  const written = await coppice('backup', dir, '--sequence', '1')
+  expect(written).toMatchObject({ ...partial, file: expect.stringMatching(/-partial\.backup$/) })
+  expect(await coppice('backup', 'verify', written.file)).toMatchObject({ ...partial, whole: false })
+  // A plain download could not tell that its file is incomplete.
+  const { body } = await fetch(`http://${r1.address}/backup`)
+  await expect(readBackup(body!)).rejects.toThrow(/cut off|terminated/)
+  await db.kv.put(ODD_KEY, 'cured')
+  await until('a whole backup', async () => (await coppice('backup', file)).code === 0)
+
+  await cluster.beginAnew(r1, async () =>
+    expect(await coppice('restore', written.file, r1.dataDir)).toMatchObject(partial),
+  )
+  db = await cluster.connect()
+  expect(await db.kv.get(ODD_KEY)).toBeUndefined()
+  for (const key of ['first', 'second']) expect(await db.kv.get(key)).toBe(valueOf(key))
+  await filler.check(db)
+})
+
+test('a recovery replays a log that needs lost values, and keeps what its dry run has promised', async () => {
+  await makeMembers(cluster, 'r1')
+  await r2.kill()
+  const merge = (version: number, text: string) =>
+    db.kv.merge([{ key: 'merged', type: 'text', lca: { version }, incoming: { value: JSON.stringify(text) } }])
+  for (const key of IN_TAIL) await db.kv.put(key, valueOf(key))
+  await merge(0, valueOf('merged'))
+  await age(r1)
+  await db.kv.condPut('compared', valueOf('compared'), 'swapped')
+  await db.kv.put('replaced', 'new')
+  await db.kv.delete('deleted')
+  await merge(0, 'more')
+  const put = (key: string) => ({ request_put: { key, value: 'yes' } })
+  await etcdTxn({ success: [{ request_range: { key: 'returned' } }, put('beside a read')] })
+  await etcdTxn({ success: [{ request_put: { key: 'copied', ignore_value: true } }, put('beside a copy')] })
+  await etcdTxn({ compare: [{ key: 'ordered', target: 'VALUE', result: 'LESS', value: 'z' }], success: [put('if')] })
+  await db.kv.put('last', 'yes')
+  const config = cluster.configServers[0]!
+  await Promise.all([config.kill(), r1.kill()])
+  for (const key of [...IN_TAIL, 'merged']) damage(r1, key)
+
+  const recover = (...flags: string[]) => coppice('recover', config.dataDir, r1.dataDir, ...flags)
+  const write = { group: 'main', write: expect.any(Number) }
+  const plan = await recover('--dry-run')
+  const lost = [...itemsOf('copied', 'merged', 'ordered', 'returned'), write, write, write]
+  expect(plan).toMatchObject({ code: 8, lossless: false, lost })
+  expect(await recover('--yes')).toMatchObject({ code: 4, err: expect.stringMatching(/"copied".*--allow-data-loss/s) })
+  const exported = await coppice('recover', '--export', join(dir, 'export'), '--data', r1.dataDir)
+  expect(exported).toMatchObject({ code: 8, groups: [{ changes: { deleted: 1, lost } }] })
+  expect(await recover('--yes', '--allow-data-loss')).toMatchObject({ code: 8, lost: plan.lost })
+
+  await Promise.all([config.start(), r1.start()])
+  db = await cluster.connect()
+  const others: Record<string, string> = {}
+  for await (const { key, value } of db.kv.range({ prefix: '' })) if (!filler.current.has(key)) others[key] = value
+  expect(others).toEqual({
+    ...{ first: valueOf('first'), second: valueOf('second'), compared: 'swapped', replaced: 'new' },
+    ...{ 'beside a read': 'yes', 'beside a copy': 'yes', last: 'yes' },
+  })
+  await filler.check(db)
+})
+
+test('a recovery without any value file keeps the small values', async () => {
+  const config = cluster.configServers[0]!
+  await Promise.all([config.kill(), r1.kill()])
+  rmSync(join(r1.dataDir, 'values'), { recursive: true })
+  const { code, lost } = await coppice('recover', config.dataDir, r1.dataDir, '--yes', '--allow-data-loss')
+  expect(code).toBe(8)
+  await Promise.all([config.start(), r1.start()])
+  db = await cluster.connect()
+  expect(await db.kv.get('last')).toBe('yes')
+  expect(await db.kv.count({ prefix: '' })).toBe(filler.current.size + 7 - lost.length)
+})
+
+test('without damage, a restore writes the key history to the journal', async () => {
+  filler.history.length = 0
+  await filler.write(db, upTo(20))
+  await age(r1)
+  expect(await coppice('backup', file)).toMatchObject({ code: 0 })
+  await cluster.beginAnew(r1, async () => {
+    expect(await coppice('restore', file, r1.dataDir)).toMatchObject({ code: 0 })
+    expect(readdirSync(join(r1.dataDir, 'journal'))).not.toEqual([])
+  })
+  await filler.checkHistory(await cluster.connect())
+})
