@@ -33,11 +33,12 @@ export class ValueSource {
     const table = rules.journalUser?.values
     if (table === undefined || state.stateless) return then(undefined)
     const current = table.find(key, version)
-    if (current !== undefined) return this.#read(wanted, current, then)
-    const isPending = due.any && version >= index && version < log.nextIndex
+    const isPending = current === undefined && due.any && version >= index && version < log.nextIndex
     if (isPending && state.rebuildAfter === undefined) return
-    const used = values?.job.usedOf(version).findLast((each) => isEqual(each.key, key))
-    this.#read(wanted, used, (bytes) => (bytes === undefined ? this.#search(wanted, table.stream, then) : then(bytes)))
+    const known = current ?? values?.job.usedOf(version).findLast((each) => isEqual(each.key, key))
+    this.#read(wanted, known, (bytes) =>
+      bytes === undefined ? this.#search(wanted, table.stream, current !== undefined, then) : then(bytes),
+    )
   }
 
   #read({ length, crc }: Wanted, candidate: Candidate | undefined, then: OnValue): void {
@@ -60,7 +61,7 @@ export class ValueSource {
   }
 
   /** The journal has a value in the change that wrote it, and in the undo part of the change that replaced it. */
-  #search(wanted: Wanted, stream: number, then: OnValue): void {
+  #search(wanted: Wanted, stream: number, isCurrent: boolean, then: OnValue): void {
     const { key, version, length } = wanted
     const name = `${version} ${length} ${wanted.crc} ${key.join()}`
     const running = this.#searches.get(name)
@@ -71,7 +72,7 @@ export class ValueSource {
     const blocks = this.#s.recovered.changes.blocks.filter(
       (block) =>
         block.lastIndex >= version &&
-        (block.firstIndex <= version || block.undoBytes >= length) &&
+        (block.firstIndex <= version || (!isCurrent && block.undoBytes >= length)) &&
         mayMatch(block, probe),
     )
     const rankOf = ({ at, firstIndex }: Block): number => (at === this.#foundAt ? 2 : Number(firstIndex <= version))
