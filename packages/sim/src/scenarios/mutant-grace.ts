@@ -122,6 +122,12 @@ function limitAccepts(s: Script, everyMs: number | undefined): void {
     host.accepts = everyMs === undefined ? undefined : new AcceptQueue(s.c.kernel, everyMs)
 }
 
+/** Only a long queue is a storm. */
+function beginStorm(s: Script): void {
+  limitAccepts(s, 100)
+  for (const host of s.c.replicas) for (let i = 0; i < 40; i++) host.accepts!.add(() => true)
+}
+
 async function restartPrimary(s: Script): Promise<void> {
   const [primary] = s.members
   const { epoch } = s.c.oracle.registers.newest!
@@ -233,9 +239,7 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
       dead.host.crash()
       const dueAt = s.c.kernel.now + TTL_MS
       await isHeld()
-      limitAccepts(s, 100)
-      // Only a long queue is a storm.
-      for (let i = 0; i < 20; i++) s.members.forEach((member) => s.reader(member))
+      beginStorm(s)
       const stop = repeat(s, 80, () => s.members.forEach((member) => s.reader(member)))
       while (s.c.kernel.now < dueAt + MAX_GRACE_MS - 10_000) {
         await restartPrimary(s)
@@ -243,7 +247,7 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
       }
       limitAccepts(s, undefined)
       check(await isHeld(), 'endings', () => 'a lock has expired during trouble, before the bound')
-      limitAccepts(s, 100)
+      beginStorm(s)
       await s.sleep(dueAt + MAX_GRACE_MS * (1 + 2 * s.c.plan.params.drift) - s.c.kernel.now)
       stop()
       limitAccepts(s, undefined)
