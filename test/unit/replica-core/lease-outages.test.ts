@@ -152,6 +152,24 @@ test.each([
   expect([c.run(leftMs - 200, isOver), c.run(400, isOver)]).toEqual([false, true])
 })
 
+test('a handover keeps a lease for two seconds', () => {
+  const { client, c, hasEnded } = withLease(10)
+  const { config } = client.setup
+  const next = ['b', 'a', 'c']
+  const members = next.map((id) => config.entry(id))
+  c.run(4_000)
+  config.send('b', { kind: 'drain', group: 'main', epoch: 2, prev: 1, members })
+  change(client.setup, next)
+  expect([c.run(7_800, hasEnded), c.run(400, hasEnded)]).toEqual([false, true])
+})
+
+test('the report of an older server restarts the TTL, because it may mean a storm', () => {
+  const { c, hasEnded } = withLease(10)
+  c.run(4_000)
+  c.send('b', 'a', { kind: 'trouble', group: 'main', epoch: 1, cause: 'backlog' })
+  expect([c.run(9_800, hasEnded), c.run(400, hasEnded)]).toEqual([false, true])
+})
+
 test('large values that are due together expire at one time, in several ticks', () => {
   const client = new StoreClient()
   const { c } = client.setup
