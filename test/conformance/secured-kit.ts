@@ -31,10 +31,17 @@ function recordingLogger(log: (line: string) => void): Logger {
   return { ...silent, event: record, debug: record, warn: record, error: record }
 }
 
-/** `oldCa` is trusted like the cluster's own CA until `dropOldCa`. With `log`, the servers pass it all their log lines. */
+/**
+ * `oldCa` is trusted like the cluster's own CA until `dropOldCa`. With `log`, the servers pass it all their log lines.
+ * `serveWith` starts the named replicas, for example with another release. r1 is then the primary, and r4 the spare.
+ */
 export async function startSecured(
   options: Partial<ServeReplicaOptions> = {},
-  { oldCa, log }: { oldCa?: TestCa; log?: (line: string) => void } = {},
+  {
+    oldCa,
+    log,
+    serveWith,
+  }: { serveWith?: Record<string, typeof serveReplica>; oldCa?: TestCa; log?: (line: string) => void } = {},
 ) {
   const ca = await TestCa.create()
   const started: Awaited<ReturnType<typeof serverOptions>>[] = []
@@ -48,10 +55,13 @@ export async function startSecured(
   const configServers = [{ id: 'c1', address: config.listen }]
   const servers: { stop(): Promise<unknown> }[] = [await serveConfig({ ...config, peers: configServers })]
   for (const id of ['r1', 'r2', 'r3', 'r4'])
-    servers.push(await serveReplica({ ...(await optionsOf('replica', id)), configServers, ...options }))
+    servers.push(
+      await (serveWith?.[id] ?? serveReplica)({ ...(await optionsOf('replica', id)), configServers, ...options }),
+    )
   const credentials = await ca.credentials('test/config/c1')
   const admin = connectAdmin([config.listen], { timeout: '60s' }, secureDial({ credentials }))
   await until('a group', async () => (await admin.getConfig()).servers.length === 4, 60_000)
+  if (serveWith !== undefined) await admin.reconfigure(['r1', 'r2', 'r3'], 'order')
   const { secret } = await admin.tokens.create({ scopes: ['read', 'write', 'lock', 'admin'] })
   const { members, servers: entries } = await admin.getConfig()
   const spare = entries.find(({ id }) => !members.includes(id))!.id

@@ -1,12 +1,14 @@
 // Each way to lose access, crossed with each kind of open stream that such a caller can have.
 import { request } from 'node:https'
+import { join } from 'node:path'
 import { changeClientTrust } from '@coppice/authority/internal/helpers'
 import { certificateToken, certificatesIn, secureDial, type Credentials } from '@coppice/runtime'
 import { open } from '@coppice/vkv'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { startSecured } from '../../conformance/secured-kit.js'
-import { TestCa, type Issued } from '../../conformance/tls-kit.js'
+import { newDataDir, TestCa, type Issued } from '../../conformance/tls-kit.js'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
+import { unpackPackages } from '../../released/archive.mjs'
 
 const PATIENCE = { timeout: 60_000, interval: 250 }
 
@@ -28,16 +30,6 @@ let userCa: TestCa
 let oldCa: TestCa
 let cluster: Awaited<ReturnType<typeof startSecured>>
 let operator: ReturnType<typeof grpcClient>
-
-beforeAll(async () => {
-  ;[userCa, oldCa] = [await TestCa.create('users'), await TestCa.create('old')]
-  cluster = await startSecured({ etcdClientCa: userCa.pem }, { oldCa })
-  operator = grpcClient(cluster.addresses[0], { tls: cluster.tls })
-}, 120_000)
-afterAll(async () => {
-  operator.close()
-  await cluster.close()
-})
 
 async function manage(name: string, message: object) {
   const response = await operator.call(name, message, cluster.adminToken)
@@ -227,38 +219,58 @@ const LOSSES: [string, string[], (name: string) => Promise<[Caller, () => unknow
   ],
 ]
 
-test.each(LOSSES.map((loss, i) => [...loss, `caller${i}`] as const))(
-  'the open streams at a backup and at a spare end after %s, and those of others go on',
-  async (_, kinds, setUp, key) => {
-    const [caller, lose] = await setUp(key)
-    const { ID } = await manage('grant', { TTL: 600 })
-    const put = (value: string) =>
-      Promise.all([key, `${key}/leader`].map((each) => manage('put', { key: b64(each), value: b64(value), lease: ID })))
-    const openWorking = async (kind: string, at: number, as: Caller) => {
-      const open = () => STREAMS[kind]!(cluster.addresses[at]!, as, key, ID)
-      let stream = open()
-      onTestFinished(async () => void (await stream.close()))
-      const works = async () => {
-        // A busy host may time out a first attempt.
-        if (stream.hasEnded()) {
-          await stream.close()
-          stream = open()
+describe.each([
+  ['no replica', []],
+  ['the primary and a backup', ['r1', 'r3']],
+  ['the replicas with the streams', ['r2', 'r4']],
+])('with 0.7.0 on %s', (_name, older) => {
+  beforeAll(async () => {
+    ;[userCa, oldCa] = [await TestCa.create('users'), await TestCa.create('old')]
+    const released = await import(join(unpackPackages(newDataDir(), '0.7.0'), '@coppice/server/dist/index.js'))
+    const serveWith = Object.fromEntries(older.map((id) => [id, released.serveReplica]))
+    cluster = await startSecured({ etcdClientCa: userCa.pem }, { oldCa, serveWith })
+    operator = grpcClient(cluster.addresses[0], { tls: cluster.tls })
+  }, 120_000)
+  afterAll(async () => {
+    operator.close()
+    await cluster.close()
+  })
+
+  test.each(LOSSES.map((loss, i) => [...loss, `caller${i}`] as const))(
+    'the open streams at a backup and at a spare end after %s, and those of others go on',
+    async (_, kinds, setUp, key) => {
+      const [caller, lose] = await setUp(key)
+      const { ID } = await manage('grant', { TTL: 600 })
+      const put = (value: string) =>
+        Promise.all(
+          [key, `${key}/leader`].map((each) => manage('put', { key: b64(each), value: b64(value), lease: ID })),
+        )
+      const openWorking = async (kind: string, at: number, as: Caller) => {
+        const open = () => STREAMS[kind]!(cluster.addresses[at]!, as, key, ID)
+        let stream = open()
+        onTestFinished(async () => void (await stream.close()))
+        const works = async () => {
+          // A busy host may time out a first attempt.
+          if (stream.hasEnded()) {
+            await stream.close()
+            stream = open()
+          }
+          await put('before')
+          return stream.hasSeen('before')
         }
-        await put('before')
-        return stream.hasSeen('before')
+        await expect.poll(works, { ...PATIENCE, message: kind }).toBe(true)
+        return { kind, ...stream }
       }
-      await expect.poll(works, { ...PATIENCE, message: kind }).toBe(true)
-      return { kind, ...stream }
-    }
-    const streams = await Promise.all([1, 3].flatMap((at) => kinds.map((kind) => openWorking(kind, at, caller))))
-    const bystander = await openWorking('gRPC watch', 1, { token: cluster.adminToken })
-    const kindsThat = (holds: (stream: Stream) => boolean) => streams.filter(holds).map(({ kind }) => kind)
-    expect(kindsThat((each) => each.hasEnded())).toEqual([])
-    await lose()
-    await expect.poll(() => kindsThat((each) => !each.hasEnded()), PATIENCE).toEqual([])
-    await put('afterwards')
-    await expect.poll(() => bystander.hasSeen('afterwards'), PATIENCE).toBe(true)
-    expect(kindsThat((each) => each.hasSeen('afterwards'))).toEqual([])
-  },
-  150_000,
-)
+      const streams = await Promise.all([1, 3].flatMap((at) => kinds.map((kind) => openWorking(kind, at, caller))))
+      const bystander = await openWorking('gRPC watch', 1, { token: cluster.adminToken })
+      const kindsThat = (holds: (stream: Stream) => boolean) => streams.filter(holds).map(({ kind }) => kind)
+      expect(kindsThat((each) => each.hasEnded())).toEqual([])
+      await lose()
+      await expect.poll(() => kindsThat((each) => !each.hasEnded()), PATIENCE).toEqual([])
+      await put('afterwards')
+      await expect.poll(() => bystander.hasSeen('afterwards'), PATIENCE).toBe(true)
+      expect(kindsThat((each) => each.hasSeen('afterwards'))).toEqual([])
+    },
+    150_000,
+  )
+})

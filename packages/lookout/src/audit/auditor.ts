@@ -30,11 +30,11 @@ export class Auditor implements ClientObserver {
   }
 
   onServed(): void {
-    const { shown, trusts = null } = this.#client
+    const { shown, trusts = null, isFromServer } = this.#client
     // Do not register connections from servers or connections without TLS. The registry tracks the use of tokens and
     // CAs, and these connections depend on neither.
     if (this.#actor.kind === 'server' || !shown.secure) return
-    this.#disconnect ??= this.#registry.connect({ group: shown.group, actor: this.#actor, trusts })
+    this.#disconnect ??= this.#registry.connect({ group: shown.group, actor: this.#actor, trusts }, isFromServer)
   }
 
   onAdminRequest(message: Message): void {

@@ -41,7 +41,7 @@ type Client = Pick<KnownClient, 'group' | 'actor' | 'trusts'>
 export class ClientRegistry {
   readonly #path: string | undefined
   readonly #warn: (message: string) => void
-  readonly #connected = new Set<Client>()
+  readonly #connected = new Map<Client, { readonly isFromServer: boolean }>()
   /** The most recent past connection of each combination of group, caller and host. */
   readonly #past = new Map<string, KnownClient>()
   /** The time of each token's last use. The map is loaded from its file when it is first needed. */
@@ -53,9 +53,12 @@ export class ClientRegistry {
     this.#warn = warn
   }
 
-  /** Registers a connection that was served. Returns the function to call when it closes. */
-  connect(client: Client): () => void {
-    this.#connected.add(client)
+  /**
+   * Registers a connection that was served. Returns the function to call when it closes. A connection that a server has
+   * opened for a caller trusts what that server trusts, so its caller is listed like an HTTP client.
+   */
+  connect(client: Client, isFromServer = false): () => void {
+    this.#connected.set(client, { isFromServer })
     this.visit(client)
     return () => {
       this.#connected.delete(client)
@@ -75,7 +78,11 @@ export class ClientRegistry {
 
   get known(): KnownClients {
     const lastSeenMs = wallMs()
-    const connected = [...this.#connected].map((client) => ({ ...client, isConnected: true, lastSeenMs }))
+    const connected = [...this.#connected].map(([client, { isFromServer }]) => ({
+      ...client,
+      isConnected: !isFromServer,
+      lastSeenMs,
+    }))
     const present = new Set(connected.map(keyOf))
     const past = [...this.#past].filter(([key]) => !present.has(key)).map(([, client]) => client)
     return { clients: [...connected, ...past], lastUses: this.#lastUses }
@@ -96,7 +103,7 @@ export class ClientRegistry {
   get #lastUses(): Record<string, number> {
     const uses = Object.fromEntries(this.#loadedUses)
     const now = wallMs()
-    for (const { group, actor } of this.#connected)
+    for (const { group, actor } of this.#connected.keys())
       if (actor.fingerprint !== undefined) uses[`${group} ${actor.fingerprint}`] = now
     return uses
   }

@@ -19,6 +19,12 @@ export interface Channel {
   readonly secure?: boolean | undefined
   /** Whether the other end is in this process. */
   readonly isLocal?: boolean | undefined
+  /** @internal On an accepted channel: whether a server has opened it, even if its certificate grants no rights. */
+  readonly isFromServer?: boolean
+  /** @internal On an accepted channel: whether a server has opened it to carry other channels. */
+  readonly isTunnel?: boolean
+  /** @internal Whether the channel closes by itself when the other end is silent, so that its link needs no timeout. */
+  readonly detectsSilence?: boolean
   /** The name in the verified certificate of the other end. */
   readonly peer?: CertificateName | undefined
   /** On a dialed channel: the fingerprints of the CAs that this end trusts, if they are fixed. */
@@ -131,6 +137,8 @@ export interface Transport {
    * support this.
    */
   readonly dialForCallers?: Dial | undefined
+  /** Dials for a client inside this server, with the server's certificate. Default: `dial`. */
+  readonly dialAsServer?: Dial | undefined
   /** Connects to other servers for HTTP. Undefined if the transport does not support this. */
   readonly connect?: Connect | undefined
   /** Prepares for dialing an address later, by resolving its host name. */

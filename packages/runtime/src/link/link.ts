@@ -204,6 +204,11 @@ export class Link {
     return this.#channel.isLocal === true
   }
 
+  /** @internal Whether a server has opened this accepted link, for itself or for one of its callers. */
+  get isFromServer(): boolean {
+    return this.isLocal || this.#channel.isFromServer === true
+  }
+
   /** The name in the verified certificate of the other end. */
   get peer(): CertificateName | undefined {
     return this.#channel.peer
@@ -307,7 +312,7 @@ export class Link {
     keepAlive.isPatient = this.#state === 'hello' && this.#owner.isPatient?.() === true
     // A handshake gets no more time by trickling in.
     keepAlive.onBeat(elapsedMs, this.#arrivals.onBeat(this.#channel.socketBytes) && this.#state !== 'hello')
-    if (keepAlive.isDead) {
+    if (keepAlive.isDead && this.#channel.detectsSilence !== true) {
       const problem = this.#state === 'open' ? 'nothing received for' : 'no handshake within'
       const reason = `${problem} ${keepAlive.timeoutMs / 1_000} s`
       this.#finish(reason, undefined, this.#state === 'open' ? CLOSE_GOING_AWAY : CLOSE_MALFORMED)

@@ -7,6 +7,8 @@ export interface ObservedClient {
   readonly shown: CallerCredentials
   /** The remote host:port. */
   readonly address: string
+  /** Whether a server has opened the connection, for itself or for a caller of its HTTP routes or its etcd API. */
+  readonly isFromServer?: boolean
   /**
    * The fingerprints of the CAs that the client trusts, according to its handshake. Undefined for older clients, which
    * do not send the fingerprints.

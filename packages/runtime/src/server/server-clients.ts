@@ -67,11 +67,11 @@ export class ServerClients<R extends ServerRole> {
     const handlers = this.#handlers
     const connection = this.#nextConnection++
     this.#links.set(connection, link)
-    const { token } = link.theirs!
+    const { token, trusts } = link.theirs!
     const share = token === '' || this.#authMode === 'open' ? undefined : tokenHash(token)
     link.shareBudget(share === undefined ? clientBudget : this.#shares.enter(share), newUploads)
     const caller = callerWho(shownOn(link), this.#authMode)
-    const observer = handlers.observe?.({ shown: shownOn(link), address, trusts: link.theirs!.trusts })
+    const observer = handlers.observe?.({ shown: shownOn(link), address, trusts, isFromServer: link.isFromServer })
     if (observer !== undefined) this.#observers.set(connection, observer)
     if (caller.kind === 'token') this.#unverified.add(connection)
     else this.#admit(connection)

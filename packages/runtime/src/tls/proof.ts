@@ -26,6 +26,9 @@ export interface Proof {
  */
 export const FOR_CALLER = 'coppice-caller'
 
+/** The ALPN protocol of a server that opens a tunnel for the clients inside it. Since 0.8.0. */
+export const TUNNEL = 'coppice-tunnel'
+
 /** @internal Why a password is not enough. */
 export const NEEDS_CERTIFICATE = 'this cluster accepts the password of a user only together with a client certificate'
 

@@ -2,7 +2,7 @@
 import { connect as connectPlain, isIP } from 'node:net'
 import { connect as connectTls, createSecureContext } from 'node:tls'
 import { parseFingerprint, type HostPort } from '@coppice/protocol'
-import type { Dial } from '../link/channel.js'
+import type { Channel, Dial } from '../link/channel.js'
 import type { SecureContext, Socket, TLSSocket } from '../process/node-types.js'
 import { dialWs } from './ws-channel.js'
 import type { Credentials } from '../tls/credentials.js'
@@ -12,7 +12,7 @@ import { OpenConnections } from '../tls/open-connections.js'
 import { PinnedCas } from '../tls/pinned-cas.js'
 import { limitHandshake } from '../tls/handshake-limit.js'
 import { HandshakeSlot } from '../tls/handshakes.js'
-import { FOR_CALLER, inheritProof, NotProved, proofOf, prove } from '../tls/proof.js'
+import { FOR_CALLER, inheritProof, NotProved, proofOf, prove, TUNNEL } from '../tls/proof.js'
 import { rememberSession, sessionFor } from '../tls/resumption.js'
 import { lookup } from '../dns/lookup.js'
 import { endpointOf } from '../dns/own-addresses.js'
@@ -96,6 +96,19 @@ export function secureDialForCallers(credentials: Credentials): Dial {
     return connectWithoutCertificate(credentials)(address, signal)
   }
   return (address, path) => dialWs(address, path, connect)
+}
+
+/** Dials the connection of a tunnel. If the server accepts none, `onDeclined` is called, and the channel fails. */
+export function dialTunnel(credentials: Credentials, address: string, onDeclined: () => void): Channel {
+  const current = beliefIn({ credentials })
+  const belief = (): Belief => ({ ...current(), protocols: [TUNNEL, 'http/1.1'] })
+  return dialWs(address, '/', async (_, signal) => {
+    const socket = await secureSocket(address, belief, signal)
+    if ((socket as TLSSocket).alpnProtocol === TUNNEL) return socket
+    socket.destroySoon()
+    onDeclined()
+    throw new Error(`${address} accepts no tunnel`)
+  })
 }
 
 /** Opens TLS connections on which this server does not identify itself. */

@@ -2,7 +2,7 @@
 // their first byte.
 import { createServer as createNetServer, type Server, type Socket } from 'node:net'
 import { createServer as createTlsServer, type TLSSocket } from 'node:tls'
-import type { OnRefused, Transport } from '../link/channel.js'
+import type { Channel, OnRefused, Transport } from '../link/channel.js'
 import { prefetchAddress } from '../dns/lookup.js'
 import { probePort } from './probe-port.js'
 import { listenOn, type Entrance, type ListenOptions } from './listener.js'
@@ -15,34 +15,66 @@ import { OpenConnections } from '../tls/open-connections.js'
 import type { TrustedCas } from '../tls/user-cas.js'
 import { rateLimited } from './refusal-log.js'
 import { paceHandshake } from '../tls/handshakes.js'
-import { FOR_CALLER, proofOf, proveClient } from '../tls/proof.js'
-import { connectWithoutCertificate, secureConnect, secureDial, secureDialForCallers } from './secure-dial.js'
+import { FOR_CALLER, proofOf, proveClient, TUNNEL } from '../tls/proof.js'
+import {
+  connectWithoutCertificate,
+  dialTunnel,
+  secureConnect,
+  secureDial,
+  secureDialForCallers,
+} from './secure-dial.js'
 import { Relay } from './relay.js'
+import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
+import { Tunnel } from '../tunnel/tunnel.js'
+import { TunnelDialer } from '../tunnel/tunnel-dialer.js'
 
 /** First byte of a TLS handshake; HTTP begins with a letter. */
 const TLS_HANDSHAKE = 0x16
 
 /** The `transport` of a server in a cluster with certificates. */
 export function secureTransport(credentials: Credentials, options: ListenOptions = {}): Transport {
+  const dial = secureDial({ credentials })
+  const dialForCaller = secureDialForCallers(credentials)
+  const dialer = new TunnelDialer({
+    tunnel: (address, onDeclined) => dialTunnel(credentials, address, onDeclined),
+    direct: (address, asServer) => (asServer ? dial(address) : dialForCaller(address)),
+  })
   return {
-    dial: secureDial({ credentials }),
-    dialForCallers: secureDialForCallers(credentials),
+    dial,
+    dialForCallers: (address) => dialer.dial(address, false),
+    dialAsServer: (address) => dialer.dial(address, true),
     connect: (address) => secureConnect(address, { credentials }),
     knock: probePort,
     prefetch: prefetchAddress,
     doorkeeper: credentials,
     credentials,
     clientTrust: options.clientTrust,
-    listen: (address, onChannel, onRefused, onRequest, relayTargets) =>
-      listenOn(
+    listen: async (address, onChannel, onRefused, onRequest, relayTargets) => {
+      const tunnels = new Set<Tunnel>()
+      const accept = (channel: Channel, from: string): void => {
+        if (channel.isTunnel !== true) return onChannel(channel, from)
+        channel.admit?.()
+        const tunnel: Tunnel = new Tunnel(channel, {
+          onChannel: (carried) => onChannel(carried, from),
+          onEnded: () => tunnels.delete(tunnel),
+        })
+        tunnels.add(tunnel)
+      }
+      const listener = await listenOn(
         address,
-        onChannel,
+        accept,
         onRefused,
         options,
         onRequest,
         (http) => entranceTo(http, credentials, options, rateLimited(onRefused ?? (() => undefined))),
         new Relay(relayTargets, connectWithoutCertificate(credentials)),
-      ),
+      )
+      const close = (): Promise<void> => {
+        for (const tunnel of tunnels) tunnel.close(CLOSE_GOING_AWAY, 'the server is stopping')
+        return listener.close()
+      }
+      return { ...listener, close }
+    },
   }
 }
 
@@ -64,7 +96,7 @@ function entranceTo(http: Server, credentials: Credentials, options: ListenOptio
   const tls = createTlsServer({
     requestCert: true,
     rejectUnauthorized: false,
-    ALPNProtocols: [FOR_CALLER, 'h2', 'http/1.1'],
+    ALPNProtocols: [TUNNEL, FOR_CALLER, 'h2', 'http/1.1'],
   })
   const useNewest = (): void => {
     const before = cas

@@ -10,11 +10,12 @@ import type { FrameReader } from './frame-reader.js'
 import { writeFrame } from './frame-writer.js'
 import type { PacedReads } from '../time/paced-reads.js'
 import { plain } from '../process/node-bytes.js'
+import type { TLSSocket } from '../process/node-types.js'
 import { CLIENT_OPTIONS, CoppiceSocket } from './socket.js'
 import { arrivedBytes, takeReads } from './socket-reads.js'
 import { unauthenticated } from './unauthenticated.js'
 import type { CertificateName } from '../tls/certificate-name.js'
-import { admitsPassword, NotProved, proofOf } from '../tls/proof.js'
+import { admitsPassword, NotProved, proofOf, TUNNEL } from '../tls/proof.js'
 
 const FORBIDDEN = 403
 const BINARY = { binary: true, compress: false } as const
@@ -65,6 +66,18 @@ export class WsChannel implements Channel {
 
   get peer(): CertificateName | undefined {
     return this.#socket === undefined ? undefined : proofOf(this.#socket)?.name
+  }
+
+  get isFromServer(): boolean {
+    return this.#hasServerCertificate || (this.#socket !== undefined && proofOf(this.#socket)?.isForCaller === true)
+  }
+
+  get isTunnel(): boolean {
+    return this.#hasServerCertificate && (this.#socket as TLSSocket).alpnProtocol === TUNNEL
+  }
+
+  get #hasServerCertificate(): boolean {
+    return this.peer !== undefined && this.peer.role !== 'client'
   }
 
   get bufferedBytes(): number {

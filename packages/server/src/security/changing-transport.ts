@@ -49,6 +49,8 @@ export class ChangingTransport implements Transport {
   /** Both the plain and the secure transport implement `dialForCallers`. */
   readonly dialForCallers: Transport['dial'] = (address) => this.#now.dialForCallers!(address)
 
+  readonly dialAsServer: Transport['dial'] = (address) => (this.#now.dialAsServer ?? this.#now.dial)(address)
+
   /** Both the plain and the secure transport implement `knock`. */
   readonly knock: NonNullable<Transport['knock']> = (address, timeoutMs) => this.#now.knock!(address, timeoutMs)
 

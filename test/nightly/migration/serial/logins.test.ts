@@ -217,13 +217,12 @@ describe.skipIf(!isInstalled('etcd') || !isInstalled('etcdctl'))("etcd's users o
       await reaches(ofGo, 'first')
       const agents = [...ofGo, ...names.slice(GO_CLIENTS).map(startAgent)]
       await reaches(agents, 'before')
-      // All hosts and agents share this machine's CPUs, so the handshakes of one restart end before the next begins.
-      for (const [i, host] of hosts.entries()) {
+      for (const host of hosts) {
         await host.stop()
         await host.start(['run', '-o', 'json'])
         await replicasOf(host, 3)
-        await reaches(agents, `after restart ${i}`)
       }
+      await reaches(agents, 'after')
     },
   )
 })

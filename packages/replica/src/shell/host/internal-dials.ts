@@ -14,7 +14,8 @@ export function internalDials(
   const servers: ServerList = { configServers, localReplica: (of) => (of === group ? host().reached : undefined) }
   const dialSelf = (address: string, asServer: boolean): Channel | undefined =>
     address === host().reached ? host().connectLocally?.(asServer) : undefined
-  const dialAsServer: Dial = (address) => dialSelf(address, true) ?? transport.dial(address)
+  const dialAsServer: Dial = (address) =>
+    dialSelf(address, true) ?? transport.dialAsServer?.(address) ?? transport.dial(address)
   const dial: Dial = (address) => {
     // Do not fall back to the replica's own certificate, because that would give these clients unrestricted access.
     if (transport.dialForCallers === undefined)

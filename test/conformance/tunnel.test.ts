@@ -1,0 +1,113 @@
+// The tunnels between servers, over real TLS connections.
+import { once } from 'node:events'
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import type { Channel } from '@coppice/runtime'
+import { plainTransport, secureTransport } from '@coppice/runtime/server'
+import { expect, onTestFinished, test } from 'vitest'
+import { CHANNEL_WINDOW_BYTES } from '../../packages/runtime/src/tunnel/tunnel-channel.js'
+import { dialTunnel } from '../../packages/runtime/src/websocket/secure-dial.js'
+import { until } from '../kit/index.mjs'
+import { TestCa } from './tls-kit.js'
+
+const PATIENCE = { timeout: 30_000 }
+
+function observed(channel: Channel, from = '') {
+  const end = { channel, from, isOpen: false, isRefused: false, frames: [] as number[], reason: undefined as unknown }
+  channel.owner = {
+    onOpen: () => Object.assign(end, { isOpen: true }),
+    onFrame: (frame) => end.frames.push(frame.at(-1)!),
+    onDrain: () => undefined,
+    onError: (_, isRefused) => Object.assign(end, { isRefused }),
+    onClose: (_, reason) => Object.assign(end, { reason }),
+  }
+  onTestFinished(() => channel.cut())
+  return end
+}
+
+async function opened(channel: Channel) {
+  const end = observed(channel)
+  await until('an open channel', () => end.isOpen, PATIENCE.timeout)
+  return end
+}
+
+async function started() {
+  const ca = await TestCa.create()
+  const accepted: ReturnType<typeof observed>[] = []
+  const server = secureTransport(await ca.credentials('test/replica/r1'))
+  const listener = await server.listen('127.0.0.1:0', (channel, from) => accepted.push(observed(channel, from)))
+  onTestFinished(() => listener.close())
+  const credentials = await ca.credentials('test/replica/r2')
+  return { ca, accepted, listener, address: listener.address, credentials, dials: secureTransport(credentials) }
+}
+
+test('all channels to a server share a connection, and only those that ask for it present the certificate', async () => {
+  const { accepted, address, dials, listener } = await started()
+  const ends = await Promise.all([dials.dialForCallers!(address), dials.dialAsServer!(address)].map(opened))
+  ends.push(await opened(dials.dialForCallers!(address)))
+  ends.forEach(({ channel }, i) => channel.send(Uint8Array.of(i)))
+  ends[0]!.channel.close(1000, 'done')
+  await expect.poll(() => accepted.map(({ frames }) => frames), PATIENCE).toEqual([[0], [1], [2]])
+  expect(new Set(accepted.map(({ from }) => from)).size).toBe(1)
+  expect(accepted.map(({ channel }) => channel.peer?.id)).toEqual([undefined, 'r2', undefined])
+  expect(accepted.map(({ reason }) => reason)).toEqual(['done', undefined, undefined])
+  accepted[1]!.channel.send(Uint8Array.of(7))
+  await listener.close()
+  await expect.poll(() => ends[1], PATIENCE).toMatchObject({ frames: [7], reason: 'the server is stopping' })
+})
+
+test('a blocked channel receives one window, holds up no other channel, and then continues in order', async () => {
+  const { accepted, address, dials } = await started()
+  const ends = await Promise.all([1, 2].map(() => opened(dials.dialForCallers!(address))))
+  await expect.poll(() => accepted.length, PATIENCE).toBe(2)
+  accepted[0]!.channel.setBlocked!(true)
+  const numbers = Array.from({ length: 150 }, (_, i) => i)
+  for (const { channel } of ends) for (const i of numbers) channel.send(Buffer.alloc(CHANNEL_WINDOW_BYTES / 64, i))
+  await expect.poll(() => accepted[1]!.frames, PATIENCE).toEqual(numbers)
+  expect(accepted[0]!.frames).toHaveLength(64)
+  accepted[0]!.channel.setBlocked!(false)
+  await expect.poll(() => accepted[0]!.frames, PATIENCE).toEqual(numbers)
+})
+
+test('a tunnel that has gone silent closes its channels, and the next channel gets a new one', async () => {
+  const { address, dials } = await started()
+  const sockets: Socket[] = []
+  const proxy = createServer((client) => {
+    const server = connect(Number(address.split(':')[1]), '127.0.0.1')
+    for (const each of [client, server]) sockets.push(each.on('error', () => each.destroy()))
+    client.pipe(server).pipe(client)
+  })
+  await once(proxy.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => (proxy.close(), sockets.forEach((each) => each.destroy())))
+  const dial = () => opened(dials.dialForCallers!(`127.0.0.1:${(proxy.address() as AddressInfo).port}`))
+  const first = await dial()
+  for (const each of sockets) each.unpipe()
+  await expect.poll(() => first.reason, PATIENCE).toBe('nothing received for 3 s')
+  await dial()
+  expect(sockets).toHaveLength(4)
+})
+
+test('every waiting channel learns that the server is not trusted', async () => {
+  const { dials } = await started()
+  const plain = await plainTransport().listen('127.0.0.1:0', () => undefined)
+  onTestFinished(() => plain.close())
+  const ends = [1, 2].map(() => observed(dials.dialForCallers!(plain.address)))
+  const refused = { isRefused: true, reason: expect.stringContaining('does not use TLS') }
+  await expect.poll(() => ends, PATIENCE).toMatchObject([refused, refused])
+})
+
+test('a client certificate opens no tunnel', async () => {
+  const { ca, accepted, address } = await started()
+  await opened(dialTunnel(await ca.credentials('test/client/shop'), address, () => undefined))
+  expect(accepted.map(({ channel }) => [channel.isTunnel, channel.isFromServer])).toEqual([[false, false]])
+})
+
+test.each([
+  [[1], 'the frame names no channel'],
+  [[1, 0, 0, 0, 99], 'unknown kind 99'],
+  [[1, 0, 0, 0, 1], 'channel 1 cannot be opened'],
+])('the frame %j, sent twice, closes its tunnel', async (bytes, reason) => {
+  const { address, credentials } = await started()
+  const end = await opened(dialTunnel(credentials, address, () => undefined))
+  for (let i = 0; i < 2; i++) end.channel.send(Uint8Array.from(bytes))
+  await expect.poll(() => end.reason, PATIENCE).toBe(`bad frame: ${reason}`)
+})
