@@ -8,9 +8,10 @@ import { headerOf, type RequestHead } from '../core/http2/request-head.js'
 import { isGrpc, type Http2Connection, type OnGrpcCall, type StreamHandler } from '../http/request.js'
 import type { IncomingMessage, ServerResponse, Socket } from '../process/node-types.js'
 import { PacedReads } from '../time/paced-reads.js'
-import { clearInterval, monotonicMs, setInterval, type Timer } from '../time/timers.js'
+import { clearInterval, monotonicMs, setInterval, wallMs, type Timer } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
 import type { CertificateName } from '../tls/certificate-name.js'
+import { expiryOf } from '../tls/open-connections.js'
 import { proofOf } from '../tls/proof.js'
 import { shareBuffer } from '../websocket/socket-reads.js'
 import { unauthenticated } from '../websocket/unauthenticated.js'
@@ -28,6 +29,8 @@ const LINGER_MS = 10_000
 const ANONYMOUS_MS = 5_000
 /** How long the gRPC calls of such a connection may then go on, in ms. */
 const ANONYMOUS_GRACE_MS = 10_000
+/** A connection gets GOAWAY this long before its client's certificate expires, in ms. A call takes no longer. */
+const BEFORE_EXPIRY_MS = 10_000
 
 const BAD_REQUEST = encodeHeaders({ ':status': '400' })
 /** The status is UNAVAILABLE, after which a client or a proxy tries its other endpoints. */
@@ -57,6 +60,8 @@ export class Http2Session implements Http2Connection {
   readonly core: ServerConnection
   readonly #owner: SessionOwner
   readonly #streams = new Map<number, StreamHandler>()
+  /** When the client is asked to reconnect because its certificate will expire, in ms since 1970. */
+  readonly #goAwayAtMs: number
   #onCall: OnGrpcCall | undefined
   /**
    * When the first request arrived; undefined once any caller on it has shown a valid token. A refusal never sets it
@@ -75,6 +80,9 @@ export class Http2Session implements Http2Connection {
     this.peer = proofOf(socket)?.name
     this.core = new ServerConnection(now, !owner.needsToken)
     this.#owner = owner
+    const expiryMs = expiryOf(socket) ?? Infinity
+    // A client that returns with the same certificate gets half of the remaining time, so it reconnects only a few times.
+    this.#goAwayAtMs = expiryMs - Math.min(BEFORE_EXPIRY_MS, (expiryMs - wallMs()) / 2)
     socket.allowHalfOpen = false
     unauthenticated.stopTimer(socket)
     if (owner.needsToken) this.#anonymousSince = Infinity
@@ -137,6 +145,7 @@ export class Http2Session implements Http2Connection {
     const reason = 'this connection has shown no valid token'
     if (anonymousMs >= ANONYMOUS_MS + ANONYMOUS_GRACE_MS && !this.#isCallerWaiting) this.#close(reason)
     else if (anonymousMs >= ANONYMOUS_MS) this.core.shutDown(now, reason)
+    if (wallMs() >= this.#goAwayAtMs) this.core.shutDown(now, 'the client certificate is about to expire')
     this.#wasFull = this.socket.writableNeedDrain
     this.core.tick(now)
     if (this.core.hasOutput || this.core.isClosed) this.flushSoon()

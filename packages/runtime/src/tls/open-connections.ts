@@ -1,6 +1,6 @@
 // Closes the open connections of a server that its trust no longer covers (PROTOCOL 10). TLS checks a certificate only
 // in the handshake, but a connection can last for months.
-import type { TLSSocket } from '../process/node-types.js'
+import type { Socket, TLSSocket } from '../process/node-types.js'
 import { clearTimeout, setTimeout, wallMs, type Timer } from '../time/timers.js'
 import type { Credentials } from './credentials.js'
 import { certificateFrom, proofOf } from './proof.js'
@@ -28,10 +28,10 @@ export class OpenConnections {
    * renewed while its connections stay open.
    */
   add(socket: TLSSocket): void {
-    const certificate = certificateFrom(socket)
-    if (certificate === undefined) return
+    if (certificateFrom(socket) === undefined) return
     keepWhileOpen(this.#certified, socket)
-    if (proofOf(socket)?.token !== undefined) closeAt(socket, Date.parse(certificate.validTo))
+    const endMs = expiryOf(socket)
+    if (endMs !== undefined) closeAt(socket, endMs)
   }
 
   addWithPassword(socket: TLSSocket): void {
@@ -52,6 +52,13 @@ export class OpenConnections {
   }
 }
 
+/** When a connection is closed because its client's certificate has expired, in ms since 1970. */
+export function expiryOf(socket: Socket): number | undefined {
+  if (proofOf(socket)?.token === undefined) return undefined
+  // OpenSSL accepts a certificate throughout its last second.
+  return Date.parse(certificateFrom(socket as TLSSocket)!.validTo) + 1_000
+}
+
 function keepWhileOpen(sockets: Set<TLSSocket>, socket: TLSSocket): void {
   if (!sockets.has(socket) && !socket.destroyed) sockets.add(socket.once('close', () => sockets.delete(socket)))
 }
@@ -59,8 +66,7 @@ function keepWhileOpen(sockets: Set<TLSSocket>, socket: TLSSocket): void {
 function closeAt(socket: TLSSocket, endMs: number): void {
   let timer: Timer | undefined
   const check = (): void => {
-    // OpenSSL accepts a certificate throughout its last second.
-    const leftMs = endMs + 1_000 - wallMs()
+    const leftMs = endMs - wallMs()
     if (leftMs <= 0) socket.destroy()
     else timer = setTimeout(check, Math.min(leftMs, RECHECK_MS)).unref()
   }
