@@ -28,6 +28,8 @@ const ADDED = [
   'readsValueFiles',
   // A constant of the log's format.
   'RUN_SHORT_TROUBLE',
+  // The etcd API tells this error from overload.
+  'WatchMemoryFull',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -2,6 +2,7 @@
 // same message and code as in etcd. Coppice's own explanation is sent separately, as `details`.
 import { CoppiceError, NO_TOKEN } from '@coppice/protocol'
 import { NEEDS_CERTIFICATE } from '@coppice/runtime/internal/helpers'
+import { WatchMemoryFull } from '@coppice/vkv/etcd'
 
 /** The status codes of gRPC that this API uses. */
 export const Code = {
@@ -85,6 +86,11 @@ export const CANCELED = new EtcdError(Code.CANCELED, 'context canceled')
 
 /** Unlike overload, this limit does not pass by itself. */
 export const TOO_MANY_LEASES = tooManyRequests('the maximum number of leases has been reached')
+/** etcd has no such error. Its clients would retry "too many requests" for ever, and hide the reason. */
+export const NO_WATCH_MEMORY = new EtcdError(
+  Code.RESOURCE_EXHAUSTED,
+  'this replica has no memory for more watches and streams: close some, or give it a larger heap',
+)
 
 export function hasCode(error: unknown, code: number): error is EtcdError {
   return error instanceof EtcdError && error.code === code
@@ -93,6 +99,7 @@ export function hasCode(error: unknown, code: number): error is EtcdError {
 /** Translates any error into the one that etcd would return. */
 export function toEtcdError(error: unknown): EtcdError {
   if (error instanceof EtcdError) return error
+  if (error instanceof WatchMemoryFull) return NO_WATCH_MEMORY
   if (!(error instanceof CoppiceError)) return new EtcdError(Code.INTERNAL, (error as Error).message)
   const { code, message } = error
   switch (code) {

@@ -60,6 +60,6 @@ export {
 } from './core/wire/etcd/replies.js'
 export { writeEvent, type EventFilter } from './core/wire/etcd/events.js'
 export { topicsOf } from './client/etcd/event-source.js'
-export { EventHub, type Subscription } from './client/etcd/event-hub.js'
+export { EventHub, WatchMemoryFull, type Subscription } from './client/etcd/event-hub.js'
 export { FeedMemory } from './client/etcd/feed-memory.js'
 export type { EntryEvents, EventBatch } from './client/etcd/feed.js'

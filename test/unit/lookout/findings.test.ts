@@ -158,6 +158,21 @@ test.each([
     cluster({ r2: { status: { memory: { freeBytes: 9 * 2 ** 20, limitBytes: GiB } } } }),
   ],
   ['files', 'r1', 'ulimit -n', cluster({ r1: { vitals: { connections: { count: 95, most: 96, files: 128 } } } })],
+  ['watches', 'r2', 'larger heap', cluster({ r2: { vitals: { watchMemory: { usedBytes: GiB, limitBytes: GiB } } } })],
+  [
+    'limit',
+    'main',
+    'token ls',
+    cluster({
+      r1: replica({
+        limits: [
+          { name: 'tokens', used: 80, limit: 100 },
+          { name: 'users', used: 79, limit: 100 },
+        ],
+      }),
+    }),
+  ],
+  ['renewal-refused', 'r2', '--certificate', cluster({ r2: replica({ refusedRenewal: { from: 'p:1', agoMs: 9 } }) })],
   ['watches', 'r2', 'end each watch', cluster({ r2: replica({ watches: { count: 5_100, mostOfOne: 5_000 } }) })],
   [
     'far-primary',

@@ -6,7 +6,14 @@ import { type ServerConnection, ErrorCode, headerOf, type RequestHead } from '@c
 import { tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
-import { admit, auditRefusal, maxRequestBytes, whileLeaderExists } from '../services/admission.js'
+import {
+  admit,
+  auditRefusal,
+  isLongLived,
+  maxRequestBytes,
+  reserveMemory,
+  whileLeaderExists,
+} from '../services/admission.js'
 import { LOGIN_METHOD } from '../services/auth.js'
 import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, StreamingMethod, UnaryMethod } from '../services/method.js'
@@ -177,6 +184,15 @@ export class GrpcCall implements Call {
   #onAdmitted(): void {
     const method = this.#method
     if (this.#abortReason !== undefined) return this.#fail(this.#abortReason)
+    if (isLongLived(method)) {
+      try {
+        reserveMemory(this, method)
+      } catch (error) {
+        return this.#fail(error)
+      }
+      this.#owner.http2.markLongLived(this.#id)
+      this.#owner.flushSoon()
+    }
     if ('stream' in method) {
       this.#phase = 'running'
       return void this.#serveStream(method).then(() => this.#finish(OK_TRAILERS), this.#fail)

@@ -73,7 +73,7 @@ export class GrpcConnection implements CallOwner {
       const refusal = this.#accepted.refusal()
       if (refusal !== undefined) throw new EtcdError(Code.UNAUTHENTICATED, refusal)
       if (method === undefined) throw unsupported(head.path)
-      if (this.#running >= AUTHENTICATED.maxStreams)
+      if (this.#running >= AUTHENTICATED.maxStreams + this.http2.extraStreams)
         throw tooManyRequests(`this connection already has ${this.#running} calls running, which is the limit`)
       const call = new GrpcCall(this, id, head, method)
       this.#running++

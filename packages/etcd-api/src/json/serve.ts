@@ -10,7 +10,7 @@ import type { ServerResponse } from '../node-types.js'
 import { hasPagedList } from '../schema/message.js'
 import { PagedList } from '../schema/paged-list.js'
 import { admit, auditRefusal, maxRequestBytes } from '../services/admission.js'
-import { whileLeaderExists } from '../services/admission.js'
+import { isLongLived, reserveMemory, whileLeaderExists } from '../services/admission.js'
 import { startDeadline } from '../services/grpc-timeout.js'
 import type { Call, Gateway, Method, Write } from '../services/method.js'
 import { SERVED_ELSEWHERE, whenReady } from '../store/connections.js'
@@ -182,6 +182,7 @@ export class JsonServer {
 
 async function run(call: JsonCall, method: Method, { request, response }: HttpCall): Promise<void> {
   await admit(call, method)
+  if (isLongLived(method)) reserveMemory(call, method)
   call.body = await readBody(request, maxRequestBytes(method))
   const requests = parseBody(call.body).map((json) => method.request.parseJson(json))
   const writeWith = async (writeNow: () => boolean): Promise<void> => {

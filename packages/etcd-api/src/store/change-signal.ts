@@ -1,23 +1,32 @@
-// Wakes a waiter for a lock or an election when keys of a range change. The native watch behind it survives failovers,
+// Wakes a waiter for a lock or an election when keys of a range change. The subscription behind it survives failovers,
 // and ends when the token is revoked.
 import { whenAborted, CompactedError, type Index } from '@coppice/protocol'
-import { topicsOf, type KeyRange } from '@coppice/vkv/etcd'
+import type { KeyRange } from '@coppice/vkv/etcd'
 import type { Store } from './store.js'
 
 /** Resolves when a key of the range may have changed in entry `from` or later. Rejects when `signal` aborts. */
-export function nextChange(store: Store, range: KeyRange, from: Index, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    signal.throwIfAborted()
-    const settle = (error?: unknown): void => {
-      handle.close()
-      stopListening()
-      if (error === undefined || error instanceof CompactedError) resolve()
-      else reject(error as Error)
+export async function nextChange(
+  store: Store,
+  { key, rangeEnd }: KeyRange,
+  from: Index,
+  signal: AbortSignal,
+): Promise<void> {
+  const filter = { key, rangeEnd, prevKv: false, noPut: false, noDelete: false, compactedAt: 0 }
+  let resume: (() => void) | undefined
+  const subscription = store.events.subscribe(filter, from, () => resume?.())
+  const stopListening = whenAborted(signal, () => resume?.())
+  try {
+    for (;;) {
+      signal.throwIfAborted()
+      if (subscription.peek() !== undefined) return
+      await new Promise<void>((resolve) => {
+        resume = resolve
+      })
     }
-    const stopListening = whenAborted(signal, () => settle(signal.reason))
-    const handle = store.clerk.watch(
-      { ...topicsOf(range), from, topicsOnly: true },
-      { changes: () => settle(), end: settle },
-    )
-  })
+  } catch (error) {
+    if (!(error instanceof CompactedError)) throw error
+  } finally {
+    stopListening()
+    subscription.close()
+  }
 }

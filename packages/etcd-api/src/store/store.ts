@@ -4,6 +4,7 @@ import { directOf, type ClerkLike, type DirectCalls } from '@coppice/clerk/core'
 import { CoppiceError, type Index } from '@coppice/protocol'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
+import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { EventHub, FeedMemory, QUERY_ETCD_EVENTS, readEventsPage, type KeyRange } from '@coppice/vkv/etcd'
 import { OP_ETCD_KEEP_ALIVE, readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
 import {
@@ -82,7 +83,7 @@ export class Store {
   constructor(clerk: ClerkLike) {
     this.clerk = clerk
     this.direct = directOf(clerk)
-    this.events = new EventHub(clerk, feedMemory)
+    this.events = new EventHub(clerk, feedMemory, watchMemory)
     this.#resumes = new SharedReads(clerk.clock)
   }
 

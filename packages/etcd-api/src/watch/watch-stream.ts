@@ -7,12 +7,13 @@ import { afterInput } from '@coppice/runtime/internal/helpers'
 import {
   compareKeys,
   spanOf,
+  WatchMemoryFull,
   type EventBatch,
   type KeyRange,
   type Revision,
   type Subscription,
 } from '@coppice/vkv/etcd'
-import { Code, toEtcdError } from '../errors.js'
+import { Code, NO_WATCH_MEMORY, toEtcdError } from '../errors.js'
 import { FILTER_NO_DELETE, FILTER_NO_PUT, type WatchRequest } from '../schema/kv.js'
 import type { Decoded } from '../schema/message.js'
 import { auditRefusal } from '../services/admission.js'
@@ -211,7 +212,14 @@ export class WatchStream {
       noDelete,
       compactedAt: prevKv && startRevision === compacted ? from : 0,
     }
-    const subscription = this.#store.events.subscribe(filter, Math.min(from, nextIndex), () => this.#wake(watcher))
+    let subscription: Subscription
+    try {
+      subscription = this.#store.events.subscribe(filter, Math.min(from, nextIndex), () => this.#wake(watcher))
+    } catch (error) {
+      // The other watches of the stream go on.
+      if (error instanceof WatchMemoryFull) return NO_WATCH_MEMORY.message
+      throw error
+    }
     subscription.skipTo(from)
     const watcher: Watcher = {
       id,

@@ -1,29 +1,24 @@
 // /process: the resources of this process and its links to other servers, measured on request.
 import { getHeapStatistics } from 'node:v8'
 import { wallMs } from '@coppice/runtime'
+import { heapLimitBytes, watchMemory } from '@coppice/runtime/internal/helpers'
 import { acceptedConnections } from '@coppice/runtime/server'
 import { supervisorOf, type ObservedServer } from '../observed-server.js'
 import { sendJson, type Route } from '../http/route.js'
 import type { Vitals } from '../diagnosis/view/inspection.js'
 
-/**
- * The part of V8's heap limit that only the young generation may use, in bytes. It is subtracted from the reported
- * limit.
- */
-const YOUNG_BYTES = 48 * 1024 * 1024
-
 export function processRoute(server: ObservedServer): Route {
   return {
     for: 'readers',
     answer: ({ response }) => {
-      const { used_heap_size, heap_size_limit } = getHeapStatistics()
       const backups = supervisorOf(server)?.backups?.()
       const stranded = server.stranded?.() ?? []
       const unfenced = server.unfenced?.() ?? []
       const { copies = [], movingFrom } = server.guard?.() ?? {}
       const vitals: Vitals = {
         clusterId: server.clusterId(),
-        heap: { usedBytes: used_heap_size, limitBytes: heap_size_limit - YOUNG_BYTES },
+        heap: { usedBytes: getHeapStatistics().used_heap_size, limitBytes: heapLimitBytes() },
+        watchMemory,
         connections: acceptedConnections(),
         links: server.links(),
         boundAddress: server.boundAddress?.(),

@@ -10,6 +10,14 @@ export type CallKind = 'write' | 'read' | 'register'
 /** @internal The result of a call: `ok`, or the reason for its rejection. Clients retry most rejections. */
 export type CallOutcome = 'ok' | RefusalReason
 
+/** @internal How much a group has of something that has a fixed limit. */
+export interface LimitUse {
+  readonly name:
+    'sessions' | 'sessionsAndLeases' | 'lockWaiters' | 'idempotencyKeys' | 'idempotencyBytes' | 'tokens' | 'users'
+  readonly used: number
+  readonly limit: number
+}
+
 /** @internal The counters and gauges of a replica. */
 export interface ReplicaStats {
   /** 1 if the replica believes that it is a member of the current epoch; 0 for a spare. */
@@ -72,6 +80,8 @@ export interface ReplicaStats {
    * locks and sessions.
    */
   readonly holds: Readonly<Record<string, number>>
+  /** @internal */
+  readonly limits?: readonly LimitUse[]
 }
 
 /** @internal The config service's stats about one group. */

@@ -347,6 +347,8 @@ export interface ReplicaOptions {
    * its heartbeats. Default: never.
    */
   readonly idleAfterMs?: Millis
+  /** @internal The ranges that gateways may watch at this replica. Default: as many as other watches. */
+  readonly maxFeeds?: number
   readonly pid: number
   /** When the process started. */
   readonly startedAt: Millis

@@ -115,6 +115,8 @@ export interface GroupAccess {
   readonly countWatchers: (change: number) => void
   /** Counts a connection with a client certificate. Returns the function to call when it has closed. */
   readonly countCertificate: (certificate: ClientCertificate) => () => void
+  /** @internal Records a renewal of an etcd lease that was refused because its caller has no identity. */
+  readonly noteRefusedRenewal: (from: string) => void
   /** Records a call in the audit log. `from` is the caller's address. */
   readonly audit: (
     who: CallerCredentials,

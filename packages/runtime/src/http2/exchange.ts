@@ -102,8 +102,10 @@ export class StreamExchange extends Writable implements StreamHandler {
     return certificateFrom(this.#connection.socket as TLSSocket)
   }
 
-  /** Has no effect, because the connection's pings detect a peer that has vanished. */
+  /** A route calls this before it waits indefinitely. The connection's pings detect a peer that has vanished. */
   setKeepAlive(): this {
+    this.#connection.core.markLongLived(this.#id)
+    this.#connection.flushSoon()
     return this
   }
 

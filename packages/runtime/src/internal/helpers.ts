@@ -1,4 +1,5 @@
 // Helpers for Coppice's servers and its command. This is not a public API.
+export { heapLimitBytes, watchMemory } from '../process/watch-memory.js'
 export { holdingTimers } from '../time/clock.js'
 export { endpointOf, localHostOf, reachLocally } from '../dns/own-addresses.js'
 export { probePort } from '../websocket/probe-port.js'

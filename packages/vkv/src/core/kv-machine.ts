@@ -92,6 +92,7 @@ import {
   SINCE_OWN_LIFETIMES,
   SINCE_SHORT_GRACE,
   SINCE_SMALL_TICKS,
+  SINCE_UNLIMITED_LEASES,
   SINCE_USERS,
 } from './wire/since.js'
 import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
@@ -188,6 +189,7 @@ export class KvMachine implements StateMachine {
     this.#registry.use(version)
     this.#digest = version
     this.#store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
+    this.#store.limitsLeases = !this.#registry.has(SINCE_UNLIMITED_LEASES)
     if (this.#registry.has(SINCE_GRACE)) {
       this.#store.vkv9Grace.disableAt(index)
       this.#store.grace.enableAt(index, this.elapsedMs, this.#store.locks.table.count > 0)
@@ -238,6 +240,11 @@ export class KvMachine implements StateMachine {
     const { keys, locks, sessions, once } = this.#store
     const inUse = locks.table.count - locks.abandoned.count
     return { keys: keys.count, locks: inUse, sessions: sessions.table.count, once: once.table.count }
+  }
+
+  /** @internal */
+  get limitsInUse(): KeyStore['limitsInUse'] {
+    return this.#store.limitsInUse
   }
 
   validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
@@ -638,6 +645,7 @@ export class KvMachine implements StateMachine {
     this.#import = undefined
     this.#store = store
     store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
+    store.limitsLeases = !this.#registry.has(SINCE_UNLIMITED_LEASES)
     store.grace.isEnabled = this.#registry.has(SINCE_GRACE)
     store.vkv9Grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE) && !store.grace.isEnabled
     this.#merges = new Merges(store, this.#registry, this.#bytes)

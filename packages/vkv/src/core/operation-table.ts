@@ -68,7 +68,7 @@ const txn: Operation = {
 }
 const openSession: Operation = {
   name: 'openSession',
-  apply: (op, index, b, store, out) => store.sessions.open(index, store.elapsedMs, op, b, out),
+  apply: (op, index, b, store, out) => store.sessions.open(index, store.elapsedMs, op, b, out, store.limitedSessions),
   denial: denials.sessionDenial,
   readsTime: always,
 }

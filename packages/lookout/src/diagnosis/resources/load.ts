@@ -2,6 +2,7 @@
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import { LATELY_MS, type InspectedServer, type InspectedCluster } from '../view/inspection.js'
+import { limitFindings } from './limits.js'
 
 const MiB = 1024 * 1024
 const NEARLY = 0.9
@@ -13,8 +14,14 @@ const STALL_MS = 500
 /** This many watches on one connection suggest a leak, because a single watch can cover a whole prefix. */
 const MANY_WATCHES = MAX_WATCHES_PER_CONNECTION / 10
 
-export function loadFindings({ servers }: InspectedCluster): Finding[] {
-  return servers.flatMap((server) => [...stalls(server), ...heap(server), ...openFiles(server), ...watches(server)])
+export function loadFindings(cluster: InspectedCluster): Finding[] {
+  const ofServers = cluster.servers.flatMap((server) => [
+    ...stalls(server),
+    ...heap(server),
+    ...openFiles(server),
+    ...watches(server),
+  ])
+  return [...ofServers, ...limitFindings(cluster)]
 }
 
 function stalls({ id, events = [] }: InspectedServer): Finding[] {

@@ -1,4 +1,4 @@
-// Finds clients and proxies that fail before their first request, from the refusals that servers have logged.
+// Finds clients and proxies that servers refuse, and that may not show the reason themselves.
 import { listOf, type Finding } from '../finding.js'
 import { LATELY_MS, type InspectedCluster } from '../view/inspection.js'
 
@@ -15,8 +15,33 @@ const REMEDIES = {
   GRPC_OVER_HTTP1: ['sends gRPC over HTTP/1.1', 'Configure the proxy to connect to the servers with HTTP/2'],
 } as const
 
+/** A refused renewal is reported for this many ms, because its harm shows only when the lease has expired. */
+const REFUSED_RENEWAL_MS = 15 * 60_000
+
 /** The findings are advice, because anyone who reaches a port can cause them. */
-export function refusedClientFindings({ servers }: InspectedCluster): Finding[] {
+export function refusedClientFindings(cluster: InspectedCluster): Finding[] {
+  return [...refusedConnections(cluster), ...refusedRenewals(cluster)]
+}
+
+function refusedRenewals({ servers }: InspectedCluster): Finding[] {
+  const refusals = servers.flatMap(({ id, vitals }) => {
+    const last = vitals?.replica?.refusedRenewal
+    return last !== undefined && last.agoMs < REFUSED_RENEWAL_MS ? [{ id, ...last }] : []
+  })
+  const [last] = refusals.toSorted((a, b) => a.agoMs - b.agoMs)
+  if (last === undefined) return []
+  return [
+    {
+      name: 'renewal-refused',
+      cause: `${last.id} refused to renew etcd leases ${Math.round(last.agoMs / 1_000)} s ago for a client at ${last.from} that has no identity, such as "etcd grpc-proxy"`,
+      effect: 'Those leases expire while their holders are alive, and a proxy hides the failure from them',
+      next: 'Give the proxy a certificate for its --cert and --key. Create it on a host, with --data: coppice token create proxy --scope read,write,lock --expires 365d --certificate proxy-tls',
+      isAdvice: true,
+    },
+  ]
+}
+
+function refusedConnections({ servers }: InspectedCluster): Finding[] {
   return Object.entries(REMEDIES).flatMap(([code, [fault, next]]): Finding[] => {
     const refusals = servers.flatMap(({ id, events = [] }) => {
       const last = events.findLast(({ name, fields }) => name === 'linkRefused' && fields['code'] === code)

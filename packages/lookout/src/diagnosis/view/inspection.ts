@@ -4,6 +4,7 @@ import type {
   GroupStats,
   GroupHere,
   GroupName,
+  LimitUse,
   Liveness,
   NodeId,
   ProcessStatus,
@@ -26,6 +27,8 @@ export interface Vitals {
   readonly clusterId: string
   /** The JavaScript heap, which has a limit of its own. */
   readonly heap: { readonly usedBytes: number; readonly limitBytes: number }
+  /** The part of the heap that the etcd API's watches and long-lived calls take, and may take. */
+  readonly watchMemory?: { readonly usedBytes: number; readonly limitBytes: number }
   /**
    * The number of open connections (`count`), the limit on connections (`most`), and the open-file limit from which
    * `most` is derived (`files`).
@@ -65,6 +68,10 @@ export interface ReplicaVitals {
   readonly holdVersion?: Release | undefined
   /** The number of watches, and the largest number on a single connection. */
   readonly watches: { readonly count: number; readonly mostOfOne: number }
+  /** @internal */
+  readonly limits?: readonly LimitUse[] | undefined
+  /** The last renewal of an etcd lease that was refused because its caller had no identity. */
+  readonly refusedRenewal?: { readonly from: string; readonly agoMs: number } | undefined
   /** Writes by the zone of their client, since this replica became the primary. */
   readonly writes: readonly { readonly zone: string; readonly operations: number }[]
 }

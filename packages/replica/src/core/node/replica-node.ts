@@ -109,7 +109,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
 
   /** Statistics for monitoring, which are computed on demand. */
   get counted(): { watches: { count: number; mostOfOne: number }; writes: ZoneWrites[] } {
-    const { size: count, mostOfOne } = this.#parts.watches
+    const { watchers: count, mostOfOne } = this.#parts.watches
     return { watches: { count, mostOfOne }, writes: this.#parts.writes.counted }
   }
 

@@ -47,6 +47,7 @@ export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts
     slowWatchers: watches.slow,
     clerks: s.recovered.table.size,
     holds: s.state.machineHolds,
+    limits: [...s.state.machineLimits, ...s.state.tokens.limitsInUse(log.elapsedMs)],
   }
 }
 

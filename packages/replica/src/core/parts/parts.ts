@@ -74,7 +74,7 @@ export function createParts(s: Services) {
   const statusLease = new StatusLease(s, lease, reporter)
   const upkeep = new ClerkUpkeep(s, proposer)
   const versionSwitch = new VersionSwitch(s, proposer)
-  const watches = new Watches(s, lease, reporter, reads.ping)
+  const watches = new Watches(s, lease, reporter, reads.ping, s.options.maxFeeds)
   const blocks = new BlockFetcher(s)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)

@@ -124,6 +124,11 @@ export class ReplicatedState {
     return this.stateless ? {} : (this.#machine.counts ?? {})
   }
 
+  /** The use of the state machine's fixed limits, as of the last applied entry. */
+  get machineLimits(): NonNullable<StateMachine['limitsInUse']> {
+    return this.stateless ? [] : (this.#machine.limitsInUse ?? [])
+  }
+
   /** The size of the state, as of the last applied entry. */
   get machineSize(): MachineSize | undefined {
     return this.#machine.size

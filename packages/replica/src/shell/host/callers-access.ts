@@ -1,6 +1,6 @@
 // Lets other protocols that are served on this replica's port access the replica's group, for as long as the replica
 // runs.
-import type { Metric, Rights } from '@coppice/lookout'
+import type { Metric, ReplicaVitals, Rights } from '@coppice/lookout'
 import { clearTimeout, monotonicMs, plainConnect, setTimeout, type AuthMode } from '@coppice/runtime'
 import { callerWho, wsTransport, type CallerCredentials } from '@coppice/runtime/server'
 import type { KeyInterval } from '../../core/state/state-machine.js'
@@ -15,6 +15,12 @@ export class CallersAccess {
   metrics = async (): Promise<Metric[]> => []
   readonly #beforeStop: Parameters<GroupAccess['beforeStop']>[0][] = []
   readonly #atEnd: (() => Promise<void>)[] = []
+  #refusedRenewal: { readonly from: string; readonly at: number } | undefined
+
+  get refusedRenewal(): ReplicaVitals['refusedRenewal'] {
+    const last = this.#refusedRenewal
+    return last && { from: last.from, agoMs: monotonicMs() - last.at }
+  }
 
   within(
     { id, group, store, transport = wsTransport }: HostReplicaOptions,
@@ -46,6 +52,9 @@ export class CallersAccess {
       connect: transport.connect ?? plainConnect,
       countWatchers: (change) => void (this.watchers += change),
       countCertificate: (certificate) => this.certificates.add(certificate),
+      noteRefusedRenewal: (from) => {
+        this.#refusedRenewal = { from, at: monotonicMs() }
+      },
       exportMetrics: (collect) => void (this.metrics = collect),
       beforeStop: (run) => void this.#beforeStop.push(run),
       atEnd: (run) => void this.#atEnd.push(run),

@@ -33,7 +33,7 @@ import {
   type Logger,
   type CallerCredentials,
 } from '@coppice/runtime/server'
-import { hasBacklog, hasLeases, hasStorm } from '@coppice/runtime/internal/helpers'
+import { hasBacklog, hasLeases, hasStorm, watchMemory } from '@coppice/runtime/internal/helpers'
 import { Counts } from '../../core/counts.js'
 import type { Rebuilt, ReplicaEffect, ReplicaInput, ReplicaOptions } from '../../core/io.js'
 import { backupOf } from '../backup/backup-of.js'
@@ -66,6 +66,8 @@ const MiB = 1024 * 1024
 const REST_AFTER_MS = 10_000
 /** The first group of a process quiesces after this long without work, ms. */
 const IDLE_AFTER_MS = 3_000
+/** The heap that the core takes for a range that a gateway watches, at most. */
+const FEED_BYTES = 4_096
 
 type HostEffect = Extract<
   ReplicaEffect,
@@ -567,6 +569,7 @@ export class ReplicaHost implements LivingServer {
       ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       holdVersion: this.#options.holdVersion,
       counts: this.#counts,
+      maxFeeds: Math.floor(watchMemory.limitBytes / FEED_BYTES),
       configServers: [...configServers, ...newer],
       listHistory: this.#listHistory,
       pid: process.pid,
@@ -594,7 +597,8 @@ export class ReplicaHost implements LivingServer {
     const diskMs = this.#machine.diskMs
     const formats = { format: this.#core?.format, holdVersion: this.#options.holdVersion }
     const stored = this.store.journal?.values?.isInUse() === true && { storeFormat: `store/${VALUES_STORE_FORMAT}` }
-    return { watches, writes, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
+    const ofCallers = { limits: this.#core?.stats.limits, refusedRenewal: this.#access.refusedRenewal }
+    return { watches, writes, ...ofCallers, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
   }
 
   #health(sleptMs: number, lateMs: number): ReplicaInput {

@@ -31,6 +31,9 @@ export class ServerConnection implements FrameHandler, SenderOwner {
   #events: StreamEvent[] = []
   #phase: Phase = 'open'
   #allowance = limits.ANONYMOUS
+  #longLived = 0
+  /** The streams that the peer may open beyond its allowance. The number never shrinks. */
+  #extraStreams = 0
   /** The highest ID that the peer has used. Lower IDs that are not in `#streams` are closed. */
   #highestId = 0
   /** The highest ID of a request that was answered or passed to the owner. */
@@ -54,6 +57,11 @@ export class ServerConnection implements FrameHandler, SenderOwner {
 
   get hasOutput(): boolean {
     return this.#sender.hasOutput
+  }
+
+  /** The streams that the peer may have beyond its allowance, because so many have been long-lived. */
+  get extraStreams(): number {
+    return this.#extraStreams
   }
 
   get maxHeaderBlockBytes(): number {
@@ -111,6 +119,19 @@ export class ServerConnection implements FrameHandler, SenderOwner {
   }
 
   // The methods that take a stream's ID do nothing if that stream is closed. They do not copy their bytes.
+
+  /** Makes room for another stream. A call that the client has queued behind long-lived ones would never be sent. */
+  markLongLived(id: number): void {
+    const stream = this.#streams.get(id)
+    if (stream === undefined || stream.isLongLived) return
+    stream.isLongLived = true
+    this.#longLived++
+    // An anonymous peer has fewer streams than one step.
+    if (this.#longLived < this.#extraStreams + limits.STREAMS_STEP) return
+    this.#extraStreams += limits.STREAMS_STEP
+    this.#earn(limits.STREAMS_STEP * limits.OVERHEAD_PER_SENT_FRAME)
+    this.#sender.settings([[Setting.MAX_CONCURRENT_STREAMS, this.#allowance.maxStreams + this.#extraStreams]])
+  }
 
   /** Sends a short informational response, such as 100 Continue. It must come before `respond`. */
   inform(id: number, headers: Uint8Array): void {
@@ -184,7 +205,7 @@ export class ServerConnection implements FrameHandler, SenderOwner {
     if (id % 2 === 0) throw protocolError(`a client cannot open stream ${id}`)
     if (id <= this.#highestId) return this.#onTrailers(id, fields, endStream)
     this.#highestId = id
-    if (this.#phase === 'draining' || this.#streams.size >= this.#allowance.maxStreams)
+    if (this.#phase === 'draining' || this.#streams.size >= this.#allowance.maxStreams + this.#extraStreams)
       return this.#streamError(id, ErrorCode.REFUSED_STREAM)
     let size = 0
     for (const field of fields) size += field.size
@@ -324,6 +345,7 @@ export class ServerConnection implements FrameHandler, SenderOwner {
 
   #remove(stream: Stream): void {
     this.#streams.delete(stream.id)
+    if (stream.isLongLived) this.#longLived--
     this.#sender.forget(stream)
     if (!this.isClosed) this.#replenish(0, this.#receiveWindow, stream.heldBytes)
     this.#events.push({ kind: 'closed', id: stream.id })

@@ -3,6 +3,7 @@ import { DEFAULT_WINDOW_BYTES } from './frames.js'
 
 /** The limits that depend on whether the peer has authenticated. */
 export interface Allowance {
+  /** A client queues further calls. Long-lived streams of an authenticated peer raise this limit. */
   readonly maxStreams: number
   /** The flow-control windows, which bound the request bytes that the server has not consumed yet. */
   readonly streamWindowBytes: number
@@ -39,6 +40,9 @@ export const AUTHENTICATED: Allowance = {
   maxUnsentControlBytes: 512 * 1024,
   maxHeaderBlockBytes: 128 * 1024,
 }
+
+/** The limit of streams grows in steps of this many long-lived ones. */
+export const STREAMS_STEP = 1_024
 
 /** The overhead that a peer may add per second, beyond its burst. */
 export const OVERHEAD_PER_SECOND = 200

@@ -35,6 +35,8 @@ export class Stream {
   readonly receiveWindow: ReceiveWindow
   /** Whether the peer has sent END_STREAM. */
   isRequestComplete = false
+  /** Whether the stream may stay open indefinitely. */
+  isLongLived = false
   /** The bytes that `content-length` still promises, or -1 without that header. */
   expectedBytes: number
   /** The bytes that were delivered to the owner and not released yet. */

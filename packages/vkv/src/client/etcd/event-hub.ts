@@ -1,13 +1,6 @@
 // The etcd watchers of one clerk. Watchers with the same filter share a feed, so the replica sends a change once however
 // many there are. One that starts in the past or falls behind has another feed until it has caught up.
-import {
-  CompactedError,
-  CoppiceError,
-  MAX_WATCHES,
-  whenAborted,
-  type AbortSignalLike,
-  type Index,
-} from '@coppice/protocol'
+import { CompactedError, whenAborted, type AbortSignalLike, type Index } from '@coppice/protocol'
 import { decodeEventFilter, encodeEventFilter, type EventFilter } from '../../core/wire/etcd/events.js'
 import { EventSource, type EventClerk } from './event-source.js'
 import type { FeedMemory } from './feed-memory.js'
@@ -15,36 +8,55 @@ import { Feed, joined, type EntryEvents, type EventBatch, type FeedOwner, type F
 
 /** A fleet resumes at a few revisions, whose watchers arrive in any order. */
 const NEWEST_FEEDS = 16
+/** The heap that a watcher takes if it shares its feed. */
+const WATCHER_BYTES = 1_024
+/** The heap that a feed takes, here and at the replica. */
+const WATCHED_RANGE_BYTES = 4_096
+/** The heap holds a range's keys this many times. */
+const KEY_COPIES = 3
+
+/** The heap for the watchers of all hubs in a process. */
+interface WatchMemory {
+  usedBytes: number
+  readonly limitBytes: number
+}
+
+/** There is no memory for another watcher. */
+export class WatchMemoryFull extends Error {}
 
 export class EventHub {
   readonly #clerk: EventClerk
   readonly #memory: FeedMemory
   readonly #byFilter = new Map<string, Feeds>()
-  #subscriptions = 0
+  readonly #heap: WatchMemory
 
-  constructor(clerk: EventClerk, memory: FeedMemory) {
+  constructor(clerk: EventClerk, memory: FeedMemory, heap: WatchMemory = { usedBytes: 0, limitBytes: Infinity }) {
+    this.#heap = heap
     this.#clerk = clerk
     this.#memory = memory
   }
 
   /**
    * Subscribes to the events from index `from` on. It must not lie in the future, because a replica would not answer.
-   * Call `peek` at first, and after each `wake`. Throws if there are too many watches.
+   * Call `peek` at first, and after each `wake`. Throws WatchMemoryFull.
    */
   subscribe(filter: EventFilter, from: Index, wake: () => void): Subscription {
-    if (this.#subscriptions >= MAX_WATCHES) {
-      const message = `this token has reached its limit of ${MAX_WATCHES} watches`
-      throw new CoppiceError(message, { code: 'OVERLOADED', outcome: 'not-applied' })
-    }
     const view = encodeEventFilter(filter)
     const key = String.fromCharCode(...view)
+    const heap = this.#heap
+    const rangeBytes = WATCHED_RANGE_BYTES + KEY_COPIES * view.length
+    const bytes = WATCHER_BYTES + (this.#byFilter.has(key) ? 0 : rangeBytes)
+    if (heap.usedBytes + bytes > heap.limitBytes) throw new WatchMemoryFull()
     const feeds = this.#byFilter.get(key) ?? new Feeds(this.#clerk, decodeEventFilter(view)!, this.#memory)
     const subscription = new Subscription(feeds, from, wake, () => {
-      this.#subscriptions--
-      if (--feeds.subscriptions === 0) this.#byFilter.delete(key)
+      heap.usedBytes -= WATCHER_BYTES
+      feeds.subscriptions--
+      if (feeds.subscriptions > 0) return
+      heap.usedBytes -= rangeBytes
+      this.#byFilter.delete(key)
     })
     this.#byFilter.set(key, feeds)
-    this.#subscriptions++
+    heap.usedBytes += bytes
     feeds.subscriptions++
     return subscription
   }

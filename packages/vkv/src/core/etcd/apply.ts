@@ -88,10 +88,10 @@ function grant(
   id: bigint,
   ttlSeconds: number,
   index: Index,
-  { etcd, vkv9Grace, sessions, elapsedMs }: KeyStore,
+  { etcd, vkv9Grace, sessions, elapsedMs, limitsLeases }: KeyStore,
 ): number {
   if (etcd.sessionOf(id) !== 0) return EtcdStatus.LEASE_EXISTS
-  if (sessions.table.count >= MAX_SESSIONS) return EtcdStatus.TOO_MANY_LEASES
+  if (limitsLeases && sessions.table.count >= MAX_SESSIONS) return EtcdStatus.TOO_MANY_LEASES
   const name = ascii(`etcd lease ${id}`)
   sessions.add(index, elapsedMs, ttlSeconds * 1_000, name, 0, name.length)
   etcd.addLease(index, id, index)

@@ -78,6 +78,11 @@ export class EtcdState {
     return this.#offset
   }
 
+  /** Each lease has two rows. */
+  get leaseCount(): number {
+    return this.#leases.count / 2
+  }
+
   get compacted(): Revision {
     return this.enabled ? this.#compacted : legacyCompaction(this.#keys)
   }

@@ -1,8 +1,8 @@
 // The replicated state of the KV store: the keys, their lifetimes and the auxiliary tables. Plain writes and
 // transactions both change keys through this class, so that every write replaces the key's previous lifetime and
 // notifies watchers.
-import { EMPTY_BYTES } from '@coppice/protocol'
-import type { BytesPort, Index, Millis, Writer } from '@coppice/protocol'
+import { EMPTY_BYTES, MAX_IDEMPOTENCY_BYTES, MAX_IDEMPOTENCY_KEYS, MAX_SESSIONS } from '@coppice/protocol'
+import type { BytesPort, Index, LimitUse, Millis, Writer } from '@coppice/protocol'
 import type { ChangeSink, Journal, ValueRef } from '@coppice/replica'
 import { ExpiryIndex } from '../table/expiry-index.js'
 import { Table } from '../table/table.js'
@@ -49,6 +49,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   elapsedMs: Millis
   /** Whether a write with a TTL of its own unbinds a key from a sticky session (vkv/10). */
   ttlUnbinds = false
+  /** Whether etcd leases count against the limit of sessions (before vkv/11). */
+  limitsLeases = true
   #searches: Searches | undefined
 
   /** `historyBytes` is the size of the history, or undefined for the default. `journal` is the replica's, if any. */
@@ -79,6 +81,21 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   /** The searches of the history that queries have begun. */
   get searches(): Searches {
     return (this.#searches ??= new Searches(this, this.history))
+  }
+
+  /** The sessions that count against their limit. */
+  get limitedSessions(): number {
+    return this.sessions.table.count - (this.limitsLeases ? 0 : this.etcd.leaseCount)
+  }
+
+  get limitsInUse(): LimitUse[] {
+    const hasLeases = this.limitsLeases && this.etcd.leaseCount > 0
+    return [
+      { name: hasLeases ? 'sessionsAndLeases' : 'sessions', used: this.limitedSessions, limit: MAX_SESSIONS },
+      { name: 'lockWaiters', ...this.locks.waiters },
+      { name: 'idempotencyKeys', used: this.once.table.count, limit: MAX_IDEMPOTENCY_KEYS },
+      { name: 'idempotencyBytes', used: this.once.bytes, limit: MAX_IDEMPOTENCY_BYTES },
+    ]
   }
 
   migrate(index: Index, changes: ChangeSink): void {

@@ -31,6 +31,8 @@ export const SINCE_GRACE = 10
 export const SINCE_SHORT_GRACE = 11
 /** A tick expires no more keys than fit into one watch message. */
 export const SINCE_SMALL_TICKS = 11
+/** Only memory limits the number of etcd leases. */
+export const SINCE_UNLIMITED_LEASES = 11
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 11

@@ -1,5 +1,5 @@
 // The open watches of a replica by connection, and their limits. A gateway carries a whole fleet on one connection, so its
-// feeds count only against the limit of the replica.
+// feeds have a limit of their own, which follows from the replica's memory.
 import { MAX_WATCHES, MAX_WATCHES_PER_CONNECTION, type ConnectionId } from '@coppice/protocol'
 import type { Watch } from './watch.js'
 
@@ -8,6 +8,11 @@ export class OpenWatches {
   feeds = 0
   /** `own` is the number of watches that are not feeds. */
   readonly #byConnection = new Map<ConnectionId, { readonly byId: Map<number, Watch>; own: number }>()
+  readonly #maxFeeds: number
+
+  constructor(maxFeeds = MAX_WATCHES) {
+    this.#maxFeeds = maxFeeds
+  }
 
   /** The highest number of watches on one connection, without feeds. */
   get mostOfOne(): number {
@@ -31,7 +36,10 @@ export class OpenWatches {
   /** Returns false if a limit has been reached. The watch's ID must be free. */
   add(watch: Watch): boolean {
     const held = this.#byConnection.get(watch.connection) ?? { byId: new Map(), own: 0 }
-    if (this.size >= MAX_WATCHES || (!watch.isFeed && held.own >= MAX_WATCHES_PER_CONNECTION)) return false
+    const isFull = watch.isFeed
+      ? this.feeds >= this.#maxFeeds
+      : this.size - this.feeds >= MAX_WATCHES || held.own >= MAX_WATCHES_PER_CONNECTION
+    if (isFull) return false
     this.#byConnection.set(watch.connection, held)
     held.byId.set(watch.watchId, watch)
     this.size++

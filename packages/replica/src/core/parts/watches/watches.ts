@@ -45,7 +45,7 @@ export class Watches implements Task {
   readonly #reporter: Reporter
   readonly #log: Journal
   readonly #right: WatchLeaseGuard
-  readonly #open = new OpenWatches()
+  readonly #open: OpenWatches
   readonly #meter: Meter = { left: 0 }
   /** The watchers that receive new changes as they are committed. */
   readonly #live: Scan
@@ -78,7 +78,8 @@ export class Watches implements Task {
   /** The last time at which this replica was in a running epoch and not partitioned. */
   #fineAt: Millis = 0
 
-  constructor(s: Needs, lease: Lease, reporter: Reporter, ping: Ping) {
+  constructor(s: Needs, lease: Lease, reporter: Reporter, ping: Ping, maxFeeds?: number) {
+    this.#open = new OpenWatches(maxFeeds)
     this.#s = s
     this.#lease = lease
     this.#ping = ping

@@ -1,6 +1,6 @@
 // A group's access tokens (PROTOCOL 10). Like the clerk table, they are part of the replicated state: only applied
 // entries change them, and every snapshot contains them.
-import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS } from '@coppice/protocol'
+import { MAX_TOKEN_PREFIX_CHARS, MAX_TOKENS, type LimitUse } from '@coppice/protocol'
 import type { Index, Millis, TokenChange, UserChange, UsersAnswer } from '@coppice/protocol'
 import { isOver, isReplaced } from './token.js'
 import type { Token } from './token.js'
@@ -152,6 +152,15 @@ export class TokenTable {
   #put(token: Token): TokenResult {
     this.set(token)
     return { problem: '', token }
+  }
+
+  /** A token that is no longer valid does not count, because it makes way for a new one. */
+  limitsInUse(elapsedMs: Millis): LimitUse[] {
+    const valid = [...this.#bySerial.values()].filter((token) => !isOver(token, elapsedMs))
+    return [
+      { name: 'tokens', used: valid.length, limit: MAX_TOKENS },
+      { name: 'users', ...this.users.space },
+    ]
   }
 
   /** Frees space by removing tokens that are no longer valid, oldest first. */

@@ -177,6 +177,11 @@ export class UserTable {
     return this.#set(this.#roles, name, role) ? undefined : 'full'
   }
 
+  /** The size of the table and its limit, in characters of JSON. */
+  get space(): { readonly used: number; readonly limit: number } {
+    return { used: this.#chars, limit: MAX_CHARS }
+  }
+
   /** Returns false, and changes nothing, if the table would exceed its limit. */
   #set<T extends User | Role>(map: Map<string, T>, name: string, value: T | undefined): boolean {
     const chars = this.#chars + charsOf(value) - charsOf(map.get(name))

@@ -75,8 +75,9 @@ export class SessionTable {
     this.#isLease = isLease
   }
 
-  open(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer): void {
-    if (this.table.count >= MAX_SESSIONS) {
+  /** `counted` is the number of sessions that count against the limit. */
+  open(index: Index, now: Millis, op: ParsedOperation, b: Uint8Array, out: Writer, counted: number): void {
+    if (counted >= MAX_SESSIONS) {
       out.u8(WRITE_FULL)
       out.u8(FULL_SESSIONS)
       return

@@ -88,6 +88,11 @@ export class LockTable {
     this.#lives = lives
   }
 
+  /** The number of waiting calls, and its limit. */
+  get waiters(): { readonly used: number; readonly limit: number } {
+    return { used: this.#queue.count, limit: this.#maxWaiters }
+  }
+
   /** The table of waiters, which snapshots capture together with the locks. */
   get waiting(): Table {
     return this.#queue.table
