@@ -35,7 +35,7 @@ function refusedRenewals({ servers }: InspectedCluster): Finding[] {
       name: 'renewal-refused',
       cause: `${last.id} refused to renew etcd leases ${Math.round(last.agoMs / 1_000)} s ago for a client at ${last.from} that has no identity, such as "etcd grpc-proxy"`,
       effect: 'Those leases expire while their holders are alive, and a proxy hides the failure from them',
-      next: 'Give the proxy a certificate for its --cert and --key. Create it on a host, with --data: coppice token create proxy --scope read,write,lock --expires 365d --certificate proxy-tls',
+      next: 'Give the proxy the client certificate of a token. Create it on a host of the cluster: coppice token create proxy --scope read,write,lock --expires 365d --certificate proxy-tls',
       isAdvice: true,
     },
   ]
