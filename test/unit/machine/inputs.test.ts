@@ -2,10 +2,11 @@
 import { command, defineMachine, query, type InputSchema } from '@coppice/machine'
 import { nodeBytes } from '@coppice/runtime'
 import * as v from 'valibot'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { callsTo } from '../../../packages/machine/src/client/calls.js'
 import { requestFor } from '../../../packages/machine/src/client/request.js'
+import { MARKED_INPUT } from '../../../packages/machine/src/core/wire.js'
 import { hosted } from './hosted.js'
 
 const shop = (version: number, order: z.ZodType<object, object>) => ({
@@ -150,8 +151,9 @@ test('input that is sent unparsed leaves out the fields that the schema ignores'
   const socket: Record<string, unknown> = {}
   socket['self'] = socket
   const sender = command(z.object({ all: z.array(upload) }), () => undefined)
-  const [, sent] = requestFor('echo', sender, { all: [{ keepDays: null, password: 'secret' }], socket })
-  expect(sent).toEqual({ all: [{ keepDays: null }] })
+  const [, marked, unparsed] = requestFor('echo', sender, { all: [{ keepDays: null, password: 'secret' }], socket })
+  expect(marked).toEqual([{ all: [{}] }, expect.anything(), []])
+  expect(unparsed?.[1]).toEqual({ all: [{ keepDays: null }] })
 })
 
 test('a group below log format 5, which takes no unparsed input, gets the parsed one', async () => {
@@ -176,4 +178,87 @@ test('an older module gets the new defaults, but not in place of a value that it
   expect(got(older, { cents: 2 })).toEqual({ keepDays: 30, cents: 200, tip: 0 })
   for (const own of [older, upload.extend({ cents })])
     expect(got(own, { keepDays: null, cents: 2 })).toEqual({ cents: 200, tip: 0 })
+})
+
+const note = z.string().transform((text) => text || undefined)
+const at = z.coerce.date()
+const AT = '2030-03-01T14:30'
+const today = z.string().transform((text) => text || new Date().toISOString().slice(0, 10))
+
+function useNewYork(): void {
+  vi.stubEnv('TZ', 'America/New_York')
+  onTestFinished(() => void vi.unstubAllEnvs())
+  expect(new Date(AT).getUTCHours()).toBe(19)
+}
+
+test.each<[string, z.ZodType, unknown]>([
+  ['an optional note that is erased', note.optional(), ''],
+  ['a required note that is erased', note, ''],
+  ['a value that would get its default', keepDays, null],
+  ['a choice that removes a field', pickup, { pickup: true }],
+  ['a text that becomes a list', z.string().transform((text) => text.split(',')), 'a,b'],
+  [
+    'a default that becomes a list',
+    z
+      .string()
+      .default('a')
+      .transform((text) => [text]),
+    undefined,
+  ],
+  ['a local time that becomes a date', z.string().transform((text) => new Date(text)), AT],
+  ['a local time that becomes a number', z.string().transform(Date.parse), AT],
+  ['a renamed time', z.object({ at }).transform((each) => ({ start: each.at })), { at: AT }],
+  ['a list of forms', z.array(z.object({ at, today, note })), [{ at: AT, today: '', note: '' }]],
+])("with %s, the command gets the result of the client's clock and time zone", (_, other, value) => {
+  useNewYork()
+  const schema = z.object({ at, today, other, cents }).transform((each) => ({ ...each, hour: each.at.getHours() }))
+  const input = () => ({ at: AT, today: '', cents: 2, ...(value !== undefined && { other: value }) })
+  const expected = schema.parse(input())
+  expect(received(schema, schema, input)).toEqual([expected, expected])
+})
+
+test('an erased field does not decide whether the transformations of a newer module apply', () => {
+  const [older, newer] = [z.object({ sku: z.string(), note }), z.object({ sku: z.string().toLowerCase(), note })]
+  for (const text of ['', 'a'])
+    expect(received(older, newer, () => ({ sku: 'TEA', note: text }))[0]).toMatchObject({ sku: 'TEA' })
+})
+
+test('a replica validates marked input and its marks', () => {
+  const replica = hosted(first)
+  const take = (sent: unknown) => () => replica.do(`${MARKED_INPUT}take`, sent)
+  expect(take([{ sku: 1, cents: 2 }, [['sku']], []])).toThrow(/take: sku:/)
+  for (const sent of [undefined, [{}], [{}, [1], []]]) expect(take(sent)).toThrow(/malformed/)
+  take([{ sku: 'tea', cents: 2 }, [['sku'], ['a', 'b']], [['cents'], ['a', 1]]])()
+  expect(replica.state.taken).toEqual([{ sku: 'tea', cents: 200 }])
+})
+
+test.each([undefined, 'key'])(
+  'a group that takes no marks is asked once, and keeps a local time (key: %s)',
+  async (key) => {
+    useNewYork()
+    const commands = { echo: command(z.object({ at, today, keepDays }), (_: object, each) => each) }
+    const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
+    const replica = hosted(defineMachine(definition), { logFormat: 6 })
+    const clerk = { random: () => 0, submit: vi.fn(async (operation: Uint8Array) => replica.submit(operation)) }
+    const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
+    for (const requests of [2, 3]) {
+      const echoed = await calls.echo({ at: AT, today: '', keepDays: null }, key ? { idempotencyKey: key } : {})
+      expect(echoed).toEqual({ at: new Date(AT), today: expect.stringMatching(/^\d{4}/) })
+      expect(clerk.submit).toHaveBeenCalledTimes(requests)
+    }
+  },
+)
+
+test('a caller may erase a field whose default a replica may not draw', async () => {
+  const id = z
+    .number()
+    .nullable()
+    .default(() => Math.random())
+    .transform((each) => each ?? undefined)
+  const commands = { echo: command(z.object({ id }), (_: object, each) => each) }
+  const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
+  const replica = hosted(defineMachine(definition))
+  const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
+  const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
+  expect(await calls.echo({ id: null })).toEqual({})
 })

@@ -6,7 +6,7 @@ import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../co
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
 import { CALL_OPTIONS, clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
-import { refusesRawInput, requestFor, type Request } from './request.js'
+import { isRefusal, refusesMarks, requestFor, type Request } from './request.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
 type Args<Input> = undefined extends Input
@@ -79,31 +79,48 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
   }
   for (const [name, command] of Object.entries(definition.commands))
     define(name, (input, options) => {
-      const [sent, value, fallback] = withKey(requestFor(name, command, input), options, ports.bytes)
+      const [sent, value, fallback] = withKey(supported(ports, requestFor(name, command, input)), options, ports.bytes)
       return submit(ports, sent, value, options, fallback)
     })
   // The time limit counts CPU time, and the reply to an aborted query waits for a new process.
   const patienceMs = 2 * timeLimitOf(definition) + RESTART_MS
   for (const [name, query] of Object.entries(definition.queries ?? {}))
     define(name, (input, options) => {
-      const [sent, value, fallback] = requestFor(name, query, input)
-      const asking = ask(ports, sent, value, options, patienceMs)
-      if (fallback === undefined) return asking
-      return asking.catch((error: unknown) => {
-        if (!refusesRawInput(error)) throw error
-        return ask(ports, ...fallback, options, patienceMs)
-      })
+      const send = ([sent, value, fallback]: Request): Promise<unknown> => {
+        const asking = ask(ports, sent, value, options, patienceMs)
+        if (fallback === undefined) return asking
+        return asking.catch((error: unknown) => {
+          if (!isRefusal(error)) throw error
+          noteRefusal(ports.clerk, error)
+          return send(fallback)
+        })
+      }
+      return send(supported(ports, requestFor(name, query, input)))
     })
   return Object.assign(calls, { watch }) as unknown as Calls<C, Q>
+}
+
+/** The epoch in which a clerk's group has last refused marked input. An upgrade of its members begins a new epoch. */
+const refusals = new WeakMap<CallPorts['clerk'], number>()
+
+function noteRefusal(clerk: CallPorts['clerk'], error: CoppiceError): void {
+  if (refusesMarks(error)) refusals.set(clerk, clerk.configuration?.epoch ?? 0)
+}
+
+/** Leaves out a form that the group is known to refuse, which would cost each call a round trip. */
+function supported({ clerk }: CallPorts, request: Request): Request {
+  const [, , fallback] = request
+  return fallback !== undefined && refusals.get(clerk) === (clerk.configuration?.epoch ?? 0) ? fallback : request
 }
 
 /** Wraps a call with the idempotency key of `options`, if there is one. */
 function withKey(request: Request, options: CallOptions | undefined, port: BytesPort): Request {
   const { idempotencyKey: key, idempotencyTtl: ttl = '24h' } = options ?? {}
   if (key === undefined) return request
-  const [name, input] = request
+  const [name, input, fallback] = request
   const keyed = [key, positiveDuration(ttl), encodeCall(name, input, 0, port)]
-  if (isKeyedCall(keyed) && problemOfText(key) === undefined) return [ONCE, keyed]
+  if (isKeyedCall(keyed) && problemOfText(key) === undefined)
+    return [ONCE, keyed, fallback && withKey(fallback, options, port)]
   const problem =
     keyed[1] === undefined
       ? `idempotencyTtl: ${JSON.stringify(ttl)} is not a valid duration: use milliseconds or a string such as '1h'`
@@ -126,13 +143,18 @@ export async function submit(
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const call = clerkOptions(options)
   const slot = new WriteSlot(clerk, options?.ordered)
-  const send = (retries: number, form: [string, unknown] = [name, input]): Promise<Uint8Array> =>
-    slot.submit(encodeCall(...form, nonce(), bytes), call, isNoClock, refusesRawInput).catch(async (error: unknown) => {
-      if (fallback !== undefined && form !== fallback && refusesRawInput(error)) return send(retries, fallback)
-      if (!(error instanceof CoppiceError) || error.unsupported !== true || retries === 0) throw error
-      await new Promise<void>((resolve) => clerk.clock.after(SWITCH_RETRY_MS, resolve))
-      return send(retries - 1)
-    })
+  const send = (retries: number, form: Request = [name, input, fallback]): Promise<Uint8Array> =>
+    slot
+      .submit(encodeCall(form[0], form[1], nonce(), bytes), call, isNoClock, form[2] && isRefusal)
+      .catch(async (error: unknown) => {
+        if (form[2] !== undefined && isRefusal(error)) {
+          noteRefusal(clerk, error)
+          return send(retries, form[2])
+        }
+        if (!(error instanceof CoppiceError) || error.unsupported !== true || retries === 0) throw error
+        await new Promise<void>((resolve) => clerk.clock.after(SWITCH_RETRY_MS, resolve))
+        return send(retries - 1)
+      })
   try {
     const reply = decodeReply(await send(SWITCH_RETRIES), bytes)
     if (reply.kind !== 'noClock') return valueOf(reply)

@@ -129,7 +129,7 @@ function parsedOrThrow(name: string, schema: InputSchema | undefined, input: unk
 export function parseInput(
   schema: InputSchema | undefined,
   input: unknown,
-): { readonly value: unknown } | { readonly problem: string } {
+): { readonly value: unknown } | { readonly problem: string; readonly paths?: readonly (readonly unknown[])[] } {
   if (schema === undefined) return input === undefined ? { value: undefined } : { problem: 'it takes no input' }
   const result = schema['~standard'].validate(input)
   if ('then' in result) {
@@ -138,12 +138,12 @@ export function parseInput(
     return { problem: 'its schema is asynchronous or threw an error, and a machine cannot wait for a promise' }
   }
   if (result.issues === undefined) return { value: result.value }
-  return { problem: result.issues.map(({ message, path = [] }) => `${prefixOf(path)}${message}`).join('; ') }
+  const issues = Array.from(result.issues, ({ message, path = [] }) => ({ message, keys: Array.from(path, keyOf) }))
+  const problem = issues.map(({ message, keys }) => `${prefixOf(keys)}${message}`).join('; ')
+  return { problem, paths: issues.map(({ keys }) => keys) }
 }
 
-function prefixOf(path: readonly unknown[]): string {
-  const keys = path.map((part) =>
-    String(typeof part === 'object' && part !== null ? (part as { key: unknown }).key : part),
-  )
-  return keys.length === 0 ? '' : `${keys.join('.')}: `
-}
+const keyOf = (part: unknown): unknown =>
+  typeof part === 'object' && part !== null ? (part as { key: unknown }).key : part
+
+const prefixOf = (keys: readonly unknown[]): string => (keys.length === 0 ? '' : `${keys.map(String).join('.')}: `)

@@ -6,6 +6,7 @@ import { hasExpiredKey, SCANNING_TAKE, sweepKeys } from './compat/unindexed-work
 import { copyOf } from './data/copy.js'
 import type { Data } from './data/data.js'
 import { pooled } from './data/pooled.js'
+import { resolveMarks, type MarkedInput } from './run/marked-input.js'
 import { commandInput, withDefaults } from './run/defaults.js'
 import { checkedCommand, namedIn, type AnyCommand } from './definition.js'
 import { MAX_KEYS, ONCE, recallReply, rememberReply, type KeyedCall } from './work/idempotency.js'
@@ -37,7 +38,7 @@ import {
   encodeNoClock,
   failedReply,
   isDone,
-  RAW_INPUT,
+  formOf,
   SKIP,
   type Call,
 } from './wire.js'
@@ -217,17 +218,19 @@ export class Entries {
     const { definition } = this.#versions
     const port = this.#ports.bytes
     const { rules } = this.#supervisor
-    const isRaw = call.name.startsWith(RAW_INPUT)
-    const name = isRaw ? call.name.slice(RAW_INPUT.length) : call.name
+    const { form, name } = formOf(call.name)
     const builtIn = call.name === TAKE && !rules.indexesWork ? SCANNING_TAKE : namedIn(OUTBOX_COMMANDS, call.name)
-    const parsedByClient = isRaw ? undefined : (builtIn ?? namedIn(definition.commands, name))
+    const parsedByClient = form === 'raw' ? undefined : (builtIn ?? namedIn(definition.commands, name))
     let uses = 0
     return {
       name,
       command: parsedByClient ?? checkedCommand(definition, name),
       isBuiltIn: builtIn !== undefined,
-      input: () =>
-        commandInput(rules, definition, parsedByClient?.schema, (uses++ === 0 ? call : decodeCall(bytes, port)).input),
+      input: () => {
+        const { input } = uses++ === 0 ? call : decodeCall(bytes, port)
+        if (form === 'marked') return resolveMarks(parsedByClient?.schema, input as unknown as MarkedInput)
+        return commandInput(rules, definition, parsedByClient?.schema, input)
+      },
       retryKey: () => `${name} ${call.nonce} ${port.crc32(bytes, 0, bytes.length)}`,
     }
   }

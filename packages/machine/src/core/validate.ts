@@ -10,8 +10,9 @@ import { CANCEL, RETRY } from './work/pending-work.js'
 import type { GuardScope, MachinePorts } from './ports.js'
 import { isIncoming, RECEIVE } from './work/received-calls.js'
 import type { Root } from './root.js'
+import { isMarkedInput, type MarkedInput } from './run/marked-input.js'
 import { ACKNOWLEDGMENT, isAcknowledgment } from './work/sent-calls.js'
-import { decodeCall, decodeOperation, decodeQuery, decodeReply, RAW_INPUT, SKIP } from './wire.js'
+import { decodeCall, decodeOperation, decodeQuery, decodeReply, formOf, RAW_INPUT, SKIP } from './wire.js'
 
 /** The state that validation depends on. */
 export interface GroupState {
@@ -73,15 +74,17 @@ function validateCall(
   }
   if (Object.hasOwn(kind === 'command' ? OUTBOX_COMMANDS : BUILT_IN_QUERIES, sent)) return undefined
   if (poisoned !== undefined) return `${firstPoisoned(poisoned)!.message}: see "coppice doctor"`
-  const isRaw = sent.startsWith(RAW_INPUT)
-  const name = isRaw ? sent.slice(RAW_INPUT.length) : sent
+  const { form, name } = formOf(sent)
   const known = kind === 'command' ? namedIn(definition.commands, name) : namedIn(definition.queries ?? {}, name)
   if (known === undefined) return `machine ${titleOf(definition)} has no ${kind} ${JSON.stringify(name.slice(0, 100))}`
-  if (isRaw && !rules.hasRawInput && kind === 'command')
+  const isSupported = form === 'marked' ? rules.records === 'outcomes' : form === 'parsed' || rules.hasRawInput
+  if (!isSupported && kind === 'command')
     return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
+  if (form === 'marked' && !isMarkedInput(input)) return `${name}: the marks of its input are malformed`
+  const unmarked = form === 'marked' ? (input as unknown as MarkedInput)[0] : input
   try {
     const scope: GuardScope = { name, rules, hasCreatedPromise: false }
-    const result = ports.guard(scope, () => parseInput(known.schema, input))
+    const result = ports.guard(scope, () => parseInput(known.schema, unmarked))
     if (!('problem' in result)) return undefined
     // If the schema made a forbidden call, such as `Date.now()`, report that error. Schema libraries catch it and
     // report a different problem.

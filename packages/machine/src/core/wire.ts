@@ -12,9 +12,22 @@ const SET_CLOCK = 2
 /**
  * A prefix on the name of a command or query, which means that the input is unparsed and the replica must parse it.
  * Normally the client sends the schema's output and the replica validates it again. The prefix is needed when a schema
- * does not accept its own output, or would add to it.
+ * does not accept its own output.
  */
 export const RAW_INPUT = '$raw:'
+/**
+ * The prefix of a call with a `MarkedInput`. A server before 0.8.0 refuses it as an unknown name. A command may have it
+ * only if the log holds outcomes, because no older member then runs the entry.
+ */
+export const MARKED_INPUT = `${RAW_INPUT}$marked:`
+
+/** Splits the name of a call into the form of its input, and the name of its command or query. */
+export function formOf(sent: string): { readonly form: 'parsed' | 'raw' | 'marked'; readonly name: string } {
+  if (!sent.startsWith(RAW_INPUT)) return { form: 'parsed', name: sent }
+  if (sent.startsWith(MARKED_INPUT)) return { form: 'marked', name: sent.slice(MARKED_INPUT.length) }
+  return { form: 'raw', name: sent.slice(RAW_INPUT.length) }
+}
+
 /**
  * The built-in command that skips a poisoned entry, which exceeded a limit during replay and blocks the group. The
  * command's input is the entry's index.

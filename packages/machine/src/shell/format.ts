@@ -1,7 +1,7 @@
 // Formats calls and replies for the transcripts of simulations.
 import { inspect } from 'node:util'
 import { nodeBytes } from '@coppice/runtime'
-import { decodeOperation, decodeQuery, decodeReply } from '../core/wire.js'
+import { decodeOperation, decodeQuery, decodeReply, formOf } from '../core/wire.js'
 
 const show = (value: unknown): string =>
   inspect(value, { depth: 4, breakLength: Infinity, maxArrayLength: 10, maxStringLength: 60 })
@@ -17,5 +17,7 @@ export function formatMessage(what: 'command' | 'query' | 'answer', bytes: Uint8
       ? decodeQuery(bytes, 0, bytes.length, nodeBytes)
       : decodeOperation(bytes, 0, bytes.length, nodeBytes)
   if (!('name' in call)) return `set the clock to ${new Date(call.unixMs).toISOString()}`
-  return `${call.name}(${call.input === undefined ? '' : show(call.input)})`
+  const { form, name } = formOf(call.name)
+  const input: unknown = form === 'marked' && Array.isArray(call.input) ? call.input[0] : call.input
+  return `${name}(${input === undefined ? '' : show(input)})`
 }

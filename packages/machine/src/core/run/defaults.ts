@@ -2,13 +2,16 @@
 //
 // A client sends input that its own schema has already parsed. Using the result of a second parse would apply the
 // schema's transformations twice. The replica therefore takes from that result only the missing properties, such as the
-// default of a new field. A client whose own schema would add to its result sends the unparsed input instead
-// (client/request.ts).
+// default of a new field. A client whose own schema would add to its result marks those entries as absent
+// (marked-input.ts).
 import type { LogRules } from '../compat/log-rules.js'
 import { withPlainDefaults } from '../compat/plain-defaults.js'
 import { copyOf } from '../data/copy.js'
 import { isAtom, isObject, isPlain, putOwn } from '../data/data.js'
 import { parseInput, type AnyDefinition, type InputSchema } from '../definition.js'
+
+/** The keys and indexes that lead to a part of an input. */
+export type Path = readonly unknown[]
 
 type Container = Record<string, unknown> | unknown[] | Map<unknown, unknown>
 
@@ -39,13 +42,25 @@ export function withDefaults(schema: InputSchema | undefined, input: unknown): u
   return input
 }
 
-/** Predicts how a replica with this schema treats a client's parsed `input`. Throws unless the input is data. */
-export function treatmentOf(schema: InputSchema, input: unknown): 'rejects' | 'completes' | 'keeps' {
+/** Adds to `input`, in place, the defaults that its parse has supplied, except at the paths `absent`. */
+export function addDefaults(schema: InputSchema, input: unknown, parsed: unknown, absent: readonly Path[]): void {
+  const keysByContainer = new Map<unknown, Set<unknown>>()
+  for (const path of absent) {
+    const container = path.slice(0, -1).reduce((part, key) => kindOf(part) && entryOf(part as Container, key), input)
+    keysByContainer.set(container, (keysByContainer.get(container) ?? new Set()).add(path.at(-1)))
+  }
+  fill(defaultsFor(schema, input, parsed).filter(({ container, key }) => !keysByContainer.get(container)?.has(key)))
+}
+
+/** Predicts which parts of a client's parsed `input` a replica with this schema rejects or adds. Throws unless it is data. */
+export function treatmentOf(
+  schema: InputSchema,
+  input: unknown,
+): { readonly rejected: readonly Path[] } | { readonly added: readonly Path[] } {
   const result = parseInput(schema, parsable(input))
-  if ('problem' in result) return 'rejects'
-  const isKept =
-    input === undefined ? result.value === undefined : defaultsFor(schema, input, result.value).length === 0
-  return isKept ? 'keeps' : 'completes'
+  if ('problem' in result) return { rejected: result.paths ?? [[]] }
+  const isKept = input !== undefined && defaultsFor(schema, input, result.value).length === 0
+  return { added: isKept ? [] : missingPaths(result.value, input) }
 }
 
 /** Adds to `input`, in place, all entries that only `parsed` has. */
@@ -53,13 +68,21 @@ export function addMissing(input: unknown, parsed: unknown): void {
   fill(findGaps(input, parsed, []))
 }
 
-/** Whether `parsed` has an undefined entry where `input` has a value. */
-export function hasErased(input: unknown, parsed: unknown): boolean {
-  if (parsed === undefined) return input !== undefined
-  if (kindOf(input) === undefined || kindOf(input) !== kindOf(parsed)) return false
-  for (const key of keysIn(parsed as Container))
-    if (hasErased(entryOf(input as Container, key), entryOf(parsed as Container, key))) return true
-  return false
+/** Returns the paths at which `parsed` has an undefined entry, and `input` a value. */
+export const erasedPaths = (input: unknown, parsed: unknown): Path[] => undefinedPaths(input, parsed, false, [], [])
+
+/** Returns the paths at which `parsed` has an undefined entry or none, and `full` a value. */
+export const missingPaths = (full: unknown, parsed: unknown): Path[] => undefinedPaths(full, parsed, true, [], [])
+
+function undefinedPaths(full: unknown, parsed: unknown, withMissing: boolean, path: unknown[], found: Path[]): Path[] {
+  if (parsed === undefined && full !== undefined) found.push([...path])
+  if (kindOf(full) === undefined || kindOf(full) !== kindOf(parsed)) return found
+  for (const key of keysIn((withMissing ? full : parsed) as Container)) {
+    path.push(key)
+    undefinedPaths(entryOf(full as Container, key), entryOf(parsed as Container, key), withMissing, path, found)
+    path.pop()
+  }
+  return found
 }
 
 function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown): Gap[] {
@@ -93,7 +116,7 @@ function parse(schema: InputSchema, value: unknown): unknown {
 const parseCopy = (schema: InputSchema, input: unknown): unknown => parse(schema, parsable(input))
 
 /** Some schemas modify their argument. Most inputs are flat objects, for which a shallow copy is enough. */
-function parsable(input: unknown): unknown {
+export function parsable(input: unknown): unknown {
   if (!isObject(input) || input instanceof Uint8Array) return input
   return isFlat(input) ? { ...input } : copyOf(input, '', undefined, Infinity)
 }

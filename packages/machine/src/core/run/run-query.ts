@@ -6,13 +6,14 @@ import { withDefaults } from './defaults.js'
 import { namedIn, parsingQuery, timeLimitOf, type AnyDefinition } from '../definition.js'
 import { BUILT_IN_QUERIES } from '../work/outbox.js'
 import type { MachinePorts } from '../ports.js'
+import { resolveMarks, type MarkedInput } from './marked-input.js'
 import { checkDeterministic, checkSynchronous } from './promises.js'
 import type { RootHolder } from '../root-holder.js'
 import type { Root } from '../root.js'
 import { sourcesAt } from '../sources.js'
 import { Transaction } from '../state/transaction.js'
 import type { Outcome, Task, TaskScope } from '../task.js'
-import { decodeQuery, doneReply, RAW_INPUT } from '../wire.js'
+import { decodeQuery, doneReply, formOf } from '../wire.js'
 
 export function queryTask(
   request: Uint8Array,
@@ -23,8 +24,8 @@ export function queryTask(
 ): Task {
   const decode = () => decodeQuery(request, 0, request.length, ports.bytes)
   let unused: ReturnType<typeof decode> | undefined = decode()
-  const isRaw = unused.name.startsWith(RAW_INPUT)
-  const name = isRaw ? unused.name.slice(RAW_INPUT.length) : unused.name
+  const { form, name } = formOf(unused.name)
+  const isRaw = form === 'raw'
   const builtIn = namedIn(BUILT_IN_QUERIES, name)
   const query = builtIn ?? namedIn(definition.queries ?? {}, name)
 
@@ -37,7 +38,9 @@ export function queryTask(
     checkSynchronous(name, query.look)
     const result = (isRaw ? parsingQuery(name, query) : query).look(
       builtIn === undefined ? root.state : { root, port: ports.bytes },
-      withDefaults(isRaw ? undefined : query.schema, input),
+      form === 'marked'
+        ? resolveMarks(query.schema, input as unknown as MarkedInput)
+        : withDefaults(isRaw ? undefined : query.schema, input),
       { now },
     )
     const reply = doneReply(result, ports.bytes, builtIn !== undefined)

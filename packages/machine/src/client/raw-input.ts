@@ -1,0 +1,118 @@
+// Prepares a caller's input for a replica that has to parse it. A replica runs in UTC, and may neither read the time nor
+// draw random numbers. The input therefore carries as many of the client's results as the schema takes back.
+import { copyOf } from '../core/data/copy.js'
+import { isObject, isPlain, putOwn } from '../core/data/data.js'
+import { isDate } from '../core/data/dates.js'
+import { differenceIn } from '../core/data/difference.js'
+import { parseInput, type InputSchema } from '../core/definition.js'
+import { addMissing } from '../core/run/defaults.js'
+import { isRecord } from '../core/run/marked-input.js'
+
+/** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
+const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
+
+/** Returns data from which the schema produces `parsed`, if it finds any. */
+export function rawFormOf(
+  schema: InputSchema,
+  input: unknown,
+  parsed: unknown,
+): { readonly input: unknown } | undefined {
+  const wanted = unlessThrown(() => [copyOf(parsed, '', dataOf)])
+  if (wanted === undefined) return undefined
+  const tried: unknown[] = []
+  for (const candidate of candidatesFor(input, parsed, leavesOf(wanted, new Set()))) {
+    if (tried.some((each) => isSame(each, candidate))) continue
+    tried.push(candidate)
+    const isRight = unlessThrown(() => {
+      const result = parseInput(schema, copyOf(candidate))
+      return 'value' in result && isSame([copyOf(result.value, '', dataOf)], wanted)
+    })
+    if (isRight === true) return { input: copyOf(candidate) }
+  }
+  return undefined
+}
+
+/** Yields the forms to try, the best first. */
+function* candidatesFor(input: unknown, parsed: unknown, results: ReadonlySet<unknown>): Generator<unknown> {
+  // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
+  const isData = unlessThrown(() => [copyOf(parsed)]) !== undefined
+  // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
+  for (const source of isData ? [withFieldsOf(parsed, input), input] : [input]) {
+    const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
+    if (copies === undefined) continue
+    const [plain] = copies
+    const completed = copyOf(plain)
+    if (isData) {
+      addMissing(completed, parsed)
+      yield mapLeaves(completed, parsed, (leaf, result) =>
+        typeof leaf === typeof result ? result : inUtc(leaf, results),
+      )
+      // A schema typically generates a value for an empty field.
+      yield mapLeaves(completed, parsed, (leaf, result) =>
+        leaf === '' || leaf === null ? (result ?? leaf) : inUtc(leaf, results),
+      )
+    }
+    for (const form of [completed, plain]) yield mapLeaves(form, parsed, (leaf) => inUtc(leaf, results))
+    yield* [completed, plain]
+  }
+}
+
+/** If the schema has read a text as a local time, returns that instant in UTC. */
+function inUtc(leaf: unknown, results: ReadonlySet<unknown>): unknown {
+  if (typeof leaf !== 'string' || results.has(leaf) || !LOCAL_TIME.test(leaf)) return leaf
+  const ms = Date.parse(leaf)
+  if (Number.isNaN(ms)) return leaf
+  const instant = new Date(ms).toISOString()
+  return [ms, ms / 1_000, instant].some((each) => results.has(each)) ? instant : leaf
+}
+
+/** Collects the primitives within `data`, and the times of its dates. */
+function leavesOf(data: unknown, leaves: Set<unknown>): Set<unknown> {
+  if (!isObject(data)) return leaves.add(data)
+  if (isDate(data)) return leaves.add(data.getTime())
+  if (data instanceof Uint8Array) return leaves
+  for (const each of data instanceof Map ? data.values() : Object.values(data)) leavesOf(each, leaves)
+  return leaves
+}
+
+/** Returns a copy of `data` with other leaves. `change` also gets the part of `parsed` at the same path. */
+function mapLeaves(data: unknown, parsed: unknown, change: (leaf: unknown, result: unknown) => unknown): unknown {
+  const mapped = (key: unknown, each: unknown): unknown =>
+    mapLeaves(each, parsed instanceof Map ? parsed.get(key) : Object(parsed)[String(key)], change)
+  if (Array.isArray(data)) return data.map((each, i) => mapped(i, each))
+  if (data instanceof Map) return new Map([...data].map(([key, each]) => [key, mapped(key, each)]))
+  if (!isRecord(data)) return change(data, parsed)
+  return Object.fromEntries(Object.entries(data).map(([name, each]) => [name, mapped(name, each)]))
+}
+
+export const isSame = (one: unknown, other: unknown): boolean => differenceIn(one, other, []) === undefined
+
+/** Returns `input` with only those fields that `parsed` has too. */
+function withFieldsOf(parsed: unknown, input: unknown): unknown {
+  if (Array.isArray(input)) return Array.isArray(parsed) ? input.map((each, i) => withFieldsOf(parsed[i], each)) : input
+  if (input instanceof Map && parsed instanceof Map)
+    return new Map([...input].map(([key, each]) => [key, withFieldsOf(parsed.get(key), each)]))
+  if (!isObject(input) || !isObject(parsed) || !isPlain(parsed)) return input
+  const data = {}
+  for (const [name, each] of Object.entries(parsed))
+    if (name in input) putOwn(data, name, withFieldsOf(each, Reflect.get(input, name)))
+  return data
+}
+
+/** A schema may take an instance of a class, and ignore its functions. */
+function dataOf(value: object): object {
+  if (Array.isArray(value) || isDate(value) || [Map, Set, Uint8Array].some((kind) => value instanceof kind))
+    return value
+  const data = {}
+  for (const [name, each] of Object.entries(value)) if (typeof each !== 'function') putOwn(data, name, each)
+  return data
+}
+
+/** If a value is no data or the schema throws, the caller's input is sent, and any error in it is reported then. */
+export function unlessThrown<T>(run: () => T): T | undefined {
+  try {
+    return run()
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,40 @@
+// A client's parsed input, with marks at the parts that a replica must not treat as usual. A replica adds its defaults to
+// a parsed input (defaults.ts), and validates it, which is impossible for a part that the schema does not accept again.
+import { isObject, isPlain, putOwn, stateError } from '../data/data.js'
+import { parseInput, type InputSchema } from '../definition.js'
+import { addDefaults, parsable, type Path } from './defaults.js'
+
+/**
+ * `absent` has the entries that the client's schema has left without a value, which get no default. `unparsed` has the
+ * properties that hold the caller's input, which the replica converts.
+ */
+export type MarkedInput = readonly [input: unknown, absent: readonly Path[], unparsed: readonly Path[]]
+
+const arePaths = (paths: unknown): boolean => Array.isArray(paths) && Array.from(paths).every(Array.isArray)
+
+export const isMarkedInput = (sent: unknown): sent is MarkedInput =>
+  Array.isArray(sent) && sent.length === 3 && arePaths(sent[1]) && arePaths(sent[2])
+
+export const isRecord = (value: unknown): value is Record<string, unknown> => isObject(value) && isPlain(value)
+
+/** Returns what a command or a query gets. The input is modified in place. */
+export function resolveMarks(schema: InputSchema | undefined, [input, absent, unparsed]: MarkedInput): unknown {
+  if (schema === undefined || input === undefined) return undefined
+  const result = parseInput(schema, parsable(input))
+  // An upgrade may have changed the schema since the call was validated.
+  if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
+  addDefaults(schema, input, result.value, absent)
+  return unparsed.reduce<unknown>((target, path) => graft(target, result.value, path), input)
+}
+
+/**
+ * Replaces the part of `target` at `path` with that of `source`, in place, and returns the result. If either lacks that
+ * property, the object around it is replaced. With `mayOmit`, a property that `source` lacks is undefined instead.
+ */
+export function graft(target: unknown, source: unknown, path: Path, mayOmit = false): unknown {
+  const [name] = path
+  if (typeof name !== 'string' || !isRecord(target) || !isRecord(source) || target === source) return source
+  if (!Object.hasOwn(target, name) || !(mayOmit || Object.hasOwn(source, name))) return source
+  putOwn(target, name, graft(target[name], source[name], path.slice(1), mayOmit))
+  return target
+}
