@@ -29,6 +29,7 @@ const WHOLE: readonly ValuePath[] = [[]]
 export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {}): readonly ValuePath[] {
   if (a === b || Object.is(a, b)) return NONE
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return WHOLE
+  if (isPlain(a) && isPlain(b)) return fieldDifferences(a, b, tolerated)
   if (Object.prototype.toString.call(a) !== Object.prototype.toString.call(b)) return WHOLE
   const paths: ValuePath[] = []
   if (Symbol.iterator in a && Symbol.iterator in b) {
@@ -45,9 +46,23 @@ export function differencesOf(a: unknown, b: unknown, tolerated: Tolerated = {})
     const inState = differencesOf(left.call(a), left.call(b), tolerated)
     if (inState.length > 0 || method === 'toJSON') return inState
   }
-  for (const name of new Set([...Object.keys(a), ...Object.keys(b)])) {
-    const [left, right] = [fieldOf(a, name), fieldOf(b, name)]
-    if (tolerated.added === true && left === undefined) continue
+  return fieldDifferences(a, b, tolerated)
+}
+
+/** Whether an object has all its state in its fields. */
+const isPlain = (value: object): boolean =>
+  Object.getPrototypeOf(value) === Object.prototype &&
+  value.toString === Object.prototype.toString &&
+  !('toJSON' in value || Symbol.iterator in value)
+
+function fieldDifferences(a: object, b: object, tolerated: Tolerated): readonly ValuePath[] {
+  const paths: ValuePath[] = []
+  const names = Object.keys(a)
+  for (const name of Object.keys(b)) if (!Object.prototype.propertyIsEnumerable.call(a, name)) names.push(name)
+  for (const name of names) {
+    const left = fieldOf(a, name)
+    const right = fieldOf(b, name)
+    if (left === right || (tolerated.added === true && left === undefined)) continue
     if (tolerated.dropped === true && !(name in b)) continue
     for (const path of differencesOf(left, right, tolerated)) paths.push([name, ...path])
   }

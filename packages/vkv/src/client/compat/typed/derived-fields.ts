@@ -23,7 +23,7 @@ export class DerivedFields {
   /** `examine` returns the names of such fields in one stored form. */
   has(name: string, examine: (json: string) => readonly string[]): boolean {
     this.#length = 0
-    for (const each of this.#unexamined.splice(0).flatMap(examine))
+    for (const each of [...new Set(this.#unexamined.splice(0))].flatMap(examine))
       if (this.#names.size < MAX_NAMES) this.#names.add(each)
     return this.#names.has(name)
   }

@@ -143,6 +143,9 @@ export function lostContent(
   )
 }
 
+/** In a long list, this many inputs stand for those of all elements that have no suspect field. */
+const MAX_UNRELATED = 64
+
 /** Returns one of the `ignored` fields that depends on one of the `hidden` inputs, or else one that may do so. */
 function derivedField(
   parse: Parse<unknown>,
@@ -170,7 +173,9 @@ function derivedField(
     }),
   ]
   let doubt: Loss | undefined
-  for (const group of groupsOf(hidden)) {
+  const isNearIgnored = inLineWith(ignored)
+  for (const similar of groupsOf(hidden)) {
+    const group = similar.filter((path, i) => i < MAX_UNRELATED || isNearIgnored(path))
     const input = group[0]!
     const outputs = standIns(JSON.parse(json)).flatMap((make) => outputWith(parse, trip, group, make) ?? [])
     if (outputs.some(({ value }) => partAt(value, input) !== undefined)) continue
