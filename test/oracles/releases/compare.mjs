@@ -9,9 +9,12 @@ const TOLERANCE_MS = 150
 const FAULT_TOLERANCE_MS = RECOVERY_MS / 2
 /** The number of schedules on which an unlisted difference is examined. */
 const SCHEDULES = 5
+/** The newer release may call a schema this many times as often. */
+const CALLS_FACTOR = 2
 
 function agree(a, b, { steps }) {
   if (a === undefined || b === undefined) return a === b
+  if (a.calls !== undefined) return b.calls <= CALLS_FACTOR * a.calls
   const toleranceMs = steps.some(({ fault }) => fault !== undefined) ? FAULT_TOLERANCE_MS : TOLERANCE_MS
   return isDeepStrictEqual(a.value, b.value) && Math.abs((a.ms ?? 0) - (b.ms ?? 0)) <= toleranceMs
 }

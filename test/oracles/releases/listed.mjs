@@ -6,6 +6,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { isOlder } from './draw.mjs'
 import { RECOVERY_MS } from './faults.mjs'
+import { INSTANT } from './programs/inputs.mjs'
 import { fallsBack, isRecord, parseOnce, schemaText } from './schemas.mjs'
 
 const only = (release) => (version) => version === release
@@ -284,6 +285,49 @@ export const LISTED = [
       newer !== undefined &&
       olderRun.some((each) => each.id.startsWith('whether') && each.value && each.atMs < newer.atMs) &&
       (older === undefined || (isDeepStrictEqual(older.value, newer.value) && older.ms > newer.ms)),
+  },
+  {
+    name: 'generated defaults',
+    kind: 'typed',
+    isIn: only('0.7.0'),
+    reason: 'A generated default was not stored, so each read returned another one.',
+    matches: ({ older, newer }) =>
+      older.value.read?.isStable === false &&
+      isDeepStrictEqual(newer.value, { write: older.value.write, read: { isStable: true }, stored: ['name', 'made'] }),
+  },
+  {
+    name: 'reads of mirrors, watches and caches',
+    kind: 'typed',
+    isIn: only('0.7.0'),
+    reason: 'A write was checked against an earlier get, but not against these reads.',
+    matches: ({ older, newer }) =>
+      older.note?.afterGet !== undefined &&
+      !isDeepStrictEqual(older.value.write, older.note.afterGet) &&
+      isDeepStrictEqual(newer.value.write, older.note.afterGet),
+  },
+  {
+    name: 'local times',
+    kind: 'inputs',
+    isIn: only('0.7.0'),
+    reason: 'Depending on the other fields, the servers parsed an input, and took its local times for UTC.',
+    matches: ({ step, older, newer }) =>
+      older.value.result?.input?.at?.getUTCHours() === 14 &&
+      isParsedOnce({ ...step, input: { ...step.input, at: INSTANT } }, newer),
+  },
+  {
+    name: 'parses that keep local times',
+    kind: 'inputs',
+    isIn: only('0.7.0'),
+    reason:
+      'If a schema changes or rejects its own output, the client tries up to 12 forms of the input, to find one that carries its results.',
+    matches: ({ step: { library, schema, older: own = schema, input }, older, newer }) => {
+      const parsed = parseOnce(library, own, input)
+      return (
+        newer?.calls <= 5 * older?.calls &&
+        parsed !== undefined &&
+        !isDeepStrictEqual(parseOnce(library, own, parsed.value), parsed)
+      )
+    },
   },
 ]
 

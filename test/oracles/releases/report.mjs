@@ -12,7 +12,8 @@ function stepText({ id, schema, older, ...rest }) {
 
 function observationText(observation) {
   if (observation === undefined) return 'not observed'
-  const { value, ms, note } = observation
+  const { value, ms, calls, note } = observation
+  if (calls !== undefined) return `${calls} calls of the schema`
   return `${text(value)}${ms === undefined ? '' : ` (${ms} ms)`}${note === undefined ? '' : `, note: ${text(note)}`}`
 }
 

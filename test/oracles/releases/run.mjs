@@ -7,6 +7,7 @@ import { now, onVirtualClock, sleep, sleepUntil } from './clock.mjs'
 import { injectFault } from './faults.mjs'
 import { KINDS } from './kinds.mjs'
 import { outcomeOf } from './outcome.mjs'
+import { usage } from './schemas.mjs'
 
 /** The timing of production, which costs less per virtual second than that of an embedded cluster. */
 const TIMING = {
@@ -55,12 +56,20 @@ class Run {
   /**
    * Records an observation, which is compared with the one of the same `id` in the other release.
    * - `scopes` names what the observation depends on, such as a key. After a difference, its scopes are not compared.
-   * - `value` must be equal in both releases, and `ms` must be close.
+   * - `value` must be equal in both releases, `ms` must be close, and `calls` must not grow by much.
    * - `note` is not compared. It helps to read a report and to recognize a listed difference.
    * - `isChoice` marks what Coppice is free to choose. A difference in it only ends the comparison of its scopes.
    */
   observe(id, scopes, fields) {
     if (!this.hasEnded) this.observations.push({ id, scopes, atMs: this.elapsedMs, ...structuredClone(fields) })
+  }
+
+  /** Runs `work`, and observes how often it calls the schemas. */
+  async countCalls(step, scopes, work) {
+    const before = usage.calls
+    await work()
+    if (this.program.countsCalls)
+      this.observe(`step ${step.id}, calls`, scopes, { step: step.id, value: {}, calls: usage.calls - before })
   }
 
   /** Observes the outcome of a step's call and the time that it takes. Returns the outcome. */

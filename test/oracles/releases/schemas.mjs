@@ -150,7 +150,26 @@ export function drawInput(d, schema, mistakes = 0, isField = false) {
   }
 }
 
-const copier = (value) => () => structuredClone(value)
+/** The number of calls of the schemas' transforms, defaults and wrappers in this process. */
+export const usage = { calls: 0 }
+const counted = (run) => (value) => {
+  usage.calls++
+  return run(value)
+}
+
+const GENERATORS = { id: () => `id-${Math.random()}`, time: () => Date.now(), date: () => new Date(Date.now()) }
+
+/** Draws a field whose default is generated. */
+export function drawGenerated(d) {
+  const [generator, type] = d.pick([
+    ['id', 'string'],
+    ['time', 'number'],
+    ['date', 'date'],
+  ])
+  return { type: 'default', of: { type }, generator }
+}
+
+const defaultOf = (value, generator) => counted(GENERATORS[generator] ?? (() => structuredClone(value)))
 const LIBRARIES = {
   zod: {
     string: () => z.string(),
@@ -158,6 +177,7 @@ const LIBRARIES = {
     boolean: () => z.boolean(),
     enum: () => z.enum(CHOICES),
     date: () => z.date(),
+    localTime: () => z.coerce.date(),
     unknown: () => z.unknown(),
     codec: () => z.codec(z.number(), z.number(), { decode: (number) => number * 4, encode: (number) => number / 4 }),
     object: ({ fields, unknownFields }) =>
@@ -170,9 +190,9 @@ const LIBRARIES = {
     union: ({ members }) => z.union(members),
     nullable: ({ of }) => of.nullable(),
     optional: ({ of }) => of.optional(),
-    default: ({ of, value }) => of.default(copier(value)),
+    default: ({ of, value, generator }) => of.default(defaultOf(value, generator)),
     catch: ({ of, value, onUse }) => of.catch(({ input }) => (onUse?.(input), structuredClone(value))),
-    transform: ({ of, transform }) => of.transform(transformOf(transform)),
+    transform: ({ of, transform }) => of.transform(counted(transformOf(transform))),
   },
   valibot: {
     string: () => v.string(),
@@ -180,6 +200,11 @@ const LIBRARIES = {
     boolean: () => v.boolean(),
     enum: () => v.picklist(CHOICES),
     date: () => v.date(),
+    localTime: () =>
+      v.pipe(
+        v.string(),
+        v.transform((text) => new Date(text)),
+      ),
     unknown: () => v.unknown(),
     object: ({ fields, unknownFields }) =>
       ({ strip: v.object, keep: v.looseObject, reject: v.strictObject })[unknownFields](fields),
@@ -191,9 +216,9 @@ const LIBRARIES = {
     union: ({ members }) => v.union(members),
     nullable: ({ of }) => v.nullable(of),
     optional: ({ of }) => v.optional(of),
-    default: ({ of, value }) => v.optional(of, copier(value)),
+    default: ({ of, value, generator }) => v.optional(of, defaultOf(value, generator)),
     catch: ({ of, value, onUse }) => v.fallback(of, (dataset) => (onUse?.(dataset?.value), structuredClone(value))),
-    transform: ({ of, transform }) => v.pipe(of, v.transform(transformOf(transform))),
+    transform: ({ of, transform }) => v.pipe(of, v.transform(counted(transformOf(transform)))),
   },
 }
 LIBRARIES.zod3 = {
@@ -215,8 +240,10 @@ LIBRARIES.zod3 = {
 /** The forms in which a program can pass a schema. Only the first shows its parts. */
 export const FORMS = {
   declared: (schema) => schema,
-  standard: (schema) => ({ '~standard': { validate: (value) => schema['~standard'].validate(value) } }),
-  function: (schema) => ({ parse: (value) => ('parse' in schema ? schema.parse(value) : v.parse(schema, value)) }),
+  standard: (schema) => ({ '~standard': { validate: counted((value) => schema['~standard'].validate(value)) } }),
+  function: (schema) => ({
+    parse: counted((value) => ('parse' in schema ? schema.parse(value) : v.parse(schema, value))),
+  }),
 }
 
 const mapParts = (schema, change) => ({
@@ -295,14 +322,14 @@ export function fallsBack(library, schema, input) {
 }
 
 /** A short text for reports, such as `{ size: number.default(30).scale() }`. */
-export function schemaText({ type, of, members, fields, unknownFields, value, transform }) {
+export function schemaText({ type, of, members, fields, unknownFields, value, generator, transform }) {
   if (type === 'object') {
     const parts = Object.entries(fields).map(([name, field]) => `${name}: ${schemaText(field)}`)
     return `{ ${parts.join(', ')} }${unknownFields === 'strip' ? '' : `.${unknownFields}Unknown()`}`
   }
   if (members !== undefined) return `${type}(${members.map(schemaText).join(', ')})`
   if (of === undefined) return type
-  if (transform === undefined) return `${schemaText(of)}.${type}(${JSON.stringify(value) ?? ''})`
+  if (transform === undefined) return `${schemaText(of)}.${type}(${generator ?? JSON.stringify(value) ?? ''})`
   const args = [transform.field, /^hide./.test(transform.name) && transform.other, JSON.stringify(transform.value)]
   return `${schemaText(of)}.${transform.name}(${args.filter(Boolean).join(', ')})`
 }

@@ -8,6 +8,11 @@ export const since = '0.2.0'
 
 export const CALLS = ['command', 'keyedCommand', 'query', 'timer']
 
+/** The client's time zone, and a local time with its instant. Machines run in UTC. */
+const ZONE = 'America/New_York'
+const LOCAL_TIME = '2030-03-01T14:30'
+export const INSTANT = '2030-03-01T19:30:00.000Z'
+
 export function draw(d) {
   const replicas = d.chance(0.15) ? 3 : 1
   const libraries = d.has('0.3.0') ? ['zod', 'zod', 'valibot'] : ['zod']
@@ -22,7 +27,14 @@ export function draw(d) {
       return { action, library, schema, ...(older && { older }), input, ...fault }
     })
   }
-  return { replicas, clients: ['app'], steps: d.times(16, 16, stepsOf).flat() }
+  const bookingOf = () => {
+    const { library, schema: other, input } = drawCase(d, libraries, kindsOf)
+    const schema = { type: 'object', fields: { at: { type: 'localTime' }, other }, unknownFields: 'strip' }
+    return { action: d.pick(['command', 'query']), library, schema, input: { at: LOCAL_TIME, other: input } }
+  }
+  const steps = [...d.times(16, 16, stepsOf).flat(), ...(d.has('0.7.0') ? d.times(10, 10, bookingOf) : [])]
+  // A fault makes servers validate a call again.
+  return { replicas, clients: ['app'], countsCalls: d.has('0.7.0') && replicas === 1, steps }
 }
 
 /** Returns the schema as it was before a field with a default was added, or undefined if it has no such field. */
@@ -53,6 +65,7 @@ function machineOf({ defineMachine, command, query }, steps, schemaOf) {
 
 export async function start(run) {
   const { sdk, program } = run
+  process.env.TZ = ZONE
   const machine = machineOf(sdk.machine, program.steps, ({ schema }) => schema)
   await run.start({ machine })
   // Only the calls of `older` steps use another schema than the servers.
@@ -68,7 +81,9 @@ export async function start(run) {
     } else await calls[name](input, action === 'keyedCommand' ? { idempotencyKey: name } : undefined)
     return calls.received(id)
   }
-  return {
-    act: (step) => run.call(step, [`call ${step.id}`], () => send(structuredClone(step))),
+  const act = (step) => {
+    const scopes = [`call ${step.id}`]
+    return run.countCalls(step, scopes, () => run.call(step, scopes, () => send(structuredClone(step))))
   }
+  return { act }
 }

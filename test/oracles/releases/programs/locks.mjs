@@ -59,12 +59,12 @@ export function draw(d) {
   // In the end all holders leave, so that every waiter is served.
   steps.push(...holds.map((hold) => ({ action: 'giveUp', ...hold, forMs: 200 })))
   const suspend = d.has('0.7.0') && d.chance(0.4)
-  return { replicas, clients: CLIENTS, primitive, limit, suspend, steps }
+  return { replicas, clients: CLIENTS, primitive, limit, suspend, hasStates: d.has('0.7.0'), steps }
 }
 
 export async function start(run) {
   await run.start()
-  const { primitive, limit, suspend } = run.program
+  const { primitive, limit, suspend, hasStates } = run.program
   // The first permit may wait for the group to switch its format. Each client still makes its first request later.
   if (primitive === 'permit')
     await (await run.cluster.connect()).semaphore('first', { limit }).withPermit(() => undefined)
@@ -82,9 +82,10 @@ export async function start(run) {
 
   const actions = {
     async acquire(db, step) {
-      const hold = { client: step.client, abort: new AbortController() }
+      const hold = { client: step.client, abort: new AbortController(), states: [] }
       holds.set(step.hold, hold)
       const { token, taken } = (hold.held = await acquire(db, step, hold.abort.signal))
+      if (hasStates) hold.held.onState((state) => hold.states.push(state))
       const isNewest = token > lastToken
       lastToken = Math.max(token, lastToken)
       // Permits that are held together have no order, and a permit's `taken` has no meaning.
@@ -130,6 +131,11 @@ export async function start(run) {
       ([, { client, held }]) => !run.killed.has(client) && held?.signal.aborted === false,
     )
     run.observe(`holders after step ${step.id}`, [NAME], { step: step.id, value: holding.map(([id]) => id) })
+    if (!hasStates) return
+    const states = [...holds.values()]
+      .filter(({ client }) => !run.killed.has(client))
+      .map((hold) => [run.clients.get(hold.client).state, hold.held?.state, hold.states])
+    run.observe(`states after step ${step.id}`, [NAME], { step: step.id, value: states })
   }
   return {
     act: (step) => run.call(step, [NAME], () => actions[step.action](run.clients.get(step.client), step)),

@@ -1,11 +1,14 @@
 // Programs that write and read through typed views with drawn schemas. Each step has a key of its own. It writes an
 // input, perhaps over a stored value, or it reads a stored value, edits it and writes it back.
+import { isDeepStrictEqual } from 'node:util'
 import { outcomeOf } from '../outcome.mjs'
-import { buildSchema, drawCase, drawInput, drawOptionalCase, FORMS, isRecord } from '../schemas.mjs'
+import { buildSchema, drawCase, drawGenerated, drawInput, drawOptionalCase, FORMS, isRecord } from '../schemas.mjs'
 
 export const since = '0.1.0'
 
 const REWRITES = ['update', 'getPut', 'condPut', 'putIfVersion', 'txnIfVersion', 'txnIfValue']
+/** These write back a value that no get has read. */
+const FOLLOWERS = ['mirrorPut', 'watchPut', 'cachePut']
 
 export function draw(d) {
   const libraries = d.has('0.5.0') ? ['zod', 'zod', 'zod3', 'valibot'] : ['zod', 'zod3']
@@ -22,7 +25,19 @@ export function draw(d) {
     { ...view, action: 'replace', stored: input, input: d.chance(0.5) ? input : drawInput(d, view.schema) },
     ...d.some(REWRITES, 0.5).map((action) => ({ ...view, action, stored: input, edit: d.int(0, 5) })),
   ]
-  return { replicas: 1, clients: ['app'], steps: cases.flatMap(stepsOf) }
+  const steps = cases.flatMap(stepsOf)
+  // Releases before 0.7.0 had other rules, and did not probe their schemas.
+  const isFrozen = d.has('0.7.0')
+  for (const [index, { library, schema, form, input }] of (isFrozen ? cases : []).entries()) {
+    const edit = d.int(0, 5)
+    steps.push({ library, schema, form, action: d.pick(FOLLOWERS), stored: input, edit })
+    if (index % 8 !== 7) continue
+    const stored = d.times(200, 400, () => drawInput(d, schema))
+    steps.push({ library, schema: { type: 'array', of: schema }, form, action: 'update', stored, edit })
+    const job = { type: 'object', fields: { name: { type: 'string' }, made: drawGenerated(d) }, unknownFields: 'strip' }
+    steps.push({ library, schema: job, form, action: d.pick(writes), input: { name: 'a' }, generates: true })
+  }
+  return { replicas: 1, clients: ['app'], countsCalls: isFrozen, steps }
 }
 
 /** Changes one primitive inside a value, and keeps its type. The edit 0 changes nothing. */
@@ -49,6 +64,22 @@ const ACTIONS = {
     (await view.update(key, (value) => given(edited(value, edit))))?.value,
   getPut: async ({ view, given }, { key, edit }) =>
     (await view.put(key, given(edited(await view.get(key), edit)))).value,
+  async mirrorPut({ view, given }, { key, edit }) {
+    const mirror = await view.mirror(key)
+    mirror.close()
+    return (await view.put(key, given(edited(mirror.get(key), edit)))).value
+  },
+  async watchPut({ db, view, given }, { key, edit }) {
+    const { version } = await db.kv.getEntry(key)
+    for await (const { type, value } of view.watch(key, { exact: true, from: version }))
+      if (type === 'put') return (await view.put(key, given(edited(value, edit)))).value
+  },
+  async cachePut({ db, view, given }, { key, edit }) {
+    const cache = db.cached({ of: view })
+    const value = await cache.get(key)
+    await cache.close()
+    return (await view.put(key, given(edited(value, edit)))).value
+  },
   async condPut({ view, given }, { key, edit }) {
     const value = await view.get(key)
     return (await view.condPut(key, value, given(edited(value, edit)))).ok
@@ -82,15 +113,19 @@ export const CALLS = Object.keys(ACTIONS)
 
 export async function start(run) {
   await run.start()
-  const { kv } = run.clients.get('app')
+  const db = run.clients.get('app')
+  const { kv } = db
   const warnings = []
   const onWarning = ({ message }) => warnings.push(message)
   process.on('warning', onWarning)
   run.cleanups.push(() => process.off('warning', onWarning))
   const act = async (step) => {
     const key = `key ${step.id}`
-    const view = kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)))
-    const read = async () => (await outcomeOf(() => view.get(key))).value
+    const newView = () => kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)))
+    const view = newView()
+    // A schema remembers its reads.
+    const reader = FOLLOWERS.includes(step.action) ? newView() : view
+    const read = async () => (await outcomeOf(() => reader.get(key))).value
     const note = {}
     if ('stored' in step) {
       await kv.put(key, JSON.stringify(step.stored))
@@ -99,10 +134,21 @@ export async function start(run) {
       if (note.before.result === undefined) return
     }
     const given = (value) => ((note.given = structuredClone(value)), structuredClone(value))
-    const write = await outcomeOf(() => ACTIONS[step.action]({ view, given }, { ...step, key }))
+    const write = await outcomeOf(() => ACTIONS[step.action]({ db, view, given }, { ...step, key }))
     const stored = await kv.get(key)
     const value = { write: write.value, read: await read(), stored: stored && JSON.parse(stored) }
+    if (step.generates) {
+      await new Promise((resolve) => setTimeout(resolve, 5))
+      // Each release generates other values.
+      value.read = { isStable: isDeepStrictEqual(value.read, await read()) }
+      value.stored = Object.keys(value.stored ?? {})
+    }
+    if (reader !== view) {
+      await kv.put(key, JSON.stringify(step.stored))
+      const afterGet = await outcomeOf(() => ACTIONS.getPut({ view: newView(), given }, { ...step, key }))
+      note.afterGet = afterGet.value
+    }
     run.observe(`step ${step.id}`, [key], { step: step.id, value, note: { ...note, message: write.note, warnings } })
   }
-  return { act }
+  return { act: (step) => run.countCalls(step, [`key ${step.id}`], () => act(step)) }
 }
