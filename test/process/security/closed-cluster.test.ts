@@ -132,6 +132,20 @@ test('revoking ends a token that is in use, and rotating keeps the previous secr
   expect(await refusal(connect(url, { token: second }))).toContain('revoked')
 })
 
+test('the state of a client is refused after its token is revoked, but not after a call beyond its scope', async () => {
+  const secret = await newToken('viewer', '--scope', 'read', '--prefix', 'a')
+  const [writer, reader, follower] = [await client(secret), await client(secret), await client(secret)]
+  const states: string[] = []
+  for (const db of [writer, reader, follower]) db.onState((state) => states.push(state))
+  await Promise.all([refusal(writer.kv.put('a', '1')), refusal(reader.kv.get('b'))])
+  const watch = follower.kv.watch('a')
+  await watch.ready
+  expect(states).not.toContain('refused')
+  await asOperator('token', 'revoke', 'viewer')
+  await Promise.all([refusal(writer.kv.put('a', '1')), refusal(reader.kv.get('a')), refusal(all(watch))])
+  await expect.poll(() => [writer.state, reader.state, follower.state]).toEqual(['refused', 'refused', 'refused'])
+})
+
 test('HTTP accepts a token from programs and from browsers', async () => {
   const token = await newToken('page', '--scope', 'read')
   const address = new URL(url.replace('coppice:', 'http:')).host
