@@ -14,7 +14,7 @@ const EXACT = { exact: true }
 function setUp() {
   const world = new World(1)
   const warn = vi.fn()
-  return { world, warn, kv: textKv(Object.assign(world.client(), { diagnostics: { warn } }), world.ports) }
+  return { world, warn, kv: textKv(Object.assign(world.client(), { diagnostics: { warn } as never }), world.ports) }
 }
 
 // The libraries' schemas have no common type.
