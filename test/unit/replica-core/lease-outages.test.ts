@@ -166,7 +166,8 @@ test('a handover keeps a lease for two seconds', () => {
 test('the report of an older server restarts the TTL, because it may mean a storm', () => {
   const { c, hasEnded } = withLease(10)
   c.run(4_000)
-  c.send('b', 'a', { kind: 'trouble', group: 'main', epoch: 1, cause: 'backlog' })
+  const report = { kind: 'trouble', group: 'main', epoch: 1, cause: 'backlog' }
+  c.send('b', 'a', report)
   expect([c.run(9_800, hasEnded), c.run(400, hasEnded)]).toEqual([false, true])
 })
 
