@@ -54,7 +54,11 @@ beforeAll(async () => {
   cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2, replicaFlags: ['--value-cache', '0'] })
   ;[r1, r2] = cluster.replicas as [ServerProcess, ServerProcess]
   db = await cluster.connect()
-  for (const key of ['first', 'second', ODD_KEY]) await db.kv.put(key, valueOf(key), { ttl: '1h' })
+  for (const key of ['first', 'second', ODD_KEY]) {
+    await db.kv.put(key, valueOf(key), { ttl: '1h' })
+    // Each gets its own block of the journal, because a repaired block holds further copies of its values.
+    await filler.write(db, [0])
+  }
   await age(r1, r2)
 })
 afterAll(async () => {

@@ -148,11 +148,16 @@ test('a backup is restored into value files, unless the version is held, and by 
   await model.check((db = await cluster.connect()))
 })
 
-test('a replica that lacks a value file refuses to start', async () => {
+test('a replica that lacks its value files starts, and copies the values', async () => {
   await makeMembers(cluster, 'r1')
   await r2.kill()
   rmSync(join(r2.dataDir, 'values'), { recursive: true })
-  expect((await r2.runToEnd()).messages).toMatch(/the value at byte \d+ is missing.*move this data directory/)
+  await r2.start()
+  await makeMembers(cluster, 'r2', 'r1')
+  await coppice('verify')
+  await makeMembers(cluster, 'r2')
+  await r1.kill()
+  await model.check(db)
 })
 
 test('a lone replica reports a value that it has lost, keeps running, and recovers when the key is written', async () => {

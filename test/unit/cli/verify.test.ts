@@ -1,6 +1,6 @@
 import type { AdminClient } from '@coppice/clerk'
 import { expect, test } from 'vitest'
-import { membersAtOneIndex } from '../../../packages/cli/src/commands/inspect/verify.js'
+import { membersAtOneIndex, scrubStore } from '../../../packages/cli/src/commands/inspect/verify.js'
 
 /** A group of one member, which is not the primary for its first `refusals` requests. */
 function adminWith(refusals: number): AdminClient {
@@ -15,4 +15,14 @@ test('verify waits for the primary during a failover', async () => {
 
 test('verify fails at its timeout without a primary', async () => {
   await expect(membersAtOneIndex(adminWith(Infinity), 200)).rejects.toThrow('could not compare the members')
+})
+
+test('verify accepts a member of an earlier release, which does not check its files', async () => {
+  const admin = { scrub: async () => undefined } as unknown as AdminClient
+  expect(await scrubStore(admin, 'r1', 'r1:1', Infinity)).toMatchObject({ checked: false, problems: [] })
+})
+
+test('verify fails at its timeout while a member is repairing', async () => {
+  const admin = { scrub: async () => ({ state: 'repairing' }) } as unknown as AdminClient
+  await expect(scrubStore(admin, 'r1', 'r1:1', 0)).rejects.toThrow('r1 is still repairing')
 })

@@ -85,6 +85,7 @@ const FORMATTERS: Readonly<Record<LoggedEvent['name'], Formatter>> = {
   valuesRepaired: ({ count }) => `replaced damaged values with copies from other servers: ${textOf(count)}`,
   entryWaits: ({ index, reason }) => `cannot apply entry ${textOf(index)}, because ${textOf(reason)}`,
   valueLost: ({ version }) => `has a damaged value of version ${textOf(version)} that no other server could supply`,
+  storeDamaged: ({ reason }) => `repairs its store: ${textOf(reason)}`,
   historyDamaged: ({ reason }) => `repairs its history from other servers: ${textOf(reason)}`,
   historyCopied: ({ floor }) => `has copied the history from index ${textOf(floor)} on`,
   historyNotCopied: ({ floor }) => `has no history below index ${textOf(floor)}, because no server supplies it`,

@@ -37,8 +37,8 @@ export function gauge(name: string, help: string, value: number | undefined, lab
 }
 
 /** @internal */
-export function counter(name: string, help: string, value: number): Metric {
-  return { type: 'counter', name, help, values: [[{}, value]] }
+export function counter(name: string, help: string, value: number | undefined): Metric {
+  return { type: 'counter', name, help, values: value === undefined ? [] : [[{}, value]] }
 }
 
 /** A metric with one sample for each value of `label`. */

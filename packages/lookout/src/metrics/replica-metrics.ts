@@ -49,6 +49,31 @@ export function replicaMetrics(r: ReplicaStats): Metric[] {
     histogram('coppice_fsync_seconds', FSYNC_HELP, r.fsyncs),
     gauge('coppice_log_bytes', 'Size of the write-ahead log in bytes.', r.logBytes),
     gauge('coppice_state_bytes', 'Size of the newest snapshot in bytes.', r.stateBytes),
+    gauge('coppice_value_files_bytes', 'Size of the value files in bytes.', r.values?.fileBytes),
+    counter(
+      'coppice_value_cache_hits_total',
+      'Number of large values that were read from memory.',
+      r.values?.cacheHits,
+    ),
+    counter(
+      'coppice_value_cache_misses_total',
+      'Number of large values that were read from disk.',
+      r.values?.cacheMisses,
+    ),
+    gauge('coppice_lost_values', 'Number of damaged values that no other server could supply.', r.values?.lost),
+    gauge(
+      'coppice_scrub_last_completed_timestamp_seconds',
+      'Unix time at which the last complete check of the store ended, or 0.',
+      r.scrub && r.scrub.endedAt / 1_000,
+    ),
+    counter('coppice_scrub_bytes_total', 'Number of stored bytes that were verified.', r.scrub?.bytes),
+    each(
+      'counter',
+      'coppice_repairs_total',
+      'Number of damaged parts of the store that were repaired.',
+      'kind',
+      r.scrub?.repairs ?? {},
+    ),
     gauge(
       'coppice_free_disk_bytes',
       'Free disk space in bytes, after reserving space for the next snapshot.',

@@ -190,6 +190,9 @@ const NEWS: Readonly<Record<number, News>> = {
     dialFailures: unknown,
   },
   13: {
+    // An older replica only compares hashes for `verify`.
+    hash: without('scrubSince'),
+    hashAnswer: without('scrub'),
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
   },

@@ -76,7 +76,28 @@ const statusAnswer = z.strictObject({ kind: z.literal('statusAnswer'), requestId
  * Requests a member's state hash, so that the members can be compared at one index (I9). If `index` is 0, the primary
  * chooses an index, and all members hash their state at that index.
  */
-const hashRequest = z.strictObject({ kind: z.literal('hash'), requestId: index, index })
+const hashRequest = z.strictObject({
+  kind: z.literal('hash'),
+  requestId: index,
+  index,
+  /** Asks for a scrub that began at this `since` or later, or with 0 for a new one (V6). Since protocol 13. */
+  scrubSince: index.optional(),
+})
+const scrubReport = z.strictObject({
+  /** The client polls with this time until `state` is `done`. */
+  since: index,
+  state: z.enum(['reading', 'repairing', 'done']),
+  /** It changes while the replica makes progress. */
+  progress: index,
+  /** The number of damaged values, blocks and files that the pass has found. */
+  damaged: index,
+  /** The number of repairs since the process started. */
+  repairs: index,
+  /** Describes the damage that remains. */
+  problems: z.array(text),
+})
+/** @internal A replica's report on a check of all bytes of its store. */
+export type ScrubReport = z.infer<typeof scrubReport>
 /**
  * The answer to a hash request. `index` is the index at which the hash is taken. The client polls with this index until
  * `state` is `done`.
@@ -91,6 +112,8 @@ const hashAnswer = z.strictObject({
    */
   state: z.enum(['running', 'done', 'missed', 'notPrimary']),
   hash: z.string(),
+  /** The answer to `scrubSince`, unless the replica has no disk. Since protocol 13. */
+  scrub: z.optional(scrubReport),
 })
 
 /** Asks the primary for the current time. Since protocol 4. */

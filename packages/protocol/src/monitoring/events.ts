@@ -51,6 +51,7 @@ export const EVENT_NAMES = [
   'valuesNotWritten',
   'valuesRepaired',
   'valueLost',
+  'storeDamaged',
   'entryWaits',
   'historyDamaged',
   'historyCopied',

@@ -73,6 +73,11 @@ export interface ReplicaStats {
   readonly watchers: number
   /** The number of watchers with undelivered events. */
   readonly slowWatchers: number
+  /** Absent without a disk. `endedAt` is the wall-clock time of the last complete pass in ms, or 0. */
+  readonly scrub?:
+    { readonly endedAt: Millis; readonly bytes: number; readonly repairs: Readonly<Record<string, number>> } | undefined
+  /** Absent if the state machine keeps all values in memory. */
+  readonly values?: Readonly<Record<'fileBytes' | 'lost' | 'cacheHits' | 'cacheMisses', number>> | undefined
   /** The number of client sessions that the group remembers. */
   readonly clerks: number
   /**

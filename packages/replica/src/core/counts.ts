@@ -19,6 +19,10 @@ export class Counts {
   failedTimers = 0
   /** Holders that were kept past their own deadlines while this replica was the primary. */
   readonly postponedExpiries = { epoch: 0, stall: 0, stopping: 0, backlog: 0 }
+  /** The bytes that the scrub and the repairs have verified. */
+  scrubbedBytes = 0
+  /** The repaired values of the state, blocks of the history, and other parts of the store. */
+  readonly repairs = { value: 0, history: 0, store: 0 }
   /** The last known primary, and the number of times that it has changed. */
   readonly primary = { id: '', changes: 0 }
   /** The time from a record's first operation until all members have the record. */

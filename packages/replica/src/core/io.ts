@@ -23,6 +23,7 @@ import type { Journal } from './journal/journal.js'
 import type { Position } from './journal/record.js'
 import type { JournalDone, JournalEffect } from './journal/requests.js'
 import type { NamedGap } from './journal/values/ports.js'
+import type { FileDamage, ScrubOptions } from './journal/scrub-ports.js'
 import type { ValueMark, ValueOptions } from './journal/values/ports.js'
 import type { ClerkTable } from './state/exactly-once.js'
 import type { TokenTable } from './state/tokens/token-table.js'
@@ -284,6 +285,7 @@ export type ReplicaInput =
       readonly into: Uint8Array
       readonly gaps: readonly NamedGap[]
     }
+  | { readonly kind: 'fileDamaged'; readonly damage: FileDamage }
   /** A slow message to or from another replica has made progress (R6). */
   | { readonly kind: 'progress'; readonly peer: NodeId }
 
@@ -380,6 +382,8 @@ export interface ReplicaOptions {
   readonly journalStart?: Position
   /** Present if the host has value files. Without it, all values stay in memory. */
   readonly values?: ValueOptions | undefined
+  /** Present if the host executes the requests of the scrub. */
+  readonly scrub?: ScrubOptions | undefined
   /** The highest commit index that the store has kept with a record. Default: none. */
   readonly storedCommitIndex?: Index | undefined
   /** The statistics of the previous core, which this one continues. Default: new statistics. */

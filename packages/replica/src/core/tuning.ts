@@ -47,6 +47,8 @@ export const HISTORY = {
   maxRetryMs: 30_000,
   /** A reader waits this long for a block that only silent spares may have, which covers their restart. */
   patienceMs: 10_000,
+  /** A server that is silent for this long does not count as responsive. Several are asked in this time. */
+  responsiveMs: 1_500,
   /** The number of blocks that are fetched at once. Each has one chunk in flight. */
   maxFetches: 4,
 } as const
@@ -586,4 +588,24 @@ export const VALUES = {
   removalMs: 10_000,
   /** The other servers are asked for a lost value at most this often. */
   lostRetryMs: 10_000,
+} as const
+
+/** The background check of the store (PROTOCOL 7 V6). */
+export const SCRUB = {
+  /** A pass takes about this long at most, and the next begins after a rest. */
+  passMs: 24 * 3_600_000,
+  restMs: 3_600_000,
+  /** It reads in bursts, so that an idle server seldom wakes up. */
+  burstEveryMs: 60_000,
+  minBurstBytes: 2 * MiB,
+  /** The first burst comes soon after a start, so that a server which restarts often makes progress. */
+  startMs: 2_000,
+  saveEveryMs: 1_000,
+  /** The size of one read of the log or the history. Any piece counts for at least the minimum. */
+  pieceBytes: MiB / 2,
+  minPieceBytes: MiB / 16,
+  /** A block with more damaged values is first requested as a whole. */
+  maxValuesOfBlock: 16,
+  /** The other servers are asked for a lost value at least this often. */
+  maxRetryMs: 600_000,
 } as const

@@ -28,9 +28,9 @@ export interface DataDirLock {
   onLost: (reason: string) => void
   /**
    * Makes the lock also call `onLost` when one of the given files is deleted or replaced. The function `files` is
-   * called before every check, to get the current list.
+   * called before every check, to get the current list. `onInPlace` is called after each check that finds nothing lost.
    */
-  watchFiles(files: () => readonly OpenFile[]): void
+  watchFiles(files: () => readonly OpenFile[], onInPlace?: () => void): void
   /** Ends the checks, for a holder that stores nothing in the directory itself. */
   stopWatching(): void
   release(): void
@@ -86,7 +86,8 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
   const watch = new DirectoryWatch(dir, file, contents)
   const lock: DataDirLock = {
     onLost: () => undefined,
-    watchFiles: (files) => {
+    watchFiles: (files, onInPlace) => {
+      watch.onInPlace = onInPlace
       watch.files = files
     },
     stopWatching: () => watch.stop(),

@@ -25,6 +25,8 @@ export interface OpenFile {
 export class DirectoryWatch {
   /** Returns the files that are currently in use. */
   files: () => readonly OpenFile[] = () => []
+  /** Called after each check that finds nothing lost, so that further checks need no timer of their own. */
+  onInPlace: (() => void) | undefined
   #everyMs = EVERY_MS
   readonly #dir: string
   readonly #file: string
@@ -59,6 +61,7 @@ export class DirectoryWatch {
         if (this.#timer === undefined) return
         this.#look(onLost)
         if (lost !== undefined) onLost(`${lost} was deleted or replaced while this server was using it`)
+        else this.onInPlace?.()
       })
     }, this.#everyMs)
   }

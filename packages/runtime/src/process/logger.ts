@@ -45,6 +45,7 @@ const WARNINGS: ReadonlySet<EventName> = new Set<EventName>([
   'valuesNotWritten',
   'valuesRepaired',
   'valueLost',
+  'storeDamaged',
   'entryWaits',
   'historyLost',
   'historyDamaged',

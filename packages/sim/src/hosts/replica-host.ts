@@ -47,6 +47,8 @@ export class ReplicaHost extends Host {
   hasJournalFiles = true
   /** Only a host with journal files can have value files. */
   hasValueFiles = false
+  /** Whether the replica scrubs its store from its next start on. */
+  scrubs = false
   /** The state machine of the current core. */
   machine: StateMachine | undefined
   /** The free disk space that is reported to the core. */
@@ -263,6 +265,7 @@ export class ReplicaHost extends Host {
       ...(!runsFirstRelease(this) && chainRecords === undefined ? {} : { newestLogFormat: OLD_LOG_FORMAT }),
       ...(hasFiles && { journalStart: store.journal.startFor(store.snapshot) }),
       ...(hasFiles && this.hasValueFiles && { values: { disk, ...TINY_VALUES } }),
+      ...(this.scrubs && { scrub: { progress: store.journal.scrubProgress, wallOffsetMs: 0 } }),
     }
     this.generation++
     this.guarded(() => {

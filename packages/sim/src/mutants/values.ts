@@ -46,7 +46,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '!this.matches(gap, into, gap.at)',
     'false',
   ]),
-  mutant('V3', 'repaired values get no snapshot', REPAIR, ['parts/values/repair', 'this.#snapshots.replace();', ';']),
+  mutant('V3', 'repaired values get no snapshot', REPAIR, [
+    'parts/scrub/value-repair',
+    'this.#snapshots.replace();',
+    ';',
+  ]),
   mutant('V3', 'an overwritten value stays lost', 'values-are-lost', [STORE, 'this.lost.delete(address)', 'false']),
   mutant('V3', 'an open block that lacks a damaged value is ended early', 'values-are-damaged-and-overwritten', [
     'parts/history/block-source',
@@ -87,6 +91,26 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'journal/journal-io',
     'mark(open?.stored?.gaps)',
     'mark()',
+  ]),
+  mutant('V6', 'the history is not scrubbed', 'values-are-scrubbed', [
+    'parts/scrub/checks',
+    'part.damaged.length > 0',
+    'false',
+  ]),
+  mutant('V6', 'a restart begins the scrub again', 'values-are-scrubbed-across-restarts', [
+    'parts/scrub/scrub',
+    'let { cursor } = pass;',
+    'let cursor = FIRST_PIECE;',
+  ]),
+  mutant('V7', 'a lost value ends a transfer', 'values-are-lost-before-a-failover', [
+    'parts/transfer/outgoing-values',
+    'wireVersion < MISSING_VALUES_PROTOCOL',
+    'true',
+  ]),
+  mutant('V7', 'a lost value arrives as zeros', 'values-are-lost-before-a-failover', [
+    'storage/snapshot/chunk-packer',
+    '{ ...gap, crc }',
+    'gap',
   ]),
   mutant('V5', 'moved values get no snapshot', 'values-are-converted', [
     'parts/values/conversion',

@@ -6,6 +6,7 @@ import { damagedValuesOf } from '../oracle/journals.js'
 import { JOURNAL_SCENARIOS } from './mutant-journal.js'
 import { scripted, type Script } from './mutant-kit.js'
 import { VALUE_LOAD_SCENARIOS } from './mutant-value-loads.js'
+import { SCRUB_SCENARIOS } from './mutant-scrub.js'
 import type { Scenario } from './scenarios.js'
 
 const PLAN = { valueFiles: true, changeLogBytes: 20_000, snapshotEveryBytes: 3_000, minLogBytesKept: 0, healMs: 30_000 }
@@ -56,6 +57,7 @@ export function withValueFiles(scenario: Scenario): Scenario {
 export const VALUE_SCENARIOS: readonly Scenario[] = [
   ...VALUE_LOAD_SCENARIOS,
   ...JOURNAL_SCENARIOS.filter(({ name }) => name === 'journal-arrives-with-a-snapshot').map(withValueFiles),
+  ...SCRUB_SCENARIOS,
   // A backup whose disk is slow crashes right after each of its snapshots.
   scripted(
     'values-are-torn-by-crashes',

@@ -22,6 +22,7 @@ import type {
   ProcessStatus,
   Random,
   ReplicaToClient,
+  ScrubReport,
   ServerList,
   TokenChange,
 } from '@coppice/protocol'
@@ -372,6 +373,21 @@ export class AdminClient {
       const answer = await call.ask(this.#ports.replicaDialer, address, question, Infinity)
       if (!('kind' in answer) || answer.kind !== 'hashAnswer') throw failureAt(call, address, answer)
       return { index: answer.index, state: answer.state, hash: answer.hash }
+    })
+  }
+
+  /**
+   * Makes a replica verify its store. Pass 0 first, and then poll with the report's `since`. Resolves to undefined if the
+   * replica has no disk, or runs a release before 0.8.0.
+   * @internal
+   */
+  async scrub(address: string, scrubSince: number, options?: AdminCallOptions): Promise<ScrubReport | undefined> {
+    // An index other than 0 starts no hash.
+    const question: ReplicaQuestion = { kind: 'hash', requestId: ++this.#requestId, index: 1, scrubSince }
+    return this.#calling('scrub', options, async (call) => {
+      const answer = await call.ask(this.#ports.replicaDialer, address, question, Infinity)
+      if (!('kind' in answer) || answer.kind !== 'hashAnswer') throw failureAt(call, address, answer)
+      return answer.scrub
     })
   }
 

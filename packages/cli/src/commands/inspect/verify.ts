@@ -1,11 +1,11 @@
-// coppice verify: checks that all members have the same state hash at one index. The primary chooses the index, and the
-// group keeps serving.
+// coppice verify: checks that all members have the same state hash at one index, which the primary chooses. Each member
+// then reads all bytes of its store, and repairs what it can. The group keeps serving.
 import type { AdminClient } from '@coppice/clerk'
-import type { ConfigState } from '@coppice/protocol'
+import type { ConfigState, ScrubReport } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Command } from 'commander'
 import { settingsFor, withAdmin } from '../../base/context.js'
-import { print, printJson, table } from '../../base/output.js'
+import { note, print, printJson, table } from '../../base/output.js'
 
 /** The default timeout, which is long enough to hash several GiB of state on a busy host. */
 const DEFAULT_TIMEOUT_MS = 120_000
@@ -23,16 +23,34 @@ interface Member {
   readonly hash: string
 }
 
+/** The result of a member's scrub. */
+interface Store extends Pick<ScrubReport, 'damaged' | 'problems'> {
+  readonly id: string
+  /** False if the member has no disk, or runs an earlier release. */
+  readonly checked: boolean
+  readonly repairs: number
+}
+
 export function addVerify(program: Command): void {
   program
     .command('verify')
-    .description('compare the state of all members at one index, while they serve; exit code 4 when they differ')
+    .description('compare the members and check their files; exit code 4 when they differ or damage remains')
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
-      const members = await withAdmin(settings, timeoutMs, (admin) => membersAtOneIndex(admin, timeoutMs))
-      const isSame = members.every(({ hash }) => hash === members[0]!.hash)
-      if (settings.output === 'json') printJson({ equal: isSame, members })
+      const until = performance.now() + (settings.timeoutMs ?? Infinity)
+      const { members, stores } = await withAdmin(settings, timeoutMs, async (admin) => {
+        const hashed = await membersAtOneIndex(admin, timeoutMs)
+        const { state } = await admin.getGroup()
+        // A difference is reported at once.
+        const ids = areEqual(hashed) ? state.members : []
+        return {
+          members: hashed,
+          stores: await Promise.all(ids.map((id) => scrubStore(admin, id, addressOf(state, id), until))),
+        }
+      })
+      const isSame = areEqual(members)
+      if (settings.output === 'json') printJson({ equal: isSame, members, stores })
       else
         print(
           table(
@@ -41,7 +59,33 @@ export function addVerify(program: Command): void {
           ),
         )
       if (!isSame) throw new ExitError(EXIT.conditionNotMet, 'the members differ at the same index of the log')
+      for (const { id, damaged, repairs } of stores)
+        if (damaged + repairs > 0)
+          note(`${id} had damaged data (findings: ${damaged}, repairs: ${repairs}); check its disk`)
+      const problems = stores.flatMap((store) => store.problems)
+      if (problems.length > 0) throw new ExitError(EXIT.conditionNotMet, `${problems.join('; ')}; see "coppice doctor"`)
     })
+}
+
+function areEqual(members: readonly Member[]): boolean {
+  return members.every(({ hash }) => hash === members[0]!.hash)
+}
+
+/** The time depends on the size of the store, so without `--timeout` it waits for as long as the member makes progress. */
+export async function scrubStore(admin: AdminClient, id: string, address: string, until: number): Promise<Store> {
+  const first = await admin.scrub(address, 0)
+  let report = first
+  let progressedAt = performance.now()
+  while (report !== undefined && report.state !== 'done') {
+    if (performance.now() > (until === Infinity ? progressedAt + DEFAULT_TIMEOUT_MS : until))
+      throw new ExitError(EXIT.error, `${id} is still ${report.state} its files: raise --timeout`)
+    await pause()
+    const { since, progress } = report
+    report = await admin.scrub(address, since)
+    if (report?.progress !== progress) progressedAt = performance.now()
+  }
+  const { damaged = 0, repairs = 0, problems = [] } = report ?? {}
+  return { id, checked: report !== undefined, damaged, repairs: Math.max(0, repairs - (first?.repairs ?? 0)), problems }
 }
 
 export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): Promise<Member[]> {

@@ -1,4 +1,4 @@
-// Finds servers that are out of disk space or memory, or will be within a few days, and disks that have lost values.
+// Finds servers that are out of disk space or memory, or will be within a few days, and disks that have lost data.
 import { findCondition, shortageOf } from '@coppice/protocol'
 import type { Finding } from '../finding.js'
 import type { ServerSummary } from '../view/server-summary.js'
@@ -12,6 +12,7 @@ const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn, conditions }) => [
     ...lostValues(conditions),
+    ...damagedStore(conditions),
     ...(refusingDisk(conditions) ??
       freeSpaceIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs)),
     ...freeSpaceIn(
@@ -31,10 +32,17 @@ function refusingDisk(conditions: ServerSummary['conditions']): Finding[] | unde
 
 function lostValues(conditions: ServerSummary['conditions']): Finding[] {
   const loss = findCondition({ conditions }, 'values-lost')
-  const effect = 'Reads of their keys fail there, and that server can supply neither a backup nor a new member'
-  const next =
-    'Check the disk, and replace that server. If no other member has the values, put or delete the keys with the versions that its valueLost events name'
+  const effect = 'Reads of these keys fail there. Other keys are not affected'
+  const next = 'Check the disk, and start any stopped server that may have a copy. Otherwise put or delete each key'
   return loss === undefined ? [] : [{ name: 'disk', cause: loss.message, effect, next }]
+}
+
+function damagedStore(conditions: ServerSummary['conditions']): Finding[] {
+  const damage = findCondition({ conditions }, 'store-damaged')
+  const effect = 'That server would not start again'
+  const next =
+    'Check the disk. A member with free space repairs this with its next snapshot; otherwise replace the server'
+  return damage === undefined ? [] : [{ name: 'disk', cause: damage.message, effect, next }]
 }
 
 const NEXT = {

@@ -4,7 +4,7 @@ import { CHUNK_BYTES, type Millis } from '@coppice/protocol'
 import { HISTORY, JOURNAL } from '../tuning.js'
 import type { Position } from './record.js'
 import type { JournalDone, JournalRequest } from './requests.js'
-import { gapAt, unpackBlock } from './values/packing.js'
+import { gapAt, unpackBlock, type Gap } from './values/packing.js'
 import type { ValueStore } from './values/value-store.js'
 
 /** Bytes of the journal. */
@@ -15,7 +15,22 @@ export interface Extent {
 
 type OnRead = (result: Pick<JournalDone, 'bytes' | 'error'>) => void
 
+/** A block as the local files have it. The offsets of its gaps count from its own start. */
+export interface LocalBlock {
+  readonly at: Position
+  readonly bytes: Uint8Array
+  readonly gaps: readonly Gap[]
+  readonly damaged: readonly Gap[]
+}
+
+/** `parts` are views of `bytes`. There are none if the journal's files cannot be read. */
+export interface LocalBlocks extends Pick<JournalDone, 'bytes' | 'error'> {
+  readonly parts: readonly LocalBlock[]
+}
+
 export class BlockReader {
+  /** Fills the damaged gaps of a block from other replicas. It is replaced once the core runs. */
+  complete = (_block: LocalBlock, then: (isWhole: boolean) => void): void => then(false)
   readonly #request: (request: JournalRequest, then: OnRead) => void
   readonly #values: ValueStore | undefined
   /** The long blocks that other replicas are fetching chunk by chunk. */
@@ -27,22 +42,46 @@ export class BlockReader {
     this.#values = values
   }
 
-  /** Reads consecutive whole blocks. If a value is damaged, the result has both bytes and an error. */
-  read(id: number, blocks: readonly Extent[], then: OnRead): void {
+  /** Reads consecutive whole blocks. If no intact copy of a value is found, the result has both bytes and an error. */
+  read(id: number, blocks: readonly Extent[], then: (read: LocalBlocks) => void): void {
+    this.readLocal(id, blocks, ({ bytes, error, parts }) => {
+      const lacking = parts.filter(({ damaged }) => damaged.length > 0)
+      const completeNext = (): void => {
+        const part = lacking.shift()
+        if (part === undefined) return then({ bytes, error, parts })
+        const reason = `the value at byte ${part.damaged[0]!.address} of the value files is damaged`
+        this.complete(part, (isWhole) => (isWhole ? completeNext() : then({ bytes, error: reason, parts })))
+      }
+      completeNext()
+    })
+  }
+
+  /** Like `read`, but asks no other replica. */
+  readLocal(id: number, blocks: readonly Extent[], then: (read: LocalBlocks) => void): void {
     const { at } = blocks[0]!
     const length = blocks.at(-1)!.at + blocks.at(-1)!.length - at
     const values = this.#values
     const sparse = values?.isInUse === true && { lengths: blocks.map((block) => block.length) }
-    this.#request({ op: 'read', id, at, length, ...sparse }, (result) => {
-      const { bytes } = result
-      if (bytes === undefined || values?.isInUse !== true) return then(result)
-      const gaps = blocks.flatMap((block) => {
-        const from = block.at - at
-        return unpackBlock(bytes.subarray(from, from + block.length)).map((gap) => gapAt(from + gap.at, gap))
+    this.#request({ op: 'read', id, at, length, ...sparse }, ({ bytes, error }) => {
+      if (bytes === undefined) return then({ error, parts: [] })
+      const parts = blocks.map((block) => {
+        const own = bytes.subarray(block.at - at, block.at - at + block.length)
+        return {
+          at: block.at,
+          bytes: own,
+          gaps: values?.isInUse === true ? unpackBlock(own) : [],
+          damaged: [] as Gap[],
+        }
       })
-      values.fill(bytes, gaps, ([damaged]) =>
-        then({ bytes, error: damaged && `the value at byte ${damaged.address} of the value files is damaged` }),
-      )
+      const gaps = parts.flatMap((part) => part.gaps.map((gap) => gapAt(part.at - at + gap.at, gap)))
+      if (gaps.length === 0) return then({ bytes, parts })
+      values!.fill(bytes, gaps, (damaged) => {
+        for (const gap of damaged) {
+          const part = parts.findLast((each) => each.at <= at + gap.at)!
+          part.damaged.push(gapAt(at + gap.at - part.at, gap))
+        }
+        then({ bytes, parts })
+      })
     })
   }
 

@@ -1,9 +1,9 @@
 // Moves the blocks of a journal between memory and the disk (PROTOCOL 7). Complete blocks are written in the
 // background, and only the newest stay in memory. An older block is read when a watcher or a query needs it, and its
 // checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, it is
-// dropped with everything before it.
+// dropped with everything before it, unless it only lacks values.
 import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
-import { BlockReader } from './block-reader.js'
+import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.js'
 import type { Journal } from './journal.js'
 import { encodeMark, type Block } from './mark.js'
 import { changeOf, type Position } from './record.js'
@@ -31,6 +31,8 @@ export class JournalIo {
   onWork: (() => void) | undefined
   /** Called when the disk has failed or has returned damaged data. */
   onProblem: ((reason: string) => void) | undefined
+  /** Starts the repair of a written block that names these damaged values. */
+  onValuesDamaged: ((block: Block, damaged: readonly Gap[]) => void) | undefined
   readonly reader: BlockReader
   readonly #journal: Journal
   readonly #crc32: BytesPort['crc32']
@@ -58,6 +60,8 @@ export class JournalIo {
   #pinnedFrom: Position = Infinity
   #pinnedUntil: Millis = -Infinity
   #isFailing = false
+  /** The addresses of the damaged values, once there are any. */
+  #damaged: ReadonlySet<number> | undefined
 
   /** The journal must have resumed from its mark, if it has one. `shareBytes` is its limit for watchers. */
   constructor(journal: Journal, shareBytes: number, { crc32 }: BytesPort) {
@@ -138,6 +142,7 @@ export class JournalIo {
       else if (bytes !== undefined && stored !== undefined) {
         bytes.set(copy)
         block.stored = { ...stored, holes: stored.holes.filter(({ at }) => at >= length) }
+        this.#unpackDamaged()
       }
       then?.(copy !== undefined)
     }
@@ -173,6 +178,7 @@ export class JournalIo {
   suspect({ at, length }: Pick<Block, 'at' | 'length'>, reason = `the journal is damaged at byte ${at}`): void {
     const journal = this.#journal
     if (at < journal.intactFrom || at + length <= journal.start) return
+    if (journal.blocks.some((each) => each.lacksValues && each.at < at + length && each.at + each.length > at)) return
     journal.intactFrom = at + length
     this.copies?.repair(reason)
   }
@@ -182,6 +188,8 @@ export class JournalIo {
    * block is repaired or given up. The open block is filled instead. Call it only between two entries.
    */
   evictLacking(addresses: ReadonlySet<number>): void {
+    this.#damaged = addresses
+    this.#unpackDamaged()
     const lastLacking = ({ stored }: Block): Gap | undefined =>
       stored?.holes.findLast(({ address }) => addresses.has(address))
     const block = this.#journal.blocks.findLast(lastLacking)
@@ -190,6 +198,15 @@ export class JournalIo {
     if (!this.#journal.isOpen(block)) return this.#evictUpTo(block.at)
     this.#evictUpTo(block.at - 1)
     this.#fillFromCopy(block, lastLacking(block)!)
+  }
+
+  /** Lets the open block store its own copies of damaged values, instead of naming them. */
+  #unpackDamaged(): void {
+    const block = this.#journal.blocks.at(-1)
+    if (block?.stored === undefined || !this.#journal.isOpen(block)) return
+    const { holes } = block.stored
+    const gaps = block.stored.gaps.filter((gap) => this.#damaged?.has(gap.address) !== true || holes.includes(gap))
+    block.stored = gaps.length === 0 ? undefined : { gaps, holes }
   }
 
   /** Gives up the history below `end`, because a part of it cannot be read. */
@@ -230,9 +247,11 @@ export class JournalIo {
     }
   }
 
-  /** A block whose write has failed is treated like any other. The loss is found if the block is ever read. */
+  /** A block whose write has failed is treated like any other. A reader or the scrub finds the loss. */
   #onWritten(block: Block): void {
     this.#journal.writtenTo = block.at + block.length
+    const damaged = this.#damaged && block.stored?.gaps.filter(({ address }) => this.#damaged!.has(address))
+    if (damaged !== undefined && damaged.length > 0) this.onValuesDamaged?.(block, damaged)
     this.#tail.push(block)
     this.#tailBytes += block.length
     this.#trimTail()
@@ -277,7 +296,7 @@ export class JournalIo {
     }
   }
 
-  #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error }: Pick<JournalDone, 'bytes' | 'error'>): void {
+  #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error, parts }: LocalBlocks): void {
     this.#readsInFlight--
     this.#quietSince = undefined
     const [first] = blocks as [Block]
@@ -287,12 +306,16 @@ export class JournalIo {
       const own = bytes.subarray(from, from + block.length)
       if (own.length === block.length && this.#crc32(own, 0, own.length) === block.crc) block.bytes = own
       // A failed read says nothing about the blocks that were only read ahead.
-      else if (error === undefined || block === first) this.#onUnreadable(block, error)
+      else if (error === undefined || block === first) this.#onUnreadable(block, parts[blocks.indexOf(block)], error)
     }
     this.#onLoaded(blocks.filter((block) => !this.#reading.has(block)))
   }
 
-  #onUnreadable(block: Block, reason = `the journal is damaged at byte ${block.at}`): void {
+  #onUnreadable(
+    block: Block,
+    local: LocalBlock | undefined,
+    reason = `the journal is damaged at byte ${block.at}`,
+  ): void {
     if (this.copies === undefined) return this.lose(block.at + block.length, reason)
     this.suspect(block, reason)
     this.#reading.add(block)
@@ -300,9 +323,18 @@ export class JournalIo {
       this.#reading.delete(block)
       this.#quietSince = undefined
       block.bytes = bytes
-      if (bytes === undefined) this.lose(block.at + block.length, reason)
+      if (bytes === undefined && !this.#loadWithHoles(block, local)) this.lose(block.at + block.length, reason)
       this.#onLoaded([block])
     })
+  }
+
+  /** Returns false unless the local copy of a block lacks only values. */
+  #loadWithHoles(block: Block, local: LocalBlock | undefined): boolean {
+    if (local === undefined) return false
+    const holes = local.damaged.filter((gap) => !this.#journal.values!.matches(gap, local.bytes, gap.at))
+    if (crcWithGaps(this.#crc32, local.bytes, block.length, holes) !== block.crc) return false
+    this.#journal.loadWithHoles(block, local.bytes, holes)
+    return true
   }
 
   /** Caches the blocks that have their bytes now, and calls the waiters of all. */
@@ -325,6 +357,7 @@ export class JournalIo {
     for (const block of this.#cache.shift()!) {
       this.#cacheBytes -= block.length
       block.bytes = undefined
+      block.stored = undefined
     }
   }
 }

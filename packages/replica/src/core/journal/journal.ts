@@ -223,12 +223,21 @@ export class Journal implements ChangeSink {
     ;(block.stored ??= { gaps: [], holes: [] }).gaps.push(gapAt(block.length - value.length, value))
   }
 
-  /** Returns the value that the undo part before the change at b[start] lacks, if it lacks one. */
+  /** Returns the value that the undo part or the change which ends at b[start] lacks, if it lacks one. */
   holeBefore(b: Uint8Array, start: number): Gap | undefined {
     const block = this.values?.isInUse === true ? this.#withHoles.get(b) : undefined
     const holes = block?.bytes === b ? block.stored?.holes : undefined
     const hole = holes?.[firstWhere(holes, ({ at, length }) => at + length >= start)]
     return hole !== undefined && hole.at + hole.length === start ? hole : undefined
+  }
+
+  /** Loads a block that lacks these lost values, so that its other records can be read (V7). */
+  loadWithHoles(block: Block, bytes: Uint8Array, holes: Gap[]): void {
+    block.bytes = bytes
+    block.stored = { gaps: [...holes], holes }
+    block.lacksValues = true
+    this.#withHoles.set(bytes, block)
+    for (const { address } of holes) this.values!.lostInHistory.add(address)
   }
 
   /** Reads the value of `holeBefore` into its place. Returns false if that would take long, or the value is damaged. */

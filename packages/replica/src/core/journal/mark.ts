@@ -35,6 +35,11 @@ export interface Block {
    * which are previous values: an overwrite does not wait for the disk.
    */
   stored?: { readonly gaps: Gap[]; readonly holes: Gap[] } | undefined
+  /**
+   * Set if the block's own bytes are intact, but no server has supplied some of its values (V7). It is loaded with `holes`
+   * for them, which may then be new values too.
+   */
+  lacksValues?: boolean
   /** See summary.ts. A block that another replica or an earlier release has written gets it when it is first read. */
   summary?: Uint8Array | undefined
   /** See filter.ts. */

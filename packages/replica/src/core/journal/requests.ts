@@ -1,12 +1,14 @@
 // Defines the requests of a replica's core to the journal's files (PROTOCOL 7). To the host, a journal is a sequence of
 // bytes with an id. The host executes all requests except reads in order.
 import type { Position } from './record.js'
+import type { ScrubRequest } from './scrub-ports.js'
 import type { ValueRequest } from './values/ports.js'
 
 /** @internal */
 export type JournalRequest =
   | BlockRequest
   | ValueRequest
+  | ScrubRequest
   /** Gives up the disk space that the store holds for a snapshot on a full disk (V4). */
   | { readonly op: 'releaseReserve' }
 

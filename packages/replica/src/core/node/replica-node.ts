@@ -220,6 +220,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return s.recovered.changes.values?.loader.load(input.into, input.gaps, () =>
           s.step.effects.push({ kind: 'valuesLoaded', token: input.token }),
         )
+      case 'fileDamaged':
+        return parts.scrub.onFileDamaged(input.damage)
       case 'apply':
         return this.#nextSlice()
       case 'leave':

@@ -10,8 +10,9 @@ type Needs = Pick<
   'counts' | 'disk' | 'log' | 'options' | 'recovered' | 'role' | 'rules' | 'space' | 'state' | 'step'
 >
 
-export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts): ReplicaStats {
+export function statsOf(s: Needs, { lease, backup, replication, scrub, watches }: Parts): ReplicaStats {
   const { counts, log } = s
+  const { values } = s.recovered.changes
   const size = s.state.machineSize
   const leads = s.role.leading && s.role.running
   const { operations = {}, queries = {} } = s.rules.names ?? {}
@@ -45,6 +46,13 @@ export function statsOf(s: Needs, { lease, backup, replication, watches }: Parts
     lag: leads ? replication.latency.lag : {},
     watchers: watches.watchers,
     slowWatchers: watches.slow,
+    scrub: s.options.scrub && { endedAt: scrub.endedAt ?? 0, bytes: counts.scrubbedBytes, repairs: counts.repairs },
+    values: values && {
+      fileBytes: s.options.values?.disk.bytes ?? 0,
+      lost: values.lost.size,
+      cacheHits: values.cacheHits,
+      cacheMisses: values.cacheMisses,
+    },
     clerks: s.recovered.table.size,
     holds: s.state.machineHolds,
     limits: [...s.state.machineLimits, ...s.state.tokens.limitsInUse(log.elapsedMs)],

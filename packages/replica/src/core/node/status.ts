@@ -22,7 +22,8 @@ type Needs = Pick<
 
 export function statusOf(
   s: Needs,
-  { backfill, fetch, lease }: Pick<Parts, 'backfill' | 'fetch' | 'lease'>,
+  { backfill, fetch, lease, scrub }: Pick<Parts, 'backfill' | 'fetch' | 'lease' | 'scrub'>,
+  mayNameKeys: boolean,
 ): ProcessStatus {
   const left = lease.left(s.step.now)
   const upgradesTo = s.versions.awaitedUpgrade
@@ -48,7 +49,7 @@ export function statusOf(
     logBytes: s.log.bytesKept,
     fullBytes:
       s.log.snapshotBytes + s.log.bytesSinceSnapshot + (journal.id === undefined ? 0 : journal.end - journal.start),
-    ...remarksOf(conditionsNow(s, fetch.progress ?? backfill.progress)),
+    ...remarksOf(conditionsNow(s, fetch.progress ?? backfill.progress, scrub, mayNameKeys)),
     version: s.options.version,
     machine: s.versions.machine,
     ...(upgradesTo === undefined ? {} : { upgradesTo }),
@@ -61,9 +62,14 @@ export function statusOf(
   }
 }
 
-function conditionsNow(s: Needs, copy: string | undefined): StatusCondition[] {
+function conditionsNow(
+  s: Needs,
+  copy: string | undefined,
+  scrub: Parts['scrub'],
+  mayNameKeys: boolean,
+): StatusCondition[] {
   const conditions: StatusCondition[] = []
-  const phase = phaseOf(s)
+  const phase = phaseOf(s, mayNameKeys)
   if (phase !== undefined) conditions.push(phase)
   if (copy !== undefined) conditions.push({ code: 'copying', message: copy })
   const { shortage, diskRefusal } = s.space
@@ -72,11 +78,7 @@ function conditionsNow(s: Needs, copy: string | undefined): StatusCondition[] {
       code: diskRefusal === undefined ? 'no-space' : 'disk-refuses',
       message: `${s.options.id} ${shortage}`,
     })
-  const lost = s.recovered.changes.values?.lost.size ?? 0
-  if (lost > 0) {
-    const what = lost === 1 ? 'a damaged value' : `${lost} damaged values`
-    conditions.push({ code: 'values-lost', message: `${s.options.id} has ${what} that no other server could supply` })
-  }
+  conditions.push(...scrub.conditions(mayNameKeys))
   if (!s.role.leading) return conditions
   const { problem } = s.versions
   if (problem !== undefined) conditions.push({ code: 'upgrade-failed', message: problem })
@@ -86,7 +88,7 @@ function conditionsNow(s: Needs, copy: string | undefined): StatusCondition[] {
 }
 
 /** The transition that the replica is in, if any. */
-function phaseOf(s: Needs): StatusCondition | undefined {
+function phaseOf(s: Needs, mayNameKeys: boolean): StatusCondition | undefined {
   if (s.role.reloading) return { code: 'rebuilding', message: 'rebuilding its state from disk' }
   if (s.state.stateless)
     return { code: 'rebuilding', message: 'rebuilding its state from a snapshot that it is receiving' }
@@ -96,8 +98,10 @@ function phaseOf(s: Needs): StatusCondition | undefined {
     return { code: 'rebuilding', message }
   }
   const stuckOn = s.recovered.changes.values?.job.stuckOn
-  if (stuckOn !== undefined)
-    return { code: 'rebuilding', message: `cannot apply its log, because ${lostValueMessage(stuckOn, s.bytes)}` }
+  if (stuckOn !== undefined) {
+    const reason = mayNameKeys ? lostValueMessage(stuckOn, s.bytes) : 'a value is lost'
+    return { code: 'rebuilding', message: `cannot apply its log, because ${reason}` }
+  }
   if (s.role.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
   if (s.role.sealed) return { code: 'sealed', message: `sealed for epoch ${s.role.meta.sealedFor}` }
   if (s.role.draining)

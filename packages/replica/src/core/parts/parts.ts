@@ -32,7 +32,7 @@ import { Fetch } from './transfer/fetch.js'
 import { Snapshots } from './snapshots/snapshots.js'
 import { TransferSource } from './transfer/source.js'
 import { ValueConversion } from './values/conversion.js'
-import { ValueRepair } from './values/repair.js'
+import { Scrub } from './scrub/scrub.js'
 import { ValueSource } from './values/value-source.js'
 import { ValueWaits } from './values/value-waits.js'
 import { Watches } from './watches/watches.js'
@@ -76,6 +76,7 @@ export function createParts(s: Services) {
   const versionSwitch = new VersionSwitch(s, proposer)
   const watches = new Watches(s, lease, reporter, reads.ping, s.options.maxFeeds)
   const blocks = new BlockFetcher(s)
+  const backfill = new Backfill(s, blocks)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
   const tokenRevalidator = new TokenRevalidator(s, reads, watches)
@@ -126,15 +127,15 @@ export function createParts(s: Services) {
     install,
     learning: new Learning(s, fetch, membership, install),
     announcement: new Announcement(s, membership, upkeep, questions),
-    source: new TransferSource(s, copyPace),
+    source: new TransferSource(s, copyPace, blocks),
     copyPace,
     timing,
     alarms: new SpaceAlarms(s),
     conversion: new ValueConversion(s, snapshots),
-    repair: new ValueRepair(s, blocks, snapshots),
+    scrub: new Scrub(s, blocks, snapshots, backfill),
     valueSource: new ValueSource(s),
     valueWaits: new ValueWaits(s, blocks, primary.ahead),
-    backfill: new Backfill(s, blocks),
+    backfill,
     blocks,
     // The journal is last, because any other part may make a request of it.
     journal: new JournalUpkeep(s),

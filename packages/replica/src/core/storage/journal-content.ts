@@ -3,6 +3,7 @@ import type { SnapshotHeader } from '../io.js'
 import { decodeMark, storedEnd } from '../journal/mark.js'
 import type { Position } from '../journal/record.js'
 import type { JournalRequest } from '../journal/requests.js'
+import { isScrubRequest, type ScrubProgress } from '../journal/scrub-ports.js'
 import { markNeededValues } from '../journal/values/needed-values.js'
 import { unpackBlock, unpackChunk } from '../journal/values/packing.js'
 import { ValueContent, type Extent } from './value-content.js'
@@ -15,10 +16,12 @@ export class JournalContent {
   /** The extents of each journal, in ascending order. */
   readonly extentsById = new Map<number, JournalExtent[]>()
   readonly values = new ValueContent()
+  scrubProgress: ScrubProgress = {}
 
   /** Executes a request. A read returns its bytes, or undefined if some are missing. */
   execute(request: JournalRequest): Uint8Array | undefined {
-    if (request.op === 'releaseReserve') return undefined
+    if (request.op === 'saveScrub') this.scrubProgress = { ...this.scrubProgress, ...request.progress }
+    if (request.op === 'releaseReserve' || isScrubRequest(request)) return undefined
     if (!('id' in request)) return void this.values.execute(request)
     const { id } = request
     const extents = this.extentsById.get(id) ?? []

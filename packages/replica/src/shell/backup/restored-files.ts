@@ -8,6 +8,7 @@ import { CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
 import { makeDirectory, monotonicMs, nodeBytes, randomSeed } from '@coppice/runtime'
 import { freeMemory, syncDirectory } from '@coppice/runtime/server'
 import type { SnapshotHeader } from '../../core/io.js'
+import { isScrubRequest } from '../../core/journal/scrub-ports.js'
 import { JournalIo } from '../../core/journal/journal-io.js'
 import { encodeSummaries } from '../../core/journal/summary.js'
 import { historyGrowthOf } from '../../core/services/space.js'
@@ -76,7 +77,7 @@ export class RestoredFiles {
       await Promise.all(
         effects.map(async ({ request }) => {
           if ('id' in request) await blocks.execute(request)
-          else if (request.op !== 'releaseReserve') await this.#values.execute(request)
+          else if (request.op !== 'releaseReserve' && !isScrubRequest(request)) await this.#values.execute(request)
         }),
       )
       for (const { token } of effects) io.onDone({ kind: 'journalDone', token })

@@ -1,6 +1,6 @@
 // Builds a core from the disk, at startup and again on `reload`.
 import { readsValueFiles, THIS_RELEASE } from '@coppice/protocol'
-import { monotonicMs, nextTurn, nodeBytes, systemClock } from '@coppice/runtime'
+import { monotonicMs, nextTurn, nodeBytes, systemClock, wallMs } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
 import type { JournalDone, JournalEffect } from '../../core/journal/requests.js'
@@ -10,7 +10,7 @@ import { UnknownVersionError } from '../../core/state/versions.js'
 import { ReplicaLoader } from '../../index.js'
 import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
-import type { JournalStorage, RecoverySink, ReplicaStorage, ValueHost } from '../store/storage.js'
+import type { JournalStorage, RecoverySink, ReplicaStorage, ScrubHost, ValueHost } from '../store/storage.js'
 import { damaged } from '../store/store-metadata.js'
 
 /** Progress of a long recovery is logged this often. */
@@ -39,6 +39,7 @@ export interface Loading {
   /** Returns the free disk space, including what the journal could give up. */
   readonly freeDiskBytes: () => number
   readonly valueHost: Omit<ValueHost, 'table'>
+  readonly scrubHost: ScrubHost
   readonly logger: Logger
   /** Returns true once the core is no longer needed. */
   readonly given: () => boolean
@@ -66,8 +67,10 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
   const { holdVersion = THIS_RELEASE } = loading.options
   if (!readsValueFiles(holdVersion) && store.journal?.values?.isInUse() === true)
     logger.warn(`${store.path} already has value files, which ${holdVersion} cannot read`)
+  const saved = await store.journal?.scrub?.attach(loading.scrubHost)
   const options = {
     ...loading.options,
+    ...(saved && { scrub: { progress: saved, wallOffsetMs: wallMs() - systemClock.now() } }),
     ...(disk && { values: { disk, cacheBytes: loading.valueHost.cacheBytes } }),
     storedCommitIndex: store.commitIndex,
     ...(store.journal && { journalStart: await store.journal.start() }),

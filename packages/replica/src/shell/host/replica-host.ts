@@ -535,6 +535,14 @@ export class ReplicaHost implements LivingServer {
       rebuilt,
       time: () => this.#times.time,
       freeDiskBytes: () => this.#machine.diskBytes,
+      scrubHost: {
+        onDamaged: (damage) => {
+          if (this.#core === undefined) return false
+          this.#driver?.input({ kind: 'fileDamaged', damage })
+          return true
+        },
+        warn: (message) => logger.warn(message),
+      },
       valueHost: {
         cacheBytes: this.#options.valueCacheBytes,
         space: () => spaceOf(this.#machine),

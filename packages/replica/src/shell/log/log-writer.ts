@@ -1,6 +1,7 @@
 // Appends records to the log's segment files, durably and in order (PROTOCOL 7). Records that arrive during a write are
 // combined into the next write, which is a single system call (group commit). The next segment is prepared while the
 // current segment fills.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterSending } from '@coppice/runtime/server'
 import type { Index } from '@coppice/protocol'
 import { DurableWriter } from './durable-write.js'
@@ -72,9 +73,25 @@ export class LogWriter {
     return this.#segment.empty ? this.#segment.number : this.#segment.number + 1
   }
 
+  get isWriting(): boolean {
+    return this.#writing
+  }
+
   /** After a truncation, stops appending to segments below `number`. */
   goOnAt(number: number): void {
     this.#least = number
+  }
+
+  /** Resolves when this segment takes no more records, so that it can be reclaimed even if the log stays idle. */
+  async leave(segment: Segment): Promise<void> {
+    while (this.#segment === segment && !this.#stopped) {
+      // On a full disk, records still go to this segment while the next one waits for space.
+      if (this.#upcoming === undefined) this.#prepare()
+      await this.#upcoming
+      this.#least = Math.max(this.#least, segment.number + 1)
+      if (!this.#busy && this.#segment === segment) this.#switchSegment()
+      await sleep(1)
+    }
   }
 
   /** Stops writing. Resolves once the write in flight has finished, and only then may the file be closed. */
@@ -115,17 +132,8 @@ export class LogWriter {
       buffers.push(head, record)
       bytes += size
     }
+    if (to === from || segment.number < this.#least) return this.#switchSegment()
     this.#busy = true
-    if (to === from || segment.number < this.#least) {
-      this.#goOn().then(
-        () => {
-          this.#busy = false
-          this.#writeGroup()
-        },
-        (error: Error) => this.#fail(error),
-      )
-      return
-    }
     this.#writing = true
     writeTrailer(this.#trailer, segment.tag, this.commitIndex)
     buffers.push(this.#trailer)
@@ -163,6 +171,17 @@ export class LogWriter {
   #prepare(): void {
     this.#upcoming = this.#ports.next(this.#segment.number + 1)
     this.#upcoming.catch((error: Error) => this.#fail(error))
+  }
+
+  #switchSegment(): void {
+    this.#busy = true
+    this.#goOn().then(
+      () => {
+        this.#busy = false
+        this.#writeGroup()
+      },
+      (error: Error) => this.#fail(error),
+    )
   }
 
   async #goOn(): Promise<void> {

@@ -74,7 +74,7 @@ function findEnd(segment: Segment, mixed: number): void {
   }
 }
 
-function wholeRecord(record: Uint8Array): RecordHeader | undefined {
+export function wholeRecord(record: Uint8Array): RecordHeader | undefined {
   try {
     const header = openRecord(record, nodeBytes.crc32)
     return header.entries > 0 ? header : undefined

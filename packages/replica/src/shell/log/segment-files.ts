@@ -1,6 +1,6 @@
 // Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
 // Preparing is slow, because the file is filled with zeros and made durable.
-import { closeSync, existsSync, openSync, readdirSync, readSync, rmSync } from 'node:fs'
+import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from 'node:fs'
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -127,6 +127,17 @@ export class SegmentFiles {
     if (segment.capacity >= sizeOf(number)) return segment
     segment.close()
     throw damaged(path, `the file was truncated to ${segment.capacity} bytes`)
+  }
+
+  /** Writes the header of an open segment again if `open` would reject it. Returns whether it did. */
+  restoreHeader({ fd, number, tag }: Segment): boolean {
+    const bytes = new Uint8Array(HEADER_BYTES)
+    readSync(fd, bytes, 0, HEADER_BYTES, 0)
+    const header = decodeHeader(bytes)
+    if (header?.number === number && header.tag === tag && [0, this.#store].includes(header.store)) return false
+    writeSync(fd, encodeHeader({ number, tag, store: this.#store }), 0, HEADER_BYTES, 0)
+    fdatasyncSync(fd)
+    return true
   }
 
   /**

@@ -1,6 +1,7 @@
 // The write-ahead log as a sequence of segment files (PROTOCOL 7). The manifest determines which records are live, that
 // is, still part of the log. Truncating the end of the log starts a new segment. Compacting the beginning of the log
 // frees the segments below the compaction point.
+import { fstatSync, writeSync } from 'node:fs'
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import type { OpenFile } from '@coppice/runtime/server'
@@ -8,7 +9,7 @@ import type { Manifest } from '../store/manifest.js'
 import { lastGeneration, limitOf } from '../store/manifest.js'
 import { damaged } from '../store/store-metadata.js'
 import { LogWriter } from './log-writer.js'
-import { openSegments, type LogMarks } from './open-segments.js'
+import { openSegments, wholeRecord, type LogMarks } from './open-segments.js'
 import type { SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 
@@ -135,6 +136,51 @@ export class SegmentLog {
     }
   }
 
+  /**
+   * Verifies about `maxBytes` of records from `from` on, and returns the next index unless the log has ended. A start also
+   * reads the obsolete records of a live segment, so they count. After damage, it rejects once the segment is closed to new records.
+   */
+  async verify(from: Index, maxBytes: number): Promise<Index | undefined> {
+    const segments = this.#segments.filter(({ end }) => end > from)
+    const first = Math.max(from, Math.min(...segments.map(({ firstIndex }) => firstIndex)))
+    let next = Math.min(...segments.map(({ firstIndex }) => firstIndex).filter((index) => index > first))
+    // After a truncation, several segments have records with the same indexes.
+    for (const segment of segments.filter(({ firstIndex }) => firstIndex <= first)) {
+      try {
+        next = Math.min(next, verifyPart(segment, first, maxBytes))
+      } catch (error) {
+        // Later segments may be damaged too, and one snapshot replaces them all.
+        const last = this.#segments.at(-1)!
+        if (!last.empty) await this.writer.leave(last)
+        throw new Error(`${segment.path}: ${(error as Error).message}`, { cause: error })
+      }
+    }
+    return next === Infinity ? undefined : next
+  }
+
+  /** Gives truncated files their sizes again, and returns their paths. */
+  restoreSizes(): Promise<string[]> {
+    return this.#pathsWhere(({ fd, capacity }) => {
+      const isShort = fstatSync(fd).size < capacity
+      // A write in flight may extend the file too, and must not be cut off.
+      if (!isShort || this.writer.isWriting) return false
+      writeSync(fd, new Uint8Array(1), 0, 1, capacity - 1)
+      return true
+    })
+  }
+
+  /** Writes damaged file headers again, and returns their paths. */
+  restoreHeaders(): Promise<string[]> {
+    return this.#pathsWhere((segment) => this.#files.restoreHeader(segment))
+  }
+
+  /** Visits the segments in use and the prepared ones. It does not wait for one that is still being prepared. */
+  async #pathsWhere(visit: (segment: Segment) => boolean): Promise<string[]> {
+    const ready = await Promise.all([...this.#ready.values()].map((preparing) => Promise.race([preparing, undefined])))
+    const all = new Set([...this.#segments, ...ready.filter((segment) => segment !== undefined)])
+    return [...all].filter(visit).map(({ path }) => path)
+  }
+
   /** Reclaims the segments without live records. */
   retireDead(m: Manifest): Promise<void> {
     const dead = this.#segments.slice(0, -1).filter((s) => !isCounted(m, s))
@@ -161,6 +207,20 @@ export class SegmentLog {
   *#countedSegments(m: Manifest): Generator<Segment, void, void> {
     for (const segment of [...this.#segments]) if (!segment.empty && isCounted(m, segment)) yield segment
   }
+}
+
+/** Returns the index after the verified records, which is above `from`. Throws if one is damaged or cannot be read. */
+function verifyPart(segment: Segment, from: Index, maxBytes: number): Index {
+  const place = segment.placeBefore(from)
+  let next = place.firstIndex
+  for (const { at, record } of segment.frames(place.at)) {
+    const header = wholeRecord(record)
+    if (header?.firstIndex !== next) break
+    next += header.entries
+    if (next > from && at + record.length - place.at >= maxBytes) return next
+  }
+  if (next < segment.end) throw new Error(`log record ${next} is damaged`)
+  return next
 }
 
 /** Verifies a record and returns its header. Throws an error that names the record if it is corrupt. */

@@ -6,15 +6,16 @@ import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../core/journal/mark.js'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
+import { isScrubRequest, type FileDamage, type ScrubRequest } from '../../core/journal/scrub-ports.js'
 import { gapsOf } from '../../core/journal/values/packing.js'
 import { withHistory } from '../backup/held-history.js'
 import { withValues } from '../backup/held-values.js'
+import { ValueFileCheck } from '../values/file-check.js'
 import { Reclaimer } from '../values/reclaimer.js'
 import { Reserve } from '../values/reserve.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
-import type { CommittedSnapshot, HeldStore, JournalStorage, ValueHost, ValueStorage } from './storage.js'
-import { damaged } from './store-metadata.js'
+import type { CommittedSnapshot, HeldStore, JournalStorage, ScrubStorage, ValueHost, ValueStorage } from './storage.js'
 
 const UPKEEP_MS = 1_000
 
@@ -28,11 +29,14 @@ interface Store extends CommittedSnapshot {
   /** The size of the committed snapshot, without the values that it names. */
   snapshotBytes(): number
   readonly reservePath: string
+  readonly scrub: ScrubStorage & { execute(request: ScrubRequest): Promise<Uint8Array | undefined> }
   hasValuesFormat(): boolean
   fail(reason: string): void
 }
 
 export class DiskJournal implements JournalStorage {
+  readonly scrub: ScrubStorage
+  readonly valueCheck: ValueFileCheck
   readonly #store: Store
   readonly #blocks: JournalFiles
   readonly #values: ValueFiles
@@ -48,6 +52,8 @@ export class DiskJournal implements JournalStorage {
     this.#store = store
     this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR))
     this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
+    this.valueCheck = new ValueFileCheck(this.#values)
+    this.scrub = store.scrub
     this.#reserve = new Reserve(store.reservePath)
   }
 
@@ -58,7 +64,6 @@ export class DiskJournal implements JournalStorage {
       await this.idle()
       let end = store.snapshot()?.values?.end ?? 0
       for (const chunk of store.hasValuesFormat() ? store.unfinishedChunks() : []) {
-        this.checkValuesOf(chunk)
         for (const { address, length } of gapsOf(chunk)) end = Math.max(end, address + length)
       }
       await this.#values.restart(end)
@@ -76,6 +81,7 @@ export class DiskJournal implements JournalStorage {
 
   async execute(request: JournalRequest): Promise<Uint8Array | undefined> {
     if ('id' in request) return this.#blocks.execute(request)
+    if (isScrubRequest(request)) return this.#store.scrub.execute(request)
     if (request.op === 'releaseReserve') return void this.#reserve.release()
     this.#scheduleUpkeep()
     await this.#values.execute(request).catch(async (error: Error) => {
@@ -134,10 +140,10 @@ export class DiskJournal implements JournalStorage {
     if (this.#host !== undefined) this.#reserve.makeRoom(this.#reserve.bytes, this.#host.space())
   }
 
-  /** Throws a StartupError if a file is missing or too short for a value that this chunk names. No value is read. */
-  checkValuesOf(chunk: Uint8Array): void {
-    const missing = gapsOf(chunk).find((value) => !this.#values.has(value))
-    if (missing !== undefined) throw damaged(this.#values.dir, `the value at byte ${missing.address} is missing`)
+  /** Reports the files that have been deleted or truncated. */
+  async findDamage(report: (damage: FileDamage) => void): Promise<void> {
+    for (const path of await this.#blocks.findDamage()) report({ reason: `${path} was deleted or truncated` })
+    await this.valueCheck.findDamage(report)
   }
 
   /** Returns a held store whose snapshot is complete in itself. */

@@ -21,6 +21,7 @@ import { sliceLog } from './slice-log.js'
 import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
 import { headerOf, storedBytesOf, StoreImage, type StoreView } from './store-image.js'
 import { damaged, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
+import { StoreScrub } from './store-scrub.js'
 import type { StoreTables } from './store-tables.js'
 
 /** The maximum number of unreferenced snapshot chunks that one transaction removes. */
@@ -62,6 +63,7 @@ export class DiskStore implements ReplicaStorage {
   readonly tables: StoreTables
   readonly #files: SegmentFiles
   readonly journal: DiskJournal
+  readonly scrub: StoreScrub
   readonly #release: () => void
   #segments!: SegmentLog
   /** The store's state, including the lmdb writes that are queued or in flight. */
@@ -98,7 +100,22 @@ export class DiskStore implements ReplicaStorage {
   private constructor(lmdb: ShrinkableLmdb, tables: StoreTables, files: SegmentFiles, release: () => void) {
     this.#lmdb = lmdb
     this.#files = files
+    this.scrub = new StoreScrub({
+      tables,
+      journal: () => this.journal,
+      log: () => this.#segments,
+      readTables: async (read) => {
+        if (lmdb.replacing !== undefined) await lmdb.replacing
+        return this.#closing || this.#failure !== undefined ? undefined : read(this.#durable)
+      },
+      rewriteMetadata: () =>
+        lmdb.commit(
+          () => this.#failure === undefined && this.#image.putAgain(),
+          () => undefined,
+        ),
+    })
     this.journal = new DiskJournal(dirname(tables.path), {
+      scrub: this.scrub,
       snapshot: () => headerOf(this.#durable),
       hold: () => (this.#holds > 0 || this.#closing ? undefined : this.#holdStored()),
       unfinishedChunks: () => this.#image.unfinishedChunks(),
@@ -262,6 +279,7 @@ export class DiskStore implements ReplicaStorage {
     this.#closing = true
     // A failure has been reported to onFailed. The files are closed anyway.
     await this.#markEnd().catch(() => undefined)
+    await this.scrub.close()
     await this.#segments.close()
     await this.journal.close()
     await this.#lmdb.close()
@@ -273,6 +291,7 @@ export class DiskStore implements ReplicaStorage {
     this.onFailed = () => undefined
     // No queued write is started any more.
     this.fail(`the store ${this.path} is no longer in use`)
+    await this.scrub.close()
     await this.#segments.close()
     await this.journal.close()
     await this.#lmdb.close()

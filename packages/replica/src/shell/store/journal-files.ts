@@ -3,13 +3,14 @@
 // structure of their own, because the snapshot holds the boundaries and the checksums of the blocks. A packed
 // block (V1) is followed by a hole up to its original length, so the files may be sparse.
 import { closeSync, existsSync, openSync, read, readdirSync, statSync } from 'node:fs'
-import { link, mkdir, open, rename, rm, writeFile, type FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
+import { link, mkdir, open, rename, rm, stat, writeFile, type FileHandle } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
 import { contiguousStart } from '../../core/storage/journal-content.js'
 import type { Position } from '../../core/journal/record.js'
 import type { BlockRequest } from '../../core/journal/requests.js'
+import { namesIn } from '../values/file-check.js'
 import { gather, readBlocks } from './journal-reads.js'
 import { writeAll } from './write-all.js'
 
@@ -17,6 +18,8 @@ import { writeAll } from './write-all.js'
 export const JOURNAL_DIR = 'journal'
 
 const FILE_BYTES = 16 * 1024 * 1024
+/** One search for truncated files measures this many, in turn. */
+const MEASURED_FILES = 16
 const PAGE_BYTES = 4_096
 const NAME = /^([0-9a-f]{8})-(\d{16})\.journal$/
 /** The name of a file that fills a gap, until it is complete. */
@@ -31,6 +34,8 @@ interface JournalFile {
   holeBytes?: number | undefined
   /** Whether the file is shorter than `length` for now. It is extended before it is synced. */
   endsInHole?: boolean
+  /** The file's size while it ends in a hole. */
+  writtenBytes?: number
 }
 
 /** Adjacent bytes. */
@@ -70,6 +75,7 @@ export class JournalFiles {
   #batch: Batch | undefined
   #isDirectoryDurable = true
   #isClosed = false
+  #nextMeasured = 0
 
   constructor(dir: string) {
     this.#dir = dir
@@ -108,6 +114,29 @@ export class JournalFiles {
       else if (request.op === 'keep') await this.#remove((file) => file.id !== request.id)
       else await this.#remove((file) => file.id === request.id && file.at + file.length <= request.below)
       return undefined
+    })
+  }
+
+  /** Returns the paths of the files that somebody has deleted or truncated. What they lack counts as a gap from now on. */
+  findDamage(): Promise<string[]> {
+    return this.#queued(async () => {
+      const files = this.#files
+      if (files.length === 0) return []
+      const names = await namesIn(this.#dir)
+      const damaged = files.filter((file) => !names.has(basename(this.#pathOf(file))))
+      await this.#remove((file) => damaged.includes(file))
+      const first = this.#nextMeasured < this.#files.length ? this.#nextMeasured : 0
+      this.#nextMeasured = first + MEASURED_FILES
+      const measured = this.#files.slice(first, this.#nextMeasured)
+      const stats = await Promise.all(measured.map((file) => stat(this.#pathOf(file))))
+      for (const [i, file] of measured.entries()) {
+        const { size } = stats[i]!
+        if (size >= (file.endsInHole === true ? file.writtenBytes! : file.length)) continue
+        damaged.push(file)
+        file.length = size
+        file.endsInHole = false
+      }
+      return damaged.map((file) => this.#pathOf(file))
     })
   }
 
@@ -212,6 +241,7 @@ export class JournalFiles {
     for (const result of await Promise.allSettled(calls)) if (result.status === 'rejected') throw result.reason
     file.length = end - file.at
     file.endsInHole = writes.at(-1)!.end < end
+    file.writtenBytes = writes.at(-1)!.end - file.at
     const usedBytes = writes.reduce((sum, write) => sum + write.end - write.at + PAGE_BYTES, 0)
     file.holeBytes = (file.holeBytes ?? 0) + Math.max(0, end - at - usedBytes)
   }

@@ -86,7 +86,10 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
       refuseForeign(tables, dataDir, identity)
       const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId)
       store = await Promise.race([DiskStore.open(lmdb, tables, files, () => lock.release()), failed])
-      lock.watchFiles(() => [lmdb.file, ...store!.logFiles])
+      lock.watchFiles(
+        () => [lmdb.file, ...store!.logFiles],
+        () => void store!.scrub.look(),
+      )
       return store
     } catch (error) {
       await lmdb.close()

@@ -52,7 +52,7 @@ async function recoverSnapshot(
     const piece = verifyChecksum(sealed)
     if (piece === undefined)
       throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is damaged (its checksum does not match)`)
-    journal.checkValuesOf(piece)
+    journal.valueCheck.expectValuesOf(piece)
     sink.snapshotChunk(header, chunk, piece)
     bytes += piece.length
     if (monotonicMs() < sliceEnd) continue

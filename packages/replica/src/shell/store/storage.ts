@@ -3,6 +3,7 @@ import type { Index } from '@coppice/protocol'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
 import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.js'
+import type { FileDamage, ScrubProgress } from '../../core/journal/scrub-ports.js'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
 import type { LostValue } from '../backup/blocks.js'
 
@@ -35,6 +36,21 @@ export interface JournalStorage {
   start(): Promise<Position>
   /** Without it, all values stay in memory. */
   readonly values?: ValueStorage
+  /** Without it, the store is not scrubbed. */
+  readonly scrub?: ScrubStorage
+}
+
+/** @internal The part of a store that executes the requests of the scrub. */
+export interface ScrubStorage {
+  /** Begins to watch the files, and resolves to the saved progress. */
+  attach(host: ScrubHost): Promise<ScrubProgress>
+}
+
+/** @internal What the scrub needs from the replica. */
+export interface ScrubHost {
+  /** Returns false if no core runs, and is then called again later. */
+  onDamaged(damage: FileDamage): boolean
+  readonly warn: (message: string) => void
 }
 
 /** @internal The value files of a replica. */

@@ -131,6 +131,20 @@ export class StoreImage implements StoreView {
     putMark(this.#tables, 'log', log)
   }
 
+  /** Replaces all stored metadata with the copy in memory. Must be called inside a commit. */
+  putAgain(): void {
+    const tables = this.#tables
+    putMark(tables, 'format', { kind: STORE_KIND, format: this.format })
+    putMark(tables, 'meta', this.meta)
+    putMark(tables, 'manifest', this.manifest)
+    putMark(tables, 'log', this.log)
+    for (const name of ['journal', 'summaries'] as const) {
+      const bytes = this[name]
+      if (bytes === undefined) tables.marks.remove(name)
+      else putJournalMark(tables, name, this.manifest.snapshot!.header.snapshotId, bytes)
+    }
+  }
+
   view(): StoreView {
     return { meta: this.meta, manifest: this.manifest, journal: this.journal, summaries: this.summaries }
   }

@@ -8,6 +8,7 @@ import { mkdir, open, readdir, rename, rm, type FileHandle } from 'node:fs/promi
 import { crc32 } from 'node:zlib'
 import { readU32, readU53, writeU32, writeU53 } from '@coppice/protocol'
 import { syncDirectory } from '@coppice/runtime/server'
+import { correctBit } from '../../core/journal/values/checksum.js'
 import { bytesIn } from '../../core/journal/values/packing.js'
 import { writeAll } from '../store/write-all.js'
 
@@ -45,9 +46,12 @@ export function encodeIndex(runs: readonly Run[]): Uint8Array {
 
 export class ValueFile {
   readonly name: string
-  readonly handle: FileHandle
+  /** It is replaced if the file is restored. */
+  handle: FileHandle
   readonly from: number
   size: number
+  /** Whether an append has found the file truncated, which its size no longer shows. */
+  wasCut = false
   readonly #to: number | undefined
   /** The address and the offset of each run of a compacted file. A last offset marks the end. */
   #addresses = new Float64Array(0)
@@ -71,21 +75,48 @@ export class ValueFile {
     return this.#to ?? this.from + this.size
   }
 
-  /** Reads the index of a compacted file. Returns false if it is damaged; the file then has no values. */
+  /**
+   * Reads the index of a compacted file. One flipped bit is corrected, because it would cost all values of the file.
+   * After more damage it returns false, and the file has no values.
+   */
   async loadIndex(): Promise<boolean> {
     const head = new Uint8Array(HEAD_BYTES)
     await this.handle.read(head, 0, HEAD_BYTES, 0)
-    const count = readU32(head, 4)
-    if (HEAD_BYTES + RUN_BYTES * count > this.size) return false
-    const index = new Uint8Array(HEAD_BYTES + RUN_BYTES * count)
-    await this.handle.read(index, 0, index.length, 0)
-    if (crc32(index.subarray(4)) !== readU32(index, 0)) return false
+    const stated = readU32(head, 4)
+    let index = await this.#readIndex(stated)
+    for (let bit = 0; index === undefined && bit < 32; bit++) index = await this.#readIndex((stated ^ (1 << bit)) >>> 0)
+    if (index === undefined) return false
+    const count = readU32(index, 4)
     this.#addresses = new Float64Array(count)
     this.#offsets = new Uint32Array(count + 1).fill(index.length, 0, 1)
     for (let i = 0, at = HEAD_BYTES; i < count; i++, at += RUN_BYTES) {
       this.#addresses[i] = readU53(index, at)
       this.#offsets[i + 1] = this.#offsets[i]! + readU32(index, at + 8)
     }
+    return true
+  }
+
+  /** Returns the index if it has `count` runs, and at most one flipped bit. */
+  async #readIndex(count: number): Promise<Uint8Array | undefined> {
+    if (HEAD_BYTES + RUN_BYTES * count > this.size) return undefined
+    const index = new Uint8Array(HEAD_BYTES + RUN_BYTES * count)
+    await this.handle.read(index, 0, index.length, 0)
+    const isStated = readU32(index, 4) === count
+    writeU32(index, 4, count)
+    const difference = crc32(index.subarray(4)) ^ readU32(index, 0)
+    return difference === 0 || (isStated && correctBit(index.subarray(HEAD_BYTES), difference)) ? index : undefined
+  }
+
+  /** Writes the index again if it has changed since it was loaded. Returns whether it did. */
+  async restoreIndex(): Promise<boolean> {
+    const offsets = this.#offsets
+    if (offsets[0] === 0) return false
+    const stored = new Uint8Array(offsets[0]!)
+    await this.handle.read(stored, 0, stored.length, 0)
+    if (crc32(stored.subarray(4)) === readU32(stored, 0)) return false
+    const runs = Array.from(this.#addresses, (address, i) => ({ address, length: offsets[i + 1]! - offsets[i]! }))
+    await writeAll(this.handle, [encodeIndex(runs)], 0)
+    await this.handle.datasync()
     return true
   }
 
@@ -107,6 +138,7 @@ export class ValueFile {
 
   /** Appends to the file. After a failure, `size` is unchanged, and the next call overwrites what was written. */
   async append(parts: readonly Uint8Array[]): Promise<void> {
+    if ((await this.handle.stat()).size < this.size) this.wasCut = true
     await writeAll(this.handle, parts, this.size)
     this.size += bytesIn(parts)
   }

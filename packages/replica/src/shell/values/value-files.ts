@@ -15,6 +15,8 @@ export const VALUES_DIR = 'values'
 const FILE_BYTES = 32 * 1024 * 1024
 /** The name of a compacted file until it is durable. */
 const UNFINISHED = 'compaction.tmp'
+/** The same for the copy of a deleted file. */
+const RESTORED = 'restore.tmp'
 
 export class ValueFiles implements ValueDisk {
   readonly dir: string
@@ -49,7 +51,7 @@ export class ValueFiles implements ValueDisk {
     if (names.length === 0) return
     // The name of a compacted file must be durable before its sources are removed.
     await this.#fs.syncDirectory(this.dir)
-    await this.#fs.rm(join(this.dir, UNFINISHED), { force: true })
+    for (const name of [UNFINISHED, RESTORED]) await this.#fs.rm(join(this.dir, name), { force: true })
     const found: ValueFile[] = (this.files = [])
     for (const name of names.filter(isValueFile)) {
       const file = await this.#openFile(name, name, 'r+')
@@ -75,6 +77,10 @@ export class ValueFiles implements ValueDisk {
   /** The size of the files with addresses below `end`. */
   bytesBelow(end: number): number {
     return this.files.reduce((sum, { from, size, to }) => sum + (to <= end ? size : Math.max(0, end - from)), 0)
+  }
+
+  get bytes(): number {
+    return this.bytesBelow(Infinity)
   }
 
   fileAt(address: number): ValueFile | undefined {
@@ -150,6 +156,40 @@ export class ValueFiles implements ValueDisk {
     await this.remove(sources.filter(({ name }) => name !== file.name))
   }
 
+  /** Gives a truncated file its size again, so that its remaining values can be compacted. */
+  extend(file: ValueFile): Promise<void> {
+    return this.#queued(async () => {
+      file.wasCut = false
+      await file.handle.truncate(file.size)
+    })
+  }
+
+  /** Writes a deleted file again from its open descriptor. Rejects if compaction removes it meanwhile. */
+  restore(file: ValueFile): Promise<void> {
+    return this.#queued(async () => {
+      const { handle } = file
+      await this.#makeDirectory()
+      const copy = await this.#openFile(RESTORED, file.name, 'w+')
+      try {
+        while (copy.size < file.size) {
+          const piece = new Uint8Array(Math.min(this.fileBytes / 16, file.size - copy.size))
+          await handle.read(piece, 0, piece.length, copy.size)
+          await copy.append([piece])
+        }
+        await copy.handle.datasync()
+        if (this.files.includes(file)) await this.#fs.rename(join(this.dir, RESTORED), join(this.dir, file.name))
+        if (!this.files.includes(file)) throw new Error(`${file.name} is obsolete`)
+      } catch (error) {
+        await copy.handle.close()
+        await this.#fs.rm(join(this.dir, RESTORED), { force: true })
+        throw error
+      }
+      file.handle = copy.handle
+      await handle.close()
+      await this.#syncNames()
+    })
+  }
+
   async remove(files: readonly ValueFile[]): Promise<void> {
     const removed = new Set(files)
     this.files = this.files.filter((file) => !removed.has(file))
@@ -180,10 +220,7 @@ export class ValueFiles implements ValueDisk {
   async #append(address: number, parts: readonly Uint8Array[]): Promise<void> {
     assert(address === this.end, 'values are appended at the end of the files')
     if (this.current === undefined) {
-      // The parent is not created, because a data directory that was deleted must not come back.
-      await this.#fs.mkdir(this.dir, 0o700).catch((error: NodeJS.ErrnoException) => {
-        if (error.code !== 'EEXIST') throw error
-      })
+      await this.#makeDirectory()
       this.current = await this.#openFile(nameOf(address), nameOf(address), 'w+')
       this.files = [...this.files, this.current]
       this.#isDirectoryDurable = false
@@ -202,9 +239,19 @@ export class ValueFiles implements ValueDisk {
     const error = await this.#retired
     if (error !== undefined) throw error
     await this.current?.handle.datasync()
-    if (this.#isDirectoryDurable) return
+    if (!this.#isDirectoryDurable) await this.#syncNames()
+  }
+
+  async #syncNames(): Promise<void> {
     for (const dir of [this.dir, dirname(this.dir)]) await retryWhileOutOfFiles(() => this.#fs.syncDirectory(dir))
     this.#isDirectoryDurable = true
+  }
+
+  /** The parent is not created, because a data directory that was deleted must not come back. */
+  async #makeDirectory(): Promise<void> {
+    await this.#fs.mkdir(this.dir, 0o700).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'EEXIST') throw error
+    })
   }
 
   async #openFile(entry: string, name: string, flags: 'r+' | 'w+'): Promise<ValueFile> {

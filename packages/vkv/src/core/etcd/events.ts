@@ -113,11 +113,17 @@ export function writeEvents(store: KeyStore, searches: Searches, query: EventsQu
     const isWanted = !(isPut ? query.noPut : query.noDelete) && spanContains(span, b, keyStart, keyEnd)
     if (isWanted && !isReserved(b, keyStart, keyEnd)) {
       const key = b.subarray(keyStart, keyEnd)
-      const after = isPut ? keyAfter(b, undoAt, key, b.subarray(keyEnd, end), found) : undefined
+      const hole = journal.holeBefore(b, end)
+      const value = hole
+        ? journal.values!.job.read({ ...hole, key: key.slice(), version: found })
+        : b.subarray(keyEnd, end)
+      const after = isPut ? keyAfter(b, undoAt, key, value, found) : undefined
       const replaced = query.prevKv && state.previous(b, undoAt, start, StoredValue.before(journal, b, undoAt, start))
       const before = replaced ? stateBefore(searches, replaced, key, found, after) : null
       if (before === undefined) return false
-      const previous = before === null ? undefined : pastKeyValue(before, key)
+      // V7: a previous value that is lost is left out, as a compacted one is.
+      const isLost = before?.stored !== undefined && journal.values!.lostInHistory.has(before.stored.reference.address)
+      const previous = before === null || isLost ? undefined : pastKeyValue(before, key)
       out.u8((isPut ? 0 : EVENT_DELETE) | (previous === undefined ? 0 : EVENT_HAS_PREVIOUS))
       writeKeyValue(out, after ?? deleted(key, found + offset))
       if (previous !== undefined) writeKeyValue(out, previous)

@@ -46,3 +46,20 @@ export function crcWithGaps(
   }
   return joinCrcs(crc, crc32(bytes, from, length), length - from)
 }
+
+/**
+ * Corrects one flipped bit in the last bytes of a message. `difference` is its actual CRC xor the stored one. Returns
+ * false if no single bit of these bytes or of the stored CRC explains it.
+ */
+export function correctBit(bytes: Uint8Array, difference: number): boolean {
+  if ((difference & (difference - 1)) === 0) return true
+  let effect = POLYNOMIAL
+  for (let bit = 8 * bytes.length - 1; bit >= 0; bit--) {
+    if (effect === difference) {
+      bytes[bit >>> 3]! ^= 1 << (bit & 7)
+      return true
+    }
+    effect = (effect >>> 1) ^ (POLYNOMIAL & -(effect & 1))
+  }
+  return false
+}

@@ -1,5 +1,6 @@
 // The packed form of a journal block or a snapshot chunk (PROTOCOL 7 V1): its bytes without the large values, which are
-// in the value files. Unpacking restores the original bytes, so the packed form never leaves a replica.
+// in the value files. Unpacking restores the original bytes, so the packed form leaves a replica only for a
+// value that is lost (V7).
 //
 //   u32 0xffffffff · u32 n · u32 m · n × gap · the m remaining bytes
 //   gap: u32 offset in the original bytes · u32 length · u32 CRC · u53 address

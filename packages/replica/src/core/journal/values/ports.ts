@@ -32,6 +32,8 @@ export type SendRequest = (request: ValueRequest, then: (error: string | undefin
 export interface ValueDisk {
   /** The address at which a new core appends. */
   readonly end: number
+  /** The size of the files. */
+  readonly bytes?: number
   /** The total time for which slow reads have blocked the event loop. */
   readonly blockedMs?: number
   /** Like `readValues`, for one value. Unless `mayWait` is set, it may decline a read that could be slow, and return false. */

@@ -31,6 +31,8 @@ export class ValueStore {
   freeDiskBytes = Infinity
   /** The addresses of the state's damaged values that no other server could supply. */
   readonly lost = new Set<number>()
+  /** The same for the values of the journal's blocks that readers have needed. */
+  readonly lostInHistory = new Set<number>()
   /** The requests that the host has yet to receive, and the listener for new ones. */
   readonly requests: Parameters<SendRequest>[] = []
   onRequest: (() => void) | undefined

@@ -1,4 +1,4 @@
-// Answers the requests of clients that reveal nothing about the state machine's data: the status, the configuration, the
+// Answers the requests of clients that any valid token may make: the status, the configuration, the
 // time and the state's hash.
 import { NO_STATUS } from '@coppice/protocol'
 import type { ClientToReplica, ConnectionId, Millis } from '@coppice/protocol'
@@ -36,7 +36,11 @@ function answerRequest(s: Needs, parts: Parts, connection: ConnectionId, m: Cont
   switch (m.kind) {
     case 'status':
       return parts.statusLease.whenHeld(() =>
-        s.step.reply(connection, { kind: 'statusAnswer', requestId: m.requestId, status: statusOf(s, parts) }),
+        s.step.reply(connection, {
+          kind: 'statusAnswer',
+          requestId: m.requestId,
+          status: statusOf(s, parts, mayNameKeys(s, connection)),
+        }),
       )
     case 'getConfig': {
       // A clerk asks a replica for the configuration when all config servers that it knows are gone. This replica
@@ -48,8 +52,21 @@ function answerRequest(s: Needs, parts: Parts, connection: ConnectionId, m: Cont
     case 'time':
       return sendTime(s, parts, connection, m.requestId)
     case 'hash':
-      return parts.hash.onAsk(connection, m)
+      return parts.hash.onAsk(
+        connection,
+        m,
+        m.scrubSince === undefined ? undefined : parts.scrub.report(m.scrubSince, mayNameKeys(s, connection)),
+      )
   }
+}
+
+/** Only a caller who may read every key learns which keys are damaged. */
+function mayNameKeys(s: Needs, connection: ConnectionId): boolean {
+  const { lost, job } = s.recovered.changes.values ?? {}
+  if (s.state.stateless || (!lost?.size && job?.stuckOn === undefined)) return false
+  const { refusal, allowed } = s.access.permitOf(connection)
+  if (refusal !== undefined) return false
+  return allowed === undefined || (allowed.read && allowed.prefixes.length === 0 && allowed.ranges === undefined)
 }
 
 /**

@@ -11,7 +11,10 @@ import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
 import type { BlockFetcher } from './block-fetcher.js'
 
-type Needs = Pick<Services, 'bytes' | 'commits' | 'due' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'>
+type Needs = Pick<
+  Services,
+  'bytes' | 'commits' | 'counts' | 'due' | 'options' | 'recovered' | 'role' | 'scheduler' | 'step'
+>
 
 /** Consecutive blocks that are verified, and stored together if any of them had to be fetched. */
 interface Span {
@@ -59,6 +62,10 @@ export class Backfill implements Task {
     return this.#nextAt
   }
 
+  get isRepairing(): boolean {
+    return this.#isRepair && this.isActive
+  }
+
   /** Describes the progress of a long copy or repair. */
   get progress(): string | undefined {
     const { recovered, step } = this.#s
@@ -84,10 +91,18 @@ export class Backfill implements Task {
     journalIo.reader.read(journal.id!, [block], ({ bytes }) => {
       if (bytes !== undefined && this.#s.bytes.crc32(bytes, 0, length) === crc) return this.#add(span, block, bytes)
       this.#fetcher.fetch(block, false, (copy) => {
+        if (copy === undefined && block.lacksValues === true) return this.#skip(span, block)
         span.fetchedBytes += copy?.length ?? 0
+        if (copy !== undefined && this.#isRepair) this.#s.counts.repairs.history++
         this.#add(span, block, copy)
       })
     })
+  }
+
+  /** V7: a block that only lacks lost values is kept as it is. It gets a span of its own, which stores nothing. */
+  #skip(span: Span, block: Block): void {
+    if (span.blocks.length === 0) span.at = block.at
+    this.#store(span)
   }
 
   #add(span: Span, block: Block, bytes: Uint8Array | undefined): void {

@@ -4,6 +4,8 @@
 import { assert, backoffMs, CHUNK_BYTES } from '@coppice/protocol'
 import type { Millis, NodeId, SnapshotChunkMessage } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
+import type { Gap } from '../../journal/values/packing.js'
+import type { NamedValue } from '../../journal/values/ports.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
@@ -19,8 +21,15 @@ type OnBlock = (bytes: Uint8Array | undefined) => void
 /** A block, or the value that `key` has had since the entry `firstIndex`. */
 type Wanted = Block | (Pick<Block, 'firstIndex' | 'length' | 'crc'> & { readonly key: string })
 
+/** Work that a failover may depend on waits only for `responsive` servers, because the silent one may be dead. */
+export type WaitsFor = 'allMembers' | 'responsive'
+
+/** For each value, its verified bytes, or undefined if no server supplies it. */
+export type Copies = readonly (Uint8Array | undefined)[]
+
 interface Request {
   readonly block: Wanted
+  readonly waitsFor: WaitsFor
   readonly waiters: OnBlock[]
   /** The servers that have no intact copy. */
   readonly refusers: Set<NodeId>
@@ -40,7 +49,7 @@ interface Request {
 
 export class BlockFetcher implements Task {
   readonly #s: Needs
-  /** In the order of arrival. The first few are in flight. */
+  /** In the order of arrival. The first few of each `waitsFor` are in flight. */
   #requests: Request[] = []
   #token = 0
   /** The server that sent the last chunk, and how long that took. A slow link must not be taken for silence. */
@@ -51,17 +60,49 @@ export class BlockFetcher implements Task {
   }
 
   /** Calls `then` after it has returned. Unless a reader waits for the block, silent servers are asked for ever. */
-  fetch(block: Wanted, isNeeded: boolean, then: OnBlock): void {
+  fetch(block: Wanted, isNeeded: boolean, then: OnBlock, waitsFor: WaitsFor = 'allMembers'): void {
     const { now } = this.#s.step
     let request = this.#requests.find((each) => each.block === block)
     if (request === undefined) {
       const times = { askedAt: now, silences: 0, retryAt: now, neededSince: Infinity }
-      request = { block, waiters: [], refusers: new Set(), senders: [], bytes: undefined, token: 0, ...times }
+      request = { block, waitsFor, waiters: [], refusers: new Set(), senders: [], bytes: undefined, token: 0, ...times }
       this.#requests.push(request)
     }
     request.waiters.push(then)
     if (isNeeded) Object.assign(request, { neededSince: now, silences: 0, retryAt: now })
     this.#s.scheduler.activate(this)
+  }
+
+  fetchValues(values: readonly NamedValue[], waitsFor: WaitsFor, then: (copies: Copies) => void): void {
+    const copies: (Uint8Array | undefined)[] = []
+    let unanswered = values.length
+    if (unanswered === 0) return then(copies)
+    for (const [i, { key, version, length, crc }] of values.entries()) {
+      const onCopy: OnBlock = (copy) => {
+        copies[i] = copy
+        unanswered--
+        if (unanswered === 0) then(copies)
+      }
+      this.fetch(
+        { key: this.#s.bytes.latin1(key, 0, key.length), firstIndex: version, length, crc },
+        true,
+        onCopy,
+        waitsFor,
+      )
+    }
+  }
+
+  /** Fills gaps with copies. `then` receives those that no server has supplied, and may be called at once. */
+  fill<G extends Gap & NamedValue>(
+    into: Uint8Array,
+    gaps: readonly G[],
+    waitsFor: WaitsFor,
+    then: (missing: G[]) => void,
+  ): void {
+    this.fetchValues(gaps, waitsFor, (copies) => {
+      for (const [i, copy] of copies.entries()) if (copy !== undefined) into.set(copy, gaps[i]!.at)
+      then(gaps.filter((_, i) => copies[i] === undefined))
+    })
   }
 
   onChunk(from: NodeId, m: SnapshotChunkMessage): void {
@@ -123,12 +164,16 @@ export class BlockFetcher implements Task {
   }
 
   get #inFlight(): readonly Request[] {
-    return this.#s.role.reloading ? [] : this.#requests.slice(0, HISTORY.maxFetches)
+    if (this.#s.role.reloading) return []
+    const firstOf = (kind: WaitsFor): Request[] =>
+      this.#requests.filter(({ waitsFor }) => waitsFor === kind).slice(0, HISTORY.maxFetches)
+    return [...firstOf('responsive'), ...firstOf('allMembers')]
   }
 
   /** No block is given up while a member is silent, because this replica may be the one that is cut off. */
-  #deadlineOf({ neededSince, refusers }: Request): Millis {
+  #deadlineOf({ neededSince, refusers, waitsFor }: Request): Millis {
     const { options, role } = this.#s
+    if (waitsFor === 'responsive') return neededSince + HISTORY.responsiveMs + 2 * this.#last.ms
     if (role.configuration?.members.every((id) => id === options.id || refusers.has(id)) !== true) return Infinity
     return neededSince + HISTORY.patienceMs + 2 * this.#last.ms
   }

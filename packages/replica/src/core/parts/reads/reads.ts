@@ -510,7 +510,8 @@ export class Reads implements Task {
   /** The client tries again until the repair has found a copy, or has shown that there is none. */
   #refuseDamaged(connection: ConnectionId, readId: number, damaged: readonly NamedValue[]): void {
     const s = this.#s
-    const lost = damaged.find(({ address }) => s.recovered.changes.values!.lost.has(address))
+    const values = s.recovered.changes.values!
+    const lost = damaged.find(({ address }) => values.lost.has(address) || values.lostInHistory.has(address))
     if (lost === undefined) return this.#refuseSome(connection, readId, [0], 'retry')
     s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', lostValueRefusal(lost, s.bytes)))
   }

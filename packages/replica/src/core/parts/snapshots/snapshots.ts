@@ -17,6 +17,7 @@ type Needs = Pick<
   Services,
   | 'activity'
   | 'bytes'
+  | 'counts'
   | 'disk'
   | 'due'
   | 'log'
@@ -67,6 +68,8 @@ interface Running {
 type SnapshotChunk = Extract<DiskWrite, { kind: 'snapshotChunk' }>
 
 export class Snapshots implements Task {
+  /** The part of the store that is damaged until the next snapshot is committed. `log` includes the snapshot. */
+  damagedPart: 'log' | 'snapshot' | undefined
   readonly #s: Needs
   readonly #replication: Replication
   #running: Running | undefined
@@ -79,6 +82,8 @@ export class Snapshots implements Task {
   #isFinalDue = false
   /** Whether the committed snapshot should be replaced promptly, because values have other addresses now. */
   #isOutdated = false
+  /** Whether the commit of such a replacement is being written. */
+  #isStoringReplacement = false
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
@@ -98,6 +103,18 @@ export class Snapshots implements Task {
   replace(): void {
     this.discard('it may name a damaged value')
     this.#isOutdated = true
+  }
+
+  /** V6: the state in memory replaces a damaged snapshot. It also replaces all records of a damaged log. */
+  replaceDamaged(part: 'log' | 'snapshot'): void {
+    if (part === 'log') this.discard('it would not replace all damaged log records')
+    if (this.damagedPart !== 'log') this.damagedPart = part
+    this.#isOutdated = true
+  }
+
+  /** Whether a snapshot that was asked for is under way. */
+  get isReplacing(): boolean {
+    return this.#isStoringReplacement || (this.#isOutdated && this.#mayBegin)
   }
 
   /** A snapshot that holds many values which are now in the value files is replaced, so that a restart is quick. */
@@ -346,7 +363,10 @@ export class Snapshots implements Task {
     // The condition is checked again whenever the commit index advances.
     if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
     this.#running = undefined
+    this.#isStoringReplacement ||= this.#isOutdated
     this.#isOutdated = false
+    const { damagedPart } = this
+    this.damagedPart = undefined
     const { snapshotId, index, lineage, chunks, version } = run
     const { totalBytes } = run.image
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }
@@ -356,8 +376,13 @@ export class Snapshots implements Task {
     // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
     const { sealed, configuration, meta } = s.role
     const isRetained = sealed && (configuration?.epoch ?? 0) <= meta.epoch
-    const cut = isRetained ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
-    const onStored = (): void => void (s.versions.ofSnapshot = version)
+    const usualCut = isRetained ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
+    const cut = damagedPart === 'log' ? index : usualCut
+    const onStored = (): void => {
+      s.versions.ofSnapshot = version
+      this.#isStoringReplacement = false
+      if (damagedPart !== undefined) s.counts.repairs.store++
+    }
     if (cut > s.log.base) {
       // The old entries remain available for transfers until the snapshot that replaces them is durable.
       s.disk.write(

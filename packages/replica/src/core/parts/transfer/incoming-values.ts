@@ -1,10 +1,12 @@
 // Writes the large values of a snapshot that is being fetched to the value files (PROTOCOL 7 V2).
+import { DecodeError } from '@coppice/protocol'
+import { isPacked } from '../../journal/values/packing.js'
 import type { ValueMark } from '../../journal/values/ports.js'
 import type { Services } from '../../services/services.js'
-import { ChunkPacker } from '../../storage/snapshot/chunk-packer.js'
+import { ChunkPacker, NEEDS_VALUE_FILES } from '../../storage/snapshot/chunk-packer.js'
 import { VALUES } from '../../tuning.js'
 
-type Needs = Pick<Services, 'log' | 'recovered' | 'rules' | 'step'>
+type Needs = Pick<Services, 'log' | 'options' | 'recovered' | 'rules' | 'step'>
 
 export class IncomingValues {
   readonly #s: Needs
@@ -21,9 +23,14 @@ export class IncomingValues {
 
   /** Returns the chunk as this replica stores it. Throws a DecodeError if it is malformed. */
   pack(chunk: Uint8Array, totalBytes: number): Uint8Array {
+    if (this.#packer === undefined && isPacked(chunk)) throw new DecodeError(NEEDS_VALUE_FILES)
     if (this.#packer === undefined) return chunk
     const packed = this.#packer.pack(chunk, totalBytes, 2 * this.#s.log.snapshotBytes)
     this.#s.recovered.changes.values!.incoming = { bytes: this.#bytes, until: Infinity }
+    // V7: the next core looks for the missing values as soon as it starts.
+    const damaged = this.#packer.missing
+    if (damaged !== undefined && this.#s.options.scrub !== undefined)
+      this.#s.recovered.journalIo.request({ op: 'saveScrub', progress: { damaged } })
     return packed
   }
 
@@ -31,8 +38,8 @@ export class IncomingValues {
    * Calls `write` for a chunk once its values are durable, because a restart continues with the stored chunks. A packed
    * chunk is small, so it counts as `written` at once, and many share a sync.
    */
-  store(isPacked: boolean, write: (written: () => void) => void, written: () => void): void {
-    const isEarly = this.#unsynced++ < VALUES.maxUnsyncedChunks && isPacked
+  store(isSmall: boolean, write: (written: () => void) => void, written: () => void): void {
+    const isEarly = this.#unsynced++ < VALUES.maxUnsyncedChunks && isSmall
     this.sync(() =>
       write(() => {
         this.#unsynced--

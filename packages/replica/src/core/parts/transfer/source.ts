@@ -12,9 +12,11 @@ import {
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
 import type { ReplicaInput, SnapshotHeader } from '../../io.js'
 import { decodeMark, markFrom, storedEnd } from '../../journal/mark.js'
-import { isPacked, unpackChunk, type Gap } from '../../journal/values/packing.js'
+import { isPacked } from '../../journal/values/packing.js'
+import type { BlockFetcher } from '../history/block-fetcher.js'
 import type { CopyPace } from './copy-pace.js'
 import { journalOffer, portableOffer, type Offer } from './offer.js'
+import { withValues } from './outgoing-values.js'
 import { sendProbes } from '../health/timing.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY, TRANSFER } from '../../tuning.js'
@@ -29,6 +31,7 @@ type Needs = Pick<
   | 'recovered'
   | 'retention'
   | 'role'
+  | 'rules'
   | 'state'
   | 'step'
   | 'supervision'
@@ -46,6 +49,7 @@ interface Question {
   readonly token: number
   readonly limit: Index
   readonly isStandby?: boolean
+  readonly wireVersion?: number
   /** The offer that a chunk belongs to, or for a first chunk, the kind of offer that the peer can use. */
   readonly offer?: Offer | OfferKind
 }
@@ -67,6 +71,7 @@ const MAX_REMEMBERED = 2 * TRANSFER.maxChunks
 export class TransferSource {
   readonly #s: Needs
   readonly #pace: CopyPace
+  readonly #fetcher: BlockFetcher
   readonly #questions = new Map<number, Question>()
   /** The newest requests of each peer. */
   readonly #asked = new Map<NodeId, Map<number, Asked>>()
@@ -74,9 +79,10 @@ export class TransferSource {
   readonly #offers = new Map<string, Offer>()
   #token = 0
 
-  constructor(s: Needs, pace: CopyPace) {
+  constructor(s: Needs, pace: CopyPace, fetcher: BlockFetcher) {
     this.#s = s
     this.#pace = pace
+    this.#fetcher = fetcher
   }
 
   onFetchLog(from: Sender, m: FetchLog): void {
@@ -124,7 +130,14 @@ export class TransferSource {
     const offer = this.#offers.get(m.snapshotId)
     const blocks = from.version >= BACKFILL_PROTOCOL ? 'newest' : 'whole'
     const kind = m.snapshotId !== '' ? {} : ({ offer: m.journal === true ? blocks : 'portable' } as const)
-    const token = this.#ask({ peer: from.id, token: m.token, limit: 0, ...kind, ...(offer && { offer }) })
+    const token = this.#ask({
+      peer: from.id,
+      token: m.token,
+      limit: 0,
+      wireVersion: from.version,
+      ...kind,
+      ...(offer && { offer }),
+    })
     if (token === 0) return
     if (offer !== undefined && m.chunk >= offer.stored.chunks) return this.#readHistory(token, offer, m.chunk)
     const snapshotId = offer?.stored.snapshotId ?? m.snapshotId
@@ -152,7 +165,9 @@ export class TransferSource {
   #offer(stored: SnapshotHeader, kind: OfferKind): Offer | undefined {
     const { recovered, bytes } = this.#s
     if (stored.journal === undefined || recovered.changes.id === undefined) return undefined
-    const { start, intactFrom } = recovered.changes
+    const { start, blocks } = recovered.changes
+    const lacking = blocks.findLast(({ lacksValues }) => lacksValues)
+    const intactFrom = Math.max(recovered.changes.intactFrom, lacking === undefined ? 0 : lacking.at + lacking.length)
     // H2: a peer that fetches the older blocks later need not find them here.
     const mark = markFrom(decodeMark(stored.journal), kind === 'newest' ? start : Math.max(start, intactFrom))
     if (kind === 'portable') return portableOffer(stored, mark, bytes)
@@ -183,16 +198,13 @@ export class TransferSource {
   }
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
-    if (input.bytes !== undefined && isPacked(input.bytes)) {
-      const values = this.#s.recovered.changes.values!
-      const { bytes, gaps } = unpackChunk(input.bytes)
-      const offer = this.#questions.get(input.token)?.offer
-      const then = (damaged: readonly Gap[]): void => {
-        damaged.forEach(values.suspect)
-        this.onSnapshotRead({ ...input, bytes: damaged.length === 0 ? bytes : undefined })
-      }
-      return values.fill(bytes, gaps, then, { scan: typeof offer === 'object' ? offer.header : undefined })
-    }
+    if (input.bytes === undefined || !isPacked(input.bytes)) return this.#answerChunk(input)
+    const { offer, wireVersion = 0 } = this.#questions.get(input.token) ?? {}
+    const recipient = { wireVersion, scan: typeof offer === 'object' ? offer.header : undefined }
+    withValues(this.#s, this.#fetcher, input.bytes, recipient, (bytes) => this.#answerChunk({ ...input, bytes }))
+  }
+
+  #answerChunk(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
     const q = this.#take(input.token)
     if (q === undefined) return
     const { header, chunk, bytes } = input

@@ -33,7 +33,8 @@ interface Group extends Pick<Watch, 'exact' | 'probe' | 'view'> {
 /** One message for each of these watches. */
 interface Delivery {
   readonly watches: ReadonlySet<Watch>
-  readonly changes: Ops
+  /** A number is the index of the watches' next change, whose value is lost (V7). */
+  readonly changes: Ops | Index
 }
 
 /** A change is encoded and copied into the batches without a pause, so all scans share this buffer. */
@@ -109,6 +110,7 @@ export class Scan {
     const deliveries: Delivery[] = []
     const [from, limit] = [this.at - block.at, Math.min(block.length, to - block.at)]
     const common = this.#commonPrefix()
+    const holes = block.lacksValues === true ? block.stored?.holes : undefined
     let isFull = false
     let name = ''
     let groups: Group[] = []
@@ -128,6 +130,14 @@ export class Scan {
       if (name.length !== 1 + topicEnd - topicAt || differs(name, stream, b, topicAt, topicEnd)) {
         name = String.fromCharCode(stream) + this.#bytes.latin1(b, topicAt, topicEnd)
         groups = this.#groupsOf(name)
+      }
+      if (holes?.some(({ at, length }) => at + length === end) === true) {
+        // The earlier changes are sent first.
+        if (touched.length + deliveries.length > 0) return false
+        for (const { view, watches } of groups)
+          if (view === undefined || view(b, start) !== undefined) deliveries.push({ watches, changes: index })
+        isFull = true
+        return true
       }
       const forms: Encoded[] = []
       scratch.reset()

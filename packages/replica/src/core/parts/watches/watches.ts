@@ -320,6 +320,10 @@ export class Watches implements Task {
     const deliveries = scan.read(this.#log.blockAt(from), to, this.#s.role.commitIndex, this.#meter)
     const next = this.#indexAt(scan.at)
     for (const { watches, changes } of deliveries) {
+      if (typeof changes === 'number') {
+        for (const watch of watches) this.#end(watch, 'compacted', changes + 1)
+        continue
+      }
       for (const watch of watches) {
         if (scan === this.#live) this.#announceEndOf(next, watch)
         if (this.#maySend(watch)) this.#send(watch, changes, next, scan.at, scan === this.#live ? watches.size : 1)

@@ -1,7 +1,15 @@
 // Compares the states of all members at one index (I9). The primary chooses an index at the end of a record, and
 // announces that index before it sends any later entry. Each member hashes its state at that index, in slices, while it
 // keeps serving.
-import type { ClientToReplica, ConnectionId, Epoch, Index, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
+import type {
+  ClientToReplica,
+  ConnectionId,
+  Epoch,
+  Index,
+  ReplicaToReplicaControl,
+  ScrubReport,
+  Sender,
+} from '@coppice/protocol'
 import { hashOfTokens } from '../../state/tokens/token-image.js'
 import type { Replication } from './replication.js'
 import type { Services } from '../../services/services.js'
@@ -44,11 +52,11 @@ export class StateHash {
     this.#replication = replication
   }
 
-  onAsk(connection: ConnectionId, m: HashRequest): void {
+  onAsk(connection: ConnectionId, m: HashRequest, scrub?: ScrubReport): void {
     const s = this.#s
     const { requestId } = m
     const answer = (index: Index, state: 'running' | 'done' | 'missed' | 'notPrimary', hash = ''): void =>
-      s.step.reply(connection, { kind: 'hashAnswer', requestId, index, state, hash })
+      s.step.reply(connection, { kind: 'hashAnswer', requestId, index, state, hash, ...(scrub && { scrub }) })
     if (m.index === 0) {
       if (!s.role.leading || !s.role.running) return answer(0, 'notPrimary')
       // A hash that is already in progress serves both requests.

@@ -1,0 +1,160 @@
+// Reads one piece of a replica's store, and starts the repair of any damage in it (PROTOCOL 7 V6). It waits for no peer.
+import { readU53, type Index } from '@coppice/protocol'
+import type { LocalBlocks } from '../../journal/block-reader.js'
+import type { Position } from '../../journal/record.js'
+import type { JournalDone } from '../../journal/requests.js'
+import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
+import { crcWithGaps } from '../../journal/values/checksum.js'
+import { bytesIn, gapAt, gapsOf, type Gap, type ValueRef } from '../../journal/values/packing.js'
+import type { FullScan, NamedValue } from '../../journal/values/ports.js'
+import type { ValueStore } from '../../journal/values/value-store.js'
+import type { Services } from '../../services/services.js'
+import { SCRUB } from '../../tuning.js'
+import type { Snapshots } from '../snapshots/snapshots.js'
+import { betweenEntries, waitFor, type Steps } from './routine.js'
+
+export type CheckNeeds = Pick<
+  Services,
+  'bytes' | 'counts' | 'due' | 'log' | 'recovered' | 'role' | 'rules' | 'state' | 'step'
+>
+
+export const FIRST_PIECE: ScrubCursor = { part: 'log', from: 0 }
+
+/** Reads values from the local files, and returns the damaged ones. */
+export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: readonly V[], scan?: FullScan): Steps<V[]> {
+  const gaps: Gap[] = []
+  let end = 0
+  for (const value of all) {
+    gaps.push(gapAt(end, value))
+    end += value.length
+  }
+  const damaged = new Set(
+    yield* waitFor<readonly Gap[]>((then) => values.fill(new Uint8Array(end), gaps, then, { scan })),
+  )
+  return all.filter((_, i) => damaged.has(gaps[i]!))
+}
+
+/** The checks of one pass. They leave out what is written meanwhile, so that the pass ends under any load. */
+export class Checks {
+  /** About the number of bytes that have been read. */
+  bytes = 0
+  /** The number of damaged values, blocks and files that have been found. */
+  damaged = 0
+  /** Whether the pass reads at full speed. */
+  isUrgent: boolean
+  readonly #s: CheckNeeds
+  readonly #snapshots: Snapshots
+  readonly #logEnd: Index
+  readonly #valuesEnd: number
+
+  constructor(s: CheckNeeds, snapshots: Snapshots, isUrgent: boolean) {
+    this.#s = s
+    this.#snapshots = snapshots
+    this.isUrgent = isUrgent
+    this.#logEnd = s.log.nextIndex
+    this.#valuesEnd = s.recovered.changes.values?.writer.end ?? 0
+  }
+
+  /** Returns the next piece, or undefined after the last. */
+  check(cursor: ScrubCursor): Steps<ScrubCursor | undefined> {
+    switch (cursor.part) {
+      case 'log':
+        return this.#checkLog(cursor.from)
+      case 'snapshot':
+        return this.#checkSnapshot(cursor.chunk)
+      case 'values':
+        return this.#checkState(cursor.after)
+      case 'history':
+        return this.#checkHistory(cursor.below)
+    }
+  }
+
+  *#checkLog(from: Index): Steps<ScrubCursor> {
+    if (from === 0 && (yield* this.#ask({ op: 'checkMetadata' })).error !== undefined) this.#s.counts.repairs.store++
+    const { bytes, error } = yield* this.#ask({ op: 'checkLog', from })
+    if (error !== undefined) this.#snapshots.replaceDamaged('log')
+    if (bytes === undefined || readU53(bytes, 0) >= this.#logEnd) return { part: 'snapshot', chunk: 0 }
+    this.bytes += SCRUB.pieceBytes
+    return { part: 'log', from: readU53(bytes, 0) }
+  }
+
+  *#checkSnapshot(chunk: number): Steps<ScrubCursor> {
+    const { bytes, error } = yield* this.#ask({ op: 'checkSnapshot', chunk })
+    if (error !== undefined) this.#snapshots.replaceDamaged('snapshot')
+    if (bytes === undefined) return { part: 'values' }
+    this.bytes += bytes.length
+    // The snapshot's values are usually read later, as those of the state or of the history.
+    const { undoFloor, values } = this.#s.recovered.changes
+    if (values?.releasedBytes !== values?.atSnapshot.releasedBytes && undoFloor > this.#s.log.snapshotIndex)
+      yield* this.#checkValues(gapsOf(bytes))
+    return { part: 'snapshot', chunk: chunk + 1 }
+  }
+
+  *#checkState(after: string | undefined): Steps<ScrubCursor> {
+    const { bytes, recovered, rules } = this.#s
+    const journal = recovered.changes
+    if ((journal.values?.storedBytes ?? 0) > 0) {
+      const key = after === undefined ? undefined : new Uint8Array(after.length)
+      if (key !== undefined) bytes.writeLatin1(key, after!, 0)
+      const found: NamedValue[] = []
+      yield* betweenEntries(this.#s)
+      const last = rules.journalUser!.values!.list(key, 0, this.#valuesEnd, found)
+      yield* this.#checkValues(found)
+      if (last !== undefined) return { part: 'values', after: bytes.latin1(last, 0, last.length) }
+    }
+    const below = journal.writtenTo
+    for (const { stored } of journal.blocks.filter(({ at }) => at >= below))
+      yield* this.#checkValues([...(stored?.gaps ?? [])])
+    return { part: 'history', below }
+  }
+
+  /** Goes from the newest block to the oldest. The backfill verifies those below `intactFrom` (H2). */
+  *#checkHistory(below: Position): Steps<ScrubCursor | undefined> {
+    const { changes: journal, journalIo } = this.#s.recovered
+    const end = Math.min(below, journal.writtenTo)
+    const first = journal.findBlock(
+      ({ at, length }) => at >= journal.intactFrom && at + length > end - SCRUB.pieceBytes,
+    )
+    const blocks = journal.blocks.slice(
+      first,
+      journal.findBlock(({ at }) => at >= end),
+    )
+    if (blocks.length === 0) return undefined
+    const { parts, error } = yield* waitFor<LocalBlocks>((then) =>
+      journalIo.reader.readLocal(journal.id!, blocks, then),
+    )
+    // A block that was dropped meanwhile may have failed the read.
+    if (blocks[0]!.at < journal.start) return { part: 'history', below }
+    for (const [i, block] of blocks.entries()) {
+      const part = parts[i]
+      this.bytes += block.length
+      if (part === undefined || crcWithGaps(this.#s.bytes.crc32, part.bytes, block.length, part.gaps) !== block.crc) {
+        this.damaged++
+        if (block.stored === undefined) block.lacksValues = false
+        journalIo.suspect(block, error)
+      } else if (part.damaged.length > 0) {
+        this.damaged++
+        journalIo.onValuesDamaged?.(block, part.damaged)
+      }
+    }
+    return { part: 'history', below: blocks[0]!.at }
+  }
+
+  *#checkValues(all: readonly ValueRef[]): Steps {
+    if (all.length === 0) return
+    const values = this.#s.recovered.changes.values!
+    // A slow pass would not find the prefetched bytes in the page cache any more.
+    const damaged = yield* damagedAmong(values, all, this.isUrgent ? this : undefined)
+    this.bytes += bytesIn(all)
+    this.damaged += damaged.length
+    for (const value of damaged) values.suspect(value)
+  }
+
+  *#ask(request: ScrubRequest): Steps<JournalDone> {
+    const done = yield* waitFor<JournalDone>((then) => this.#s.recovered.journalIo.request(request, then))
+    if (done.error === undefined) return done
+    this.damaged++
+    this.#s.step.event('storeDamaged', { reason: done.error })
+    return done
+  }
+}
