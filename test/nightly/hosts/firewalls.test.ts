@@ -50,6 +50,17 @@ inNetwork('a primary whose firewall refuses new connections hands over, and doct
   await untilTolerates(1, 'members')
 })
 
+inNetwork('two hosts that reach only the first tolerate no failure', async () => {
+  drop(2, 'ip saddr 10.77.0.3 tcp flags syn / syn,ack')
+  drop(3, 'ip saddr 10.77.0.2 tcp flags syn / syn,ack')
+  await until('the finding separated-hosts', async () => {
+    const { failureTolerance, findings } = await report(first, 'doctor')
+    return failureTolerance?.hosts === 0 && findings.some(({ name }: Finding) => name === 'separated-hosts')
+  })
+  for (const n of [2, 3]) drop(n)
+  await untilTolerates(1, 'members')
+})
+
 inNetwork('doctor on a host that is cut off offers no recovery while the others accept writes', async () => {
   drop(1, '')
   await until('a write', async () => (await second.coppice(['kv', 'put', 'a', 'c'])).code === 0)

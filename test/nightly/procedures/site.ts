@@ -1,0 +1,229 @@
+// Secured hosts, each on a loopback address of its own, and the manual's procedures on them.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { request } from 'node:https'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Credentials } from '@coppice/runtime'
+import { readMachine } from '@coppice/server/internal/host'
+import { expect, onTestFinished } from 'vitest'
+import { TestCa } from '../../conformance/tls-kit.js'
+import { COMMAND } from '../../kit/command.mjs'
+import { freeAddress, pause, until } from '../../kit/index.mjs'
+import { Host } from '../../process/support/host.js'
+import { STEP_MS, succeeds } from '../../process/support/sized-cluster.js'
+import { unpackPackages } from '../../released/archive.mjs'
+
+export const PROCEDURES = ['size1', 'size3', 'size5', 'replace', 'rotate', 'users', 'restore'] as const
+export type Procedure = (typeof PROCEDURES)[number] | 'upgrade'
+
+export interface Identity {
+  readonly chain: string
+  readonly key: string
+}
+
+export function serversOf({ dataDir }: Host) {
+  const { configServer, replica } = readMachine(dataDir)!
+  const [config, data] = [configServer, replica].map((server) => {
+    const dir = join(dataDir, server.id)
+    return { ...server, dir, credentials: Credentials.open(dir)! }
+  })
+  return [config!, data!] as const
+}
+
+export function identityOf({ chain, contextOptions }: Credentials): Identity {
+  return { chain, key: String(contextOptions.key) }
+}
+
+/** Repeats assertions until they hold. Each attempt may start processes, so the attempts are paced. */
+export async function eventually(what: string, assert: () => unknown): Promise<void> {
+  const holds = async (): Promise<true> => {
+    await pause(1_000)
+    await assert()
+    return true
+  }
+  await until(what, holds, STEP_MS)
+}
+
+export class Site {
+  hosts: Host[] = []
+  size = 3
+  token = ''
+  /** Certificates of servers from CAs that have been dropped. */
+  readonly oldServers: Identity[] = []
+  /** A certificate of the user root from each CA of users. Only the last CA is still trusted. */
+  readonly users: (Identity & { readonly ca: string })[] = []
+  readonly written: string[] = []
+  readonly #dir = mkdtempSync(join(tmpdir(), 'coppice-procedures-'))
+  readonly #random: () => number
+  #command: string
+  #port = ''
+  #started = 0
+
+  /** The hosts run `release` until they are upgraded. */
+  constructor(random: () => number, release?: string) {
+    this.#random = random
+    this.#command =
+      release === undefined ? COMMAND : join(unpackPackages(this.#dir, release), '@coppice/cli/bin/coppice.js')
+    onTestFinished(async () => {
+      await Promise.all(this.hosts.map((host) => host.remove()))
+      rmSync(this.#dir, { recursive: true })
+    })
+  }
+
+  async start(flagsOf: (index: number) => string[] = () => []): Promise<void> {
+    this.#port = (await freeAddress()).split(':')[1]!
+    this.token = JSON.parse(await this.#add(['init', ...flagsOf(0)])).token
+    for (const index of [1, 2]) await this.join(...flagsOf(index))
+    await this.untilWhole()
+    const calls = {
+      'user/add': { name: 'root', options: { no_password: true } },
+      'user/grant': { user: 'root', role: 'root' },
+    }
+    for (const [path, body] of Object.entries(calls))
+      expect(await this.post(serversOf(this.hosts[0]!)[1].address, `/v3/auth/${path}`, body)).toBe(200)
+  }
+
+  async join(...flags: string[]): Promise<void> {
+    await this.#add(['join', ...flags], await succeeds(this.hosts[0]!, 'invite'))
+  }
+
+  async run(procedure: Procedure): Promise<void> {
+    await {
+      size1: () => this.#resize(1),
+      size3: () => this.#resize(3),
+      size5: () => this.#resize(5),
+      replace: () => this.#replaceHost(),
+      rotate: () => this.#rotateCa(),
+      users: () => this.#changeUsersCa(),
+      restore: () => this.#restore(),
+      upgrade: () => this.#upgrade(),
+    }[procedure]()
+    await this.untilWhole()
+    await this.write()
+  }
+
+  async write(): Promise<void> {
+    const key = `written/${this.written.length}`
+    await succeeds(this.#running, 'kv', 'put', key, 'yes')
+    this.written.push(key)
+  }
+
+  async report(command: string) {
+    return JSON.parse((await this.#running.coppice([command, '-o', 'json'])).out)
+  }
+
+  async voters(): Promise<Host[]> {
+    const { voters } = JSON.parse(await succeeds(this.#running, 'size', '-o', 'json'))
+    return this.hosts.filter((host) => voters.includes(serversOf(host)[0].id))
+  }
+
+  /** Waits until the voters and members of the size answer, and the cluster states the tolerance of that size. */
+  untilWhole(): Promise<void> {
+    return eventually('whole cluster', async () => {
+      const { processes, failureTolerance } = await this.report('status')
+      const roles: string[] = processes.map(({ role }: { role: string }) => role)
+      expect(roles.filter((role) => /^(leader|configsvc|primary|backup)$/.test(role))).toHaveLength(2 * this.size)
+      expect(roles.filter((role) => role === 'spare')).toHaveLength(this.hosts.length - this.size)
+      expect(failureTolerance.hosts).toBe((this.size - 1) / 2)
+    })
+  }
+
+  async restartAll(): Promise<void> {
+    for (const host of this.hosts) {
+      await host.stop()
+      host.command = this.#command
+      await host.start(['run', '-o', 'json'])
+    }
+  }
+
+  pick<T>(items: readonly T[]): T {
+    return items[Math.floor(this.#random() * items.length)]!
+  }
+
+  fileWith(name: string, text: string): string {
+    writeFileSync(join(this.#dir, name), text)
+    return join(this.#dir, name)
+  }
+
+  /** Presents a certificate, or else the token. Resolves with the HTTP status, or with the code of a connection error. */
+  post(address: string, path: string, body: object, as?: Identity): Promise<number | string | undefined> {
+    const caller = as === undefined ? { headers: { authorization: this.token } } : { cert: as.chain, key: as.key }
+    const ca = serversOf(this.#running)[1].credentials.roots
+    return new Promise((resolve) => {
+      request(`https://${address}${path}`, { method: 'POST', agent: false, ca, ...caller })
+        .on('response', (response) => resolve(response.resume().statusCode))
+        .on('error', ({ code }: NodeJS.ErrnoException) => resolve(code))
+        .end(JSON.stringify(body))
+    })
+  }
+
+  get #running(): Host {
+    return this.hosts.find(({ isRunning }) => isRunning)!
+  }
+
+  #add(args: readonly string[], stdin?: string): Promise<string> {
+    const host = new Host([])
+    host.command = this.#command
+    this.hosts.push(host)
+    this.#started++
+    return host.start([...args, '--listen', `127.0.0.${this.#started}:${this.#port}`, '-o', 'json'], stdin)
+  }
+
+  async #resize(size: number): Promise<void> {
+    while (this.hosts.length < size) await this.join()
+    await succeeds(this.#running, 'size', String(size))
+    this.size = size
+    // A host stops its config server some seconds after that server has lost its vote.
+    const voters = await this.voters()
+    for (const [{ address }] of this.hosts.filter((host) => !voters.includes(host)).map(serversOf))
+      await eventually('standby', async () => expect(await this.post(address, '/door', {})).toBe('ECONNREFUSED'))
+  }
+
+  async #replaceHost(): Promise<void> {
+    const needed = this.size === 1 ? await this.voters() : []
+    const lost = this.pick(this.hosts.filter((host) => !needed.includes(host)))
+    const [, { id }] = serversOf(lost)
+    await lost.remove()
+    this.hosts = this.hosts.filter((host) => host !== lost)
+    await succeeds(this.#running, 'host', 'remove', id)
+    await this.join()
+  }
+
+  async #rotateCa(): Promise<void> {
+    const voter = this.pick(await this.voters())
+    this.oldServers.push(...serversOf(voter).map(({ credentials }) => identityOf(credentials)))
+    const untilFollowed = (): Promise<void> => eventually('common CA', () => expect(this.trustedCas()).toHaveLength(1))
+    await succeeds(voter, 'certs', 'rotate-ca')
+    // A standby config server of 0.7.0 does not recover if it misses the first step.
+    if (this.#command !== COMMAND) await untilFollowed()
+    await succeeds(voter, 'certs', 'rotate-ca', '--drop-old')
+    await untilFollowed()
+  }
+
+  /** The different sets of CAs that the servers trust. */
+  trustedCas(): string[] {
+    return [...new Set(this.hosts.flatMap(serversOf).map(({ credentials }) => credentials.rootFingerprints.join()))]
+  }
+
+  async #changeUsersCa(): Promise<void> {
+    const ca = await TestCa.create(`users ${this.users.length}`)
+    await succeeds(this.pick(this.hosts), 'certs', 'client-ca', '--add', this.fileWith('users.crt', ca.pem))
+    for (const old of this.users.slice(-1))
+      await succeeds(this.pick(this.hosts), 'certs', 'client-ca', '--remove', old.ca)
+    this.users.push({ ...(await ca.issue('root')), ca: ca.fingerprint })
+  }
+
+  async #restore(): Promise<void> {
+    const file = join(this.#dir, `backup-${this.#started}`)
+    await succeeds(this.pick(await this.voters()), 'backup', file, '--plaintext-ca-key')
+    await Promise.all(this.hosts.splice(0).map((host) => host.remove()))
+    await this.#add(['init', '--restore', file])
+    this.size = Math.max(3, this.size)
+    while (this.hosts.length < this.size) await this.join()
+  }
+
+  #upgrade(): Promise<void> {
+    this.#command = COMMAND
+    return this.restartAll()
+  }
+}
