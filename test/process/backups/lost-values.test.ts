@@ -1,5 +1,14 @@
 // Backups, restores and recoveries with damaged values (V3). The tests run in order, and share a cluster.
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  createReadStream,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { readBackup } from '@coppice/replica/server'
@@ -71,6 +80,10 @@ test('a backup is whole at the first attempt if each value is intact on some mem
   damage(r2, 'second')
   expect(await coppice('backup', file)).toMatchObject({ code: 0, err: expect.not.stringContaining('damaged') })
   expect(await coppice('backup', 'verify', file)).toMatchObject({ code: 0, whole: true })
+  const chunks: Buffer[] = []
+  await readBackup(createReadStream(file), () => ({ snapshotChunk: (_, __, bytes) => chunks.push(Buffer.from(bytes)) }))
+  // Each value is in the state and in the history.
+  for (const key of ['first', 'second']) expect(chunks.filter((each) => each.includes(valueOf(key)))).toHaveLength(2)
 })
 
 test('a value that is lost everywhere costs a backup and its restore only that key, which they name', async () => {

@@ -2,14 +2,21 @@
 // therefore complete in itself, and every release since 0.2.0 can restore it.
 import { nodeBytes } from '@coppice/runtime'
 import { decodeMark, markFrom, storedEnd } from '../../core/journal/mark.js'
-import { unpackBlock } from '../../core/journal/values/packing.js'
+import { namesOf } from '../../core/journal/values/block-values.js'
+import { crcWithGaps } from '../../core/journal/values/checksum.js'
+import { unpackBlock, type Gap } from '../../core/journal/values/packing.js'
 import { portableOffer } from '../../core/parts/transfer/offer.js'
 import type { JournalFiles } from '../store/journal-files.js'
-import type { HeldStore } from '../store/storage.js'
+import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 
 /** The result's chunks must be read in order. `held` is released if this throws. */
-export function withHistory(held: HeldStore, files: JournalFiles, values: ValueFiles): HeldStore {
+export function withHistory(
+  held: HeldStore,
+  files: JournalFiles,
+  values: ValueFiles,
+  host: ValueHost | undefined,
+): HeldStore {
   const { snapshot } = held
   if (snapshot?.journal === undefined) return held
   try {
@@ -17,6 +24,15 @@ export function withHistory(held: HeldStore, files: JournalFiles, values: ValueF
     const end = storedEnd(mark)
     const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), nodeBytes)
     const journal = files.hold(mark.id, offer.start, end)
+    // One silent member must not make the backup wait for every block.
+    let mayAsk = true
+    const fillFromPeers = async (position: number, block: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
+      const { crc32 } = nodeBytes
+      const damaged = gaps.filter(({ at, length, crc }) => crc32(block, at, at + length) !== crc)
+      const isRestIntact =
+        crcWithGaps(crc32, block, block.length, damaged) === mark.blocks.find(({ at }) => at === position)!.crc
+      if (host !== undefined && mayAsk && isRestIntact) mayAsk = await host.load(block, namesOf(block, damaged))
+    }
     return {
       ...held,
       snapshot: offer.header,
@@ -24,7 +40,11 @@ export function withHistory(held: HeldStore, files: JournalFiles, values: ValueF
         if (chunk < snapshot.chunks) return held.readSnapshot(chunk)
         const extent = offer.extentOf(chunk)
         const block = extent && (await journal.read(extent.at, extent.length, [extent.length]))
-        if (block !== undefined) await values.execute({ op: 'readValues', into: block, gaps: unpackBlock(block) })
+        const gaps = block === undefined ? [] : unpackBlock(block)
+        if (gaps.length > 0) await values.execute({ op: 'readValues', into: block!, gaps })
+        const intact = offer.chunk(chunk, block)
+        if (intact !== undefined) return intact
+        if (gaps.length > 0) await fillFromPeers(extent!.at, block!, gaps)
         // Damaged history must not prevent a backup of the state.
         return offer.chunk(chunk, block) ?? offer.without(chunk)
       },

@@ -148,7 +148,7 @@ export class DiskJournal implements JournalStorage {
 
   /** Returns a held store whose snapshot is complete in itself. */
   portable(held: HeldStore): HeldStore {
-    return withHistory(withValues(held, this.#values, this.#host), this.#blocks, this.#values)
+    return withHistory(withValues(held, this.#values, this.#host), this.#blocks, this.#values, this.#host)
   }
 
   async close(): Promise<void> {

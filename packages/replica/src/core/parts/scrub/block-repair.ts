@@ -1,14 +1,12 @@
 // Repairs the blocks of the journal whose own bytes are intact, but which name damaged values (PROTOCOL 7 H1, V3). The
 // values are fetched one by one, because each member's copy of the block may lack other ones. The block is then stored
 // whole. If no server has a value, the block stays as it is (V7).
-import { CHANGE_HEADER_BYTES, changeTopicEnd, readU53 } from '@coppice/protocol'
 import type { LocalBlock, LocalBlocks } from '../../journal/block-reader.js'
 import type { Block } from '../../journal/mark.js'
-import { scanRecords, UNDO } from '../../journal/record.js'
 import type { JournalDone } from '../../journal/requests.js'
+import { namesOf } from '../../journal/values/block-values.js'
 import { crcWithGaps } from '../../journal/values/checksum.js'
 import type { Gap } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
 import { BulkPace } from '../../services/bulk-pace.js'
 import type { Services } from '../../services/services.js'
 import { SCRUB } from '../../tuning.js'
@@ -109,18 +107,4 @@ export class BlockRepair {
       then(missing.length === 0)
     })
   }
-}
-
-/** A value ends either the change that wrote it, or the undo part of the change that replaced it. */
-function namesOf(block: Uint8Array, gaps: readonly Gap[]): (Gap & NamedValue)[] {
-  const byEnd = new Map(gaps.map((gap) => [gap.at + gap.length, gap]))
-  const named: (Gap & NamedValue)[] = []
-  scanRecords(block, 0, block.length, (b, start, end, index, undoAt) => {
-    const key = b.subarray(start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start))
-    const [replaced, written] = [byEnd.get(start), byEnd.get(end)]
-    if (replaced !== undefined) named.push({ ...replaced, key, version: readU53(b, undoAt + UNDO.version) })
-    if (written !== undefined) named.push({ ...written, key, version: index })
-    return true
-  })
-  return named
 }
