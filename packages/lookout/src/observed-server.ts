@@ -103,7 +103,7 @@ export interface ObservedServer {
    */
   backup?(
     who: CallerCredentials,
-    options?: { readonly mayLackValues?: boolean },
+    options?: { readonly mayLackValues?: boolean; readonly history?: 'all' | 'none' },
   ): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** The metrics that other protocols on this port export under their own names. */
   readonly foreignMetrics?: () => Promise<Metric[]>

@@ -79,6 +79,13 @@ const EFFECTS: readonly (readonly [example: string, effect: Effect])[] = [
   ['kv diff', { prints: /orders\/\d+/ }],
   ['--to 10m --dry-run', { prints: /delete 1100/, leaves: ['coppice kv count orders/', /^1100$/m] }],
   ['kv undo', { given: 'coppice kv put orders/late x', ...noKey('orders/late') }],
+  [
+    'kv purge-history',
+    {
+      given: 'coppice kv put gone x && coppice kv del gone',
+      leaves: ['coppice kv history gone || echo none', /^none$/m],
+    },
+  ],
   ['kv import', { leaves: ['coppice kv count photos/', /^1100$/m] }],
   ['kv export', { leaves: ['diff -r photos restored && echo same', /^same$/m] }],
   ['backup monday.backup', whole('monday.backup')],

@@ -3,6 +3,7 @@
 import fc from '../seeded-fast-check.js'
 import { OP_ETCD_TXN, QUERY_ETCD_LEASES } from '@coppice/vkv/etcd'
 import { expect, test } from 'vitest'
+import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/purge-history.js'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
 import type { Allowed } from '@coppice/replica'
@@ -96,6 +97,7 @@ const mergeOf = (key: Uint8Array) => {
   return { key, type: bytes('set'), typeVersion: 1, rule: bytes(''), lca, incoming: { value: bytes('[]') } }
 }
 
+const PURGE: Case = { of: 'purge', needs: ['read', 'write', 'lock'], make: () => encodePurgeHistory(3) }
 const OPERATIONS: readonly Case[] = [
   { of: 'put', needs: ['write'], make: (n) => encodePut(n('a'), value) },
   {
@@ -245,7 +247,7 @@ const kindsOf = (cases: readonly Case[]): number[] =>
   [...new Set(cases.map(({ make }) => make(inside)[0]!))].sort((a, b) => a - b)
 
 test('the tables of this test cover every operation and query of the store', () => {
-  expect(kindsOf(OPERATIONS)).toEqual(known((b) => machine.validateOperation(b, 0, b.length)))
+  expect(kindsOf([...OPERATIONS, PURGE])).toEqual(known((b) => machine.validateOperation(b, 0, b.length)))
   expect(kindsOf(QUERIES)).toEqual(known((b) => machine.validateQuery(b, 0, b.length)))
 })
 
@@ -276,6 +278,14 @@ test.each(ALL)('the prefixes limit each name in the %s %s', (what, _, { needs, m
       message: expect.stringContaining('"in/"'),
     })
   }
+})
+
+test('a purge of the history needs all three scopes, and no prefixes', () => {
+  const b = PURGE.make(inside)
+  const why = (...rights: Parameters<typeof allowed>) =>
+    machine.denialOf('operation', b, 0, b.length, allowed(...rights))?.why
+  expect([why(PURGE.needs), why(PURGE.needs, 'in/')]).toEqual([undefined, 'prefix'])
+  for (const scope of PURGE.needs) expect(why(PURGE.needs.filter((each) => each !== scope))).toBe('scope')
 })
 
 test('an operation inside a larger buffer gets the same denial', () => {

@@ -7,6 +7,7 @@ import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { encodeGetChanges } from '../../../packages/vkv/src/core/native/merges/read-changes.js'
 import { OP_ACQUIRE_PERMIT } from '../../../packages/vkv/src/core/wire/operations.js'
+import { encodePurgeHistory } from '../../../packages/vkv/src/core/wire/purge-history.js'
 import { MAX_MANY, MAX_RANGE_LIMIT } from '../../../packages/vkv/src/core/wire/queries.js'
 import { rounds } from '../../kit/index.mjs'
 import { bytes } from './machine-help.js'
@@ -222,5 +223,6 @@ function* deletes(revision: number): Batches {
   yield* fill('that end with their lease')
   yield operations('etcd: revoke', [revoke])
   yield operations('etcd: compact', [etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_COMPACT, revision })])
+  yield operations('purgeHistory', [encodePurgeHistory(revision)])
   yield operations('etcd: begin an import', [etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_BEGIN_IMPORT, revision })])
 }

@@ -11,7 +11,7 @@ import { endProgress, ExitError, EXIT, messageOf, showProgress } from '@coppice/
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
-import type { BackupPlan } from './plan-backup.js'
+import type { BackupPlan, GroupSource } from './plan-backup.js'
 
 /**
  * The command gives up on a replica that sends nothing for this long. A healthy replica can be silent for a few seconds
@@ -70,7 +70,7 @@ export async function fetchBackup(
         lacking.get(group)!.push(source.addresses[0]!)
         throw new ExitError(EXIT.error, 'a value is damaged, and no other server has supplied it')
       }
-      return { settings: source.settings, bytes: readGroup(settings, group, source.addresses, heads, onLost, either) }
+      return { settings: source.settings, bytes: readGroup(settings, group, source, heads, onLost, either) }
     })
     const start: Uint8Array[] = []
     async function* whole(): AsyncGenerator<Uint8Array, void, void> {
@@ -117,12 +117,12 @@ export async function fetchBackup(
 async function* readGroup(
   settings: Settings,
   group: GroupName,
-  addresses: string[],
+  source: GroupSource,
   heads: BackupHead[],
   onLost: (items: readonly MissingItem[]) => void,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array, void, void> {
-  const response = await openFirst({ ...settings, group }, addresses, signal)
+  const response = await openFirst({ ...settings, group }, source, signal)
   const onHead: BackupTaker = (head) => {
     // A replica of a release that hosts only one group sends that group, even if another was requested.
     if (head.group !== group)
@@ -139,21 +139,34 @@ async function* readGroup(
   try {
     yield* packBackup(response as AsyncIterable<Uint8Array>, onHead)
   } catch (error) {
-    throw new Interrupted(EXIT.error, `${addresses.shift()}: ${reasonOf(error)}`)
+    throw new Interrupted(EXIT.error, `${source.addresses.shift()}: ${reasonOf(error)}`)
   }
 }
 
-async function openFirst(settings: Settings, addresses: string[], signal: AbortSignal): Promise<IncomingMessage> {
+async function openFirst(
+  settings: Settings,
+  { addresses, withoutHistory }: GroupSource,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
   const way = await httpWayTo(settings)
   const problems: string[] = []
   let exitCode: number = EXIT.error
   for (; addresses.length > 0; addresses.shift()) {
     try {
-      const response = await openHttp(addresses[0]!, '/backup?lost=list', way, signal)
+      const response = await openHttp(
+        addresses[0]!,
+        `/backup?lost=list${withoutHistory ? '&history=none' : ''}`,
+        way,
+        signal,
+      )
       const silence = new ExitError(EXIT.error, `the replica has sent nothing for ${SILENCE_MS / 1_000} s`)
       // Do not time out while received data is still unread: in that case the backup's destination is slow, not the
       // replica.
       response.setTimeout(SILENCE_MS, () => response.readableLength === 0 && response.destroy(silence))
+      if (response.statusCode === 200 && withoutHistory && response.headers['coppice-history'] !== 'none') {
+        response.destroy()
+        throw new ExitError(EXIT.error, '--no-history needs a replica of release 0.8.0 or later')
+      }
       if (response.statusCode === 200) return response
       if (response.statusCode === 401 || response.statusCode === 403) exitCode = EXIT.auth
       problems.push(`${addresses[0]}: ${(await textOf(response)).trim()}`)

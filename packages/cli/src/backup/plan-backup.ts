@@ -23,6 +23,7 @@ export interface BackupRequest {
   /** The replica to read from, for every group in which it is a member. */
   readonly prefer?: string | undefined
   readonly withCaKey: boolean
+  readonly withoutHistory?: boolean
 }
 
 export interface GroupSource {
@@ -31,6 +32,7 @@ export interface GroupSource {
   readonly addresses: string[]
   /** The group's epoch according to the config service, if that answered. */
   readonly epoch: number | undefined
+  readonly withoutHistory?: boolean | undefined
 }
 
 export interface BackupPlan {
@@ -62,7 +64,7 @@ export async function planBackup(settings: Settings, request: BackupRequest): Pr
     const code = await fetchCode(ofGroup, addresses)
     const spec = (await hostedAt(addresses[0]!)).find((each) => each.group === group)
     const found = { wanted: state?.wanted ?? spec?.wanted, params: state?.params, machine: spec?.machine, code }
-    return { settings: found, addresses, epoch: state?.epoch }
+    return { settings: found, addresses, epoch: state?.epoch, withoutHistory: request.withoutHistory }
   }
   const hosted = new Map<string, Promise<readonly GroupHere[]>>()
   const hostedAt = (address: string): Promise<readonly GroupHere[]> => {

@@ -1,8 +1,12 @@
 // A point in the store's history, as given on the command line: the index of a log entry, a duration before now, or a
 // timestamp.
 import { positiveDuration, type Index, type Millis } from '@coppice/protocol'
+import { EXIT, ExitError } from '@coppice/server/internal/base'
 import type { Db } from '@coppice/vkv'
 import { InvalidArgumentError } from 'commander'
+import { table } from '../base/output.js'
+import { warn } from '../base/warnings.js'
+import { agoText, shownName } from './show.js'
 
 export type Moment = { readonly index: Index } | { readonly agoMs: Millis } | { readonly unixMs: Millis }
 
@@ -10,6 +14,14 @@ export const MOMENT_HELP = 'an index (a version), a time ago such as 10m, or a t
 
 /** RFC 3339, in which the seconds, the time of day and the offset may be left out. */
 const TIMESTAMP = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?) ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$/i
+
+/** An answer that took longer is asked for again, because the replica counts an age from when it answers. */
+const PROMPT_MS = 250
+const MAX_TRIES = 4
+/** A refusal lists this many versions, of at most this many keys. */
+const SHOWN_VERSIONS = 20
+const SEARCHED_KEYS = 200
+const HOUR_MS = 3_600_000
 
 /** A plain number is an index, and a number with a unit is a duration. */
 export function momentOption(text: string): Moment {
@@ -31,11 +43,76 @@ function timestampOf(text: string): Millis | undefined {
   if (day === undefined || new Date(day).toJSON()?.startsWith(day) !== true) return undefined
   const offset = zone.replace('UTC', 'Z').replace(/^([+-]\d\d):?(\d\d)?$/, (_, h, m = '00') => `${h}:${m}`)
   const ms = Date.parse(`${day}T${time.replace(',', '.')}${offset}`)
-  return Number.isNaN(ms) ? undefined : ms
+  if (Number.isNaN(ms)) return undefined
+  if (zone === '' && (localTimeOf(ms) !== time.slice(0, 5) || localTimeOf(ms) === localTimeOf(ms + HOUR_MS)))
+    warn(
+      `${text} is not a unique local time, and is taken as ${new Date(ms).toISOString()}; add an offset such as +01:00`,
+    )
+  return ms
 }
 
-/** The log has no wall-clock times, so a timestamp is converted to an age by this host's clock. */
+function localTimeOf(ms: Millis): string {
+  return new Date(ms).toTimeString().slice(0, 5)
+}
+
+/** The entries between which a moment lies. */
+interface Bounds {
+  readonly earliest: Index
+  readonly latest: Index
+}
+
+/** Returns the index of a moment for a read. Warns if it is not certain. */
 export async function indexOf(db: Db, moment: Moment): Promise<Index> {
-  if ('index' in moment) return moment.index
-  return db.kv.indexAgo('agoMs' in moment ? moment.agoMs : Math.max(0, Date.now() - moment.unixMs))
+  const bounds = await boundsOf(db, moment)
+  if (bounds.earliest < bounds.latest) warn(`${doubtOf(bounds)}; version ${bounds.earliest} is used`)
+  return bounds.earliest
+}
+
+/** Returns the index of a moment for a change. If it is not certain, throws an error that lists versions of `prefix`. */
+export async function certainIndexOf(db: Db, moment: Moment, prefix: string): Promise<Index> {
+  const bounds = await boundsOf(db, moment)
+  if (bounds.earliest === bounds.latest) return bounds.earliest
+  const advice =
+    'Give a version instead, which selects the state right after that write; "coppice kv history KEY" shows the values.'
+  const versions = await versionsWithin(db, bounds, prefix)
+  throw new ExitError(EXIT.conditionNotMet, `nothing was changed: ${doubtOf(bounds)}. ${advice}\n${versions}`)
+}
+
+function doubtOf({ earliest, latest }: Bounds): string {
+  return `that time lies between versions ${earliest} and ${latest}, because the length of a restore, an outage or an upgrade since then is not known`
+}
+
+/** A timestamp is converted to an age by this host's clock. */
+async function boundsOf(db: Db, moment: Moment): Promise<Bounds> {
+  if ('index' in moment) return { earliest: moment.index, latest: moment.index }
+  const unixMs = 'agoMs' in moment ? Date.now() - moment.agoMs : moment.unixMs
+  const { indexesAgo } = await import('@coppice/vkv/internal')
+  for (let tries = 1; ; tries++) {
+    const askedAt = Date.now()
+    const bounds = await indexesAgo(db, Math.ceil(Math.max(0, askedAt - unixMs)))
+    const tookMs = Date.now() - askedAt
+    // The first call also connects to a replica.
+    if (tries > 1 && tookMs <= PROMPT_MS) return bounds
+    if (tries < MAX_TRIES) continue
+    warn(`the cluster answers slowly, so the selected point may be up to ${tookMs} ms too late`)
+    return bounds
+  }
+}
+
+async function versionsWithin(db: Db, { earliest, latest }: Bounds, prefix: string): Promise<string> {
+  const rows: [version: Index, ago: string, change: string][] = []
+  let keys = 0
+  for await (const { key } of db.kv.bytes.changed({ prefix, since: earliest })) {
+    if (keys === SEARCHED_KEYS) break
+    keys++
+    const maxRows = rows.length + SHOWN_VERSIONS
+    for await (const { version, value, agoMs = 0 } of db.kv.bytes.history(key)) {
+      if (version <= earliest || rows.length === maxRows) break
+      if (version <= latest)
+        rows.push([version, agoText(agoMs), `${value === undefined ? 'delete' : 'put'} ${shownName(key)}`])
+    }
+  }
+  const newest = rows.sort(([a], [b]) => b - a).slice(0, SHOWN_VERSIONS)
+  const more = rows.length > newest.length || keys === SEARCHED_KEYS ? [['…', '', '']] : []
+  return table(['VERSION', 'AT LEAST AGO', 'CHANGE'], [...newest, ...more, [earliest, '', '(before these)']])
 }

@@ -152,7 +152,7 @@ type SendPart = Send<Encodable<typeof pb.SnapshotResponse>>
 /** Streams the backup file of this replica, which `coppice restore` reads. */
 async function sendBackup({ gateway: { access }, token, from }: Call, send: SendPart): Promise<void> {
   const who = callerOf(access, token)
-  const backup = await access.backup(who)
+  const backup = await access.backup(who, { history: 'uncompacted' })
   if ('status' in backup && backup.status === 503) throw new EtcdError(Code.UNAVAILABLE, backup.words)
   let outcome: 'ok' | 'denied' | 'failed' = 'status' in backup ? 'denied' : 'failed'
   try {

@@ -1,5 +1,5 @@
 // /backup: streams one group of this server as a backup file. With ?lost=list, lost values are listed in the file, and
-// do not fail it.
+// do not fail it. With ?history=none, the file has no key history.
 import { pipeline } from 'node:stream/promises'
 import type { ObservedServer } from '../observed-server.js'
 import { sendText, type Route } from '../http/route.js'
@@ -11,10 +11,14 @@ export function backupRoute(server: ObservedServer, taken: () => void): Route {
     isStream: true,
     audit: 'backup.download',
     answer: async ({ response, url, who }) => {
-      const backup = await server.backup?.(who, { mayLackValues: url.searchParams.get('lost') === 'list' })
+      const history = url.searchParams.get('history') ?? 'all'
+      if (history !== 'all' && history !== 'none') return sendText(response, 'history must be all or none', 400)
+      const backup = await server.backup?.(who, { mayLackValues: url.searchParams.get('lost') === 'list', history })
       if (backup === undefined)
         return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)
+      // Earlier releases ignore the parameter, which a client can tell by this header.
+      response.setHeader('coppice-history', history)
       response.writeHead(200, { 'content-type': 'application/octet-stream', 'cache-control': 'no-store' })
       // If the stream fails partway, the backup file lacks its final block, so a reader can detect the truncation.
       await pipeline(backup, response)

@@ -193,6 +193,7 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older replica only compares hashes for `verify`.
     hash: without('scrubSince'),
     hashAnswer: without('scrub'),
+    timeline: unknown,
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
   },

@@ -4,6 +4,7 @@ import * as z from 'zod'
 import { nodeIdSchema } from '../cluster/config-state.js'
 import { MAX_MEMBERS } from '../cluster/limits.js'
 import { paramsSchema } from '../cluster/params.js'
+import { timelineSchema } from './timeline.js'
 
 const index = z.number().int().min(0)
 const lineage = z.array(z.tuple([index, index]))
@@ -34,6 +35,8 @@ export const backupHeadSchema = z.object({
   lineage,
   /** The approximate size of the log after the snapshot, for showing progress. Since release 0.7.0. */
   logBytes: index.optional(),
+  /** Dates the key history. Since release 0.8.0. */
+  timeline: timelineSchema.optional(),
   /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */
   snapshot: z
     .object({

@@ -2,6 +2,7 @@
 // and the comparison of states (I9).
 import * as z from 'zod'
 import { DEED_BLOCK, MAX_DEED_BLOCKS } from '../cluster/limits.js'
+import { timelineSchema } from '../formats/timeline.js'
 import { access, askAccess } from './access.js'
 import { deployedCode, group, index, tag, versions } from './fields.js'
 import { lineage } from './lineage.js'
@@ -119,6 +120,8 @@ const trouble = z.strictObject({
   /** Set unless the sender is in a reconnection storm. Since protocol 13. */
   isShort: z.boolean().optional(),
 })
+/** The timeline of a transfer's source, with the reading of its wall clock (docs/design/time.md). Since protocol 13. */
+const timeline = z.strictObject({ kind: z.literal('timeline'), group, wallMs: z.number(), spans: timelineSchema })
 /** @internal */
 export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   askVersions,
@@ -129,6 +132,7 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   fetchSnapshot,
   fetchRefused,
   logLeft,
+  timeline,
   hashAt,
   entryHashes,
   otherEntryHashes,

@@ -17,6 +17,7 @@ import type {
   Release,
   ReplicaToClient,
   StoreId,
+  TimelineSpan,
   ToReplicaServer,
 } from '@coppice/protocol'
 import type { Journal } from './journal/journal.js'
@@ -82,6 +83,8 @@ export interface ReplicaMeta {
    * the backup ended.
    */
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
+  /** Set if the cluster was started from older copies of its directories, so that clients may have seen later indexes. */
+  readonly isRolledBack?: true
 }
 
 /** @internal A snapshot of all entries below `index`; usable once committed to disk. */
@@ -234,6 +237,8 @@ export type ReplicaInput =
    * `wantsFinalSnapshot` is true.
    */
   | { readonly kind: 'stop' }
+  /** A backup needs a snapshot of all entries so far, so that it can leave out the log. */
+  | { readonly kind: 'snapshotWanted' }
   /**
    * The driver is idle, so the core can serialize one more piece of a snapshot or hash one more slice of the state. The
    * driver sends this input when `wantsCapture` is true, at most once per event loop turn.
@@ -311,6 +316,8 @@ export type ReplicaEffect =
    * host need not wait until the data is on disk. `commit` covers the last record, which no later one confirms (M9).
    */
   | { readonly kind: 'keepTime'; readonly epoch: Epoch; readonly elapsedMs: Millis; readonly commit: CommitPoint }
+  /** Asks the host to save the timeline, which it passes to the next core. Sent only with the option `timeline`. */
+  | { readonly kind: 'keepTimeline'; readonly spans: TimelineSpan[] }
   /** The answer to `leave`: the group continues without this server, or waiting would not help. */
   | { readonly kind: 'left'; readonly reason: string }
   /** The answer to `stop`: all writes of the last snapshot have been started, or that snapshot cannot be completed. */
@@ -394,4 +401,6 @@ export interface ReplicaOptions {
   readonly newestLogFormat?: number
   /** The replica agrees to no data format that this release cannot read. Default: no limit. */
   readonly holdVersion?: Release | undefined
+  /** The spans of the last `keepTimeline`. Without this option, the history is dated by log time alone. */
+  readonly timeline?: readonly TimelineSpan[] | undefined
 }

@@ -23,6 +23,7 @@ import type {
   CallerCredentials,
 } from '@coppice/runtime/server'
 import type { StateMachine } from '../core/state/state-machine.js'
+import type { BackupHistory } from './backup/history-cut.js'
 import type { BackupPace } from './backup/backup-pace.js'
 import type { MachineView } from './monitor/host-monitor.js'
 import type { ReadAs } from './host/read-as.js'
@@ -108,7 +109,10 @@ export interface GroupAccess {
   /** Returns why this replica cannot serve reads now, or undefined if it can. */
   readonly whyNotReady: () => Promise<string | undefined>
   /** Returns this replica's backup file, or why the caller may not have it. */
-  readonly backup: (who: CallerCredentials) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
+  readonly backup: (
+    who: CallerCredentials,
+    wanted?: { readonly history?: BackupHistory },
+  ) => Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** Returns the scopes and prefixes of the caller. Undefined if it needs no token, or this replica does not know it. */
   readonly rightsOf: (who: CallerCredentials) => Rights | undefined
   /** Adds to the number of watchers that the replica reports. */
@@ -127,6 +131,8 @@ export interface GroupAccess {
   ) => void
   /** Returns the newest epoch that this replica knows. It is cheap enough for every response. */
   readonly epoch: () => Epoch
+  /** Whether the cluster was started from older copies of its data directories. */
+  readonly isRolledBack: () => boolean
   /** Returns the replica's statistics, or undefined while it is loading. */
   readonly stats: () => ReplicaStats | undefined
   /** Estimates how long ago a log entry was committed, for display only. */

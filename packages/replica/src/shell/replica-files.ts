@@ -3,11 +3,12 @@ import { GROUPS_DIR } from './groups/group-file.js'
 import { isStoreFile } from './store/open-store.js'
 import { SET_ASIDE_DIR } from './store/set-aside.js'
 import { TIME_FILE } from './store/time-notes.js'
+import { TIMELINE_FILE } from './store/timeline-file.js'
 
 /**
  * Whether an entry of a data directory holds data of one of the replica's groups. Certificates, logs and code do not.
  * @internal
  */
 export function isReplicaFile(name: string): boolean {
-  return isStoreFile(name) || [TIME_FILE, GROUPS_DIR, SET_ASIDE_DIR].includes(name)
+  return isStoreFile(name) || [TIME_FILE, TIMELINE_FILE, GROUPS_DIR, SET_ASIDE_DIR].includes(name)
 }

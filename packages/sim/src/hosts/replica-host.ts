@@ -422,6 +422,8 @@ export class ReplicaHost extends Host {
         const execute = (done: () => void): void => this.journalDisk.execute(own, (found) => ((result = found), done()))
         return this.#later(execute, () => this.input(result))
       }
+      case 'keepTimeline':
+        throw new Error('a simulated replica has no timeline')
       case 'keepTime':
         this.#noted = {
           epoch: own.epoch,

@@ -40,7 +40,8 @@ export class Db {
   readonly kv: Kv
   /** The underlying exactly-once clerk. */
   readonly clerk: ClosableClerk
-  protected readonly ports: KvPorts
+  /** @internal */
+  readonly ports: KvPorts
   readonly #sessions: Sessions
 
   constructor(clerk: ClosableClerk, ports: KvPorts) {

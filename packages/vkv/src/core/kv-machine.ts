@@ -171,6 +171,12 @@ export class KvMachine implements StateMachine {
       () => this.#store,
       (...operation) => valuesNeededBy(this.#store, ...operation),
     ),
+    compactedBelow: () => {
+      const { compacted, offset } = this.#store.etcd
+      return compacted > offset ? compacted - offset + 1 : 0
+    },
+    // A loaded store derives etcd's revision from the last delete. The revision thus exceeds all that clients have seen.
+    onRestored: (index) => this.#store.keys.setDeletedFloor(index),
     importHistory: (changes) => {
       const history = this.#import
       this.#import = undefined

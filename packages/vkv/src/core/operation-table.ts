@@ -1,6 +1,6 @@
 // Lists every operation of the store with all that the state machine must know about it (PROTOCOL 9). To add an
 // operation, give it an encoding in wire/, a function that applies it, and a row here.
-import type { Index, Writer } from '@coppice/protocol'
+import { readU53, type Index, type Writer } from '@coppice/protocol'
 import type { Allowed, ChangeSink, Job, NotAllowed, OperationNames } from '@coppice/replica'
 import { cacheDenial } from './access/cache-denial.js'
 import { etcdDenial } from './access/etcd-denial.js'
@@ -23,6 +23,7 @@ import { hasTtl, OP_INCREMENT } from './wire/increment.js'
 import { OP_MERGE } from './wire/merge-operations.js'
 import { OP_ACQUIRE, OP_COND_PUT, OP_DELETE, OP_PUT, OP_RELEASE, OP_RENEW, writeHasTtl } from './wire/operations.js'
 import { OP_ACQUIRE_PERMIT, type ParsedOperation } from './wire/operations.js'
+import { OP_PURGE_HISTORY } from './wire/purge-history.js'
 import { QUERY_NAMES } from './wire/query-names.js'
 import { WRITE_OK } from './wire/replies.js'
 import { eachRevokedKey, OP_REVOKE_LEASES } from './wire/revoke-leases.js'
@@ -101,6 +102,15 @@ const ROWS: Readonly<Record<number, Operation>> = {
     name: 'deleteRange',
     apply: (op, index, b, store, out, changes) => applyDeleteRange(op.deleteRange, index, b, store, out, changes),
     denial: denials.deleteRangeDenial,
+    allowedWhenFull: always,
+  },
+  [OP_PURGE_HISTORY]: {
+    name: 'purgeHistory',
+    apply(op, index, b, { history }, out) {
+      history.purge(index, readU53(b, op.keyStart + 1))
+      out.u8(WRITE_OK)
+    },
+    denial: denials.purgeHistoryDenial,
     allowedWhenFull: always,
   },
   [OP_ACQUIRE]: {

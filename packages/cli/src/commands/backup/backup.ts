@@ -26,6 +26,7 @@ interface BackupFlags {
   readonly sequence?: number
   readonly every?: number
   readonly keep?: number
+  readonly withHistory: boolean
 }
 
 const FILE =
@@ -38,6 +39,7 @@ export function addBackup(program: Command): void {
     .argument('<file>', 'a path or s3://BUCKET/KEY; - writes to stdout; with --every a directory or a prefix')
     .option('--encrypt-to <age1…>', "encrypt for these public keys, and include the key of the cluster's CA")
     .option('--plaintext-ca-key', 'include the key of the CA although the file is not encrypted')
+    .addOption(noHistoryOption())
     .option('--identity <file>', 'the private key of an encrypted file, for ls, inspect, verify and extract')
     .option('--cluster <id>', 'for ls, inspect, verify and extract: one of the histories in a directory of backups')
     .option('--from <host:port>', 'the replica to read from (default: a member that is not the primary)', addressOption)
@@ -69,7 +71,13 @@ Examples:
       const settings = settingsFor(command)
       const { from, prefer, sequence, every: everyMs, keep } = flags
       const oneGroup = settings.group !== DEFAULT_GROUP || command.optsWithGlobals()['group'] !== undefined
-      const request = { oneGroup, from, prefer, withCaKey: settings.encryptTo !== undefined || settings.plaintextCaKey }
+      const request = {
+        oneGroup,
+        from,
+        prefer,
+        withoutHistory: !flags.withHistory,
+        withCaKey: settings.encryptTo !== undefined || settings.plaintextCaKey,
+      }
       await checkLocation(path)
       if (settings.encryptTo !== undefined) await encrypterFor(settings.encryptTo)
       if (everyMs === undefined) {
@@ -154,6 +162,13 @@ Examples:
       if (settingsFor(command).output === 'json') printJson({ file: path, recipient })
       else print(recipient)
     })
+}
+
+function noHistoryOption(): Option {
+  const option = new Option('--no-history', 'leave out the overwritten and deleted values of keys')
+  // Under its own name, the flag would be read as the servers' setting --history.
+  option.attributeName = () => 'withHistory'
+  return option
 }
 
 async function reading(

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { confirm } from '../../base/confirm.js'
 import { settingsFor, withDb } from '../../base/context.js'
 import { note, print, printJson } from '../../base/output.js'
-import { indexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
+import { certainIndexOf, MOMENT_HELP, momentOption, type Moment } from '../../kv/moment.js'
 import { jsonField, shownName } from '../../kv/show.js'
 import { undo } from '../../kv/undo.js'
 import { isLeftAlone, stepFor, type LeftAlone, type UndoStep } from '../../kv/undo-plan.js'
@@ -43,7 +43,7 @@ Examples:
       const settings = settingsFor(command)
       const json = settings.output === 'json'
       await withDb(settings, DEFAULT_TIMEOUT_MS, async (db) => {
-        const index = await indexOf(db, to)
+        const index = await certainIndexOf(db, to, prefix)
         const plannedAt = performance.now()
         const steps: UndoStep[] = []
         const left: LeftAlone[] = []

@@ -17,6 +17,7 @@ import { addGet } from './kv-get.js'
 import { addDiff, addHistory } from './kv-history.js'
 import { addCount, addLs } from './kv-ls.js'
 import { addMerge } from './kv-merge.js'
+import { addPurgeHistory } from './kv-purge-history.js'
 import { addUndo } from './kv-undo.js'
 import { addWatch } from './kv-watch.js'
 
@@ -39,6 +40,7 @@ export function addKv(program: Command): void {
   addHistory(kv)
   addDiff(kv)
   addUndo(kv)
+  addPurgeHistory(kv)
   addTransfers(kv)
 }
 

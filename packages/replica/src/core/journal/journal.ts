@@ -19,6 +19,7 @@ import {
   writeU53,
 } from '@coppice/protocol'
 import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { Chronology } from './chronology.js'
 import { BlockFilters } from './filter.js'
 import type { Block, JournalMark } from './mark.js'
 import type { ScratchFile } from './portable.js'
@@ -50,6 +51,10 @@ export class Journal implements ChangeSink {
   floor: Index = GENESIS_NEXT
   /** All undo parts from this index on are retained. A state machine that omits one raises it. */
   undoFloor: Index = GENESIS_NEXT
+  /** The newest purge that was applied since the state was loaded: its entry, and the first index that it kept. */
+  purged: { readonly at: Index; readonly keptFrom: Index } | undefined
+  /** Set by a running replica that has a timeline. */
+  chronology: Chronology | undefined
   /** The buffer in which `open` or `openUndo` has last reserved space. */
   opened: Uint8Array = EMPTY_BYTES
   /** Set by a query that has to be repeated once the block at this position is in memory. The replica resets it. */
@@ -253,6 +258,15 @@ export class Journal implements ChangeSink {
   /** Drops the oldest blocks that hold only entries below `index`, while the journal exceeds `keptBytes`. */
   dropBelow(index: Index, keptBytes: number): void {
     while (this.#exceeds(keptBytes) && this.#blocks[0]!.lastIndex < index) this.#drop()
+  }
+
+  /** Makes the records below `keptFrom` unreadable, and drops their blocks. The entry `at` must append no record. */
+  purge(at: Index, keptFrom: Index): void {
+    this.purged = { at, keptFrom: Math.max(keptFrom, this.purged?.keptFrom ?? 0) }
+    this.floor = Math.max(this.floor, keptFrom)
+    this.undoFloor = Math.max(this.undoFloor, keptFrom)
+    if (this.#newest !== undefined && this.#newest.lastIndex < keptFrom) this.#complete()
+    while (this.#blocks.length > 0 && this.#blocks[0]!.lastIndex < keptFrom) this.#drop()
   }
 
   /** Drops the complete blocks that begin below `position`, because one of them is lost. */

@@ -33,6 +33,9 @@ export interface ReplicaEnd {
   readonly logBytes: number
   /** The waits for commits, to which a backup yields. */
   readonly commits: CommitTotals
+  /** The indexes below which the key history has been purged and compacted, or undefined if the group keeps none. */
+  readonly history: { readonly purgedBelow: Index; readonly compactedBelow: Index } | undefined
+  readonly canSnapshot: boolean
 }
 
 /**
@@ -64,6 +67,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     const { stateless } = this.#s.state
     const isWhole = meta.epoch > 0 && !stateless && !reloading && meta.diverged === undefined
     const { durableIndex } = disk
+    const { journalUser } = this.#s.rules
     const commitEpoch = this.#s.role.epochAt(commitIndex - 1)
     return {
       isWhole,
@@ -74,6 +78,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       version: versions.current,
       logBytes: log.bytesSinceSnapshot,
       commits: commits.totals(),
+      history: journalUser && {
+        purgedBelow: this.#s.recovered.changes.purged?.keptFrom ?? 0,
+        compactedBelow: journalUser.compactedBelow?.() ?? 0,
+      },
+      canSnapshot: this.#parts.snapshots.isPossible,
     }
   }
 
@@ -229,6 +238,8 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         return parts.attached.leave(input.withinMs ?? 0)
       case 'stop':
         return parts.snapshots.stop()
+      case 'snapshotWanted':
+        return parts.snapshots.request()
       case 'capture':
         if (!this.wantsCapture) return
         parts.snapshots.capture()

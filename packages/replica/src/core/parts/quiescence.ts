@@ -62,6 +62,7 @@ export class Quiescence implements Task {
       case 'caller':
       case 'clientGone':
       case 'leave':
+      case 'snapshotWanted':
         return this.#wake()
     }
   }

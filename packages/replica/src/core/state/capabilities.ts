@@ -217,6 +217,10 @@ export interface JournalUser {
    * the journal, merged with the snapshot's `changes`.
    */
   importHistory(changes: Iterable<PortableRecord>): Iterator<void, void> | undefined
+  /** Returns the index below which clients have compacted the history, or 0. */
+  compactedBelow?(): Index
+  /** Called before a restored state is saved as the state right after `index`, which is above all earlier indexes. */
+  onRestored?(index: Index): void
   /** Decodes the view of a watch, or returns undefined if it is not valid. The bytes may be kept. */
   viewOf?(stream: number, bytes: Uint8Array): WatchView | undefined
   /** Present if the state machine keeps its large values in `Journal.values`. */

@@ -4,6 +4,7 @@
 import { monotonicMs, setTimeout, wallMs } from '@coppice/runtime'
 import type { ReplicaEnd } from '../../core/node/replica-node.js'
 import type { ReplicaStorage } from '../store/storage.js'
+import { cutHistory, type BackupHistory, type SnapshotSource } from './history-cut.js'
 import { takeBackup, type BackupPoint } from './take-backup.js'
 
 /**
@@ -13,26 +14,34 @@ import { takeBackup, type BackupPoint } from './take-backup.js'
 const COMMIT_TIMEOUT_MS = 5_000
 const POLL_MS = 5
 
-/**
- * Returns a stream with a backup of the store. `endNow` returns the current end of the log, or undefined while the
- * replica is loading. Rejects if the replica has no complete state.
- */
+interface RunningReplica extends Pick<SnapshotSource, 'requestSnapshot' | 'warn'> {
+  /** Returns the current end of the log, or undefined while the replica is loading. */
+  readonly endNow: () => ReplicaEnd | undefined
+  readonly headerFields: () => Pick<BackupPoint, 'clientTrust' | 'timeline'>
+}
+
+/** Returns a stream with a backup of the store. Rejects if the replica has no complete state. */
 export async function backupOf(
   store: ReplicaStorage,
-  endNow: () => ReplicaEnd | undefined,
-  clientTrust?: BackupPoint['clientTrust'],
-  { mayLackValues }: { readonly mayLackValues?: boolean } = {},
+  { endNow, headerFields, ...replica }: RunningReplica,
+  { mayLackValues, history = 'all' }: { readonly mayLackValues?: boolean; readonly history?: BackupHistory } = {},
 ): Promise<AsyncIterable<Uint8Array>> {
+  if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
+  const snapshotIndex = (): number => (store.durableSnapshot?.journal === undefined ? 0 : store.durableSnapshot.index)
+  const historyFrom = await cutHistory({ ...replica, end: () => wholeEnd(endNow()), snapshotIndex }, history)
   const wanted = wholeEnd(endNow()).nextIndex
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
   for (;;) {
     const { commitIndex, durableIndex, version, logBytes } = wholeEnd(endNow())
     const committed = commitIndex >= wanted && durableIndex >= wanted
     if (committed || monotonicMs() >= until) {
-      if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
       const index = committed ? Math.min(commitIndex, durableIndex) : durableIndex
       const takenAt = new Date(wallMs()).toISOString()
-      return takeBackup(store.hold(), { takenAt, index, committed, version, logBytes, clientTrust }, mayLackValues)
+      return takeBackup(
+        store.hold(historyFrom),
+        { takenAt, index, committed, version, logBytes, ...headerFields() },
+        mayLackValues,
+      )
     }
     await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
   }

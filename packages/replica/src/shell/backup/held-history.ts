@@ -1,5 +1,6 @@
 // Adds the newest part of the journal to a held snapshot, in the portable format (PROTOCOL 7). A backup file is
 // therefore complete in itself, and every release since 0.2.0 can restore it.
+import type { Index } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import { decodeMark, markFrom, storedEnd } from '../../core/journal/mark.js'
 import { namesOf } from '../../core/journal/values/block-values.js'
@@ -10,17 +11,19 @@ import type { JournalFiles } from '../store/journal-files.js'
 import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 
-/** The result's chunks must be read in order. `held` is released if this throws. */
+/** Leaves out the entries below `from`. The chunks must be read in order. `held` is released if this throws. */
 export function withHistory(
   held: HeldStore,
   files: JournalFiles,
   values: ValueFiles,
   host: ValueHost | undefined,
+  from: Index,
 ): HeldStore {
   const { snapshot } = held
   if (snapshot?.journal === undefined) return held
   try {
-    const mark = decodeMark(snapshot.journal)
+    const whole = decodeMark(snapshot.journal)
+    const mark = { ...whole, floor: Math.max(whole.floor, from), undoFloor: Math.max(whole.undoFloor, from) }
     const end = storedEnd(mark)
     const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), nodeBytes)
     const journal = files.hold(mark.id, offer.start, end)

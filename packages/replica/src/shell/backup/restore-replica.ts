@@ -4,10 +4,12 @@ import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, S
 import { makeDirectory, monotonicMs, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
 import type { ReplicaMeta } from '../../core/io.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
+import { restoredTimeline } from '../../core/services/time/timeline.js'
 import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
 import type { StoredState } from '../../core/storage/stored-state.js'
 import type { DiskStore } from '../store/disk-store.js'
 import { openReplicaStore } from '../store/open-store.js'
+import { writeTimeline } from '../store/timeline-file.js'
 import type { MakeMachine } from '../options.js'
 import { BackupError } from './blocks.js'
 import { closeMachine, loadBackup, type LoadedBackup } from './load-backup.js'
@@ -106,6 +108,9 @@ async function createStore(
       ? restored
       : foundingMeta(restored, founds.clusterId, Math.max(founds.afterEpoch, backup.epoch) + 1, index)
   try {
+    const { journalUser } = state.machine
+    journalUser?.onRestored?.(index - 1)
+    if (journalUser !== undefined) await writeTimeline(dataDir, meta.storeId, restoredTimeline(backup, index))
     await write(store, state, index, marks, meta, (phrase) =>
       options.onProgress?.(`writing group ${meta.group}: ${phrase}`),
     )

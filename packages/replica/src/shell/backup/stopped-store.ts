@@ -11,6 +11,7 @@ import { LOG_DIR, openReplicaStore, STORE_FILE } from '../store/open-store.js'
 import type { HeldStore } from '../store/storage.js'
 import { needMark, REMEDY } from '../store/store-metadata.js'
 import { TABLES, tablesOf } from '../store/store-tables.js'
+import { readTimeline } from '../store/timeline-file.js'
 import { UNKNOWN_VERSION } from './load-backup.js'
 import { takeBackup } from './take-backup.js'
 
@@ -64,7 +65,13 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
       const takenAt = new Date(wallMs()).toISOString()
       yield* takeBackup(
         source.hold(),
-        { takenAt, index: end, committed: false, version: version ?? UNKNOWN_VERSION },
+        {
+          takenAt,
+          index: end,
+          committed: false,
+          timeline: readTimeline(dir, meta.storeId),
+          version: version ?? UNKNOWN_VERSION,
+        },
         true,
       )
     } finally {

@@ -7,7 +7,10 @@ import type { HeldStore } from '../store/storage.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_LOST, BLOCK_SNAPSHOT, encodeBlock, firstLine } from './blocks.js'
 
 /** The fields of the backup header that the store cannot supply. */
-export type BackupPoint = Pick<BackupHead, 'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust'>
+export type BackupPoint = Pick<
+  BackupHead,
+  'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust' | 'timeline'
+>
 
 /**
  * Yields all entries below `point.index`, which must be durable, and then releases the store. A lost value fails the

@@ -36,6 +36,7 @@ export class CallersAccess {
       | 'audit'
       | 'isCutOff'
       | 'epoch'
+      | 'isRolledBack'
       | 'stats'
       | 'entryAge'
       | 'isMemberInContact'

@@ -59,6 +59,7 @@ import { whyNotReady } from './readiness.js'
 import { StallMeter } from '../monitor/stall-meter.js'
 import { VALUES_STORE_FORMAT } from '../store/store-metadata.js'
 import { TimeFile, TimeKeeper } from '../store/time-notes.js'
+import { TimelineFile } from '../store/timeline-file.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
 const MiB = 1024 * 1024
@@ -71,7 +72,18 @@ const FEED_BYTES = 4_096
 
 type HostEffect = Extract<
   ReplicaEffect,
-  { kind: 'readLog' | 'readSnapshot' | 'journal' | 'keepTime' | 'left' | 'mayStop' | 'valuesLoaded' | 'reload' }
+  {
+    kind:
+      | 'readLog'
+      | 'readSnapshot'
+      | 'journal'
+      | 'keepTime'
+      | 'keepTimeline'
+      | 'left'
+      | 'mayStop'
+      | 'valuesLoaded'
+      | 'reload'
+  }
 >
 
 /** The resources that only the first replica of a process owns. */
@@ -117,6 +129,7 @@ export class ReplicaHost implements LivingServer {
   readonly #cluster: ClusterCheck
   readonly #lookout: Lookout
   readonly #times: TimeKeeper
+  readonly #timeline: TimelineFile | undefined
   readonly #leadership: Leadership
   #driver: NodeDriver<ReplicaInput, ReplicaEffect> | undefined
   /** The current core, or undefined while it is being loaded. */
@@ -136,15 +149,18 @@ export class ReplicaHost implements LivingServer {
   constructor(options: HostReplicaOptions) {
     const { id, group, store, supervisor, routes, transport = wsTransport } = options
     this.#backupPace = options.sharedHost?.backupPace ?? new BackupPace()
+    const running = {
+      endNow: () => (this.life.ended ? undefined : this.#core?.end),
+      headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: this.#timeline?.spans }),
+      requestSnapshot: () => this.#driver?.input({ kind: 'snapshotWanted' }),
+      warn: (message: string) => this.logger.warn(message),
+    }
     const shared = {
       authMode: () => this.#wire.authMode,
       configServers: this.configServers,
       whyNotReady: () => whyNotReady(this.#wire, id, group),
-      backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[3]) =>
-        (await refusalOfAll(who, this.#wire)) ??
-        this.#backupPace.paced(
-          await backupOf(this.store, () => this.#core?.end, transport.clientTrust?.current, wanted),
-        ),
+      backup: async (who: CallerCredentials, wanted?: Parameters<typeof backupOf>[2]) =>
+        (await refusalOfAll(who, this.#wire)) ?? this.#backupPace.paced(await backupOf(this.store, running, wanted)),
     }
     const dials = internalDials(options, this.configServers, () => options.sharedHost ?? this.sharedHost)
     const configuration: GroupAccess['configuration'] = () => this.#lookout.configuration()
@@ -155,6 +171,7 @@ export class ReplicaHost implements LivingServer {
     const isCutOff = (): boolean => isCutOffBy(this.#wire.links)
     const state = {
       epoch: () => this.#core?.activeEpoch ?? store.meta.epoch,
+      isRolledBack: () => store.meta.isRolledBack === true,
       stats: () => this.#core?.stats,
       entryAge: (index: number) => this.#lookout.entryAge(index),
     }
@@ -206,6 +223,8 @@ export class ReplicaHost implements LivingServer {
     this.logger = logger
     this.dataDir = options.dataDir
     this.#times = new TimeKeeper(options.times ?? timesIn(this.#options))
+    if (options.dataDir !== undefined)
+      this.#timeline = new TimelineFile(options.dataDir, store.meta.storeId, running.warn)
     this.#leadership = new Leadership(options.machine, {
       group,
       configServers: this.configServers,
@@ -430,6 +449,7 @@ export class ReplicaHost implements LivingServer {
     await this.#access.end()
     await this.#wire.close()
     this.#lookout.close()
+    await this.#timeline?.written
     await this.#loading?.catch(() => undefined)
   }
 
@@ -472,6 +492,8 @@ export class ReplicaHost implements LivingServer {
       }
       case 'keepTime':
         return this.#times.keep(effect)
+      case 'keepTimeline':
+        return this.#timeline?.keep(effect.spans)
       case 'left':
         return this.life.left()
       case 'mayStop':
@@ -576,6 +598,7 @@ export class ReplicaHost implements LivingServer {
       // The heartbeats of a process's first group prove liveness for all its groups.
       ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       holdVersion: this.#options.holdVersion,
+      timeline: this.#timeline?.spans,
       counts: this.#counts,
       maxFeeds: Math.floor(watchMemory.limitBytes / FEED_BYTES),
       configServers: [...configServers, ...newer],

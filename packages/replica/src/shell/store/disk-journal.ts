@@ -1,7 +1,7 @@
 // The journal's files and the value files of a store on disk (PROTOCOL 7), which depend on each other: blocks name values,
 // and dropping blocks makes values obsolete.
 import { join } from 'node:path'
-import { CHANGE_LOG_BYTES, FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
+import { CHANGE_LOG_BYTES, FREE_DISK_WATERMARK_BYTES, type Index } from '@coppice/protocol'
 import { Housekeeping, noSpaceCodeOf } from '@coppice/runtime/server'
 import { decodeMark, storedEnd } from '../../core/journal/mark.js'
 import type { Position } from '../../core/journal/record.js'
@@ -147,8 +147,8 @@ export class DiskJournal implements JournalStorage {
   }
 
   /** Returns a held store whose snapshot is complete in itself. */
-  portable(held: HeldStore): HeldStore {
-    return withHistory(withValues(held, this.#values, this.#host), this.#blocks, this.#values, this.#host)
+  portable(held: HeldStore, historyFrom: Index): HeldStore {
+    return withHistory(withValues(held, this.#values, this.#host), this.#blocks, this.#values, this.#host, historyFrom)
   }
 
   async close(): Promise<void> {

@@ -218,8 +218,12 @@ export class DiskStore implements ReplicaStorage {
     })
   }
 
-  hold(): HeldStore {
-    return this.journal.portable(this.#holdStored())
+  get durableSnapshot(): HeldStore['snapshot'] {
+    return headerOf(this.#durable)
+  }
+
+  hold(historyFrom: Index = 0): HeldStore {
+    return this.journal.portable(this.#holdStored(), historyFrom)
   }
 
   #holdStored(): HeldStore {

@@ -23,7 +23,7 @@ export async function openReplicaCluster(dir: string): Promise<StoredCluster | u
       read: (lmdb) => needMark(tablesOf(lmdb, path), 'meta').clusterId,
       write: (lmdb, clusterId) => {
         const tables = tablesOf(lmdb, path)
-        putMark(tables, 'meta', { ...needMark(tables, 'meta'), clusterId })
+        putMark(tables, 'meta', { ...needMark(tables, 'meta'), clusterId, isRolledBack: true })
       },
     },
   )

@@ -149,8 +149,13 @@ export interface ReplicaStorage {
    * read does not wait for appends in flight.
    */
   readSnapshot(snapshotId: string, chunk: number): Promise<SnapshotPiece>
-  /** Pins the currently durable data, for a backup file. Without this method, the store cannot be backed up. */
-  hold?(): HeldStore
+  /** The header of the committed snapshot that is durable. */
+  readonly durableSnapshot?: SnapshotHeader | undefined
+  /**
+   * Pins the currently durable data, for a backup file, without the snapshot's history below `historyFrom`. Without this
+   * method, the store cannot be backed up.
+   */
+  hold?(historyFrom?: Index): HeldStore
   /**
    * Resolves when every write queued so far is durable. Rejects if the store has failed, because the writes may then
    * never become durable.

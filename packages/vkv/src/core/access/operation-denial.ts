@@ -42,6 +42,17 @@ export function endSessionDenial(op: ParsedOperation, _b: Uint8Array, allowed: A
   return denial ?? (op.why === END_REVOKED ? unbound(allowed, "revoking another client's session") : undefined)
 }
 
+/** A purge affects all keys and all watches, so it needs every right that an operation can need. */
+export function purgeHistoryDenial(_op: ParsedOperation, _b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
+  const what = 'purging the history'
+  return (
+    scopeDenial(allowed, what, 'write') ??
+    scopeDenial(allowed, what, 'read') ??
+    scopeDenial(allowed, what, 'lock') ??
+    unbound(allowed, what)
+  )
+}
+
 export function revokeLeasesDenial(op: ParsedOperation, b: Uint8Array, allowed: Allowed): NotAllowed | undefined {
   let denial = scopeDenial(allowed, 'revoking leases', 'write')
   eachRevokedKey(b, op.keyStart, (start, end) => (denial ??= nameDenial(allowed, 'revoking leases on', b, start, end)))

@@ -73,20 +73,37 @@ function* writeBody(
     default:
       out.u8(etcd.enabled ? 1 : 0)
       out.u53(oldestRevision(store))
-      out.u53(etcd.compacted)
+      out.u53(compactedRevision(store))
       out.u53(store.tables.reduce((sum, table) => sum + table.usedBytes, store.keys.values?.storedBytes ?? 0))
       return EtcdStatus.OK
   }
 }
 
 /** The oldest revision that this replica's history can reconstruct. The current one needs no history. */
-function oldestRevision({ history, etcd }: KeyStore): Revision {
-  return Math.min(history.oldest, etcd.lastChange) + etcd.offset
+function oldestRevision(store: KeyStore): Revision {
+  const { history, etcd } = store
+  return Math.max(Math.min(history.oldest, etcd.lastChange) + etcd.offset, restoredRevision(store))
+}
+
+/** A restore counts as a compaction, so that a client that resumes from before it lists again. */
+function compactedRevision(store: KeyStore): Revision {
+  return Math.max(store.etcd.compacted, restoredRevision(store))
+}
+
+/** The revision with which the newest restore began, or 0. A restore by release 0.7.0 did not raise the revision. */
+function restoredRevision({ history, etcd }: KeyStore): Revision {
+  const index = history.journal.chronology?.restoredIndex ?? 0
+  return index === 0 || etcd.lastChange < index ? 0 : index + etcd.offset
 }
 
 /** The first revision from which a new watch can start. */
 function watchFloor(store: KeyStore): Revision {
-  return Math.max(store.etcd.compacted, store.history.isComplete ? 0 : oldestRevision(store) + 1)
+  return Math.max(compactedRevision(store), historyFloor(store))
+}
+
+/** The first revision whose events this replica's history has. */
+function historyFloor({ history, etcd }: KeyStore): Revision {
+  return history.isComplete ? 0 : Math.min(history.oldest, etcd.lastChange) + etcd.offset + 1
 }
 
 /**
@@ -132,7 +149,7 @@ function writeEventsPage(query: EventsQuery, store: KeyStore, now: Millis, out: 
     out.u53(0)
     return EtcdStatus.OK
   }
-  if (!store.history.isComplete && query.from <= oldestRevision(store)) return EtcdStatus.COMPACTED
+  if (query.from < historyFloor(store)) return EtcdStatus.COMPACTED
   return writeEvents(store, store.searches.beginQuery(now), query, out) ? EtcdStatus.OK : EtcdStatus.INDEXING
 }
 

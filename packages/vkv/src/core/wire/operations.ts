@@ -18,6 +18,7 @@ import { OP_INCREMENT, parseIncrement } from './increment.js'
 import { OP_MERGE, ParsedMerge } from './merge-operations.js'
 import { guardsEnd, keyEnd, writeGuard, writeKey, type Guard } from './operation-parts.js'
 import { latin1Of, parsePermit } from './permit-names.js'
+import { OP_PURGE_HISTORY, purgeHistoryProblem } from './purge-history.js'
 import { OP_REVOKE_LEASES, revokeLeasesProblem } from './revoke-leases.js'
 import { isSessionOperation, OP_OPEN_STICKY_SESSION, parseSessionOperation } from './session-operations.js'
 import {
@@ -26,6 +27,7 @@ import {
   SINCE_FIRST,
   SINCE_INCREMENTS,
   SINCE_PERMITS,
+  SINCE_PURGE,
   SINCE_STICKY_SESSIONS,
 } from './since.js'
 import { KEPT_TTL } from './step-cursor.js'
@@ -151,7 +153,7 @@ function encodeWrite(
  */
 export class ParsedWrite {
   kind = 0
-  /** The key, or the lock's name. For OP_REVOKE_LEASES, `keyStart` is the start of the operation. */
+  /** The key, or the lock's name. For OP_REVOKE_LEASES and OP_PURGE_HISTORY, `keyStart` is the start of the operation. */
   keyStart = 0
   keyEnd = 0
   guards = 0
@@ -340,6 +342,10 @@ export class ParsedOperation extends ParsedWrite {
         this.since = SINCE_ETCD
         this.keyStart = start
         return revokeLeasesProblem(b, start, end)
+      case OP_PURGE_HISTORY:
+        this.since = SINCE_PURGE
+        this.keyStart = start
+        return purgeHistoryProblem(b, start, end)
       case OP_DELETE_RANGE:
         this.since = SINCE_DELETED_RANGES
         return this.deleteRange.parse(b, start, end)

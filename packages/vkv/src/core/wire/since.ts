@@ -33,6 +33,8 @@ export const SINCE_SHORT_GRACE = 11
 export const SINCE_SMALL_TICKS = 11
 /** Only memory limits the number of etcd leases. */
 export const SINCE_UNLIMITED_LEASES = 11
+/** An operation drops the history before an index. */
+export const SINCE_PURGE = 11
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 11

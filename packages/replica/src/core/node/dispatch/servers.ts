@@ -10,7 +10,7 @@ import { TROUBLE } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
-  'activity' | 'bytes' | 'due' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'rules' | 'state' | 'step'
+  'activity' | 'bytes' | 'due' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'rules' | 'state' | 'step' | 'time'
 >
 
 export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToReplicaServer): void {
@@ -39,9 +39,13 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
       return parts.timing.onProbe(from.id, m)
     case 'trouble':
       return parts.trouble.onReport(m.epoch, m.cause, m.isShort === true)
+    case 'timeline':
+      return s.time.onTimeline(m.spans, m.wallMs)
     case 'fetchLog':
+      s.time.shareTimeline(from.id)
       return parts.source.onFetchLog(from, m)
     case 'fetchSnapshot':
+      s.time.shareTimeline(from.id)
       parts.timing.onCopy()
       return m.snapshotId === BLOCK_SNAPSHOT_ID
         ? onFetchBlock(s, parts.copyPace, parts.valueSource, from.id, m)

@@ -84,6 +84,8 @@ export class Snapshots implements Task {
   #isOutdated = false
   /** Whether the commit of such a replacement is being written. */
   #isStoringReplacement = false
+  /** A backup waits for a snapshot at this index or a later one. It is 0 if none does. */
+  #wantedIndex: Index = 0
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
@@ -139,9 +141,27 @@ export class Snapshots implements Task {
     return this.#s.space.fitsSnapshot || this.#fitsToFreeSpace
   }
 
+  /** Takes a snapshot of all entries so far at full speed, as soon as no other replica copies the present one. */
+  request(): void {
+    this.#wantedIndex = this.#s.log.nextIndex
+  }
+
+  /** Whether a snapshot can be taken now. */
+  get isPossible(): boolean {
+    return this.#mayBegin && !this.#shipping
+  }
+
+  /** Whether a backup waits for a snapshot, or the present one still names history that has been purged. */
+  get #isWanted(): boolean {
+    const { log, recovered } = this.#s
+    const { purged } = recovered.changes
+    return (this.#wantedIndex > 0 || (purged !== undefined && log.snapshotIndex <= purged.at)) && !this.#shipping
+  }
+
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
+    if (this.#isWanted) return this.#mayBegin
     const { log, options, recovered, supervision } = this.#s
     const { quiescent } = this.#s.activity
     // This runs after every step, so a store without value files takes the shortest way.
@@ -284,7 +304,7 @@ export class Snapshots implements Task {
 
   #pieceDueAt(run: Running): Millis {
     // A snapshot in progress keeps deleted and overwritten data in memory, so it hurries when memory is scarce.
-    if (this.#isUrgent || this.#isRequired || this.#s.space.historyGrowthBytes === 0) return -Infinity
+    if (this.#isUrgent || this.#isRequired || this.#isWanted || this.#s.space.historyGrowthBytes === 0) return -Infinity
     return run.pace.dueAt(run.writtenBytes, this.#s.log.bytesWritten - run.bytesWritten)
   }
 
@@ -367,6 +387,7 @@ export class Snapshots implements Task {
     this.#isOutdated = false
     const { damagedPart } = this
     this.damagedPart = undefined
+    if (run.index >= this.#wantedIndex) this.#wantedIndex = 0
     const { snapshotId, index, lineage, chunks, version } = run
     const { totalBytes } = run.image
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }

@@ -121,6 +121,9 @@ export class Watches implements Task {
     if (this.#open.size === 0) this.#fineAt = this.#progressAt = s.step.now
     const watch = new Watch(connection, m, view, s.bytes)
     if (!this.#open.add(watch)) return this.#refuse(connection, m.watchId, 'overloaded')
+    // A member has every committed entry, so this client has seen writes that the rollback has undone.
+    if (s.role.meta.isRolledBack === true && m.from > s.log.nextIndex)
+      return this.#end(watch, 'compacted', s.log.nextIndex)
     s.scheduler.activate(this)
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)
     // Starting a watch determines the current position and the token's permissions. Like a read, this needs a lease

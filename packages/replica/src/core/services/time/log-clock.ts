@@ -59,6 +59,8 @@ function wordOf(mark: TimeMark, end: LogEnd): Millis {
 export class LogClock {
   /** Whether a time has been received since this process started. */
   hasNews: boolean
+  /** The newest time that a primary has told, or with which this replica began to lead. It is not an estimate. */
+  told: TimeMark | undefined
   /**
    * The newest log time that this process has received, with its arrival time. The process's clock has run without
    * interruption since that arrival.
@@ -95,6 +97,7 @@ export class LogClock {
     if (epoch < known || (epoch === known && elapsedMs <= before)) return
     if (timeSince(this.#received, { epoch, elapsedMs }, now, drift) > elapsedMs) return
     this.#follow({ epoch, elapsedMs, at: now })
+    this.told = this.#received
   }
 
   /**
@@ -128,6 +131,7 @@ export class LogClock {
   lead(epoch: Epoch, end: LogEnd, now: Millis, drift: number): void {
     this.#offset = this.estimate(end, now, drift).sure - now
     this.#follow({ epoch, elapsedMs: this.elapsed(now), at: now })
+    this.told = this.#received
   }
 
   /** The log's time while this replica is the primary. */

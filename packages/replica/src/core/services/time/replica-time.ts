@@ -1,19 +1,27 @@
 // The log's time and the true time, as this replica knows them in its current role (PROTOCOL 6). It also asks the host
 // to save the log's time, from which the next core continues.
-import type { Epoch, Millis } from '@coppice/protocol'
+import type { Epoch, Millis, NodeId, TimelineSpan } from '@coppice/protocol'
 import type { Services } from '../services.js'
 import { LogClock } from './log-clock.js'
 import type { LogEnd, LogTimes } from './log-clock.js'
+import { Timeline } from './timeline.js'
 import { TrueTime } from './true-time.js'
 import { UPKEEP } from '../../tuning.js'
 
 type Needs = Pick<Services, 'activity' | 'log' | 'options' | 'recovered' | 'role' | 'state' | 'step'>
+
+/** The timeline is sent to the target of a transfer at most this often. Repeating it makes up for a lost message. */
+const SHARE_EVERY_MS = 1_000
 
 export class ReplicaTime {
   /** The log's time, both as the primary and as a backup. */
   readonly clock: LogClock
   readonly trueTime: TrueTime
   readonly #s: Needs
+  /** Undefined if the host saves no timeline, or the state machine keeps no history. */
+  readonly #timeline: Timeline | undefined
+  /** When the timeline was last sent to each server. */
+  readonly #sharedAt = new Map<NodeId, Millis>()
   /** When the host was last told to save the log's time, and for which epoch. */
   #saved: { readonly epoch: Epoch; readonly at: Millis } = { epoch: 0, at: -Infinity }
 
@@ -21,6 +29,38 @@ export class ReplicaTime {
     this.#s = s
     this.trueTime = new TrueTime(s.options.clockErrorMs)
     this.clock = new LogClock(this.logEnd, s.step.now, s.recovered.time)
+    if (s.options.timeline === undefined || s.recovered.changes.id === undefined) return
+    this.#timeline = new Timeline(s.options.timeline, {
+      lineage: () => s.role.meta.lineage,
+      wallOffsetMs: () => this.trueTime.wallAt(0),
+      originMs: () => this.originMs,
+      current: () => {
+        const { told } = this.clock
+        const { epoch, start } = s.role.meta
+        return told?.epoch === epoch ? { epoch, from: start, originMs: told.at - told.elapsedMs } : undefined
+      },
+    })
+    s.recovered.changes.chronology = this.#timeline
+  }
+
+  /** Sends the timeline to a server that copies entries from this one. */
+  shareTimeline(to: NodeId): void {
+    const { role, step } = this.#s
+    const wallMs = this.trueTime.wallAt(step.now)
+    if (this.#timeline === undefined || wallMs === undefined) return
+    if (step.now < (this.#sharedAt.get(to) ?? -Infinity) + SHARE_EVERY_MS) return
+    this.#sharedAt.set(to, step.now)
+    step.send(to, { kind: 'timeline', group: role.meta.group, wallMs, spans: this.#timeline.update() })
+  }
+
+  onTimeline(spans: readonly TimelineSpan[], wallMs: Millis): void {
+    this.#timeline?.learn(spans, wallMs - this.#s.step.now)
+    this.#saveTimeline()
+  }
+
+  #saveTimeline(): void {
+    if (this.#timeline !== undefined)
+      this.#s.step.effects.push({ kind: 'keepTimeline', spans: this.#timeline.update() })
   }
 
   /** The epoch and the time of the newest record. */
@@ -95,5 +135,6 @@ export class ReplicaTime {
     const elapsedMs = Math.floor(role.leading ? clock.elapsed(step.now) : this.logTimes.sure)
     const commit = [role.commitIndex, role.epochAt(role.commitIndex - 1)] as const
     step.effects.push({ kind: 'keepTime', epoch: clock.epoch, elapsedMs, commit })
+    this.#saveTimeline()
   }
 }

@@ -48,12 +48,22 @@ function writeResult(
   if (kind === QUERY_VERSIONS)
     return writeVersions(store, searches, keyOf(), at || Infinity, now, out) ? newest : undefined
   if (kind === QUERY_INDEX_AGO) {
-    const found = searches.indexAtTime(now - at)
-    if (typeof found === 'number') out.u53(found)
-    return found === 'gone' ? gone : found
+    const uncounted = store.history.uncounted()
+    const search = (bound: 'leastMs' | 'mostMs'): Index | 'gone' | undefined =>
+      searches.beginQuery(now).newestChange((index, time) => now - time + uncounted(index)[bound] >= at)
+    const earliest = search('leastMs')
+    if (earliest === 'gone') return gone
+    const latest = search('mostMs')
+    if (earliest === undefined || latest === undefined) return undefined
+    if (latest === 'gone') return gone
+    out.u53(earliest)
+    out.u53(latest)
+    return latest
   }
   if (at > newest) return { status: PAST_AHEAD, index: newest }
   if (at < gone.index) return gone
+  const { chronology } = store.history.journal
+  if (chronology?.isSkipped(at) === true) return { status: PAST_GONE, index: chronology.restoredIndex }
   if (kind === QUERY_GET_AT) {
     const state = searches.stateAt(keyOf(), at, new KeyState())
     if (state === undefined) return undefined

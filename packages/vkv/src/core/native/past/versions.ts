@@ -24,7 +24,10 @@ export function writeVersions(
   const state = found && searches.stateAt(key, Math.max(before - 1, oldest), new KeyState())
   if (found === undefined || state === undefined) return false
   searches.forget(found)
-  out.u53(now)
+  // A client subtracts a version's time from this one. All are shifted, so that the difference includes the pauses.
+  const uncounted = store.history.uncounted()
+  const shiftMs = uncounted(0).leastMs
+  out.u53(now + shiftMs)
   const countAt = out.grow(4)
   const first = out.length
   let count = 0
@@ -41,7 +44,7 @@ export function writeVersions(
   // Each change ends the key's previous version and starts the next one. Some changes of the oldest entry may be gone.
   const changes = found.changes.filter(({ index }) => index > oldest)
   for (const { index, undo, stored } of changes) {
-    if (!add(index, readU53(undo, UNDO.time))) break
+    if (!add(index, readU53(undo, UNDO.time) + shiftMs - uncounted(index).leastMs)) break
     state.previous(undo, 0, undo.length, stored)
   }
   more ||= !found.isComplete && changes.length === found.changes.length

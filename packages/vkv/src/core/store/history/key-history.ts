@@ -97,6 +97,17 @@ export class KeyHistory {
     this.journal.dropBelow(index, COPIES * this.#baseBytes)
   }
 
+  /** Applies the entry `index`, which drops the states before the one right after entry `oldest`. */
+  purge(index: Index, oldest: Index): void {
+    // A higher floor would drop no more values, but would fail watchers that resume after the last change.
+    this.journal.purge(index, Math.min(oldest, this.#store.etcd.lastChange) + 1)
+  }
+
+  /** Returns bounds on the time since each entry that log time has not counted. It is valid for one query. */
+  uncounted(): (index: Index) => { readonly leastMs: number; readonly mostMs: number } {
+    return this.journal.chronology?.uncounted() ?? (() => ({ leastMs: 0, mostMs: 0 }))
+  }
+
   /** Whether no record has ever been dropped. */
   get isComplete(): boolean {
     return this.journal.undoFloor <= GENESIS_NEXT

@@ -182,19 +182,19 @@ export class Searches {
   }
 
   /**
-   * Returns the newest entry that had changed a key at `time`, 0 if there was none, or 'gone' if the history does not
-   * reach that far back.
+   * Returns the newest entry that changed a key and `isOldEnough`, 0 if there is none, or 'gone' if the history does
+   * not reach that far back. If an entry is old enough, all earlier ones must be too.
    */
-  indexAtTime(time: Millis): Index | 'gone' | undefined {
+  newestChange(isOldEnough: (index: Index, time: Millis) => boolean): Index | 'gone' | undefined {
     const { journal } = this.#history
     const { blocks, undoFloor } = journal
-    const number = journal.findBlock((block) => block.undoIndex > 0 && block.undoTime > time)
+    const number = journal.findBlock((block) => block.undoIndex > 0 && !isOldEnough(block.undoIndex, block.undoTime))
     const later = blocks[number]
     let found = blocks[number - 1]?.undoIndex ?? 0
     if (later !== undefined) {
       if (later.bytes === undefined) return void (journal.wanted = later.at)
       this.#scanner.scan(later.at, later.at + later.length, ALL_KEYS, (b, undoAt, _start, index) => {
-        const isEarlier = readU53(b, undoAt + UNDO.time) <= time
+        const isEarlier = isOldEnough(index, readU53(b, undoAt + UNDO.time))
         if (isEarlier) found = index
         return isEarlier
       })

@@ -1,0 +1,111 @@
+// Relates log time to real time (docs/design/time.md). Log time pauses only between two epochs, so one offset dates all entries
+// of an epoch. A replica measures the offsets of its own epochs, and gets the others together with their entries.
+import { GENESIS_NEXT, MAX_TIMELINE_SPANS } from '@coppice/protocol'
+import type { Index, Lineage, Millis, TimelineSpan } from '@coppice/protocol'
+import type { Chronology, Uncounted } from '../../journal/chronology.js'
+
+/** Offsets that differ by less are taken as equal, because messages and clock readings are delayed. */
+export const TIMELINE_TOLERANCE_MS = 500
+
+export interface TimelineSource {
+  lineage(): Lineage
+  /** The wall clock minus the core's clock, or undefined until the driver has reported it. */
+  wallOffsetMs(): Millis | undefined
+  /** The wall clock minus the log time that queries see now, which is a lower bound. */
+  originMs(): Millis | undefined
+  /** The span of this replica's epoch by the core's clock, if its primary has told the time. */
+  current(): TimelineSpan | undefined
+}
+
+export class Timeline implements Chronology {
+  readonly #source: TimelineSource
+  /** The spans that an earlier core has saved, by the wall clock. */
+  readonly #saved: readonly TimelineSpan[]
+  /** The spans that this core has learned, by its own clock, so that setting the wall clock does not falsify them. */
+  #learned: TimelineSpan[] = []
+
+  constructor(saved: readonly TimelineSpan[], source: TimelineSource) {
+    this.#saved = saved
+    this.#source = source
+  }
+
+  /** Records the current epoch, and returns all spans by the wall clock. */
+  update(): TimelineSpan[] {
+    const current = this.#source.current()
+    if (current !== undefined) this.#learned = merged(this.#learned, [current])
+    const offsetMs = this.#source.wallOffsetMs()
+    return merged(this.#saved, offsetMs === undefined ? [] : shifted(this.#learned, offsetMs))
+  }
+
+  /** Adds the spans of another replica, whose wall clock is `aheadMs` ahead of the core's clock. */
+  learn(spans: readonly TimelineSpan[], aheadMs: Millis): void {
+    // Each hop adds its delay to an offset, so a span that is known stays as it is.
+    const known = new Set([...this.#saved, ...this.#learned].map(idOf))
+    const unknown = spans.filter((span) => !known.has(idOf(span)))
+    this.#learned = merged(this.#learned, shifted(unknown, -aheadMs))
+  }
+
+  get restoredIndex(): Index {
+    return (this.#source.lineage()[1]?.[1] ?? GENESIS_NEXT) - 1
+  }
+
+  isSkipped(index: Index): boolean {
+    const skips = ({ from, to = 0, originMs }: TimelineSpan): boolean =>
+      originMs === undefined && from <= index && index < to
+    return index < this.restoredIndex && (this.#saved.some(skips) || this.#learned.some(skips))
+  }
+
+  uncounted(): (index: Index) => Uncounted {
+    const nowOriginMs = this.#source.originMs()
+    const newestFirst: { from: Index; to: Index; ms: Millis }[] = []
+    for (const { from, to, originMs } of withEnds(this.update(), this.#source.lineage()).reverse()) {
+      if (originMs === undefined || nowOriginMs === undefined) continue
+      const laterMs = newestFirst.at(-1)?.ms ?? 0
+      const ms = Math.floor(nowOriginMs - originMs)
+      // Log time never runs ahead, so the wall clock was set back, and the older offsets are wrong too.
+      if (ms < laterMs - TIMELINE_TOLERANCE_MS) break
+      newestFirst.push({ from, to, ms: Math.max(ms, laterMs) })
+    }
+    return (index) => {
+      let leastMs = 0
+      for (const { from, to, ms } of newestFirst) {
+        if (index >= to) return { leastMs, mostMs: ms - leastMs < TIMELINE_TOLERANCE_MS ? leastMs : ms }
+        if (index >= from) return { leastMs: ms, mostMs: ms }
+        leastMs = ms
+      }
+      return { leastMs, mostMs: Infinity }
+    }
+  }
+}
+
+/** Returns the timeline of a group that is restored from a backup, and whose log continues at `start`. */
+export function restoredTimeline(
+  backup: { readonly timeline?: readonly TimelineSpan[] | undefined; readonly lineage: Lineage; readonly index: Index },
+  start: Index,
+): TimelineSpan[] {
+  const { timeline = [], lineage, index } = backup
+  const kept = withEnds(timeline, lineage).map((span) => ({ ...span, epoch: 0, to: Math.min(span.to, index) }))
+  return merged(kept, [{ epoch: 0, from: index, to: start - 1 }])
+}
+
+/** Returns the spans that belong to this log, each with its end. */
+function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): (TimelineSpan & { to: Index })[] {
+  const ends = new Map(lineage.map(([epoch, from], i) => [idOf({ epoch, from }), lineage[i + 1]?.[1] ?? Infinity]))
+  return spans
+    .map((span) => ({ ...span, to: span.to ?? ends.get(idOf(span)) ?? 0 }))
+    .filter(({ from, to }) => from < to)
+}
+
+/** A span of `newer` replaces the same span of `older`. */
+function merged(older: readonly TimelineSpan[], newer: readonly TimelineSpan[]): TimelineSpan[] {
+  const byId = new Map([...older, ...newer].map((span) => [idOf(span), span]))
+  return [...byId.values()].sort((a, b) => a.epoch - b.epoch || a.from - b.from).slice(-MAX_TIMELINE_SPANS)
+}
+
+function shifted(spans: readonly TimelineSpan[], byMs: Millis): TimelineSpan[] {
+  return spans.map((span) => (span.originMs === undefined ? span : { ...span, originMs: span.originMs + byMs }))
+}
+
+function idOf({ epoch, from }: TimelineSpan): string {
+  return `${epoch} ${from}`
+}

@@ -1,0 +1,67 @@
+// Keeps a replica's timeline across restarts (docs/design/time.md). The file is overwritten in place, and only its first line
+// counts. If it is damaged or missing, the replica only knows less exactly when its older entries were written.
+import { constants, readFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { timelineSchema, type StoreId, type TimelineSpan } from '@coppice/protocol'
+import { nodeBytes, nodeText } from '@coppice/runtime'
+
+/** The file's name in a data directory. Older releases ignore it. */
+export const TIMELINE_FILE = 'timeline'
+/** The file is not rewritten for smaller changes of an offset. */
+const JITTER_MS = 100
+const CHECKSUM_DIGITS = 8
+
+/** Returns no spans if the file is missing, damaged or from another store. */
+export function readTimeline(dataDir: string, storeId: StoreId, warn?: (message: string) => void): TimelineSpan[] {
+  const path = join(dataDir, TIMELINE_FILE)
+  try {
+    const line = readFileSync(path, 'utf8').split('\n')[0]!
+    const json = line.slice(CHECKSUM_DIGITS + 1)
+    return line === lineOf(storeId, json) ? timelineSchema.parse(JSON.parse(json)) : []
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') warn?.(problemOf(error))
+    return []
+  }
+}
+
+export function writeTimeline(dataDir: string, storeId: StoreId, spans: readonly TimelineSpan[]): Promise<void> {
+  const flag = constants.O_WRONLY | constants.O_CREAT
+  return writeFile(join(dataDir, TIMELINE_FILE), `${lineOf(storeId, JSON.stringify(spans))}\n`, { flag, mode: 0o600 })
+}
+
+function lineOf(storeId: StoreId, json: string): string {
+  const bytes = nodeText.encode(storeId + json)
+  return `${nodeBytes.crc32(bytes, 0, bytes.length).toString(16).padStart(CHECKSUM_DIGITS, '0')} ${json}`
+}
+
+function problemOf(error: unknown): string {
+  return `the file "${TIMELINE_FILE}" cannot be used (${(error as Error).message}), so "kv undo" may need a version instead of a time`
+}
+
+/** The timeline of a running replica. */
+export class TimelineFile {
+  spans: TimelineSpan[]
+  /** Resolves when all writes so far have ended. */
+  written = Promise.resolve()
+  readonly #write: () => Promise<void>
+  /** The spans of the newest write. */
+  #saved: readonly TimelineSpan[]
+
+  constructor(dataDir: string, storeId: StoreId, warn: (message: string) => void) {
+    this.spans = readTimeline(dataDir, storeId, warn)
+    this.#saved = this.spans
+    this.#write = () => writeTimeline(dataDir, storeId, this.spans).catch((error) => warn(problemOf(error)))
+  }
+
+  keep(spans: TimelineSpan[]): void {
+    this.spans = spans
+    if (spans.every((span, i) => isSame(span, this.#saved[i]))) return
+    this.#saved = spans
+    this.written = this.written.then(this.#write)
+  }
+}
+
+function isSame(a: TimelineSpan, b: TimelineSpan | undefined): boolean {
+  return a.epoch === b?.epoch && a.from === b.from && Math.abs((a.originMs ?? 0) - (b.originMs ?? 0)) < JITTER_MS
+}

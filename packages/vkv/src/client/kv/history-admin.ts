@@ -1,0 +1,42 @@
+// The calls about the key history that only the coppice command makes.
+import { DecodeError, type Index, type Millis } from '@coppice/protocol'
+import { encodeIndexAgo, encodePastOfKey, QUERY_GET_AT } from '../../core/wire/past-queries.js'
+import { decodePastStatus } from '../../core/wire/past-replies.js'
+import { encodePurgeHistory } from '../../core/wire/purge-history.js'
+import { Budget } from '../calls/budget.js'
+import type { Db } from '../db.js'
+import { invalid } from '../values/codecs.js'
+import { askPast } from './ask-past.js'
+import { submitOperation } from './write-call.js'
+
+type Connection = Pick<Db, 'clerk' | 'ports'>
+
+/**
+ * Returns bounds on the entry that was the newest `ms` ago. They differ if log time has paused for an unknown time.
+ * @internal
+ */
+export async function indexesAgo(
+  { clerk, ports }: Connection,
+  ms: Millis,
+): Promise<{ earliest: Index; latest: Index }> {
+  const { r } = await askPast(clerk, encodeIndexAgo(ms), new Budget(clerk, ports, {}), {}, `${ms / 1_000} s ago`)
+  const earliest = r.u53()
+  return { earliest, latest: r.at < r.end ? r.u53() : earliest }
+}
+
+/**
+ * Drops the states before the one right after entry `before`, by default the newest entry. Returns that index.
+ * @internal
+ */
+export async function purgeHistory({ clerk, ports }: Connection, before?: Index): Promise<Index> {
+  // The refusal of a read of the future names the newest entry.
+  const { bytes } = await clerk.readAnswer(encodePastOfKey(QUERY_GET_AT, Uint8Array.of(0), Number.MAX_SAFE_INTEGER))
+  const newest = decodePastStatus(bytes)
+  if (newest.kind !== 'ahead') throw new DecodeError('the replica did not name its newest entry')
+  const oldest = before ?? newest.index
+  if (oldest > newest.index)
+    throw invalid(`cannot purge the history before index ${oldest}: the newest entry has index ${newest.index}`)
+  const budget = new Budget(clerk, ports, {})
+  await submitOperation(clerk, encodePurgeHistory(oldest), budget, 'purgeHistory', () => ({ kind: 'purged' }))
+  return oldest
+}

@@ -1,0 +1,182 @@
+// The past after outages and restores: which point a time selects, what a client that resumes is told, and how an
+// overwritten secret is removed.
+import { spawnSync } from 'node:child_process'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Db } from '@coppice/vkv'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { Cluster } from '../../kit/cluster.mjs'
+import { type Ran, runCommand } from '../../kit/command.mjs'
+import { pause } from '../../kit/index.mjs'
+import { findTool } from '../support/tools.js'
+
+const dir = mkdtempSync(join(tmpdir(), 'coppice-past-'))
+const file = join(dir, 'saved.backup')
+const etcdctl = findTool('etcdctl')
+let cluster: Cluster
+let db: Db
+/** A time at which the order was paid, and the version of that write. */
+let paid: { at: string; version: number }
+
+beforeAll(async () => {
+  cluster = await Cluster.start({ configServers: 1, replicas: 2, wanted: 2 })
+  db = await cluster.connect()
+}, 300_000)
+afterAll(async () => {
+  await cluster?.stop()
+  rmSync(dir, { recursive: true, force: true })
+})
+
+const coppice = (...args: string[]): Promise<Ran> => runCommand([...args, '--config', cluster.addresses.join()])
+const undoToPaid = (): Promise<Ran> => coppice('kv', 'undo', 'orders/', '--to', paid.at, '--dry-run', '-o', 'json')
+
+async function succeed(...args: string[]): Promise<string> {
+  const { code, out, err } = await coppice(...args)
+  expect(code, err).toBe(0)
+  return out
+}
+
+async function restore(): Promise<void> {
+  const first = cluster.byId('r1')
+  await cluster.beginAnew(first, () => succeed('restore', file, first.dataDir))
+  db = await cluster.connect()
+}
+
+async function restartAll(meanwhile: () => unknown): Promise<void> {
+  await Promise.all(cluster.processes.map((each) => each.kill()))
+  await meanwhile()
+  await Promise.all(cluster.processes.map((each) => each.start()))
+  db = await cluster.connect()
+  await db.kv.put('restarted', '', { timeout: '60s' })
+}
+
+function remove(name: string, ...ids: string[]): void {
+  for (const id of ids) rmSync(join(cluster.byId(id).dataDir, name))
+}
+
+function etcd(path: string, body: object): Promise<Response> {
+  return fetch(`http://${cluster.byId('r2').address}/v3/${path}`, { method: 'POST', body: JSON.stringify(body) })
+}
+
+/** Returns whether an etcd watch of the order gets an event, or is told to list again. */
+async function resumed(revision: number): Promise<string | undefined> {
+  const { body } = await etcd('watch', { create_request: { key: btoa('orders/1'), start_revision: revision } })
+  for await (const part of body!) {
+    const outcome = /events|compact_revision/.exec(Buffer.from(part).toString())
+    if (outcome !== null) return outcome[0]
+  }
+  return undefined
+}
+
+async function valuesOf(key: string): Promise<unknown[]> {
+  const values = []
+  for await (const { value } of db.kv.history(key)) values.push(value)
+  return values
+}
+
+async function backupAt(id: string): Promise<Buffer> {
+  return Buffer.from(await (await fetch(`http://${cluster.byId(id).address}/backup`)).arrayBuffer())
+}
+
+test('after a restore, a client of either API that resumes is told to list again', async () => {
+  const { version } = await db.kv.put('orders/1', 'paid')
+  await pause(500)
+  paid = { at: new Date().toISOString(), version }
+  await pause(1_000)
+  const saved = await db.kv.put('orders/1', 'damaged')
+  await succeed('backup', file)
+  const lost = await db.kv.put('orders/1', 'lost')
+  await restore()
+
+  for (const seen of [paid, saved, lost]) expect(await resumed(seen.version + 1)).toBe('compact_revision')
+  const list = (revision: number) => etcd('kv/range', { key: btoa('orders/1'), revision })
+  expect(await (await list(lost.version)).text()).toContain('compacted')
+  await expect(db.kv.watch('', { from: lost.version + 1 }).ready).rejects.toMatchObject({ code: 'COMPACTED' })
+  await expect(db.kv.get('orders/1', { at: lost.version })).rejects.toMatchObject({ code: 'COMPACTED' })
+
+  const { header } = (await (await list(0)).json()) as { header: { revision: string } }
+  expect(Number(header.revision)).toBeGreaterThan(lost.version)
+  await db.kv.put('orders/1', 'later')
+  expect(await resumed(Number(header.revision) + 1)).toBe('events')
+  expect(await (await list(Number(header.revision))).text()).toContain(btoa('damaged'))
+})
+
+test('a timestamp selects the right point after restores, and after an outage that log time has missed', async () => {
+  expect(JSON.parse((await undoToPaid()).out)).toMatchObject({ to: paid.version })
+  await restartAll(() => remove('time', 'r1', 'r2'))
+  expect(JSON.parse((await undoToPaid()).out)).toMatchObject({ to: paid.version })
+  // This member has copied the restored state.
+  await succeed('backup', file, '--from', cluster.byId('r2').address)
+  await restore()
+  expect(JSON.parse((await undoToPaid()).out)).toMatchObject({ to: paid.version })
+  const leastAgeMs = Date.now() - Date.parse(paid.at)
+  const { versions } = JSON.parse(await succeed('kv', 'history', 'orders/1', '-o', 'json'))
+  expect(versions.at(-1).agoMs).toBeGreaterThan(leastAgeMs)
+})
+
+test('if the point of a timestamp is not certain, undo refuses and lists versions, and a read warns', async () => {
+  await restartAll(() => remove('timeline', 'r1', 'r2'))
+  const undo = await coppice('kv', 'undo', 'orders/', '--to', paid.at, '--yes')
+  expect(undo).toMatchObject({ code: 4, err: expect.stringMatching(/^\d+ .* put orders\/1$/m) })
+  expect(await db.kv.get('orders/1')).toBe('later')
+  expect((await coppice('kv', 'ls', '--at', paid.at)).err).toContain('warning: that time lies between versions')
+})
+
+test.skipIf(etcdctl === undefined)(
+  'a snapshot of etcdctl lacks compacted revisions, which undo still has',
+  async () => {
+    await db.kv.put('secret', 'first-secret')
+    const { version } = await db.kv.put('secret', 'second-secret')
+    await db.kv.put('secret', 'encrypted')
+    const endpoint = ['--endpoints', cluster.byId('r2').address, '--command-timeout', '60s', '--dial-timeout', '20s']
+    for (const args of [
+      ['compact', `${version}`],
+      ['snapshot', 'save', file],
+    ])
+      expect(spawnSync(etcdctl!, [...endpoint, ...args], { env: {} }).status).toBe(0)
+    expect(['first-secret', 'second-secret'].map((each) => readFileSync(file).includes(each))).toEqual([false, true])
+    expect(await valuesOf('secret')).toContain('first-secret')
+  },
+)
+
+test('a purge removes old values from all members and from their backups, also after a restart', async () => {
+  await db.kv.put('key', 'purged-value')
+  const { version } = await db.kv.put('key', 'kept-value')
+  await db.kv.put('key', 'current')
+  const events = db.kv.watch('key')
+  await events.ready
+  expect(await coppice('kv', 'purge-history')).toMatchObject({ code: 2 })
+  expect((await coppice('kv', 'purge-history', '--yes', '--before', `${version + 1e6}`)).err).toContain('newest entry')
+  await succeed('kv', 'purge-history', '--yes', '--before', `${version}`)
+  expect(await valuesOf('key')).toEqual(['current', 'kept-value'])
+  await expect(db.kv.get('key', { at: version - 1 })).rejects.toMatchObject({ code: 'COMPACTED' })
+  expect(await resumed(version - 1)).toBe('compact_revision')
+  for (const id of ['r1', 'r2']) {
+    const backup = await backupAt(id)
+    expect([backup.includes('purged-value'), backup.includes('kept-value')]).toEqual([false, true])
+  }
+  await succeed('kv', 'purge-history', '--yes')
+  const next = await db.kv.put('key', 'next')
+  for await (const event of events) if (event.type === 'put' && event.version === next.version) break
+  // The blocks after the purged ones must be readable from the disk.
+  for (const letter of 'abc') await db.kv.put('large', letter.repeat(200_000))
+  for (const { address } of cluster.replicas) await (await fetch(`http://${address}/backup?history=none`)).arrayBuffer()
+  await restartAll(() => undefined)
+  expect(await valuesOf('large')).toHaveLength(3)
+  expect(await valuesOf('key')).toEqual(['next', 'current'])
+})
+
+test('a backup with --no-history restores only the current values', async () => {
+  await succeed('backup', file, '--no-history')
+  expect(await valuesOf('key')).toEqual(['next', 'current'])
+  await restore()
+  expect(await valuesOf('key')).toEqual(['next'])
+})
+
+test('after reset-cluster-id, a watch of either API that is ahead of the cluster is told to list again', async () => {
+  await restartAll(() => succeed('reset-cluster-id', '--as', 'again', ...cluster.processes.map((each) => each.dataDir)))
+  const { version } = await db.kv.put('orders/1', 'again')
+  expect([await resumed(version), await resumed(version + 100)]).toEqual(['events', 'compact_revision'])
+  await expect(db.kv.watch('', { from: version + 100 }).ready).rejects.toMatchObject({ code: 'COMPACTED' })
+})

@@ -1,0 +1,63 @@
+// The timeline bounds the time that log time has not counted, whichever epochs a replica knows.
+import type { Lineage, TimelineSpan } from '@coppice/protocol'
+import { expect, test } from 'vitest'
+import { restoredTimeline, Timeline } from '../../../packages/replica/src/core/services/time/timeline.js'
+import fc from '../seeded-fast-check.js'
+
+const lineageOf = (...starts: number[]): Lineage => [[0, 0], ...starts.map((start, i) => [i + 1, start] as const)]
+const exactly = (ms: number) => ({ leastMs: ms, mostMs: ms })
+
+/** `clock.offsetMs` sets the wall clock. `originMs` is that of the present, by the core's clock. */
+function timelineOf(saved: TimelineSpan[], lineage: Lineage, originMs: number, clock = { offsetMs: 0 }): Timeline {
+  return new Timeline(saved, {
+    lineage: () => lineage,
+    wallOffsetMs: () => clock.offsetMs,
+    originMs: () => originMs + clock.offsetMs,
+    current: () => undefined,
+  })
+}
+
+test('the bounds contain the real pauses, and are exact for a known epoch', () => {
+  const epochs = fc.array(fc.record({ pausedS: fc.nat(5), isKnown: fc.boolean() }), { minLength: 1 })
+  fc.assert(
+    fc.property(epochs, (all) => {
+      const spans = all.map((_, i) => ({
+        epoch: i + 1,
+        from: 1 + 10 * i,
+        originMs: all.slice(0, i + 1).reduce((sum, { pausedS }) => sum + 1_000 * pausedS, 0),
+      }))
+      const nowMs = spans.at(-1)!.originMs
+      const known = spans.filter((_, i) => all[i]!.isKnown)
+      const uncounted = timelineOf(known, lineageOf(...spans.map(({ from }) => from)), nowMs).uncounted()
+      for (const { from, originMs } of spans) {
+        expect(uncounted(from + 9)).toEqual(uncounted(from))
+        expect(uncounted(from).leastMs).toBeLessThanOrEqual(nowMs - originMs)
+        expect(uncounted(from).mostMs).toBeGreaterThanOrEqual(nowMs - originMs)
+      }
+      for (const { from, originMs } of known) expect(uncounted(from)).toEqual(exactly(nowMs - originMs))
+    }),
+  )
+})
+
+test('the wall clock of another replica, and setting the own one, change no age', () => {
+  const clock = { offsetMs: 0 }
+  const timeline = timelineOf([], lineageOf(1, 10), 5_000, clock)
+  timeline.learn([{ epoch: 1, from: 1, originMs: 61_000 }], 60_000)
+  expect(timeline.uncounted()(5)).toEqual(exactly(4_000))
+  clock.offsetMs = 1e9
+  expect(timeline.uncounted()(5)).toEqual(exactly(4_000))
+})
+
+test.each([
+  ['that was saved before the wall clock was set back', { epoch: 1, from: 1, originMs: 9_000 }],
+  ['of an epoch whose entries were discarded', { epoch: 7, from: 1, originMs: 0 }],
+])('a span %s is not used', (_, span) => {
+  expect(timelineOf([span], lineageOf(1, 10), 5_000).uncounted()(5)).toEqual({ leastMs: 0, mostMs: Infinity })
+})
+
+test('a restore keeps the spans of its backup, and marks the indexes that it skips', () => {
+  const backup = { timeline: [{ epoch: 2, from: 10, originMs: 1_000 }], lineage: lineageOf(1, 10), index: 20 }
+  const timeline = timelineOf(restoredTimeline(backup, 100), lineageOf(100), 5_000)
+  expect([9, 19].map(timeline.uncounted())).toEqual([{ leastMs: 4_000, mostMs: Infinity }, exactly(4_000)])
+  expect([19, 20, 98, 99].map((index) => timeline.isSkipped(index))).toEqual([false, true, true, false])
+})
