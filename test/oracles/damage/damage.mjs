@@ -1,7 +1,7 @@
 // Damages the files of a fixture. It knows their names but not their formats, and finds a value by searching for its bytes.
 import assert from 'node:assert/strict'
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, truncateSync, writeSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { isRewritten, keysOf } from './fixture.mjs'
 
 const FLIPS_IN_FILE = 16
@@ -50,7 +50,8 @@ export class Damage {
       this.#flipValues([second, third])
     } else {
       for (const path of [first, second].flatMap(filesOf)) this.#damage(path)
-      for (const path of this.#savedFiles(third, 'values').slice(-2)) this.#damage(path)
+      const hasCopy = (path) => !isRewritten(path) && existsSync(join(first.dataDir, 'values', basename(path)))
+      for (const path of this.#savedFiles(third, 'values').slice(-2).filter(hasCopy)) this.#damage(path)
     }
   }
 
@@ -124,9 +125,10 @@ export class Damage {
     for (const { path } of damaged) this.#damage(path)
   }
 
-  /** The member's files that the fixture has written. */
+  /** The member's files that hold the fixture's data. A running member may have rewritten some of them since. */
   #savedFiles(member, dir) {
-    return namesIn(join(this.#fixture.savedDirOf(member), dir)).map((name) => join(member.dataDir, dir, name))
+    const saved = namesIn(join(this.#fixture.savedDirOf(member), dir))
+    return pathsIn(join(member.dataDir, dir)).filter((path) => saved.includes(basename(path)) || isRewritten(path))
   }
 
   #damage(path) {
