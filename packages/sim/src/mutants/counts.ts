@@ -9,7 +9,7 @@ export const COUNT_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/kv-machine.js',
+        file: 'vkv/dist/core/apply-once.js',
         find: 'if (!isDone)',
         replace: "if (!isDone || OPERATIONS[op.kind].name === 'increment')",
       },

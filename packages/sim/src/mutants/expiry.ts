@@ -154,9 +154,9 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/kv-machine.js',
+        file: 'vkv/dist/core/apply-once.js',
         find: 'return once.writeReply(out);',
-        replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, this.#merges);',
+        replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, merges);',
       },
     ],
     scenario: 'repeated-under-its-idempotency-key',

@@ -87,7 +87,7 @@ export const TXN_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 idempotencyKey',
     edits: [
       {
-        file: 'vkv/dist/core/kv-machine.js',
+        file: 'vkv/dist/core/apply-once.js',
         find: 'if (!isDone)',
         replace: 'if (!isDone || op.kind === OP_TXN || op.kind === OP_TXN_TIMED)',
       },

@@ -1,7 +1,7 @@
 // vKV, the versioned key-value store, as a replicated state machine (PROTOCOL 9, Grove §6). It maps each key to a value
 // and a version, and also holds locks. A version is the index of the log entry that wrote the value, and is part of the
 // state.
-import { copyOfRange, type BytesPort, type Index, type Millis, type ShortTrouble, type Writer } from '@coppice/protocol'
+import type { BytesPort, Index, Millis, ShortTrouble, Writer } from '@coppice/protocol'
 import { finish, ValueNotLoaded } from '@coppice/replica'
 import type {
   Allowed,
@@ -21,26 +21,19 @@ import type {
   StateMachine,
   Job,
 } from '@coppice/replica'
-import { etcdDenial } from './access/etcd-denial.js'
-import { queryDenial, watchDenial } from './access/query-denial.js'
-import { getDirectly } from './etcd/direct-get.js'
+import { watchDenial } from './access/query-denial.js'
+import { applyOnce } from './apply-once.js'
 import { eventViews } from './etcd/events.js'
-import { readEtcd } from './etcd/read.js'
-import { isTxnOverMerged } from './native/apply-txn.js'
-import { isPutOverMerged } from './native/apply-write.js'
+import { FormerMethods } from './native/compat/former-methods.js'
+import { legacyRejectionOf } from './native/compat/legacy-rejection.js'
 import { Merges } from './native/merges/apply-merge.js'
-import { readChanges } from './native/merges/read-changes.js'
-import { decidingValues } from './native/needed-values.js'
-import { valuesNeededBy } from './needed-values.js'
-import { writeMergeable } from './native/merges/read-mergeable.js'
 import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
-import { readPast } from './native/past/past.js'
+import { decidingValues } from './native/needed-values.js'
 import { prefetchKeys } from './native/prefetch.js'
-import { readCount, readRange, type TtlMsOf } from './native/range.js'
-import { writeKeySession } from './native/key-session.js'
-import { readMany } from './native/read-many.js'
 import { Repeats } from './native/repeats.js'
+import { valuesNeededBy } from './needed-values.js'
 import { NAMES, OPERATIONS } from './operation-table.js'
+import { answerQuery, denialOfQuery, problemOfQuery } from './queries.js'
 import type { CacheLeases } from './store/cache-leases.js'
 import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
 import { captureHistory, HistoryImport } from './store/history/portable-history.js'
@@ -62,26 +55,10 @@ import { TableHash } from './table/table-hash.js'
 import type { Table } from './table/table.js'
 import { COPIED_BYTES_SHIFT, countWork, workDone } from './table/work.js'
 import { WantedVersions } from './wanted-versions.js'
-import { isEtcdQuery, OP_ETCD_KEEP_ALIVE, parseEtcdRequest } from './wire/etcd/requests.js'
+import { OP_ETCD_KEEP_ALIVE } from './wire/etcd/requests.js'
 import { OP_ONCE } from './wire/idempotency.js'
 import { OP_MERGE } from './wire/merge-operations.js'
-import { OP_COND_PUT, OP_PUT, ParsedOperation } from './wire/operations.js'
-import { isPastQuery, pastProblem } from './wire/past-queries.js'
-import {
-  ENTRY_SESSION,
-  QUERY_COUNT,
-  QUERY_ENTRIES,
-  QUERY_ENTRY,
-  QUERY_GET,
-  QUERY_GET_MANY,
-  QUERY_MERGEABLE,
-  QUERY_MERGEABLE_SINCE,
-  QUERY_RANGE,
-  queryProblem,
-  TABLE_KEYS,
-  TABLE_LOCKS,
-} from './wire/queries.js'
-import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
+import { ParsedOperation } from './wire/operations.js'
 import { OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
 import {
   SINCE_ETCD,
@@ -95,10 +72,9 @@ import {
   SINCE_UNLIMITED_LEASES,
   SINCE_USERS,
 } from './wire/since.js'
-import { OP_TXN, OP_TXN_TIMED } from './wire/txn-operations.js'
 
 /** @internal The KV store as a state machine: keys with values and versions, and locks. */
-export class KvMachine implements StateMachine {
+export class KvMachine extends FormerMethods implements StateMachine {
   /** The names of operations and queries in metrics. */
   readonly names = NAMES
   /** @internal */
@@ -145,6 +121,7 @@ export class KvMachine implements StateMachine {
    * `historyBytes` is the size of the previous values of keys that are kept; 0 disables the history.
    */
   constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
+    super()
     this.#bytes = bytes
     this.#registry = new MergeRegistry(own, bytes)
     this.#wanted = new WantedVersions(this.#registry)
@@ -287,25 +264,7 @@ export class KvMachine implements StateMachine {
 
   /** Produces an error message for 0.1.0 clients, which do not know mergeable values. */
   legacyRejection(buffer: Uint8Array, start: number, end: number): string | undefined {
-    const store = this.#store
-    const op = this.#op
-    if (store.merges.types.count === 0) return undefined
-    if (op.parse(buffer, start, end) !== undefined) return undefined
-    // An operation whose idempotency key is already known gets its usual reply.
-    if (op.onceEnd > op.onceStart && store.once.find(op, buffer) !== 'new') return undefined
-    const isTxn = op.kind === OP_TXN || op.kind === OP_TXN_TIMED
-    let isRefused = false
-    try {
-      isRefused = isTxn
-        ? isTxnOverMerged(op.txn, buffer, store)
-        : [OP_PUT, OP_COND_PUT].includes(op.kind) && isPutOverMerged(op, buffer, store)
-    } catch (error) {
-      // The values were loaded ahead, but did not fit into memory. The entry itself then rejects such a put.
-      if (!(error instanceof ValueNotLoaded)) throw error
-    }
-    return isRefused
-      ? 'the key has a mergeable value: delete it first, or merge into it with a newer client'
-      : undefined
+    return legacyRejectionOf(this.#store, this.#op, buffer, start, end)
   }
 
   readsTime(buffer: Uint8Array, start: number): boolean {
@@ -323,13 +282,7 @@ export class KvMachine implements StateMachine {
   }
 
   validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
-    if (start < end && isEtcdQuery(buffer[start]!)) {
-      const request = parseEtcdRequest(buffer, start, end)
-      return typeof request === 'string' ? request : undefined
-    }
-    return start < end && isPastQuery(buffer[start]!)
-      ? pastProblem(buffer, start, end)
-      : queryProblem(buffer, start, end)
+    return problemOfQuery(buffer, start, end)
   }
 
   denialOf(
@@ -344,9 +297,7 @@ export class KvMachine implements StateMachine {
       const message = op.parse(buffer, start, end)
       return message === undefined ? OPERATIONS[op.kind]!.denial(op, buffer, allowed) : { why: 'scope', message }
     }
-    if (!isEtcdQuery(buffer[start]!)) return queryDenial(buffer, start, end, allowed)
-    const request = parseEtcdRequest(buffer, start, end)
-    return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
+    return denialOfQuery(buffer, start, end, allowed)
   }
 
   denialOfWatch(
@@ -394,7 +345,7 @@ export class KvMachine implements StateMachine {
     // Operations are validated before they get a log index (R5). If a malformed operation reaches this point anyway,
     // every replica treats it as a no-op.
     if (op.parse(buffer, start, end) !== undefined || !this.#registry.has(op.since)) return
-    if (op.onceEnd > op.onceStart) return this.#once(index, buffer, start, end, out, changes)
+    if (op.onceEnd > op.onceStart) return applyOnce(op, index, buffer, start, end, store, out, changes, this.#merges)
     this.#wanted.note(op, buffer, store)
     const result = OPERATIONS[op.kind]!.apply(op, index, buffer, store, out, changes, this.#merges)
     if (typeof result === 'object') return result
@@ -463,45 +414,6 @@ export class KvMachine implements StateMachine {
     if (this.#mustForgetLocks) yield* store.locks.abandoned.forgetOldest(index)
   }
 
-  /**
-   * Applies an operation that has an idempotency key. The operation runs once, and retries get the stored reply until
-   * the idempotency key expires.
-   */
-  #once(index: Index, b: Uint8Array, opStart: number, opEnd: number, out: Writer, changes: ChangeSink): Job | void {
-    const store = this.#store
-    const { once } = store
-    const op = this.#op
-    switch (once.find(op, b)) {
-      case 'same':
-        return once.writeReply(out)
-      case 'other':
-        return out.u8(WRITE_REUSED)
-      case 'new': {
-        // Reject the operation if its reply cannot be stored, because a retry would then run it a second time.
-        if (once.full) return refuseFull(out, FULL_IDEMPOTENCY_KEYS)
-        const start = out.length
-        const result = OPERATIONS[op.kind]!.apply(op, index, b, store, out, changes, this.#merges)
-        const isDone = result === undefined ? out.buffer[start] === WRITE_OK : result !== false
-        const rest = typeof result === 'object' ? result : undefined
-        if (!isDone) return rest
-        const keep = (): void => once.keep(index, store.elapsedMs, op, b, out.buffer, start, out.length)
-        const values = store.keys.values?.job
-        if (values === undefined || values.reply.gaps.length === 0) {
-          keep()
-          return rest
-        }
-        return (function* (): Job {
-          yield* values.completeReply(true)
-          // Other operations may have been parsed and looked up during the pause.
-          op.parse(b, opStart, opEnd)
-          once.find(op, b)
-          keep()
-          yield* rest ?? []
-        })()
-      }
-    }
-  }
-
   read(buffer: Uint8Array, start: number, end: number, out: Writer, position?: LogPosition): Index {
     const version = this.#read(buffer, start, end, out, position)
     return typeof version === 'number' ? version : finish(version)
@@ -515,53 +427,18 @@ export class KvMachine implements StateMachine {
     position?: LogPosition,
     caller?: QueryCaller,
   ): Job<Index> | Index {
-    const store = this.#store
-    const { keys } = store
-    switch (buffer[start]) {
-      case QUERY_GET: {
-        const handle = keys.find(buffer, start + 3, end)
-        store.writeFound(handle, out)
-        return handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
-      }
-      case QUERY_ENTRY: {
-        const handle = keys.find(buffer, start + 4, end)
-        const version = handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
-        out.u8(handle === 0 ? 0 : 1)
-        if (handle === 0) return version
-        out.u53(version)
-        out.u53(this.#ttlMsAt(position)(buffer, start + 4, end))
-        if (buffer[start + 1] === 0) keys.writeValue(handle, out)
-        else if (buffer[start + 1] === ENTRY_SESSION) writeKeySession(store, buffer, start + 4, end, out)
-        return version
-      }
-      case QUERY_MERGEABLE: {
-        const handle = keys.find(buffer, start + 3, end)
-        const kept = store.merges.find(buffer, start + 3, end)
-        writeMergeable(keys, handle, kept, this.#bytes, out)
-        return handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
-      }
-      case QUERY_MERGEABLE_SINCE:
-        return readChanges(store, !this.#registry.isLegacy, this.#bytes, buffer, start, end, out)
-      case QUERY_GET_MANY:
-        return readMany(keys, store.locks.table, buffer, start, out)
-      case QUERY_ENTRIES:
-        return readMany(keys, store.locks.table, buffer, start, out, this.#ttlMsAt(position))
-      case QUERY_RANGE:
-        return readRange(this.#tableOf(buffer[start + 1]!), buffer, start, out, this.#ttlMsAt(position))
-      case QUERY_COUNT:
-        readCount(this.#tableOf(buffer[start + 1]!), buffer, start, out)
-        // A count may depend on any insertion or deletion, up to the last applied entry.
-        return this.#lastIndex
-      default: {
-        const here = position ?? { nextIndex: this.#lastIndex + 1, elapsedMs: store.elapsedMs }
-        if (isPastQuery(buffer[start]!)) return readPast(store, buffer, start, here, out)
-        // The request refers to its bytes, which must outlive a pause.
-        const request = parseEtcdRequest(copyOfRange(buffer, start, end), 0, end - start)
-        if (typeof request === 'string') return 0
-        if (getDirectly(request, store, out)) return store.etcd.readDependency
-        return readEtcd(request, store, this.#lastIndex, Math.max(store.elapsedMs, here.elapsedMs), out, caller)
-      }
-    }
+    return answerQuery(
+      this.#store,
+      this.#registry,
+      this.#bytes,
+      this.#lastIndex,
+      buffer,
+      start,
+      end,
+      out,
+      position,
+      caller,
+    )
   }
 
   /**
@@ -570,17 +447,6 @@ export class KvMachine implements StateMachine {
    */
   readsExpired(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
     return returnsExpired(this.#store, buffer, start, end, elapsedMs)
-  }
-
-  #ttlMsAt(position: LogPosition | undefined): TtlMsOf {
-    const { lifetimes, elapsedMs } = this.#store
-    const now = Math.max(elapsedMs, position?.elapsedMs ?? 0)
-    return (b, start, end) => lifetimes.ttlMs(b, start, end, now)
-  }
-
-  #tableOf(table: number): Table {
-    const { keys, locks, sessions } = this.#store
-    return table === TABLE_KEYS ? keys : table === TABLE_LOCKS ? locks.table : sessions.table
   }
 
   /**
@@ -618,31 +484,6 @@ export class KvMachine implements StateMachine {
   /** @internal */
   limitHistoryGrowth(bytes: number): void {
     this.#store.history.limitGrowth(bytes)
-  }
-
-  /** @deprecated Use `allowedWhenFull`. */
-  needsNoRoom(buffer: Uint8Array, start: number, end: number): boolean {
-    return this.allowedWhenFull(buffer, start, end)
-  }
-
-  /** @deprecated Use `legacyRejection`. */
-  refusalInWords(buffer: Uint8Array, start: number, end: number): string | undefined {
-    return this.legacyRejection(buffer, start, end)
-  }
-
-  /** @deprecated Use `readsExpired`. */
-  isOver(buffer: Uint8Array, start: number, end: number, elapsedMs: Millis): boolean {
-    return this.readsExpired(buffer, start, end, elapsedMs)
-  }
-
-  /** @deprecated Use `getHistory`. */
-  getMemories(): StateCapture {
-    return this.getHistory()
-  }
-
-  /** @deprecated Use `addHistory`. */
-  addMemories(piece: Uint8Array): void {
-    this.addHistory(piece)
   }
 
   setState(): StateLoader {

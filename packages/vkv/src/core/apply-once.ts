@@ -1,0 +1,52 @@
+// Applies an operation that has an idempotency key (PROTOCOL 9). The operation runs once, and retries get the stored reply
+// until the idempotency key expires.
+import type { Index, Writer } from '@coppice/protocol'
+import type { ChangeSink, Job } from '@coppice/replica'
+import type { Merges } from './native/merges/apply-merge.js'
+import { OPERATIONS } from './operation-table.js'
+import type { KeyStore } from './store/key-store.js'
+import type { ParsedOperation } from './wire/operations.js'
+import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
+
+/** `op` was parsed from b[start, end). */
+export function applyOnce(
+  op: ParsedOperation,
+  index: Index,
+  b: Uint8Array,
+  start: number,
+  end: number,
+  store: KeyStore,
+  out: Writer,
+  changes: ChangeSink,
+  merges: Merges,
+): Job | void {
+  const { once } = store
+  const known = once.find(op, b)
+  if (known === 'same') return once.writeReply(out)
+  if (known === 'other') return out.u8(WRITE_REUSED)
+  // Reject the operation if its reply cannot be stored, because a retry would then run it a second time.
+  if (once.full) return refuseFull(out, FULL_IDEMPOTENCY_KEYS)
+  const replyAt = out.length
+  const result = OPERATIONS[op.kind]!.apply(op, index, b, store, out, changes, merges)
+  const isDone = result === undefined ? out.buffer[replyAt] === WRITE_OK : result !== false
+  const rest = typeof result === 'object' ? result : undefined
+  if (!isDone) return rest
+  const keepReply = (): void => once.keep(index, store.elapsedMs, op, b, out.buffer, replyAt, out.length)
+  const values = store.keys.values?.job
+  if (values === undefined || values.reply.gaps.length === 0) {
+    keepReply()
+    return rest
+  }
+  return inOrder(values.completeReply(true), () => {
+    // Other operations may have been parsed and looked up during the pause.
+    op.parse(b, start, end)
+    once.find(op, b)
+    keepReply()
+    return rest
+  })
+}
+
+function* inOrder(first: Job<unknown>, then: () => Job | undefined): Job {
+  yield* first
+  yield* then() ?? []
+}

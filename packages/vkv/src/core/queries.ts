@@ -1,0 +1,123 @@
+// Validates, authorizes and answers the queries of both APIs (PROTOCOL 9).
+import { copyOfRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
+import type { Allowed, LogPosition, NotAllowed, QueryCaller, Job } from '@coppice/replica'
+import { etcdDenial } from './access/etcd-denial.js'
+import { queryDenial } from './access/query-denial.js'
+import { getDirectly } from './etcd/direct-get.js'
+import { readEtcd } from './etcd/read.js'
+import { readChanges } from './native/merges/read-changes.js'
+import { writeMergeable } from './native/merges/read-mergeable.js'
+import type { MergeRegistry } from './native/merges/registry.js'
+import { readPast } from './native/past/past.js'
+import { readCount, readRange, type TtlMsOf } from './native/range.js'
+import { writeKeySession } from './native/key-session.js'
+import { readMany } from './native/read-many.js'
+import type { KeyStore } from './store/key-store.js'
+import type { Table } from './table/table.js'
+import { isEtcdQuery, parseEtcdRequest } from './wire/etcd/requests.js'
+import { isPastQuery, pastProblem } from './wire/past-queries.js'
+import {
+  ENTRY_SESSION,
+  QUERY_COUNT,
+  QUERY_ENTRIES,
+  QUERY_ENTRY,
+  QUERY_GET,
+  QUERY_GET_MANY,
+  QUERY_MERGEABLE,
+  QUERY_MERGEABLE_SINCE,
+  QUERY_RANGE,
+  queryProblem,
+  TABLE_KEYS,
+  TABLE_LOCKS,
+} from './wire/queries.js'
+
+export function problemOfQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
+  if (start < end && isEtcdQuery(buffer[start]!)) {
+    const request = parseEtcdRequest(buffer, start, end)
+    return typeof request === 'string' ? request : undefined
+  }
+  return start < end && isPastQuery(buffer[start]!) ? pastProblem(buffer, start, end) : queryProblem(buffer, start, end)
+}
+
+export function denialOfQuery(
+  buffer: Uint8Array,
+  start: number,
+  end: number,
+  allowed: Allowed,
+): NotAllowed | undefined {
+  if (!isEtcdQuery(buffer[start]!)) return queryDenial(buffer, start, end, allowed)
+  const request = parseEtcdRequest(buffer, start, end)
+  return typeof request === 'string' ? { why: 'scope', message: request } : etcdDenial(request, allowed)
+}
+
+/** Returns the index of the newest entry on which the answer depends. `lastIndex` is the newest applied entry. */
+export function answerQuery(
+  store: KeyStore,
+  registry: MergeRegistry,
+  bytes: BytesPort,
+  lastIndex: Index,
+  buffer: Uint8Array,
+  start: number,
+  end: number,
+  out: Writer,
+  position?: LogPosition,
+  caller?: QueryCaller,
+): Job<Index> | Index {
+  const { keys } = store
+  switch (buffer[start]) {
+    case QUERY_GET: {
+      const handle = keys.find(buffer, start + 3, end)
+      store.writeFound(handle, out)
+      return handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
+    }
+    case QUERY_ENTRY: {
+      const handle = keys.find(buffer, start + 4, end)
+      const version = handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
+      out.u8(handle === 0 ? 0 : 1)
+      if (handle === 0) return version
+      out.u53(version)
+      out.u53(ttlMsAt(store, position)(buffer, start + 4, end))
+      if (buffer[start + 1] === 0) keys.writeValue(handle, out)
+      else if (buffer[start + 1] === ENTRY_SESSION) writeKeySession(store, buffer, start + 4, end, out)
+      return version
+    }
+    case QUERY_MERGEABLE: {
+      const handle = keys.find(buffer, start + 3, end)
+      const kept = store.merges.find(buffer, start + 3, end)
+      writeMergeable(keys, handle, kept, bytes, out)
+      return handle === 0 ? keys.missingVersion() : keys.versionOf(handle)
+    }
+    case QUERY_MERGEABLE_SINCE:
+      return readChanges(store, !registry.isLegacy, bytes, buffer, start, end, out)
+    case QUERY_GET_MANY:
+      return readMany(keys, store.locks.table, buffer, start, out)
+    case QUERY_ENTRIES:
+      return readMany(keys, store.locks.table, buffer, start, out, ttlMsAt(store, position))
+    case QUERY_RANGE:
+      return readRange(tableOf(store, buffer[start + 1]!), buffer, start, out, ttlMsAt(store, position))
+    case QUERY_COUNT:
+      readCount(tableOf(store, buffer[start + 1]!), buffer, start, out)
+      // A count may depend on any insertion or deletion, up to the last applied entry.
+      return lastIndex
+    default: {
+      const here = position ?? { nextIndex: lastIndex + 1, elapsedMs: store.elapsedMs }
+      if (isPastQuery(buffer[start]!)) return readPast(store, buffer, start, here, out)
+      // The request refers to its bytes, which must outlive a pause.
+      const request = parseEtcdRequest(copyOfRange(buffer, start, end), 0, end - start)
+      if (typeof request === 'string') return 0
+      if (getDirectly(request, store, out)) return store.etcd.readDependency
+      return readEtcd(request, store, lastIndex, Math.max(store.elapsedMs, here.elapsedMs), out, caller)
+    }
+  }
+}
+
+function ttlMsAt(store: KeyStore, position: LogPosition | undefined): TtlMsOf {
+  const { lifetimes, elapsedMs } = store
+  const now = Math.max(elapsedMs, position?.elapsedMs ?? 0)
+  return (b, start, end) => lifetimes.ttlMs(b, start, end, now)
+}
+
+function tableOf(store: KeyStore, table: number): Table {
+  const { keys, locks, sessions } = store
+  return table === TABLE_KEYS ? keys : table === TABLE_LOCKS ? locks.table : sessions.table
+}
