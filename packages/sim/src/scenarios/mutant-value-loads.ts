@@ -111,6 +111,8 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
     'values-of-an-operation-are-lost',
     async (s) => {
       const client = await writeOldValues(s)
+      // The newest blocks of the journal are in memory, where they would hold intact copies.
+      while (s.members.some(({ view }) => view!.journal.isLoaded(0))) await client.puts('filler', 1)
       for (const member of s.members) damage(s, member, 'b')
       const refusal = await takeAll(client).then(String, (error: Error) => error.message)
       check(refusal.includes('the key "b"'), 'I10', () => `the operation ends with: ${refusal}`)
