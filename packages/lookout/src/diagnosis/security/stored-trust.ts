@@ -7,7 +7,7 @@ export function storedTrustFindings({ state, servers, liveness, options = '' }: 
   if (state === undefined || liveness?.places === undefined) return []
   const present = Object.keys(liveness.places)
   const isOnHost = /(^| )--data /.test(options)
-  const commandFor = (flags: string): string => `coppice certs client-ca ${flags} ${isOnHost ? options : '--data DIR'}`
+  const onHost = (command: string): string => `${command} ${isOnHost ? options : '--data DIR'}`
   const sources = servers.find(({ trustSources }) => trustSources !== undefined)?.trustSources ?? []
   return sources
     .filter(({ isAdded, replicas }) => !isAdded && !replicas.some((id) => present.includes(id)))
@@ -16,8 +16,10 @@ export function storedTrustFindings({ state, servers, liveness, options = '' }: 
         ? `the CA ${JSON.stringify(ca.subject)} is trusted for users`
         : 'passwords need a client certificate'
       const origin = replicas.length === 0 ? 'a restored backup' : `the former ${listOf(replicas)}`
-      const keep = commandFor(ca ? `--add ${ca.fingerprint}` : '--require')
-      const end = commandFor(ca ? `--remove ${ca.fingerprint}` : '--no-require')
+      const keep = onHost(ca ? `coppice certs client-ca --add ${ca.fingerprint}` : 'coppice certs client-ca --require')
+      const end = onHost(
+        ca ? `coppice certs client-ca --remove ${ca.fingerprint}` : 'coppice certs client-ca --no-require',
+      )
       return {
         name: 'stored-trust',
         cause: `${what}, but no present host or command says so: the setting comes from ${origin}`,
