@@ -111,6 +111,8 @@ export class Fixture {
     await this.#snapshot(db)
     await replicas.restart()
     for (const key of keysOf('lost')) await put(key)
+    // A snapshot has a copy of the values in the open block. Small values end that block, and add none to the last file.
+    await Promise.all(Array.from({ length: BLOCK_BYTES / 500 }, () => db.kv.put('small', 'x'.repeat(500))))
     await this.#snapshot(db)
     await db.close()
   }
