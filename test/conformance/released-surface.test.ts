@@ -30,6 +30,8 @@ const ADDED = [
   'RUN_SHORT_TROUBLE',
   // The etcd API tells this error from overload.
   'WatchMemoryFull',
+  // The pure core of the key-value store loads its large values with these.
+  'ValueNotLoaded bufferFor',
 ].join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

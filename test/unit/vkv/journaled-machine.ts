@@ -8,6 +8,7 @@ import { TokenTable } from '../../../packages/replica/src/core/state/tokens/toke
 import { JournalIo } from '../../../packages/replica/src/core/journal/journal-io.js'
 import { decodeMark, markFrom } from '../../../packages/replica/src/core/journal/mark.js'
 import { encodeSummaries } from '../../../packages/replica/src/core/journal/summary.js'
+import { isPacked } from '../../../packages/replica/src/core/journal/values/packing.js'
 import { ValueStore } from '../../../packages/replica/src/core/journal/values/value-store.js'
 import { ChunkPacker } from '../../../packages/replica/src/core/storage/snapshot/chunk-packer.js'
 import { ClerkTable } from '../../../packages/replica/src/core/state/exactly-once.js'
@@ -157,7 +158,7 @@ export class JournaledMachine {
       const loader = new SnapshotLoader(new ClerkTable(nodeBytes), new TokenTable(), machine, journal, nodeBytes)
       // Values arrive in the files as in a transfer, or in memory as from the store of an earlier release.
       const packer = values && this.#ids % 2 === 0 ? new ChunkPacker(values, machine.journalUser.values!) : undefined
-      for (const chunk of chunks) loader.add(packer?.pack(chunk) ?? chunk)
+      for (const chunk of chunks) loader.add(packer === undefined || isPacked(chunk) ? chunk : packer.pack(chunk))
       for (const steps = loader.finish(header); steps.next().done !== true;);
       journal.dropBefore(this.disk.startFor(header))
     }

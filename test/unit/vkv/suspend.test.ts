@@ -210,7 +210,11 @@ test('a candidate that campaigns again whenever its signal is aborted leads agai
   const { signal } = await world.run(db.elect('e', TTL))
   const aborted = new Promise<void>((resolve) => signal.addEventListener('abort', resolve))
   const next = aborted.then(() => db.elect('e', TTL))
-  await interrupt(setup)
+  // A real clerk reports TIMEOUT only at the call's deadline, which rightly ends a wait.
+  const loseReplies = (): void => {
+    setup.clerk.onSubmit = () => new CoppiceError('no answer', { code: 'UNAVAILABLE', outcome: 'unknown' })
+  }
+  await interrupt({ ...setup, loseReplies })
   expect((await world.run(next)).lock.taken).toBe('expired')
 })
 
