@@ -1,12 +1,13 @@
 // The client side of a machine, typed by its definition. Commands run exactly once, and any replica answers queries.
 import { observed, warnOfOptions, WriteSlot } from '@coppice/clerk/core'
-import { CoppiceError, positiveDuration, problemOfText, type BytesPort } from '@coppice/protocol'
+import { CoppiceError, MAX_OPERATION_BYTES, positiveDuration, problemOfText, type BytesPort } from '@coppice/protocol'
 import { putOwn, type Data } from '../core/data/data.js'
 import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../core/definition.js'
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
 import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
 import { CALL_OPTIONS, clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
-import { isRefusal, refusesMarks, requestFor, type Request } from './request.js'
+import { unlessThrown } from './raw-input.js'
+import { fallsBack, refusesMarks, requestFor, type Request } from './request.js'
 import { TopicWatch, type TopicWatchOptions } from './topic-watch.js'
 
 type Args<Input> = undefined extends Input
@@ -79,18 +80,19 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
   }
   for (const [name, command] of Object.entries(definition.commands))
     define(name, (input, options) => {
-      const [sent, value, fallback] = withKey(supported(ports, requestFor(name, command, input)), options, ports.bytes)
-      return submit(ports, sent, value, options, fallback)
+      const request = supported(ports, requestFor(name, command, input))
+      return submitRequest(ports, withKey(request, options, ports.bytes), options)
     })
   // The time limit counts CPU time, and the reply to an aborted query waits for a new process.
   const patienceMs = 2 * timeLimitOf(definition) + RESTART_MS
   for (const [name, query] of Object.entries(definition.queries ?? {}))
     define(name, (input, options) => {
-      const send = ([sent, value, fallback]: Request): Promise<unknown> => {
+      const send = (request: Request): Promise<unknown> => {
+        const [sent, value, fallback] = request
         const asking = ask(ports, sent, value, options, patienceMs)
         if (fallback === undefined) return asking
         return asking.catch((error: unknown) => {
-          if (!isRefusal(error)) throw error
+          if (!fallsBack(request, error)) throw error
           noteRefusal(ports.clerk, error)
           return send(fallback)
         })
@@ -107,20 +109,26 @@ function noteRefusal(clerk: CallPorts['clerk'], error: CoppiceError): void {
   if (refusesMarks(error)) refusals.set(clerk, clerk.configuration?.epoch ?? 0)
 }
 
-/** Leaves out a form that the group is known to refuse, which would cost each call a round trip. */
-function supported({ clerk }: CallPorts, request: Request): Request {
-  const [, , fallback] = request
-  return fallback !== undefined && refusals.get(clerk) === (clerk.configuration?.epoch ?? 0) ? fallback : request
+/** Marked input may be twice as large as its fallback, and must leave room for an idempotency key. */
+const MAX_MARKED_BYTES = MAX_OPERATION_BYTES - 4 * MAX_KEY_LENGTH
+
+/** Leaves out a form that is too large, or that the group is known to refuse, which would cost each call a round trip. */
+function supported({ clerk, bytes }: CallPorts, request: Request): Request {
+  const [name, input, fallback] = request
+  if (fallback === undefined) return request
+  if (refusals.get(clerk) === (clerk.configuration?.epoch ?? 0)) return fallback
+  const size = unlessThrown(() => encodeCall(name, input, 0, bytes).length) ?? Infinity
+  return size <= MAX_MARKED_BYTES ? request : fallback
 }
 
 /** Wraps a call with the idempotency key of `options`, if there is one. */
 function withKey(request: Request, options: CallOptions | undefined, port: BytesPort): Request {
   const { idempotencyKey: key, idempotencyTtl: ttl = '24h' } = options ?? {}
   if (key === undefined) return request
-  const [name, input, fallback] = request
+  const [name, input, fallback, isFinal] = request
   const keyed = [key, positiveDuration(ttl), encodeCall(name, input, 0, port)]
   if (isKeyedCall(keyed) && problemOfText(key) === undefined)
-    return [ONCE, keyed, fallback && withKey(fallback, options, port)]
+    return [ONCE, keyed, fallback && withKey(fallback, options, port), isFinal]
   const problem =
     keyed[1] === undefined
       ? `idempotencyTtl: ${JSON.stringify(ttl)} is not a valid duration: use milliseconds or a string such as '1h'`
@@ -132,22 +140,23 @@ function withKey(request: Request, options: CallOptions | undefined, port: Bytes
 const SWITCH_RETRY_MS = 100
 const SWITCH_RETRIES = 30
 
-export async function submit(
+export const submit = (ports: CallPorts, name: string, input: unknown, options?: CallOptions): Promise<unknown> =>
+  submitRequest(ports, [name, input], options)
+
+async function submitRequest(
   { clerk, bytes, wallMs }: CallPorts,
-  name: string,
-  input: unknown,
+  request: Request,
   options?: CallOptions,
-  fallback?: Request[2],
 ): Promise<unknown> {
   // If the group's clock must be set first, the command is sent again as a new operation. Each send gets its own nonce.
   const nonce = (): number => Math.floor(clerk.random() * 2 ** 32)
   const call = clerkOptions(options)
   const slot = new WriteSlot(clerk, options?.ordered)
-  const send = (retries: number, form: Request = [name, input, fallback]): Promise<Uint8Array> =>
+  const send = (retries: number, form = request): Promise<Uint8Array> =>
     slot
-      .submit(encodeCall(form[0], form[1], nonce(), bytes), call, isNoClock, form[2] && isRefusal)
+      .submit(encodeCall(form[0], form[1], nonce(), bytes), call, isNoClock, (error) => fallsBack(form, error))
       .catch(async (error: unknown) => {
-        if (form[2] !== undefined && isRefusal(error)) {
+        if (form[2] !== undefined && fallsBack(form, error)) {
           noteRefusal(clerk, error)
           return send(retries, form[2])
         }

@@ -10,8 +10,11 @@ import { graft, resolveMarks, type MarkedInput } from '../core/run/marked-input.
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
 import { isSame, rawFormOf, unlessThrown } from './raw-input.js'
 
-/** The name and the value to send, and the request for a group that refuses this form. */
-export type Request = [name: string, input: unknown, fallback?: Request | undefined]
+/**
+ * The name and the value to send, and the request for a group that refuses this form. If `isFinal` is set, that request
+ * is only for a group that does not support the form, because it would evade the verdict of the servers' schema.
+ */
+export type Request = [name: string, input: unknown, fallback?: Request | undefined, isFinal?: boolean | undefined]
 
 /** Validates the input, and returns what to send. */
 export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): Request {
@@ -32,8 +35,8 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   const absent = [...treatment.added, ...erasedPaths(input, value)]
   if (absent.length === 0) return parsed
   const raw = rawFormOf(schema, input, value) ?? (treatment.added.length > 0 ? { input } : undefined)
-  const marked: MarkedInput = [value, absent, []]
-  return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed]]
+  const marked: MarkedInput = [value, absent, [], unlessThrown(() => copyOf(raw?.input))]
+  return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed, true]]
 }
 
 /** Returns `parsed` with the parts of `raw` at the rejected paths, if a replica with this schema restores `parsed` from it. */
@@ -53,17 +56,21 @@ function withUnparsedParts(
   const unparsed = [...new Map(properties.map((path) => [JSON.stringify(path), path])).values()]
   const input = unparsed.reduce<unknown>((target, path) => graft(target, raw, path, true), copyOf(parsed))
   if (input === raw) return undefined
-  const marked: MarkedInput = [input, erasedPaths(raw, parsed), unparsed]
+  const markedWith = (absent: readonly Path[]): MarkedInput =>
+    absent.length === 0 ? [input, absent, unparsed] : [input, absent, unparsed, copyOf(raw)]
+  const marked = markedWith(erasedPaths(raw, parsed))
   const resolve = ([, absent]: MarkedInput): unknown => resolveMarks(schema, [parsable(input), absent, unparsed])
   const received = resolve(marked)
   if (isSame(received, parsed)) return marked
-  const completed: MarkedInput = [input, [...marked[1], ...missingPaths(received, parsed)], unparsed]
+  const completed = markedWith([...marked[1], ...missingPaths(received, parsed)])
   return isSame(resolve(completed), parsed) ? completed : undefined
 }
 
 /** Whether a request has had no effect, and its fallback may succeed. A schema may refuse one form and accept another. */
-export const isRefusal = (error: unknown): error is CoppiceError =>
+export const fallsBack = ([, , fallback, isFinal]: Request, error: unknown): error is CoppiceError =>
+  fallback !== undefined &&
   error instanceof CoppiceError &&
+  (isFinal !== true || refusesMarks(error)) &&
   error.outcome === 'not-applied' &&
   error.unsupported !== true &&
   (error.code === 'INVALID_ARGUMENT' || error.code === 'TOO_LARGE')

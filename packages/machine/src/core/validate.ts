@@ -10,7 +10,8 @@ import { CANCEL, RETRY } from './work/pending-work.js'
 import type { GuardScope, MachinePorts } from './ports.js'
 import { isIncoming, RECEIVE } from './work/received-calls.js'
 import type { Root } from './root.js'
-import { isMarkedInput, type MarkedInput } from './run/marked-input.js'
+import { parsable } from './run/defaults.js'
+import { isMarkedInput, problemOfMarks, type MarkedInput } from './run/marked-input.js'
 import { ACKNOWLEDGMENT, isAcknowledgment } from './work/sent-calls.js'
 import { decodeCall, decodeOperation, decodeQuery, decodeReply, formOf, RAW_INPUT, SKIP } from './wire.js'
 
@@ -81,15 +82,18 @@ function validateCall(
   if (!isSupported && kind === 'command')
     return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
   if (form === 'marked' && !isMarkedInput(input)) return `${name}: the marks of its input are malformed`
-  const unmarked = form === 'marked' ? (input as unknown as MarkedInput)[0] : input
+  const marked = form === 'marked' ? (input as unknown as MarkedInput) : undefined
   try {
     const scope: GuardScope = { name, rules, hasCreatedPromise: false }
-    const result = ports.guard(scope, () => parseInput(known.schema, unmarked))
-    if (!('problem' in result)) return undefined
+    const problem = ports.guard(scope, () => {
+      const result = parseInput(known.schema, marked === undefined ? input : parsable(marked[0]))
+      return 'problem' in result ? result.problem : marked && problemOfMarks(known.schema, marked, result.value)
+    })
+    if (problem === undefined) return undefined
     // If the schema made a forbidden call, such as `Date.now()`, report that error. Schema libraries catch it and
     // report a different problem.
     if (scope.forbidden !== undefined) throw scope.forbidden
-    return `${name}: ${result.problem}`
+    return `${name}: ${problem}`
   } catch (thrown) {
     return `${name}: its schema threw an error: ${textOf(thrown, 'message')}`
   }

@@ -46,11 +46,14 @@ export function withDefaults(schema: InputSchema | undefined, input: unknown): u
 export function addDefaults(schema: InputSchema, input: unknown, parsed: unknown, absent: readonly Path[]): void {
   const keysByContainer = new Map<unknown, Set<unknown>>()
   for (const path of absent) {
-    const container = path.slice(0, -1).reduce((part, key) => kindOf(part) && entryOf(part as Container, key), input)
+    const container = partAt(input, path.slice(0, -1))
     keysByContainer.set(container, (keysByContainer.get(container) ?? new Set()).add(path.at(-1)))
   }
   fill(defaultsFor(schema, input, parsed).filter(({ container, key }) => !keysByContainer.get(container)?.has(key)))
 }
+
+export const partAt = (input: unknown, path: Path): unknown =>
+  path.reduce((part, key) => kindOf(part) && entryOf(part as Container, key), input)
 
 /** Predicts which parts of a client's parsed `input` a replica with this schema rejects or adds. Throws unless it is data. */
 export function treatmentOf(

@@ -2,20 +2,40 @@
 // a parsed input (defaults.ts), and validates it, which is impossible for a part that the schema does not accept again.
 import { isObject, isPlain, putOwn, stateError } from '../data/data.js'
 import { parseInput, type InputSchema } from '../definition.js'
-import { addDefaults, parsable, type Path } from './defaults.js'
+import { addDefaults, parsable, partAt, type Path } from './defaults.js'
 
 /**
  * `absent` has the entries that the client's schema has left without a value, which get no default. `unparsed` has the
- * properties that hold the caller's input, which the replica converts.
+ * properties that hold the caller's input, which the replica converts. `raw` is the whole input before its parse, which
+ * shows the replica that its own schema can leave the absent entries without a value too.
  */
-export type MarkedInput = readonly [input: unknown, absent: readonly Path[], unparsed: readonly Path[]]
+export type MarkedInput = readonly [input: unknown, absent: readonly Path[], unparsed: readonly Path[], raw?: unknown]
 
 const arePaths = (paths: unknown): boolean => Array.isArray(paths) && Array.from(paths).every(Array.isArray)
 
 export const isMarkedInput = (sent: unknown): sent is MarkedInput =>
-  Array.isArray(sent) && sent.length === 3 && arePaths(sent[1]) && arePaths(sent[2])
+  Array.isArray(sent) && sent.length <= 4 && arePaths(sent[1]) && arePaths(sent[2])
 
 export const isRecord = (value: unknown): value is Record<string, unknown> => isObject(value) && isPlain(value)
+
+/** Returns why the marks would withhold a default on which a command may rely. `parsed` is the parse of the input. */
+export function problemOfMarks(
+  schema: InputSchema | undefined,
+  [input, absent, , raw]: MarkedInput,
+  parsed: unknown,
+): string | undefined {
+  const withheld = [[], ...absent].filter(
+    (path) => partAt(input, path) === undefined && partAt(parsed, path) !== undefined,
+  )
+  if (withheld.length === 0) return undefined
+  const result = parseInput(schema, raw)
+  const required = withheld.find((path) => 'problem' in result || !isErasedAt(result.value, path))
+  return required && `its schema requires a value for ${['input', ...required].map(String).join('.')}`
+}
+
+/** Whether `value` has the container of this entry, but no value in the entry. */
+const isErasedAt = (value: unknown, path: Path): boolean =>
+  partAt(value, path) === undefined && (path.length === 0 || isObject(partAt(value, path.slice(0, -1))))
 
 /** Returns what a command or a query gets. The input is modified in place. */
 export function resolveMarks(schema: InputSchema | undefined, [input, absent, unparsed]: MarkedInput): unknown {

@@ -1,5 +1,6 @@
 // The inputs that commands get from timers, and from clients with an older version of the machine.
 import { command, defineMachine, query, type InputSchema } from '@coppice/machine'
+import { MAX_OPERATION_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
 import * as v from 'valibot'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -7,7 +8,7 @@ import { z } from 'zod'
 import { callsTo } from '../../../packages/machine/src/client/calls.js'
 import { requestFor } from '../../../packages/machine/src/client/request.js'
 import { MARKED_INPUT } from '../../../packages/machine/src/core/wire.js'
-import { hosted } from './hosted.js'
+import { hosted } from '../../unit/machine/hosted.js'
 
 const shop = (version: number, order: z.ZodType<object, object>) => ({
   name: 'shop',
@@ -152,7 +153,7 @@ test('input that is sent unparsed leaves out the fields that the schema ignores'
   socket['self'] = socket
   const sender = command(z.object({ all: z.array(upload) }), () => undefined)
   const [, marked, unparsed] = requestFor('echo', sender, { all: [{ keepDays: null, password: 'secret' }], socket })
-  expect(marked).toEqual([{ all: [{}] }, expect.anything(), []])
+  expect(marked).toEqual([{ all: [{}] }, expect.anything(), [], { all: [{ keepDays: null }] }])
   expect(unparsed?.[1]).toEqual({ all: [{ keepDays: null }] })
 })
 
@@ -261,4 +262,38 @@ test('a caller may erase a field whose default a replica may not draw', async ()
   const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
   const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
   expect(await calls.echo({ id: null })).toEqual({})
+})
+
+test('no mark removes a default that the schema always supplies', () => {
+  const replica = hosted(defineMachine(shop(1, row.prefault({ id: 1 }) as never)))
+  for (const sent of [
+    [{ id: 1 }, [['tip']], []],
+    [{ id: 1 }, [['tip']], [], { id: 1 }],
+    [{ id: 1 }, [['tip']], [], 'invalid'],
+    [undefined, [], []],
+  ])
+    expect(() => replica.do(`${MARKED_INPUT}take`, sent)).toThrow(/requires a value/)
+  expect(replica.state.taken).toEqual([])
+})
+
+test.each([{}, { logFormat: 6 }])('a newer schema judges a value that an older one erases (%o)', async (options) => {
+  const definitionOf = (schema: z.ZodType) => {
+    const commands = { echo: command(schema, (_: object, each) => each) }
+    return { name: 'echo', version: 1, initial: () => ({}), commands }
+  }
+  const older = definitionOf(z.object({ n: z.unknown().transform((n) => n || undefined) }))
+  const replica = hosted(defineMachine(definitionOf(z.object({ n: z.number().default(1) }))), options)
+  const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
+  const calls = callsTo<typeof older.commands, object>(older as never, { clerk, bytes: nodeBytes } as never)
+  expect(await calls.echo({ n: 0 })).toEqual({ n: 0 })
+  await expect(calls.echo({ n: null })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+})
+
+test('an erased field does not lower the limit on the size of an input', async () => {
+  const commands = { take: command(upload.extend({ text: z.string() }), (_: object, each) => each.keepDays ?? 'kept') }
+  const definition = { name: 'echo', version: 1, initial: () => ({}), commands }
+  const replica = hosted(defineMachine(definition))
+  const clerk = { random: () => 0, submit: async (operation: Uint8Array) => replica.submit(operation) }
+  const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
+  expect(await calls.take({ keepDays: null, text: 'x'.repeat(MAX_OPERATION_BYTES - 1_000) })).toBe('kept')
 })
