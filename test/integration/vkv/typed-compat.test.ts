@@ -57,9 +57,44 @@ test('a constant default is not stored, and a compared value may omit a generate
   expect(await matches({ name: 'a', id: 'other' })).toBe(false)
 })
 
-test.each([false, true])('with exact: %s, a repeated put with an idempotency key keeps its first id', async (exact) => {
+test.each<[string, unknown, unknown]>([
+  ['a day', new Date(Date.now() - 90 * 86_400_000).toISOString().slice(0, 10), '2020-01-01'],
+  ['a year', new Date().getFullYear() + 1, 80],
+])('a compared value that omits a constant like %s matches only that constant', async (_, constant, other) => {
   const { world, kv } = setUp()
-  const jobs = kv.typed(job, { exact })
+  const view = kv.typed<object>(z.object({ field: z.unknown().default(constant) }))
+  await world.run(view.put('k', {}))
+  const matches = async () => (await world.run(view.condPut('k', {}, { field: other }))).ok
+  expect([await matches(), await matches()]).toEqual([true, false])
+})
+
+test.each<[string, () => unknown]>([
+  ['the time', () => new Date().toISOString()],
+  ['the day', () => new Date().toDateString()],
+  ['an expiry', () => Date.now() + 30 * 86_400_000],
+])('a compared value may omit %s that was generated a week ago', async (_, generate) => {
+  vi.useFakeTimers({ toFake: ['Date'], now: new Date('2030-03-01T14:31:07Z') })
+  const { world, kv } = setUp()
+  const view = kv.typed<object>(z.object({ field: z.unknown().default(generate) }))
+  await world.run(view.put('k', {}))
+  vi.setSystemTime(Date.now() + 7 * 86_400_000)
+  expect(await world.run(view.condPut('k', {}, {}))).toMatchObject({ ok: true })
+})
+
+test('a put with an idempotency key is the operation of a client that stores no defaults', async () => {
+  const { world, kv } = setUp()
+  const put = (view: Kv<string, object>, name: string, ttl: number) =>
+    world.run(view.put('k', { name }, { idempotencyKey: 'once', ttl }))
+  const jobs = kv.typed<object>(job)
+  const first = await put(jobs, 'a', 60_000)
+  expect([await put(jobs, 'a', 60_000), await put(kv.json(), 'a', 60_000)]).toEqual([first, first])
+  await expect(put(jobs, 'a', 90_000)).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+  await expect(put(jobs, 'b', 60_000)).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+})
+
+test('with exact, a repeated put with an idempotency key keeps its first id', async () => {
+  const { world, kv } = setUp()
+  const jobs = kv.typed(job, { exact: true })
   const put = (name: string) => world.run(jobs.put('k', { name }, { idempotencyKey: 'once' }))
   const [first, entry] = [await put('a'), await world.run(jobs.getEntry('k'))]
   expect([await put('a'), await world.run(jobs.getEntry('k'))]).toEqual([first, entry])
@@ -80,6 +115,24 @@ test.each<[string, (view: Kv<string, object>, db: Db) => Promise<object | undefi
   ['a get', (view) => view.get('api')],
   ['a large mirror', async (view) => (await view.mirror()).get('api')],
   ['the iterator of a mirror', async (view) => (await view.mirror()).values().next().value],
+  ['the start of a large listing of a mirror', async (view) => [...(await view.mirror()).values()][0]],
+  [
+    'a get before other reads of a mirror',
+    async (view) => {
+      const [mirror, value] = [await view.mirror(), await view.get('api')]
+      mirror.get('large')
+      return value
+    },
+  ],
+  [
+    'a mirror that is closed afterwards',
+    async (view) => {
+      const mirror = await view.mirror()
+      const value = mirror.get('api')
+      mirror.close()
+      return value
+    },
+  ],
   ['a cache', (view, db) => db.cached({ of: view }).get('api')],
   [
     'a watch',

@@ -198,8 +198,8 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  * - An undefined field is stored as `null` if the schema reads `null` as undefined and would otherwise fill in a
  *   default.
  * - **A generated default is stored, and a constant one is not.** A default counts as generated if two parses differ
- *   in it, or if it has a time or a year from one year ago to three years ahead. Under an `idempotencyKey`, only `put`
- *   and `update` store it.
+ *   in it, or if it has a time or a year from one year ago to three years ahead. Under an `idempotencyKey`, only
+ *   `update` stores it, because the store recognizes any other repetition by its bytes.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`

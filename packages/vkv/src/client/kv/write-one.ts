@@ -1,10 +1,10 @@
 // Writes or deletes one key, under the conditions that the caller has given.
-import { CoppiceError, type Index } from '@coppice/protocol'
+import type { Index } from '@coppice/protocol'
 import { encodeDelete, encodePut } from '../../core/wire/operations.js'
 import type { Found } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
-import { defaultsIn } from '../values/filled-defaults.js'
+import { defaultsIn, unfilled } from '../values/filled-defaults.js'
 import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
 import type {
@@ -17,7 +17,7 @@ import type {
   WriteOptions,
   WrittenEntry,
 } from './kv-types.js'
-import { submitWrite, writtenOf, type Writing, type Written } from './submit-write.js'
+import { submitWrite, writtenOf, type Writing } from './submit-write.js'
 import { lifetimeOf, refusal, underKey } from './write-options.js'
 
 /** Writes one key. With a condition, the result reports whether the condition held. */
@@ -32,22 +32,14 @@ export async function putOne<K, V>(
   const ifVersion = ifVersionOf(options)
   const bytes = view.key(key)
   const replaced = view.replaced(bytes, (version) => version === ifVersion)
-  const encoded = view.value(bytes, value, 'value', replaced)
-  const conditions = { ifVersion, guards: writing.guards }
-  const putOf = (stored: Uint8Array, anyValue = false): Uint8Array =>
-    underKey(encodePut(bytes, stored, conditions, lifetimeOf(options)), options, writing.text, anyValue)
-  // A repetition may fill in other defaults. It is therefore sent like an update, and compared here instead of in the store.
-  const defaults = options.idempotencyKey === undefined ? undefined : defaultsIn(encoded)
-  const operation = putOf(encoded, defaults !== undefined)
-  let reply: Written
-  try {
-    reply = await submitWrite(writing, operation, budget, 'put')
-  } catch (error) {
-    const isConflict = error instanceof CoppiceError && error.code === 'IDEMPOTENCY_CONFLICT'
-    if (!isConflict || defaults?.unfilled === undefined) throw error
-    // An older client may have made the first call.
-    reply = await submitWrite(writing, putOf(defaults.unfilled), budget, 'put')
-  }
+  const filled = view.value(bytes, value, 'value', replaced)
+  const isKeyed = options.idempotencyKey !== undefined
+  const encoded = isKeyed ? unfilled(filled) : filled
+  // With `exact`, a repetition may fill in other defaults. It is therefore sent like an update, and compared here.
+  const defaults = isKeyed ? defaultsIn(encoded) : undefined
+  const put = encodePut(bytes, encoded, { ifVersion, guards: writing.guards }, lifetimeOf(options))
+  const operation = underKey(put, options, writing.text, defaults !== undefined)
+  const reply = await submitWrite(writing, operation, budget, 'put')
   if (defaults !== undefined && reply.kind === 'ok' && reply.before !== undefined) {
     const earlier = reply.before.value && view.decode(bytes, reply.before.value)
     if (differsOutside(earlier, view.decode(bytes, encoded), defaults.paths))

@@ -8,7 +8,7 @@ import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { RecentReads } from '../compat/typed/recent-reads.js'
+import type { RecentReads, StoredForm } from '../compat/typed/recent-reads.js'
 import { checkIndex } from '../kv/past.js'
 import { rangeOf } from '../kv/range.js'
 import type { KvPorts } from '../ports.js'
@@ -54,7 +54,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   readonly #versions = new Map<string, Index>()
   /** Set if the codec checks writes against earlier reads. Only then does `#storedForms` have the bytes of `#values`. */
   readonly #recentReads: RecentReads | undefined
-  readonly #storedForms = new Map<string, NonNullable<Update> & { readonly key: Uint8Array }>()
+  readonly #storedForms = new Map<string, StoredForm & { isRead: boolean }>()
   readonly #invalid = new Map<string, InvalidValueError>()
   readonly #changeListeners = new Set<(changes: readonly MirrorChange<V>[]) => void>()
   readonly #connectionListeners = new Set<(connected: boolean) => void>()
@@ -164,7 +164,18 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   #noteRead(key: string): void {
     if (this.#recentReads === undefined) return
     const stored = this.#storedForms.get(key)
-    if (stored !== undefined) this.#recentReads.add(stored.key, stored.version, stored.value)
+    if (stored === undefined || stored.isRead) return
+    stored.isRead = true
+    if (this.#closing.signal.aborted || this.#error !== undefined)
+      this.#recentReads.add(this.#view.bound(key), stored.version, stored.value)
+    else this.#recentReads.pin(this.#view.bound(key), stored)
+  }
+
+  #unpin(key: string): void {
+    const stored = this.#storedForms.get(key)
+    if (stored?.isRead !== true) return
+    stored.isRead = false
+    this.#recentReads?.unpin(this.#view.bound(key), stored)
   }
 
   /**
@@ -232,6 +243,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#changeListeners.clear()
     this.#connectionListeners.clear()
     this.#closing.abort(undefined)
+    for (const key of this.#storedForms.keys()) this.#unpin(key)
   }
 
   [Symbol.dispose](): void {
@@ -317,6 +329,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
       if (stored?.version === this.#versions.get(key)) continue
       const previous = this.#values.get(key)
       this.#invalid.delete(key)
+      this.#unpin(key)
       if (stored === undefined) {
         this.#versions.delete(key)
         this.#storedForms.delete(key)
@@ -329,7 +342,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
         const value = this.#view.values.decode(bytes)
         this.#values.set(key, value)
         if (this.#recentReads !== undefined)
-          this.#storedForms.set(key, { key: this.#view.bound(key), value: bytes, version: stored.version })
+          this.#storedForms.set(key, { value: bytes, version: stored.version, isRead: false })
         if (this.#changeListeners.size > 0) this.#noteRead(key)
         changes.push({ key, value, previous })
       } catch (cause) {
@@ -364,6 +377,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   #fail(error: Error): void {
     if (this.#closing.signal.aborted) return
     this.#error = error
+    for (const key of this.#storedForms.keys()) this.#unpin(key)
     this.#connected = false
     notify(this.#connectionListeners, false)
   }

@@ -1,6 +1,6 @@
 // One view of the store, which converts the user's keys and values to bytes and back. A view can have a prefix that is
 // hidden from the user.
-import { CoppiceError, copyOf, EMPTY_BYTES, utf8Of, type Index, type Outcome, type TextPort } from '@coppice/protocol'
+import { CoppiceError, EMPTY_BYTES, utf8Of, type Index, type Outcome, type TextPort } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Found } from '../../core/wire/replies.js'
 import {
@@ -109,8 +109,7 @@ export class View<K, V> {
 
   /** Returns the stored value from the key's last read, if the codec has kept it and a write requires its version. */
   replaced(key: Uint8Array, isRequired: (version: Index) => boolean): Uint8Array | undefined {
-    const read = (this.values as Comparing).recentReads?.()?.get(key)
-    return read && isRequired(read.version) ? read.value : undefined
+    return (this.values as Comparing).recentReads?.()?.find(key, isRequired)
   }
 
   /** Whether different bytes may be the same value. */
@@ -170,7 +169,7 @@ export class View<K, V> {
   read(key: Uint8Array, { value, version }: Found, outcome?: Outcome): V {
     const decoded = this.decode(key, value, outcome)
     const codec = this.values as Comparing
-    codec.recentReads?.()?.add(key, version, copyOf(value))
+    codec.recentReads?.()?.add(key, version, value)
     return decoded
   }
 

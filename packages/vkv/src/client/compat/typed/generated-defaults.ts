@@ -10,6 +10,7 @@ import { groupsOf, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
 import { outputOf, partsAt, partsOf } from './schema-parts.js'
 
+const HOUR_MS = 3_600_000
 /** The range of generated times, which includes the start of a year and an expiry. */
 const PAST_MS = 366 * 86_400_000
 const FUTURE_MS = 3 * PAST_MS
@@ -76,6 +77,25 @@ export function withGeneratedDefaults(
   return stored === json ? undefined : { json: stored, paths }
 }
 
+/**
+ * Whether a part has a time that is within two days of the present, or not a whole hour. Any other date may be a
+ * constant, such as the version of an API.
+ */
+function hasClockReading(part: unknown, depth = 0): boolean {
+  if (isObject(part) && !(part instanceof Date))
+    return depth < MAX_DEPTH && Object.values(part).some((each) => hasClockReading(each, depth + 1))
+  const text = String(part)
+  const numbers = (text.match(/\d{10,}/g) ?? []).flatMap((digits) => [Number(digits), 1_000 * Number(digits)])
+  const date = typeof part === 'number' ? NaN : Date.parse(text)
+  return [...numbers, date, Number.parseInt(text, 36)].some(
+    (ms) => isNear(ms) && (Math.abs(ms - Date.now()) < 48 * HOUR_MS || ms % HOUR_MS !== 0),
+  )
+}
+
+/** Returns those of the paths whose defaults are certainly generated, given two parses of one value. */
+export const certainlyGenerated = (paths: readonly ValuePath[], read: unknown, again: unknown): ValuePath[] =>
+  paths.filter((path) => differs(partAt(read, path), partAt(again, path)) || hasClockReading(partAt(read, path)))
+
 /** Returns a function that draws the default of an input before any transform, if that default is generated. */
 function generatorAt(schema: object, path: ValuePath): (() => unknown) | undefined {
   const generate = partsAt(schema, path)
@@ -94,12 +114,12 @@ function differs(one: unknown, other: unknown): boolean {
   }
 }
 
+const isNear = (ms: number): boolean => ms > Date.now() - PAST_MS && ms < Date.now() + FUTURE_MS
+
 const isBlank = (part: unknown): boolean => part === undefined || part === null || part === ''
 
 /** Whether a part is or contains a date, a Unix time or the number of a year near the present. */
 function hasPresentTime(part: unknown, depth = 0): boolean {
-  const now = Date.now()
-  const isNear = (ms: number): boolean => ms > now - PAST_MS && ms < now + FUTURE_MS
   if (part instanceof Date) return isNear(part.getTime())
   if (typeof part === 'number') return isNear(part) || isNear(part * 1_000) || (part > 2_000 && isNear(Date.UTC(part)))
   if (isObject(part)) return depth < MAX_DEPTH && Object.values(part).some((each) => hasPresentTime(each, depth + 1))
@@ -107,7 +127,7 @@ function hasPresentTime(part: unknown, depth = 0): boolean {
   // Short ids often begin with the time in base 36.
   const text = String(part)
   return (
-    text.includes(now.toString(36).slice(0, -3)) ||
+    text.includes(Date.now().toString(36).slice(0, -3)) ||
     (text.match(/\d+/g) ?? []).some((digits) => hasPresentTime(Number(digits)))
   )
 }

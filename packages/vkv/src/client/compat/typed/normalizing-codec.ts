@@ -11,7 +11,7 @@ import { inputOf, parseData, parserOf, unlessRejected, type Schema, type Standar
 import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
-import { withGeneratedDefaults } from './generated-defaults.js'
+import { certainlyGenerated, withGeneratedDefaults } from './generated-defaults.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -189,7 +189,7 @@ export function normalizingCodec<T>(
     const json = text.decode(given)
     const data: unknown = JSON.parse(json)
     const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
-    return filled !== undefined && !differsOutside(current, read, filled.paths)
+    return filled !== undefined && !differsOutside(current, read, certainlyGenerated(filled.paths, read, decode(given)))
   }
 
   return {
