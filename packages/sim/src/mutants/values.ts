@@ -67,6 +67,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'lost?.get(id)',
     'undefined',
   ]),
+  mutant('V3', 'a backup reads the values of each entry alone', 'values-of-a-burst-are-cold', [
+    'journal/values/job-values',
+    'this.upcoming()',
+    '[]',
+  ]),
   mutant('V3', 'an entry asks no peer for a value', 'values-of-a-replay-are-damaged-on-every-member', [
     'journal/values/job-values',
     '() => !this.#isQuery',

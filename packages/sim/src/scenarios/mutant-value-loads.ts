@@ -122,6 +122,24 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // One read for each entry would take a backup 12 s.
+  scripted(
+    'values-of-a-burst-are-cold',
+    async (s) => {
+      const client = s.client('writer')
+      const keys = Array.from({ length: 60 }, (_, i) => `cold${i}`)
+      for (const key of keys) await client.put(key, 10_000, 100)
+      const backup = s.members[1]!
+      Object.assign(backup.journalDisk, { slowness: 2, readDelayMs: 200 })
+      backup.store.journal.values.isFast = false
+      const tags = keys.map(() => s.fresh())
+      await Promise.all(tags.map((tag, i) => client.calls.condPut(keys[i]!, null, tag, tag, 10_000)))
+      check(!backup.view!.settle(), 'I10', () => 'the backup does not wait')
+      check(await s.until(() => backup.view!.settle(), 2_000), 'I10', () => 'the backup falls behind')
+      await expectEqualMembers(s, client)
+    },
+    PLAN,
+  ),
   // A token is revoked while a backup waits for the values of an earlier entry.
   scripted(
     'values-delay-a-token-change',

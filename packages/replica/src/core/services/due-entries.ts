@@ -145,6 +145,14 @@ export class DueEntries {
     this.settle()
   }
 
+  /** Yields the records that have not been applied completely, in order. */
+  *records(): Generator<NonNullable<Pending['record']>> {
+    for (let i = this.#next; i < this.#list.length; i++) {
+      const { record } = this.#list[i]!
+      if (record !== undefined) yield record
+    }
+  }
+
   /** Applies as many pending entries as the current slice allows, and returns whether none is left. */
   advance(): boolean {
     if (this.#left > 0) this.#runFor(this.#left)

@@ -22,6 +22,8 @@ export class JobValues {
   stuckOn: NamedValue | undefined
   /** Set by a restore that continues without lost values. It notes that the entry needs one, and returns a stand-in. */
   onLost: (() => Uint8Array) | undefined
+  /** Names the values of later entries, which are loaded when an entry must wait anyway. */
+  upcoming: () => readonly NamedValue[] = () => []
   readonly #loader: ValueLoader
   #isQuery = false
   #held: HeldValues | undefined
@@ -162,7 +164,8 @@ export class JobValues {
     }
     this.isWaiting = true
     // Entries wait behind this job, so a query does not wait for other replicas.
-    loader.load(into, cold, then, () => !this.#isQuery)
+    const load = (): void => loader.load(into, cold, then, () => !this.#isQuery)
+    loader.preload(this.#isQuery ? [] : this.upcoming(), load)
     yield* this.#pause()
     return missing
   }

@@ -40,7 +40,7 @@ export class ValueLoader {
   work = 0
   /** The values of recent small queries and entries. */
   readonly cache: ValueCache
-  /** The values that the primary has loaded for operations that it is about to apply. */
+  /** The values that have been loaded for operations that are about to be applied. */
   readonly ahead = new ValueCache(VALUES.maxAheadBytes)
   readonly #files: Files
   readonly #disk: ValueDisk
@@ -101,6 +101,17 @@ export class ValueLoader {
       const unasked = damaged.filter((gap) => !mayAsk(gap))
       this.#fetch(into, damaged.filter(mayAsk), unasked, then)
     })
+  }
+
+  /** Adds the values that are intact on the local disk to `ahead`. `then` may be called at once. */
+  preload(values: readonly NamedValue[], then: () => void): void {
+    const { into, gaps, views } = bufferFor(values)
+    const keep = (notFound: readonly NamedGap[]): void => {
+      const missing = new Set(notFound)
+      for (const [i, gap] of gaps.entries()) if (!missing.has(gap)) this.ahead.set(gap.address, views[i]!)
+      then()
+    }
+    this.load(into, gaps, keep, () => false)
   }
 
   /** Asks for a few values at a time, so that a large read does not keep others from the peers. */

@@ -5,8 +5,9 @@ import type { Services } from '../../services/services.js'
 import { VALUES } from '../../tuning.js'
 import type { BlockFetcher } from '../history/block-fetcher.js'
 import type { LoadAhead } from '../writes/load-ahead.js'
+import { UpcomingValues } from './upcoming-values.js'
 
-type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'step'>
+type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'rules' | 'step'>
 
 export class ValueWaits {
   readonly #s: Needs
@@ -18,11 +19,14 @@ export class ValueWaits {
     this.#s = s
     this.#ahead = ahead
     const { values } = s.recovered.changes
-    values?.loader.connect(({ key, version, length, crc }, then) =>
+    if (values === undefined) return
+    const upcoming = new UpcomingValues(s)
+    values.job.upcoming = () => upcoming.take()
+    values.loader.connect(({ key, version, length, crc }, then) =>
       fetcher.fetch({ key: s.bytes.latin1(key, 0, key.length), firstIndex: version, length, crc }, true, then),
     )
     // The replay of the log may have stopped at a damaged value.
-    values?.job.retry()
+    values.job.retry()
   }
 
   onHealth(): void {
