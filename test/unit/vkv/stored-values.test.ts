@@ -6,6 +6,7 @@ import * as kv from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { expect, test, vi } from 'vitest'
+import { ValueOrders } from '../../../packages/vkv/src/core/store/value-orders.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
 import { JournaledMachine } from './journaled-machine.js'
@@ -116,6 +117,35 @@ test('the values that are loaded ahead of an operation are all that it reads fro
   })
   fc.assert(check, { numRuns: rounds(20, 2_000) })
   expect(loaded).toBeGreaterThan(100)
+})
+
+test('the values of a sorted range with a limit are loaded ahead of its write', () => {
+  const [, m] = machines()
+  const keys = Array.from({ length: 600 }, (_, i) => `k${i}`)
+  for (const key of keys) m.apply(kv.encodePut(bytes(key), VALUES[3]!))
+  const entry = etcdWrite(
+    { requestRange: { ...ALL, limit: 20, sortOrder: 2, sortTarget: etcd.SortTarget.MOD } },
+    { requestDeleteRange: { key: bytes('other'), rangeEnd: EMPTY_BYTES, prevKv: false } },
+  )
+  const batches = [...m.machine.journalUser.values!.neededBy(entry, 0, entry.length)!]
+  expect(batches.flatMap(({ values }) => values.map(({ key }) => text(key)))).toEqual(keys.slice(-20).reverse())
+})
+
+test('a write that repeats a range comparison keeps no result for each value that was ever compared', () => {
+  const [, m] = machines()
+  const values = m.journal.values!
+  const of = vi.spyOn(ValueOrders.prototype, 'of')
+  const fields = { version: 0, createRevision: 0, modRevision: 0, lease: 0n, value: bytes('!') }
+  const compare = [{ ...ALL, ...fields, target: etcd.CompareTarget.VALUE, result: etcd.CompareResult.GREATER }]
+  const success = [{ requestDeleteRange: { key: bytes('other'), rangeEnd: EMPTY_BYTES, prevKv: false } }]
+  const entry = etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare, success, failure: [] } })
+  for (let i = 0; i < 100; i++) {
+    m.apply(kv.encodePut(KEYS[i % 2]!, VALUES[3]!))
+    for (const batch of m.machine.journalUser.values!.neededBy(entry, 0, entry.length)!)
+      for (const needed of batch.values) values.loader.ahead.set(needed.address, values.job.read(needed))
+  }
+  expect(of.mock.results.at(-1)!.value.orders.size).toBeLessThan(10)
+  of.mockRestore()
 })
 
 test('nothing is loaded for a write that only replaces a value, also if its other branch would read it', () => {

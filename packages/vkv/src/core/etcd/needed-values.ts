@@ -13,12 +13,26 @@ import {
   SortTarget,
   spanOf,
 } from '../wire/etcd/model.js'
-import type { Compare, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
-import { accepts, compareInMemory, holdsFor, isOrdering } from './comparisons.js'
+import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
+import { accepts, compareInMemory, holdsFor, isOrdering, MAX_QUERY_READS } from './comparisons.js'
 import { currentParts } from './parts.js'
 import { passesFilters } from './select.js'
 
+/** Twice the number of large values that fit into a reply. */
+const MAX_SORTED_KEYS = 100_000
+
 type Batches<Result = void> = Generator<ValueBatch, Result, void>
+
+/** The stored values and the size of a part of a range's result. */
+interface Found {
+  readonly stored: NamedValue[]
+  bytes: number
+}
+
+function addTo(found: Found, kv: KeyValue): void {
+  if (kv instanceof StoredKeyValue) found.stored.push(kv.stored.reference)
+  found.bytes += kv.key.length + (kv.stored ?? kv.value).length
+}
 
 /** Returns undefined for a transaction that reads no value in any state. */
 export function valuesOfEtcdTxn(txn: TxnRequest, store: KeyStore): Iterable<ValueBatch> | undefined {
@@ -77,6 +91,8 @@ class Prediction {
     const { elapsedMs, keys, searches } = this.#store
     const known = searches.beginQuery(elapsedMs).valueOrders.of(keys.values!, compare.value, elapsedMs)
     if (known !== undefined) known.askedAt = elapsedMs
+    // An operand that stays in use would collect the results of replaced values for ever.
+    if (known !== undefined && known.orders.size > 2 * keys.count) known.orders.clear()
     let holds = true
     for (const { address } of batch) {
       const value = keys.values!.loader.ahead.get(address)
@@ -97,10 +113,8 @@ class Prediction {
     else if (put?.prevKv === true && isLikely) yield* this.#ofReply(plainRange(put.key))
     else if (remove?.prevKv === true && isLikely) yield* this.#ofReply(plainRange(remove.key, remove.rangeEnd))
     else if (range !== undefined && !range.countOnly && (range.revision || Infinity) >= this.#store.etcd.revision) {
-      // Only a sort would show which keys are within a limit.
-      const isKnown = range.limit <= 0 || comparatorOf(range) === undefined
       if (range.sortTarget === SortTarget.VALUE) yield* this.#ofWholeRange({ ...range, limit: 0 })
-      else if (isLikely && isKnown && !range.keysOnly) yield* this.#ofReply(range)
+      else if (isLikely && !range.keysOnly) yield* this.#ofReply(range)
     }
   }
 
@@ -112,8 +126,11 @@ class Prediction {
   *#ofReply(range: RangeRequest): Batches {
     const all: NamedValue[] = []
     let bytesLeft = this.#replyBytesLeft
-    for (const { stored, bytes } of this.#scan(range)) {
-      all.push(...stored)
+    const isSorted = range.limit > 0 && comparatorOf(range) !== undefined
+    // A few values are not worth a second sort, which every acquisition of an etcd lock would pay for.
+    if (isSorted && range.limit <= MAX_QUERY_READS) return
+    for (const { stored, bytes } of isSorted ? this.#scanSorted(range) : this.#scan(range)) {
+      for (const value of stored) all.push(value)
       bytesLeft -= bytes
       if (bytesLeft < 0) return
       if (range.rangeEnd.length > 0) yield { values: [], isScan: true }
@@ -122,15 +139,29 @@ class Prediction {
     for (const values of batchesOf(all)) yield { values, isScan: false }
   }
 
-  /** Yields the stored values and the size of each part of a range's result, in key order. */
-  *#scan(range: RangeRequest): Generator<{ stored: NamedValue[]; bytes: number }> {
+  /** Like `#scan`. Any key may sort first, so all parts but the last are empty. */
+  *#scanSorted(range: RangeRequest): Generator<Found> {
+    let kvs: KeyValue[] = []
+    const first = (): KeyValue[] => kvs.sort(comparatorOf(range)).slice(0, range.limit)
+    for (const part of currentParts(this.#store, spanOf(range))) {
+      part.scan((kv) => !passesFilters(kv, range) || kvs.push(kv) > 0)
+      if (kvs.length > 2 * range.limit) kvs = first()
+      if (kvs.length > MAX_SORTED_KEYS) return
+      yield { stored: [], bytes: 0 }
+    }
+    const found: Found = { stored: [], bytes: 0 }
+    for (const kv of first()) addTo(found, kv)
+    yield found
+  }
+
+  /** Yields each part of a range's result, in key order. */
+  *#scan(range: RangeRequest): Generator<Found> {
     let keysLeft = range.limit > 0 ? range.limit : Infinity
     for (const part of currentParts(this.#store, spanOf(range))) {
-      const found = { stored: [] as NamedValue[], bytes: 0 }
+      const found: Found = { stored: [], bytes: 0 }
       part.scan((kv) => {
         if (!passesFilters(kv, range)) return true
-        if (kv instanceof StoredKeyValue) found.stored.push(kv.stored.reference)
-        found.bytes += kv.key.length + (kv.stored ?? kv.value).length
+        addTo(found, kv)
         keysLeft--
         return keysLeft > 0
       })
