@@ -98,9 +98,11 @@ test('a value that is lost everywhere costs a backup and its restore only that k
   await db.kv.put(ODD_KEY, 'cured')
   await until('a whole backup', async () => (await coppice('backup', file)).code === 0)
 
-  await cluster.beginAnew(r1, async () =>
-    expect(await coppice('restore', written.file, r1.dataDir)).toMatchObject(partial),
-  )
+  await cluster.beginAnew(r1, async () => {
+    const restored = await coppice('restore', written.file, r1.dataDir)
+    expect(restored).toMatchObject(partial)
+    expect(restored.err).toContain('the key history is dropped')
+  })
   db = await cluster.connect()
   expect(await db.kv.get(ODD_KEY)).toBeUndefined()
   for (const key of ['first', 'second']) expect(await db.kv.get(key)).toBe(valueOf(key))
@@ -126,9 +128,14 @@ test('a recovery replays a log that needs lost values, and keeps what its dry ru
   await db.kv.put('last', 'yes')
   const config = cluster.configServers[0]!
   await Promise.all([config.kill(), r1.kill()])
-  for (const key of [...IN_TAIL, 'merged']) damage(r1, key)
 
   const recover = (...flags: string[]) => coppice('recover', config.dataDir, r1.dataDir, ...flags)
+  // The log has cured this key, so only the history is lost.
+  damage(r1, 'replaced')
+  expect(await recover('--dry-run')).toMatchObject({ code: 0, withoutHistory: ['main'] })
+  expect(await recover()).toMatchObject({ code: 2, err: expect.stringContaining('the key history is dropped') })
+
+  for (const key of [...IN_TAIL, 'merged']) damage(r1, key)
   const write = { group: 'main', write: expect.any(Number) }
   const plan = await recover('--dry-run')
   const lost = [...itemsOf('copied', 'merged', 'ordered', 'returned'), write, write, write]

@@ -1,5 +1,5 @@
 // Describes a recovery plan to the operator who must confirm it. It claims only what the survivor's disks prove.
-import { describeMissing, lostField } from '@coppice/server/internal/backup'
+import { describeDroppedHistory, describeMissing, lostField } from '@coppice/server/internal/backup'
 import type { GroupPlan, RecoveryPlan } from '@coppice/server/internal/rebuild'
 
 export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): string {
@@ -9,6 +9,7 @@ export function describePlan(plan: RecoveryPlan, keepsCa: boolean | undefined): 
     ...groups.map((group) => `  group ${group.group}: ${describeGroup(group)}`),
     ...missing.map(({ group, reason }) => `  group ${group}: LOST, because ${reason}`),
     ...lost.map((item) => `  ${describeMissing(item)}`),
+    ...plan.withoutHistory.map((group) => `  ${describeDroppedHistory(group)}`),
     '',
     ...(plan.fenced ? [describeSuccessor(plan)] : []),
     ...(silent.length === 0 || plan.fenced ? [] : [describeSilence(silent)]),
@@ -47,7 +48,8 @@ function describeGroup({ standing, completeThrough, newestEpoch }: GroupPlan): s
     : `INCOMPLETE, has the writes up to epoch ${completeThrough}, but the group continued to epoch ${newestEpoch} without this host`
 }
 
-export function planAsJson({ clusterId, lossless, groups, missing, lost, silent, successor }: RecoveryPlan): object {
+export function planAsJson(plan: RecoveryPlan): object {
+  const { clusterId, lossless, groups, missing, lost, withoutHistory, silent, successor } = plan
   return {
     replaces: clusterId,
     lossless: lossless && lost.length === 0,
@@ -56,6 +58,7 @@ export function planAsJson({ clusterId, lossless, groups, missing, lost, silent,
     }),
     missing,
     ...lostField(lost),
+    ...(withoutHistory.length > 0 && { withoutHistory }),
     unreachable: silent,
     replacedBy: successor ?? null,
   }

@@ -1,6 +1,6 @@
 // Restores backup files into the directory of a new cluster's first replica, for `restore`, `dev` and `init`.
 import type { ClusterId } from '@coppice/protocol'
-import { missingInState, type MissingItem } from '@coppice/server/internal/backup'
+import { describeDroppedHistory, missingInState, type MissingItem } from '@coppice/server/internal/backup'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import { loadMergeables } from '@coppice/server/internal/machines'
 import { restoreDirectory, type GroupSource, type RestoredGroup } from '@coppice/server/internal/rebuild'
@@ -65,6 +65,7 @@ export async function restoreFiles(
     if (restored.every((each) => each.group !== omitted.group))
       note(`group ${omitted.group} is not restored, because it is not in the file: ${omitted.reason}`)
   reportMissing(lostIn(restored))
+  for (const { group, loss } of restored) if (loss.dropsHistory) note(describeDroppedHistory(group))
   return restored
 }
 

@@ -5,12 +5,13 @@ import { join } from 'node:path'
 import type { GroupName } from '@coppice/protocol'
 import { withProgress } from '@coppice/replica/internal/helpers'
 import { compactBackup, type GroupSection } from '@coppice/replica/server'
-import { inParts, missingInFile } from '@coppice/server/internal/backup'
+import { describeDroppedHistory, inParts, missingInFile } from '@coppice/server/internal/backup'
 import { ExitError, EXIT, showProgress } from '@coppice/server/internal/base'
 import { bundlesIn, codeInUse, loadMachine, writeArchive } from '@coppice/server/internal/machines'
 import type { OpenedBackup } from '../backup/open-backup.js'
 import { withBackups } from '../backup/read-backups.js'
 import { reportMissing } from '../backup/report-missing.js'
+import { note } from '../base/output.js'
 import type { Settings } from '../base/settings.js'
 import { uploadPiece, type Place } from './ask-groups.js'
 
@@ -53,6 +54,7 @@ export function withGroupInFile<T>(
         isFirst = false
       }
       reportMissing(missingInFile(name, section.lost))
+      if (section.lost.length > 0) note(describeDroppedHistory(name))
     }
     return work({ machine, wanted, upload })
   })

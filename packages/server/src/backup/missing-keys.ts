@@ -45,6 +45,10 @@ export function describeMissing({ group, key, keyBase64, write }: MissingItem): 
   return `group ${group}: ${name === undefined ? 'a key' : `the key ${name}`} is missing, because its value is damaged`
 }
 
+export function describeDroppedHistory(group: GroupName): string {
+  return `group ${group}: the key history is dropped, because a value is damaged, so earlier versions cannot be read`
+}
+
 /** The field for `-o json`, which complete results do not have. */
 export function lostField(lost: readonly MissingItem[]): { lost?: readonly MissingItem[] } {
   return lost.length === 0 ? {} : { lost }

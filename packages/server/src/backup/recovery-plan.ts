@@ -55,6 +55,8 @@ export interface RecoveryPlan extends Survivor {
   readonly missing: readonly { readonly group: GroupName; readonly reason: string }[]
   /** What the recovered groups will lack because values are damaged. `lossless` does not consider it. */
   readonly lost: readonly MissingItem[]
+  /** The groups whose key history is dropped for the same reason. */
+  readonly withoutHistory: readonly GroupName[]
   readonly removedGroups: readonly GroupName[]
   readonly retired: readonly NodeId[]
   /** The size of the old cluster, if this host's config server has stored one. */
@@ -117,7 +119,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     else missing.push({ group, reason: found })
   }
 
-  const lost = await findLost(groups, replicaDir, mergeables)
+  const { lost, withoutHistory } = await findLost(groups, replicaDir, mergeables)
 
   const voters = main?.configServers ?? first.meta.configServers ?? survivor.configServers ?? []
   const others = voters.filter((each) => each.id !== configServer.id)
@@ -141,6 +143,7 @@ export async function planRecovery(survivor: Survivor, mergeables?: readonly Mer
     groups,
     missing,
     lost,
+    withoutHistory,
     removedGroups,
     size: main?.size,
     retired: main === undefined ? others.map((each) => each.id) : retiredConfigServers(main),
@@ -163,15 +166,17 @@ async function findLost(
   groups: readonly GroupPlan[],
   scratchDir: string,
   mergeables: readonly Mergeable[] | undefined,
-): Promise<MissingItem[]> {
+): Promise<Pick<RecoveryPlan, 'lost' | 'withoutHistory'>> {
+  const withoutHistory: GroupName[] = []
   const lost: MissingItem[][] = []
   for (const { group, store } of groups) {
     if (!(await store.lacksValues())) continue
     const { loss, close } = await loadChanges(store, new KvMachine(nodeBytes, mergeables), store.end, scratchDir)
     await close()
     lost.push(missingInState(group, loss))
+    if (loss.dropsHistory) withoutHistory.push(group)
   }
-  return lost.flat()
+  return { lost: lost.flat(), withoutHistory }
 }
 
 /** The servers that answer now at the addresses of a cluster. */

@@ -16,9 +16,11 @@ export interface Loss {
   readonly keys: readonly Uint8Array[]
   /** The writes that needed a lost value. Their effects on other keys may be missing too. */
   readonly writes: readonly Index[]
+  /** Whether the key history is left out. Any lost value costs it, even one that a later write has replaced. */
+  readonly dropsHistory: boolean
 }
 
-export const NO_LOSS: Loss = { keys: [], writes: [] }
+export const NO_LOSS: Loss = { keys: [], writes: [], dropsHistory: false }
 
 export class Salvage {
   readonly #state: StoredState
@@ -62,7 +64,7 @@ export class Salvage {
       if (this.#table.deleteIf(key, isLost)) keys.push(key)
       await pause()
     }
-    return { keys, writes: [...this.#writes] }
+    return { keys, writes: [...this.#writes], dropsHistory: true }
   }
 
   get #table(): ValueTable {
