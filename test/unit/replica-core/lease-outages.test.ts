@@ -152,15 +152,18 @@ test.each([
   expect([c.run(leftMs - 200, isOver), c.run(400, isOver)]).toEqual([false, true])
 })
 
-test('a handover keeps a lease for two seconds', () => {
+test.each([
+  { what: 'stays a member', next: ['b', 'a', 'c'], leftMs: 8_000 },
+  { what: 'leaves', next: ['b', 'c'], leftMs: 10_000 },
+])('after the handover of a primary that $what, a lease with 6 s left lasts $leftMs ms', ({ next, leftMs }) => {
   const { client, c, hasEnded } = withLease(10)
   const { config } = client.setup
-  const next = ['b', 'a', 'c']
   const members = next.map((id) => config.entry(id))
   c.run(4_000)
   config.send('b', { kind: 'drain', group: 'main', epoch: 2, prev: 1, members })
   change(client.setup, next)
-  expect([c.run(7_800, hasEnded), c.run(400, hasEnded)]).toEqual([false, true])
+  const isOver = () => hasEnded('b')
+  expect([c.run(leftMs - 200, isOver), c.run(400, isOver)]).toEqual([false, true])
 })
 
 test('the report of an older server restarts the TTL, because it may mean a storm', () => {

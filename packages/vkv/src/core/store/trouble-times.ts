@@ -26,7 +26,7 @@ export const NO_TROUBLE = {
   outageMs: 0,
   /** The last logged short trouble. Until there is one (vkv/11), this field and the following ones are not stored. */
   shortAt: 0,
-  /** The TTLs of etcd leases count from here: the last failure of a primary, which late renewals move. */
+  /** The TTLs of etcd leases count from here: the last failure or stop of a primary, which late renewals move. */
   failoverAt: 0,
   /** The beginning and the end of the last stall that has earned more than the short grace. */
   stallFrom: 0,

@@ -59,7 +59,10 @@ export class Trouble implements Task {
     const isPlanned = drain?.epoch === meta.epoch
     // After a restart of the group, all clients reconnect, and log time may not show how long it was down.
     if (!isPlanned && formerMembers.length === 0) return 'storm'
-    if (formerMembers[0] !== primary) return isPlanned ? 'delay' : 'failover'
+    const [formerPrimary] = formerMembers
+    // To its clients, a primary that stops gracefully is as gone as one that fails.
+    if (formerPrimary !== undefined && !members.includes(formerPrimary)) return 'failover'
+    if (formerPrimary !== primary) return isPlanned ? 'delay' : 'failover'
     const onlyAdds = members.length > formerMembers.length && formerMembers.every((id) => members.includes(id))
     return onlyAdds && gapMs < TROUBLE.stallMs ? undefined : 'delay'
   }
