@@ -95,6 +95,27 @@ test('without memory, new watches fail with the reason, and open watches, writes
   await expect.poll(() => watchMemory.usedBytes, PATIENCE).toBe(0)
 })
 
+test('without memory for watches, a candidate still waits for its turn, and an observer sees each leader', async () => {
+  const name = b64('election')
+  const seen: string[] = []
+  const observer = client.open('observe')
+  observer.on('data', ({ kv }) => seen.push(atob(kv.value))).on('error', ({ message }) => seen.push(message))
+  observer.end({ name })
+  const { leader } = await client.call('campaign', { name, value: b64('first') })
+  await expect.poll(() => seen, PATIENCE).toEqual(['first'])
+  watchMemory.usedBytes += watchMemory.limitBytes
+  onTestFinished(() => {
+    watchMemory.usedBytes -= watchMemory.limitBytes
+    observer.cancel()
+  })
+  const second = client.call('campaign', { name, value: b64('second') })
+  const candidates = () => client.call('range', { key: b64('election/'), range_end: b64('election0') })
+  await expect.poll(candidates, PATIENCE).toMatchObject({ count: '2' })
+  await client.call('resign', { leader })
+  expect(await second).toMatchObject(OK)
+  await expect.poll(() => seen, PATIENCE).toEqual(['first', 'second'])
+})
+
 test.each([
   ['/etcdserverpb.Watch/Watch', 'grpc', encodeFrame(WatchRequest, { createRequest: { key: Buffer.from('quiet') } })],
   ['/v3/watch', 'json', Buffer.from(JSON.stringify({ create_request: { key: b64('quiet') } }))],

@@ -13,7 +13,7 @@ export async function nextChange(
 ): Promise<void> {
   const filter = { key, rangeEnd, prevKv: false, noPut: false, noDelete: false, compactedAt: 0 }
   let resume: (() => void) | undefined
-  const subscription = store.events.subscribe(filter, from, () => resume?.())
+  const subscription = store.events.subscribe(filter, from, () => resume?.(), { isAdmitted: true })
   const stopListening = whenAborted(signal, () => resume?.())
   try {
     for (;;) {

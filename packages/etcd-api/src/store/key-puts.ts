@@ -18,7 +18,8 @@ export async function* putsOf(
   const filter = { key, rangeEnd: EMPTY_BYTES, prevKv: false, noPut: false, noDelete: false, compactedAt: 0 }
   const { revision, nextIndex, offset } = await store.watchStart(filter)
   let resume: (() => void) | undefined
-  const subscription = store.events.subscribe(filter, start > revision ? nextIndex : start - offset, () => resume?.())
+  const from = start > revision ? nextIndex : start - offset
+  const subscription = store.events.subscribe(filter, from, () => resume?.(), { isAdmitted: true })
   const stopListening = whenAborted(signal, () => resume?.())
   try {
     for (;;) {

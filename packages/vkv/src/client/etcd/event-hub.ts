@@ -38,15 +38,16 @@ export class EventHub {
 
   /**
    * Subscribes to the events from index `from` on. It must not lie in the future, because a replica would not answer.
-   * Call `peek` at first, and after each `wake`. Throws WatchMemoryFull.
+   * Call `peek` at first, and after each `wake`. Throws WatchMemoryFull, unless the subscription is the only one of a
+   * call that `isAdmitted` already, such as a wait for a lock.
    */
-  subscribe(filter: EventFilter, from: Index, wake: () => void): Subscription {
+  subscribe(filter: EventFilter, from: Index, wake: () => void, { isAdmitted = false } = {}): Subscription {
     const view = encodeEventFilter(filter)
     const key = String.fromCharCode(...view)
     const heap = this.#heap
     const rangeBytes = WATCHED_RANGE_BYTES + KEY_COPIES * view.length
     const bytes = WATCHER_BYTES + (this.#byFilter.has(key) ? 0 : rangeBytes)
-    if (heap.usedBytes + bytes > heap.limitBytes) throw new WatchMemoryFull()
+    if (!isAdmitted && heap.usedBytes + bytes > heap.limitBytes) throw new WatchMemoryFull()
     const feeds = this.#byFilter.get(key) ?? new Feeds(this.#clerk, decodeEventFilter(view)!, this.#memory)
     const subscription = new Subscription(feeds, from, wake, () => {
       heap.usedBytes -= WATCHER_BYTES
