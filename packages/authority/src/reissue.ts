@@ -12,6 +12,7 @@ import { certificateOf, hostsIn } from './certificates.js'
 import { renewedSchema } from './messages.js'
 import { checkNotOlder } from './renewal.js'
 import { newRequest } from './request.js'
+import { shownCertificate } from './shown-certificate.js'
 
 /** POST /reissue, with the certificate of the host's other server. */
 export const reissueSchema = z.strictObject({
@@ -56,11 +57,23 @@ export async function answerReissue(
   const [configId, replicaId] = role === 'config' ? [id, peer.id] : [peer.id, id]
   const voter = state.configServers.find((each) => each.id === configId)
   const replica = state.servers.find((each) => each.id === replicaId)
-  // The register has no address of a config server on standby.
-  const isBeside = replica !== undefined && (voter === undefined ? role === 'config' : sharesHost(voter, replica))
+  // The register has no address of a config server on standby. A free choice of its id would evade `--without`.
+  const isOwnStandby = role === 'config' && id.slice(1) === peer.id.slice(1)
+  const isBeside = replica !== undefined && (voter === undefined ? isOwnStandby : sharesHost(voter, replica))
   if (!isBeside || !areIdsOfOneHost(configId, replicaId))
     throw new HttpError(403, `${peer.id} and ${id} are not the servers of one host`)
   const excluded = [id, peer.id].find((each) => authority.leavesOut(each))
   if (excluded !== undefined) throw new HttpError(403, `${excluded} was excluded when the CA was replaced`)
+  // Otherwise the key of a replica would be enough to act as a working voter, and to fetch the key of the CA.
+  const registered = role === 'config' ? voter : replica
+  if (registered !== undefined && (await showsValidCertificate(registered.address, authority)))
+    throw new HttpError(403, `${id} has a valid certificate, and renews it by itself`)
   return { chain: await authority.issue(request, { role, id }, hosts), roots: authority.roots }
+}
+
+function showsValidCertificate(address: string, { roots }: Authority): Promise<boolean> {
+  return shownCertificate(address, { ca: roots }).then(
+    () => true,
+    () => false,
+  )
 }

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { askServer, Authority, newRequest, readAuthority, replaceAuthority, writeAuthority } from '@coppice/authority'
 import { giveUpAuthority, reissueOutdated } from '@coppice/authority/internal/helpers'
+import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { Credentials } from '@coppice/runtime'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
@@ -82,20 +83,38 @@ test('an excluded voter cannot fetch the new CA', async () => {
 test("a replica gets a certificate for its own host's config server that has missed a rotation, and for no other", async () => {
   const { cluster, first, newServer, rotate } = await start()
   const outdated = new Map<string, Credentials>()
-  for (const id of ['c1', 'c2', 'c3', 'c4']) outdated.set(id, Credentials.open(await newServer(id))!)
+  for (const id of ['c1', 'c2', 'c3', 'c4', 'c1002']) outdated.set(id, Credentials.open(await newServer(id))!)
   await rotate(undefined, ['c3'])
   const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: `${id}.test:7111` }))
   cluster.register = { ...(await cluster.getGroup()).state, servers }
   const reissue = async (id: string, by: string) =>
     reissueOutdated(outdated.get(id)!, Credentials.open(await newServer(by))!, cluster.addresses)
-  // c1 votes on another host than that of r1, and r4 is not registered.
+  // c1 votes on another host than that of r1, r4 is not registered, and c1002 would outlast the exclusion of r2 and c2.
   for (const [id, by] of [
     ['c1', 'r1'],
     ['c2', 'r3'],
     ['c4', 'r4'],
+    ['c1002', 'r2'],
   ] as const)
     await expect(reissue(id, by)).rejects.toThrow('are not the servers of one host')
   await expect(reissue('c3', 'r3')).rejects.toThrow('c3 was excluded')
   expect([await reissue('c2', 'r2'), await reissue('c2', 'r2')]).toEqual([true, false])
   expect(outdated.get('c2')).toMatchObject({ roots: first.credentials.roots, name: { role: 'config', id: 'c2' } })
+})
+
+test('a replica gets no certificate for a voter that needs none, and none with a dropped CA', async () => {
+  const { cluster, first, newServer, rotate } = await start()
+  const { address } = first.listener
+  const beside = address.replace(/\d+$/, (port) => String(Number(port) + REPLICA_PORT_OFFSET))
+  const servers = ['r1', 'r2'].map((id) => ({ id, storeId: id, address: beside }))
+  cluster.register = { ...(await cluster.getGroup()).state, servers }
+  const { request } = await newRequest()
+  const ask = (id: string, credentials: Credentials) =>
+    askServer(address, { credentials }, '/reissue', { id, request, hosts: [] }, z.object({}))
+  const dropped = Credentials.open(await newServer('r2'))!
+  await rotate()
+  dropped.replace({ roots: first.credentials.roots })
+  await expect(ask('c2', dropped)).rejects.toThrow()
+  await ask('c2', Credentials.open(await newServer('r2'))!)
+  await expect(ask('c1', Credentials.open(await newServer('r1'))!)).rejects.toThrow('c1 has a valid certificate')
 })
