@@ -18,11 +18,16 @@ const FAULTS = {
   },
 }
 
-function afterTwoFailures(fail: (net: Network) => void): Network {
-  const net = new Network({ configs: 3, replicas: 4 })
+function sizedNetwork(replicas: number): Network {
+  const net = new Network({ configs: 3, replicas })
   for (const n of [1, 2, 3]) net.replicas.get(`r${n}`)!.address = `c${n}:11`
   net.untilActive(VOTING)
   net.setSize(3)
+  return net
+}
+
+function afterTwoFailures(fail: (net: Network) => void, replicas = 4): Network {
+  const net = sizedNetwork(replicas)
   fail(net)
   expect(net.main!.members).toEqual(WITH_SPARE)
   net.untilActive(VOTING)
@@ -57,6 +62,35 @@ test('a host that keeps failing still takes a vacant place', () => {
   const net = afterTwoFailures(FAULTS.hangs)
   expectSpareToStay(net, 5_000)
   net.crash('r4')
+  net.untilActive(VOTING)
+})
+
+test('a vacant place goes to a healthy spare rather than to a host that keeps failing', () => {
+  const net = afterTwoFailures(FAULTS.hangs, 5)
+  expectSpareToStay(net, 5_000)
+  net.crash('r4')
+  net.runFor(10_000)
+  expect(net.main!.members).toEqual(['r1', 'r2', 'r5'])
+})
+
+test('a replica that restarts before a spare has joined gets its place back only once', () => {
+  const net = sizedNetwork(4)
+  for (const members of [VOTING, WITH_SPARE]) {
+    net.crash('r3')
+    net.seemsGone('r3')
+    net.runFor(50)
+    net.restart('r3')
+    net.runFor(10_000)
+    expect(net.main!.members).toEqual(members)
+  }
+})
+
+test('the time for which a host is down does not count towards its period', () => {
+  const net = afterTwoFailures(FAULTS.crashes)
+  net.crash('r3')
+  net.runFor(90_000)
+  net.restart('r3')
+  expectSpareToStay(net, 55_000)
   net.untilActive(VOTING)
 })
 

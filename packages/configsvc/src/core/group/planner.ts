@@ -11,7 +11,7 @@ import { backupsBySpeed, delayOf, hostOf } from '../liveness/lag.js'
 import { hasEnded } from './ended.js'
 import { operator } from './operator-plans.js'
 import { handedTo, NOTHING, planOf, type Planned, type Situation } from './plan.js'
-import { followSize, votingHostsFirst } from './size.js'
+import { followSize, preferredSpares, votingHostsFirst } from './size.js'
 import { copyNote, tooFewNote, tooOldNote } from './stopped-notes.js'
 import {
   bootstrapServers,
@@ -299,7 +299,7 @@ function restore(at: Situation): Planned {
   const { chosen } = at
   const { members, wanted, group } = chosen
   const roomy = healthyServers(chosen, at.detector, at.now).filter((id) => !members.includes(id))
-  const healthy = [...votingHostsFirst(chosen, roomy), ...returningFull(chosen, at.detector, at.now)]
+  const healthy = [...preferredSpares(at, roomy), ...returningFull(chosen, at.detector, at.now)]
   // M6: a replica cannot copy from an epoch below its own. It has such an epoch only if the register was rolled back.
   const ahead = healthy.find(
     (id) => at.detector.report(id)!.sealedFor > chosen.epoch || at.detector.report(id)!.epoch === chosen.epoch,

@@ -66,6 +66,11 @@ export class Probation {
     return Math.max(this.until(id), this.#failuresById.get(id)?.until ?? -Infinity)
   }
 
+  /** Whether `id` has failed repeatedly, and has not run for its period since. */
+  keepsFailing(now: Millis, id: NodeId): boolean {
+    return now < (this.#failuresById.get(id)?.until ?? -Infinity)
+  }
+
   /** Starts the period before `displacesFrom` again for each server that is down. */
   observeOutages(now: Millis, isAlive: (id: NodeId) => boolean): void {
     for (const [id, failures] of this.#failuresById)

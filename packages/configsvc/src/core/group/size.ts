@@ -46,6 +46,13 @@ export function votingHostsFirst(s: ConfigState, ids: readonly NodeId[]): readon
   return ids.toSorted((a, b) => Number(isOnVotingHost(s, b)) - Number(isOnVotingHost(s, a)))
 }
 
+/** The order in which spares take vacant places. S5: a host that keeps failing comes last, even if it votes. */
+export function preferredSpares({ chosen, now, probation }: Situation, ids: readonly NodeId[]): readonly NodeId[] {
+  if (chosen.followsSize !== true) return ids
+  const rankOf = (id: NodeId): number => Number(probation.keepsFailing(now, id))
+  return votingHostsFirst(chosen, ids).toSorted((a, b) => rankOf(a) - rankOf(b))
+}
+
 /** Whether an operator names exactly the members that the size would give the group, which then keeps following it. */
 export function agreesWithSize(s: ConfigState, size: ClusterSize | undefined, to: readonly NodeId[]): boolean {
   if (size === undefined || to.length > size || to.length !== s.configServers.length) return false
