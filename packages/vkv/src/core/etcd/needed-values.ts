@@ -1,5 +1,5 @@
 // Predicts which values of the value files an etcd transaction reads (PROTOCOL 7 V3). Other entries may precede it, so the
-// values on which its result could depend are named for both branches. Those of its reply are named for the likely one.
+// single values on which its result could depend are named for both branches. Those of its reply are named for the likely one.
 import { MAX_ETCD_WRITE_REPLY_BYTES } from '@coppice/protocol'
 import type { NamedValue, ValueBatch } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
@@ -60,7 +60,11 @@ class Prediction {
 
   *ofTxn(txn: TxnRequest, isLikely: boolean): Batches {
     const results: (boolean | undefined)[] = []
-    for (const compare of txn.compare) results.push(yield* this.#ofComparison(compare))
+    for (const compare of txn.compare) {
+      // A range is not worth reading for a comparison that will probably not be reached.
+      const isSkipped = compare.rangeEnd.length > 0 && (!isLikely || results.includes(false))
+      results.push(isSkipped ? undefined : yield* this.#ofComparison(compare))
+    }
     for (const step of txn.success) yield* this.#ofStep(step, isLikely && !results.includes(false))
     for (const step of txn.failure) yield* this.#ofStep(step, isLikely && !results.every(Boolean))
   }
