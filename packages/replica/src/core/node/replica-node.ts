@@ -160,15 +160,15 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
    */
   get wantsApply(): boolean {
     const { due } = this.#s
-    if (due.isWaiting) return false
+    if (due.first.isWaiting) return false
     return (
       due.any || due.isSpent || due.hasTasks || this.#parts.inbox.wantsBatch || this.#parts.watches.hasChangesToSend
     )
   }
 
   get wantsCapture(): boolean {
-    if (this.#s.due.isWaiting) return false
-    return !this.#s.role.reloading && (this.#parts.snapshots.wantsCapture || this.#parts.hash.wantsSlice)
+    if (this.#s.due.first.isWaiting) return false
+    return !this.#s.role.reloading && (this.#parts.snapshots.wantsCapture || this.#parts.hash.running !== undefined)
   }
 
   /** Whether a snapshot would shorten the restart, so that the host should send `stop` before it exits. */
@@ -191,7 +191,9 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     s.scheduler.settle()
     s.commits.update()
     if (s.state.stateless || s.role.reloading) this.#parts.hash.drop()
-    if (s.time.isSavedTimeObsolete && !s.role.reloading) s.time.saveIfDue()
+    // Only the messages of servers and completed writes bring the time of a new epoch at once. A tick saves it too.
+    const mayBeNewEpoch = input.kind === 'message' || input.kind === 'written'
+    if (mayBeNewEpoch && s.time.isSavedTimeObsolete && !s.role.reloading) s.time.saveIfDue()
     return s.step.effects
   }
 

@@ -14,11 +14,15 @@ interface Pending {
   readonly record?: { readonly header: RecordHeader; readonly bytes: Uint8Array }
 }
 
+const NEVER_WAITS = { isWaiting: false }
+
 export class DueEntries {
   /** Whether any job is unfinished. */
   any = false
   /** How often jobs have run. While it stays the same, no entry is applied. */
   runs = 0
+  /** While the first job waits for a value, the next slice would achieve nothing. */
+  first: { readonly isWaiting: boolean }
   readonly #applier: Applier
   readonly #sliceWork: number
   /** The jobs from `#next` on are unfinished. Only the first of them may have begun. */
@@ -45,17 +49,13 @@ export class DueEntries {
 
   constructor(applier: Applier, sliceWork: number = SLICE.work) {
     this.#applier = applier
+    this.first = applier.job ?? NEVER_WAITS
     this.#sliceWork = this.#left = sliceWork
   }
 
   /** Whether further work must wait for the next slice. */
   get isSpent(): boolean {
-    return this.#isRunning ? this.#applier.work >= this.#applier.pauseAt : this.#left <= 0 || this.isWaiting
-  }
-
-  /** Whether the next slice would achieve nothing, because the first job waits for a value. */
-  get isWaiting(): boolean {
-    return this.any && this.#applier.isWaiting
+    return this.#isRunning ? this.#applier.work >= this.#applier.pauseAt : this.#left <= 0 || this.first.isWaiting
   }
 
   /** Whether the log has a token change that this replica does not enforce yet. */
@@ -65,12 +65,12 @@ export class DueEntries {
 
   /** Whether entries wait for the next slice. The state may then be in the middle of an entry. */
   get isBehind(): boolean {
-    return (this.#left <= 0 && this.any) || this.isWaiting
+    return (this.#left <= 0 && this.any) || this.first.isWaiting
   }
 
   /** Whether records have arrived faster than they are applied, for too long. */
   get isOverfull(): boolean {
-    return this.isBehind && (this.#recordEntries > SLICE.maxBehindEntries || this.#recordBytes > SLICE.maxBehindBytes)
+    return (this.#recordEntries > SLICE.maxBehindEntries || this.#recordBytes > SLICE.maxBehindBytes) && this.isBehind
   }
 
   /** Starts a new slice. Other inputs must have had their turn since the last one. */
@@ -165,12 +165,17 @@ export class DueEntries {
    */
   settle(): boolean {
     if (this.any) this.#runFor(Infinity)
-    return !this.isWaiting
+    return !this.first.isWaiting
   }
 
-  /** Drops the unfinished jobs. The state must not be used if there were any. */
-  clear(): void {
+  /** Drops the unfinished jobs. The state must not be used afterwards. */
+  abandon(): void {
     this.#finishedJobs = this.#queuedJobs
+    this.first = NEVER_WAITS
+    this.#clear()
+  }
+
+  #clear(): void {
     this.#list = []
     this.any = false
     this.#clerks.clear()
@@ -207,7 +212,7 @@ export class DueEntries {
 
   #runFor(work: number, withTasks = false): void {
     // A running job is the one user of the state, so it need not wait for itself.
-    if (!this.any || this.#isRunning || this.isWaiting) return
+    if (!this.any || this.#isRunning || this.first.isWaiting) return
     const applier = this.#applier
     const list = this.#list
     const before = applier.work
@@ -220,12 +225,12 @@ export class DueEntries {
         this.#next++
         this.#finishedJobs++
         if (withTasks) this.#runDueTasks()
-      } while (this.#next < list.length && applier.work < applier.pauseAt && !applier.isWaiting)
+      } while (this.#next < list.length && applier.work < applier.pauseAt && !this.first.isWaiting)
     } finally {
       this.#isRunning = false
       applier.pauseAt = Infinity
     }
     this.#left -= applier.work - before
-    if (this.#next === list.length) this.clear()
+    if (this.#next === list.length) this.#clear()
   }
 }

@@ -145,7 +145,7 @@ export class ReplicatedState {
    */
   giveUpState(): StateMachine {
     assert(!this.#role.activated, 'a member keeps its state')
-    if (!this.#due.settle()) this.#due.clear()
+    if (!this.#due.settle()) this.#due.abandon()
     this.stateless = true
     return this.#machine
   }

@@ -34,6 +34,8 @@ export class Applier {
   readonly continued = new ContinuedRecord()
   /** The value of `work` from which jobs pause between two entries. */
   pauseAt = Infinity
+  /** Says whether the running job has paused until a value is loaded (V3). Undefined without value files. */
+  readonly job: { readonly isWaiting: boolean } | undefined
   readonly #machine: StateMachine
   readonly #slicing: Slicing | undefined
   readonly #bytes: BytesPort
@@ -62,6 +64,7 @@ export class Applier {
     this.supervision = machine.supervision
     this.#bytes = bytes
     this.#changes = changes
+    this.job = changes.values?.job
     this.#table = table
     this.#tokens = tokens
   }
@@ -69,11 +72,6 @@ export class Applier {
   /** The state machine's counter of work. It stays 0 for a machine that does not work in slices. */
   get work(): number {
     return this.#slicing === undefined ? 0 : this.#slicing.work() + (this.#changes.values?.loader.work ?? 0)
-  }
-
-  /** Whether the running job has paused until a value is loaded (V3). */
-  get isWaiting(): boolean {
-    return this.#changes.values?.job.isWaiting === true
   }
 
   /** Applies a whole record that directly follows the current state. The header has been validated. */

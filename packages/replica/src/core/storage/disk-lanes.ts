@@ -5,7 +5,7 @@ import type { DiskWrite } from '../io.js'
 
 /** @internal Whether these writes go to the bulk lane, the disk queue for snapshots and log compaction. */
 export function isBulk(writes: readonly DiskWrite[]): boolean {
-  return writes.length > 0 && writes.every(isBulkWrite)
+  return writes.length > 0 && writes[0]!.kind !== 'record' && writes.every(isBulkWrite)
 }
 
 function isBulkWrite(write: DiskWrite): boolean {

@@ -124,7 +124,7 @@ export class StoredState {
   /** A job that waits keeps `bytes`. */
   #apply(header: RecordHeader, bytes: Uint8Array): void {
     const job = this.applier.record(header, bytes)
-    while (!this.applier.isWaiting) if (job.next().done === true) return
+    while (this.applier.job?.isWaiting !== true) if (job.next().done === true) return
     this.unapplied.push({ header, bytes, job })
   }
 

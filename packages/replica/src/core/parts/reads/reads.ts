@@ -369,7 +369,7 @@ export class Reads implements Task {
         while (typeof version !== 'number') {
           const step: IteratorResult<void, Index> = version.next()
           if (step.done === true) version = step.value
-          else if (s.due.isSpent || s.due.isWaiting) {
+          else if (s.due.isSpent || s.due.first.isWaiting) {
             // The receive buffer is valid for only one step.
             ownQuery ??= ownOps({ buffer: m.ops.buffer, start: start - 4, end: at })
             if (!hasPaused) m = { ...m, ops: ownOps({ ...m.ops, start: at }) }

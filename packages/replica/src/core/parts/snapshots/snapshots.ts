@@ -161,8 +161,8 @@ export class Snapshots implements Task {
   get wantsCapture(): boolean {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
-    if (this.#isWanted) return this.#mayBegin
     const { log, options, recovered, supervision } = this.#s
+    if ((this.#wantedIndex > 0 || recovered.changes.purged !== undefined) && this.#isWanted) return this.#mayBegin
     const { quiescent } = this.#s.activity
     // This runs after every step, so a store without value files takes the shortest way.
     const grownBytes = recovered.changes.values?.isInUse === true ? this.#grownBytes : log.bytesSinceSnapshot

@@ -40,7 +40,7 @@ export class StateHash {
    */
   #index: Index = 0
   #epoch: Epoch = 0
-  #machine: StateHashing | undefined
+  running: StateHashing | undefined
   /** The hash of the exactly-once table, kept while the state machine is being hashed. */
   #clerks = ''
   #hash = ''
@@ -93,19 +93,15 @@ export class StateHash {
   }
 
   get #isRunning(): boolean {
-    return this.#isQueued || this.#machine !== undefined
-  }
-
-  get wantsSlice(): boolean {
-    return this.#machine !== undefined && !this.#s.role.reloading
+    return this.#isQueued || this.running !== undefined
   }
 
   /** Uses idle time to hash one slice. */
   slice(): void {
-    const machine = this.#machine
+    const machine = this.running
     if (machine === undefined || machine.next()) return
     this.#hash = `${machine.value}-${this.#clerks}`
-    this.#machine = undefined
+    this.running = undefined
   }
 
   /**
@@ -113,8 +109,8 @@ export class StateHash {
    * when a new hash is requested.
    */
   drop(): void {
-    this.#machine?.release()
-    this.#machine = undefined
+    this.running?.release()
+    this.running = undefined
     this.#isQueued = false
     this.#index = 0
     this.#hash = ''
@@ -152,8 +148,8 @@ export class StateHash {
     if (s.due.isSpent) yield
     if (!this.#isQueued || index !== this.#index) return
     this.#isQueued = false
-    this.#machine = s.state.machine.hashing?.()
-    if (this.#machine === undefined) this.#hash = stateHash(s)
+    this.running = s.state.machine.hashing?.()
+    if (this.running === undefined) this.#hash = stateHash(s)
     else this.#clerks = clerksHash(s)
   }
 }

@@ -71,7 +71,7 @@ export class Trouble implements Task {
   onHealth({ sleptMs, hasBacklog = false, hasStorm = false }: Health, hasHolders: boolean): void {
     const { due, options, role, state, step } = this.#s
     // An entry whose values were not loaded ahead delays later ones, which may include a renewal.
-    const isReading = role.leading && due.isWaiting
+    const isReading = role.leading && due.first.isWaiting
     this.#readingSince = isReading ? Math.min(this.#readingSince, step.now) : Infinity
     if (step.now - this.#readingSince >= TROUBLE.stallMs) this.#note('stall', step.now - this.#readingSince)
     const hasSlept = sleptMs >= TROUBLE.stallMs
