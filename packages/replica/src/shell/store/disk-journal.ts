@@ -34,9 +34,16 @@ interface Store extends CommittedSnapshot {
   fail(reason: string): void
 }
 
+/** ValueFileCheck without its files, because the published declarations must not need Node's types. */
+interface ValueCheck {
+  expectValuesOf(chunk: Uint8Array): void
+  findDamage(report: (damage: FileDamage) => void): Promise<void>
+  restoreIndexes(): Promise<string[]>
+}
+
 export class DiskJournal implements JournalStorage {
   readonly scrub: ScrubStorage
-  readonly valueCheck: ValueFileCheck
+  readonly valueCheck: ValueCheck
   readonly #store: Store
   readonly #blocks: JournalFiles
   readonly #values: ValueFiles
