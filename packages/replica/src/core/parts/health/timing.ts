@@ -45,7 +45,7 @@ export class Timing {
 
   /** The time at which another member becomes overdue, which must be reported at once. */
   get reportAt(): Millis {
-    const at = this.#overdueAt
+    const at = this.isSteady ? this.#overdueAt : Infinity
     return at > this.#reportedAt ? at : Infinity
   }
 

@@ -40,6 +40,7 @@ export class StateHash {
    */
   #index: Index = 0
   #epoch: Epoch = 0
+  /** The hashing of the machine's state, while it needs further slices. */
   running: StateHashing | undefined
   /** The hash of the exactly-once table, kept while the state machine is being hashed. */
   #clerks = ''
