@@ -2,11 +2,12 @@
 import { readFileSync } from 'node:fs'
 import { EARLIER_RELEASES, releasesReading } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { MUTANT_SCENARIOS } from '@coppice/sim'
+import type { Scenario } from '@coppice/sim'
 import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { VERSIONS } from '../../packages/sim/dist/hosts/operation-count.js'
 import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/releases.js'
+import { UPGRADE_FROM_PREVIOUS } from '../../packages/sim/dist/scenarios/mutant-versions.js'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
 const PREVIOUS = EARLIER_RELEASES.at(-1)!
@@ -23,7 +24,7 @@ test('the simulated releases have the wire version and the newest stores of the 
 })
 
 test('a rolling upgrade switches to the newest version only after the last restart', async () => {
-  const upgrade = MUTANT_SCENARIOS.find(({ name }) => name === 'rolling-upgrade-from-the-previous-release')!
+  const upgrade = UPGRADE_FROM_PREVIOUS as unknown as Scenario
   expect((await runCleanScenario(upgrade, 1)).coverage.versionSwitches).toBe(2)
 })
 

@@ -3,6 +3,7 @@
 // that situation, or direct it in a scenario.
 import { MUTANT_SCENARIOS, randomSickness, SCENARIOS, type Scenario } from '@coppice/sim'
 import { expect, test } from 'vitest'
+import { OLD_ROLLBACK_SCENARIOS } from '../../packages/sim/dist/scenarios/old-rollbacks.js'
 import { runCleanScenario } from './clean-run.js'
 
 /** Runs a scenario, whose events must match these patterns in order. An event is a line: server, name, values of its fields. */
@@ -40,7 +41,8 @@ test.each(['rollback-beside-a-spare-that-is-too-old', 'rollback-under-an-old-con
   'a rolled-back member that its group cannot do without is rebuilt: %s',
   async (name) => {
     await expectSituation(
-      MUTANT_SCENARIOS.find((each) => each.name === name)!,
+      // The type checker resolves the package to its sources, whose classes differ from the built ones.
+      OLD_ROLLBACK_SCENARIOS.find((each) => each.name === name) as unknown as Scenario,
       1,
       [/versionSwitched/, /tooFewServers/, /transferDone/],
     )

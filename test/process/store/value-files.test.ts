@@ -176,8 +176,9 @@ test('a lone replica reports a value that it has lost, keeps running, and recove
   let failed
   for (let n = 0; failed === undefined && n < keys.length; n++) failed = await read(n)
   expect(failed?.error.message).toContain('put or delete its key')
-  const swap = db.kv.condPut(model.keyOf(failed!.n), 'other', 'next', { timeout: 500 })
-  await expect(swap).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const swap = db.kv.condPut(model.keyOf(failed!.n), 'other', 'next')
+  await expect(swap).rejects.toMatchObject({ outcome: 'not-applied' })
+  await expect(swap).rejects.toThrow(`the value of the key "${model.keyOf(failed!.n)}" is damaged`)
   const { out } = await runNode([COMMAND, '--config', cluster.addresses.join(), 'doctor'])
   expect(out).toMatch(/r1 has .*damaged value/)
   await model.write(db, keys)

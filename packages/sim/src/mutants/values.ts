@@ -72,6 +72,12 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'this.upcoming()',
     '[]',
   ]),
+  mutant(
+    'V3',
+    'the primary asks no peer for the values of an operation',
+    'values-of-an-entry-are-damaged-on-every-member',
+    ['parts/writes/load-ahead', 'gaps, onLoaded)', 'gaps, onLoaded, () => false)'],
+  ),
   mutant('V3', 'an entry asks no peer for a value', 'values-of-a-replay-are-damaged-on-every-member', [
     'journal/values/job-values',
     '() => !this.#isQuery',

@@ -39,7 +39,6 @@ import { TXN_SCENARIOS } from './mutant-txns.js'
 import { VERIFY_SCENARIOS } from './mutant-verify.js'
 import { VERSION_SCENARIOS } from './mutant-versions.js'
 import { WATCH_SCENARIOS } from './mutant-watches.js'
-import { OLD_ROLLBACK_SCENARIOS } from './old-rollbacks.js'
 import type { Scenario } from './scenarios.js'
 import { COPY_PACE_SCENARIOS } from './mutant-copy-pace.js'
 import { COPY_SCENARIOS } from './mutant-copies.js'
@@ -80,7 +79,6 @@ export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...OVERLOAD_SCENARIOS,
   ...QUIET_SCENARIOS,
   ...VERSION_SCENARIOS,
-  ...OLD_ROLLBACK_SCENARIOS,
   ...TOKEN_SCENARIOS,
   ...RESTART_SCENARIOS,
   ...RESTORE_SCENARIOS,

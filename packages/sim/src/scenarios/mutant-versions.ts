@@ -6,14 +6,13 @@ import type { Scenario } from './scenarios.js'
 
 const PLAN = { programs: 'oldAtFirst', healMs: 40_000 } as const
 
-export const VERSION_SCENARIOS: readonly Scenario[] = [
-  scripted('rolling-upgrade', rollingUpgrade, PLAN),
-  scripted('rolling-upgrade-from-the-previous-release', rollingUpgrade, {
-    ...PLAN,
-    oldRelease: 'previous',
-    valueFiles: true,
-  }),
-]
+export const VERSION_SCENARIOS: readonly Scenario[] = [scripted('rolling-upgrade', rollingUpgrade, PLAN)]
+
+export const UPGRADE_FROM_PREVIOUS = scripted('rolling-upgrade-from-the-previous-release', rollingUpgrade, {
+  ...PLAN,
+  oldRelease: 'previous',
+  valueFiles: true,
+})
 
 /**
  * Every server is restarted with a newer program while a client writes. The version switches once, after the last
