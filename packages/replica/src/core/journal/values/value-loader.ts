@@ -105,6 +105,7 @@ export class ValueLoader {
 
   /** Adds the values that are intact on the local disk to `ahead`. `then` may be called at once. */
   preload(values: readonly NamedValue[], then: () => void): void {
+    if (values.length === 0) return then()
     const { into, gaps, views } = bufferFor(values)
     const keep = (notFound: readonly NamedGap[]): void => {
       const missing = new Set(notFound)
