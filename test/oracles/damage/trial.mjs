@@ -295,5 +295,5 @@ async function callEtcd({ address }, path, body) {
 
 function describe({ id, isRunning, events, stderr }) {
   const names = events.slice(-REPORTED_EVENTS).map(({ event }) => event)
-  return `  ${id} logged ${names.join(' ')}${isRunning ? '' : `, and stopped: ${stderr.split('\n').findLast((line) => /^\S/.test(line))}`}`
+  return `  ${id} logged ${names.join(' ')}${isRunning ? '' : `, and stopped: ${stderr.slice(-2_000)}`}`
 }

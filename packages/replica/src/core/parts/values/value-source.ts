@@ -1,6 +1,6 @@
 // Supplies another replica with any version of a value that this one still holds (PROTOCOL 7 V3): in its state, among the
 // values of its latest entries, or in its journal. It waits for no entry, which may itself be waiting for the requester.
-import { CHANGE_HEADER_BYTES, changeTopicEnd, readU53 } from '@coppice/protocol'
+import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53 } from '@coppice/protocol'
 import { mayMatch, probeOf } from '../../journal/filter.js'
 import type { Block } from '../../journal/mark.js'
 import { scanRecords, UNDO } from '../../journal/record.js'
@@ -98,12 +98,22 @@ export class ValueSource {
       if (at < journal.start) continue
       if (loaded === undefined)
         return journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) =>
-          check(block, bytes && candidateIn(bytes, unpackBlock(bytes), wanted)),
+          check(block, bytes && candidateOnDisk(bytes, wanted)),
         )
       const candidate = candidateIn(loaded.subarray(0, length), stored?.holes ?? [], wanted)
       if (candidate !== undefined) return check(block, candidate)
     }
     then(undefined)
+  }
+}
+
+/** The block has not been verified. It may be damaged, or not have been copied yet. */
+function candidateOnDisk(block: Uint8Array, wanted: Wanted): Candidate | undefined {
+  try {
+    return candidateIn(block, unpackBlock(block), wanted)
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined
+    throw error
   }
 }
 
