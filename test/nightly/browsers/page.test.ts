@@ -117,7 +117,7 @@ test.skipIf(BROWSER === undefined)(
 
 test.skipIf(BROWSER === undefined)('the dashboard shows an empty chart before the first sample', async () => {
   // As text: the runner of the tests would rewrite the import.
-  const message = await page.evaluate(`import('/page/chart.js').then(({ Chart }) => {
+  const message = await page.evaluate(`import('/page/charts/chart.js').then(({ Chart }) => {
     const chart = new Chart('Calls', ' a second')
     document.body.append(chart.element)
     chart.show(['writes', 'reads'], [[], [], []], [])

@@ -155,7 +155,7 @@ test('the installed command hosts a user-defined machine and serves the dashboar
   )
   await project.compile('counter.json', { module: 'nodenext' }, ['counter.mts'])
   expect(await project.run(['count.mjs'])).toEqual({ code: 0, out: '1\n', err: '' })
-  for (const file of ['', 'page/main.js', 'page/key-list.js', 'page/uplot.js']) {
+  for (const file of ['', 'page/main.js', 'page/keys/key-list.js', 'page/uplot.js']) {
     const { status } = await fetch(`http://${addresses()[0]}/${file}`)
     expect({ file, status }).toEqual({ file, status: 200 })
   }
