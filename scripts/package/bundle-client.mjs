@@ -5,6 +5,7 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { manifestOf, specifierOf, writeIfChanged } from './entries.mjs'
+import { privateNames } from './private-names.mjs'
 
 const require = createRequire(import.meta.url)
 const INVALID_VALUE = 'vkv/dist/client/values/invalid-value.js'
@@ -32,7 +33,12 @@ export async function bundleClient(packages) {
 
 async function bundle(packages, entry, platform) {
   const shared = SHARED.map((file) => join(packages, file))
-  const ownModules = ({ onResolve, resolve }) => {
+  const ownModules = ({ onLoad, onResolve, resolve }) => {
+    // Without its import, the flag is a global, which `define` replaces.
+    if (platform === 'browser')
+      onLoad({ filter: /protocol.dist.codec.[\w-]+\.js$/ }, ({ path }) => ({
+        contents: readFileSync(path, 'utf8').replace('import { HAS_SERVER_HALF,', 'import {'),
+      }))
     onResolve({ filter: /^zod$/ }, () => ({ path: fileURLToPath(new URL('light-zod.mjs', import.meta.url)) }))
     onResolve({ filter: /^\./ }, async ({ path, kind, resolveDir, pluginData }) => {
       if (pluginData === 'own' || !resolveDir.startsWith(packages)) return undefined
@@ -51,6 +57,11 @@ async function bundle(packages, entry, platform) {
     bundle: true,
     format: 'esm',
     platform,
+    ...(platform === 'browser' && {
+      define: { HAS_SERVER_HALF: 'false' },
+      minifySyntax: true,
+      mangleProps: privateNames(packages),
+    }),
     banner: {
       js: `/* This file includes parts of zod.\n${readFileSync(join(require.resolve('zod/package.json'), '../LICENSE'), 'utf8')}*/`,
     },

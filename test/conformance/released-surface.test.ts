@@ -30,6 +30,8 @@ const ADDED = [
   'RUN_SHORT_TROUBLE',
   // The etcd API tells this error from overload.
   'WatchMemoryFull',
+  // A client's bundle converts only its own messages.
+  'asKnownOnClientLink',
   // The timeline is a part of a message and of a backup's head.
   'MAX_TIMELINE_SPANS timelineSchema',
   // The pure core of the key-value store loads its large values with these.

@@ -28,6 +28,7 @@ import {
   KIND_ORDERED_REQUESTS,
   KIND_READS,
 } from './kinds.js'
+import { HAS_SERVER_HALF, wrongDirection } from './server-half.js'
 
 /**
  * Whether the receiver keeps no reference to the bytes of this message. That is the case if the receiver processes the
@@ -123,13 +124,13 @@ export function encodeClientMessage(message: Message, text: TextPort): Uint8Arra
     case 'reads':
       return encodeReads(message)
     case 'replies':
-      return encodeReplies(message)
+      return HAS_SERVER_HALF ? encodeReplies(message) : wrongDirection()
     case 'registered':
-      return encodeRegistered(message)
+      return HAS_SERVER_HALF ? encodeRegistered(message) : wrongDirection()
     case 'refused':
-      return encodeRefused(message, text)
+      return HAS_SERVER_HALF ? encodeRefused(message, text) : wrongDirection()
     case 'readReplies':
-      return encodeReadReplies(message)
+      return HAS_SERVER_HALF ? encodeReadReplies(message) : wrongDirection()
     case 'watch':
       return encodeWatch(message)
     case 'unwatch':
@@ -137,9 +138,9 @@ export function encodeClientMessage(message: Message, text: TextPort): Uint8Arra
     case 'credit':
       return encodeCredit(message)
     case 'changes':
-      return encodeChanges(message)
+      return HAS_SERVER_HALF ? encodeChanges(message) : wrongDirection()
     case 'watchEnd':
-      return encodeWatchEnd(message)
+      return HAS_SERVER_HALF ? encodeWatchEnd(message) : wrongDirection()
     default:
       return encodeControl(message, text)
   }

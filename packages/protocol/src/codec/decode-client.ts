@@ -39,6 +39,7 @@ import {
   KIND_WATCH,
   KIND_WATCH_END,
 } from './kinds.js'
+import { HAS_SERVER_HALF, wrongDirection } from './server-half.js'
 
 // Each schema accepts the messages of both directions. The receiver's protocol core rejects a message that was sent in
 // the wrong direction.
@@ -61,15 +62,15 @@ export function decodeClientMessage(bytes: Uint8Array, link: LinkKind, text: Tex
 export function decodeClientReplica(kind: number, r: Reader, text: TextPort): Message {
   switch (kind) {
     case RUN_REQUESTS:
-      return decodeRequests(r, undefined)
+      return HAS_SERVER_HALF ? decodeRequests(r, undefined) : wrongDirection()
     case KIND_ORDERED_REQUESTS:
-      return decodeRequests(r, true)
+      return HAS_SERVER_HALF ? decodeRequests(r, true) : wrongDirection()
     case RUN_REGISTER:
-      return decodeRegister(r)
+      return HAS_SERVER_HALF ? decodeRegister(r) : wrongDirection()
     case RUN_SKIP:
-      return decodeSkip(r)
+      return HAS_SERVER_HALF ? decodeSkip(r) : wrongDirection()
     case KIND_READS:
-      return decodeReads(r)
+      return HAS_SERVER_HALF ? decodeReads(r) : wrongDirection()
     case KIND_REPLIES:
       return decodeReplies(r)
     case KIND_REGISTERED:
@@ -79,15 +80,15 @@ export function decodeClientReplica(kind: number, r: Reader, text: TextPort): Me
     case KIND_READ_REPLIES:
       return decodeReadReplies(r)
     case KIND_WATCH:
-      return decodeWatch(r)
+      return HAS_SERVER_HALF ? decodeWatch(r) : wrongDirection()
     case KIND_TOPIC_WATCH:
-      return { ...decodeWatch(r), topicsOnly: true }
+      return HAS_SERVER_HALF ? { ...decodeWatch(r), topicsOnly: true } : wrongDirection()
     case KIND_VIEW_WATCH:
-      return decodeViewWatch(r)
+      return HAS_SERVER_HALF ? decodeViewWatch(r) : wrongDirection()
     case KIND_UNWATCH:
-      return decodeUnwatch(r)
+      return HAS_SERVER_HALF ? decodeUnwatch(r) : wrongDirection()
     case KIND_CREDIT:
-      return decodeCredit(r)
+      return HAS_SERVER_HALF ? decodeCredit(r) : wrongDirection()
     case KIND_CHANGES:
       return decodeChanges(r)
     case KIND_WATCH_END:

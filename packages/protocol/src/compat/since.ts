@@ -1,10 +1,10 @@
 // Lists what each wire version added. A link uses the lower version of its two peers, and a released peer rejects
 // fields and kinds that it does not know, so newer parts are omitted from messages to it.
 //
-// To add a field to a control message, make it optional in its schema and list it in NEWS under the newest version. The
+// To add a field to a control message, make it optional in its schema and list it below under the newest version. The
 // receiver must also behave correctly without it.
-// To add a kind of message, define it and list it in NEWS as `unknown`. It is not sent to older peers.
-// To add a value to an enum (a reason, a cause), give NEWS a function that maps it to an older value or omits its
+// To add a kind of message, define it and list it below as `unknown`. It is not sent to older peers.
+// To add a value to an enum (a reason, a cause), list a function that maps it to an older value or omits its
 // field.
 // The layout of a data message never changes. A new layout gets a new kind byte, which the codec chooses when the new
 // field is present.
@@ -21,19 +21,12 @@ type Older<M extends Message> = (message: M) => Message | undefined
 /** @internal The additions of one wire version, by kind of message. */
 export type News = { readonly [K in Message['kind']]?: Older<Extract<Message, { readonly kind: K }>> }
 
-/** The additions of every wire version. */
-const NEWS: Readonly<Record<number, News>> = {
+/** The additions of every wire version to the messages that clients send or receive. */
+const CLIENT_NEWS: Readonly<Record<number, News>> = {
   4: {
     statusAnswer: without('status.protocol', 'status.freeDiskBytes'),
-    sealReply: without('time'),
-    enter: without('time'),
-    commit: without('time'),
     time: unknown,
     timeAnswer: unknown,
-    report: without('versions', 'diskMs'),
-    askVersions: unknown,
-    versions: unknown,
-    snapshotChunk: without('version'),
   },
   5: {
     statusAnswer: without('status.lacking'),
@@ -49,9 +42,6 @@ const NEWS: Readonly<Record<number, News>> = {
   },
   6: {
     statusAnswer: without('status.memory', 'status.fullIn'),
-    report: without('memory'),
-    grant: without('noSpace'),
-    answer: without('noSpace'),
     // An older client does not know `noSpace` and receives `overloaded` instead. The client retries until its timeout
     // expires, and space may become free in the meantime.
     refused: (message) => (message.reason === 'noSpace' ? { ...message, reason: 'overloaded' } : message),
@@ -60,6 +50,75 @@ const NEWS: Readonly<Record<number, News>> = {
     statusAnswer: without('status.machine'),
     // An older client is not told that the group was removed, so its calls wait until they time out.
     config: without('ended'),
+    // An older server would misread the request without its `remove` field, so the request is not sent at all.
+    admin: (message) => (message.remove === true ? undefined : message),
+  },
+  8: {
+    statusAnswer: without('status.conditions'),
+    // An older primary lets later requests overtake a request that has to be repeated.
+    requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),
+    // An older client receives `invalid` instead of `unsupported`, and tells the two apart by the message text
+    // (released-sentences.ts).
+    refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
+    // An older server would misread the request without its `unregister` field, so the request is not sent at all.
+    admin: (message) => (message.unregister === undefined ? message : undefined),
+  },
+  9: {
+    // An older server would misread the request without its `timeouts` field, so the request is not sent at all.
+    admin: (message) => (message.timeouts === undefined ? message : undefined),
+    groupAnswer: without('state.timeouts'),
+    // An older replica sends the payloads too.
+    watch: without('topicsOnly'),
+    // An older client tries another replica if it waits long for its first change.
+    changes: (message) => (message.next === 0 ? undefined : message),
+  },
+  10: {
+    statusAnswer: without('status.upgradesTo'),
+    // An older replica knows no views. The clerk ends such a watch, and its caller reads the changes with queries.
+    watch: (message) => (message.view === undefined ? message : undefined),
+  },
+  11: {
+    // An older member forwards nothing, so a quiet clerk also connects to the primary, and asks for new epochs.
+    attach: unknown,
+    attached: unknown,
+    moveTo: unknown,
+    // An older replica knows no users, and cannot give a token a new lifetime.
+    tokens: (m) => (m.users !== undefined || (m.change?.kind === 'rotate' && m.change.ttlMs) ? undefined : m),
+    tokensAnswer: without('result.users'),
+    config: without('configuration.absent'),
+    statusAnswer: without('status.code'),
+  },
+  12: {
+    // An older server would misread these requests without their new fields, so they are not sent at all.
+    admin: (message) => (message.size === undefined ? message : undefined),
+    changeConfigServers: (message) => (message.standby === undefined ? message : undefined),
+    // No size is set while the leader knows of an older config server. One that joins later may make the cluster forget it.
+    groupAnswer: withoutSize('state'),
+  },
+  13: {
+    // An older replica only compares hashes for `verify`.
+    hash: without('scrubSince'),
+    hashAnswer: without('scrub'),
+  },
+}
+
+/** The additions to the messages between servers. It is a function, so that a client's bundle can leave it out. */
+const serverNews = (): Readonly<Record<number, News>> => ({
+  4: {
+    sealReply: without('time'),
+    enter: without('time'),
+    commit: without('time'),
+    report: without('versions', 'diskMs'),
+    askVersions: unknown,
+    versions: unknown,
+    snapshotChunk: without('version'),
+  },
+  6: {
+    report: without('memory'),
+    grant: without('noSpace'),
+    answer: without('noSpace'),
+  },
+  7: {
     // An older config server does not receive `wanted`, so the group gets the number of members that the config servers
     // were started with. `rests` is not needed, because no group quiesces until all config servers support additional
     // groups.
@@ -69,8 +128,6 @@ const NEWS: Readonly<Record<number, News>> = {
     // The primary does not compare checksums with older members.
     deeds: unknown,
     otherDeeds: unknown,
-    // An older server would misread the request without its `remove` field, so the request is not sent at all.
-    admin: (message) => (message.remove === true ? undefined : message),
   },
   8: {
     // The states of older members are still compared, but those members neither vote on the result nor stop serving if
@@ -78,16 +135,8 @@ const NEWS: Readonly<Record<number, News>> = {
     sameDeeds: unknown,
     diverged: unknown,
     fetchSnapshot: without('minIndex'),
-    statusAnswer: without('status.conditions'),
-    // An older primary lets later requests overtake a request that has to be repeated.
-    requests: (message) => (message.ordered === true ? { ...message, ordered: undefined } : message),
-    // An older client receives `invalid` instead of `unsupported`, and tells the two apart by the message text
-    // (released-sentences.ts).
-    refused: (message) => (message.reason === 'unsupported' ? { ...message, reason: 'invalid' } : message),
     // An older config leader is not told that the group is idle, and keeps its regular heartbeat interval.
     report: without('idle'),
-    // An older server would misread the request without its `unregister` field, so the request is not sent at all.
-    admin: (message) => (message.unregister === undefined ? message : undefined),
   },
   9: {
     // An older config leader judges members by the fixed failure timeout alone.
@@ -98,17 +147,10 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older replica is judged by its disk alone.
     measure: unknown,
     probe: unknown,
-    // An older server would misread the request without its `timeouts` field, so the request is not sent at all.
-    admin: (message) => (message.timeouts === undefined ? message : undefined),
-    groupAnswer: without('state.timeouts'),
     // The leader stores no bounds while it knows of an older config server. One that joins later uses the defaults.
     propose: without('value.timeouts'),
     promise: without('accepted.value.timeouts'),
     chosen: without('values.timeouts'),
-    // An older replica sends the payloads too.
-    watch: without('topicsOnly'),
-    // An older client tries another replica if it waits long for its first change.
-    changes: (message) => (message.next === 0 ? undefined : message),
     // An older replica has its history within its snapshots.
     fetchSnapshot: without('journal'),
   },
@@ -117,7 +159,6 @@ const NEWS: Readonly<Record<number, News>> = {
     fetchSnapshot: without('block'),
     // An older config leader may remove the last member that has the whole history. The others copy it while it runs.
     learnReply: without('missingHistory'),
-    statusAnswer: without('status.upgradesTo'),
     // An older config leader takes any message as a sign of life, and otherwise ignores this one.
     machineWaits: ({ group }) => ({ kind: 'relinquished', group, epoch: 0 }),
     // An older replica catches up only when it joins. An older source keeps its log for a standby, within its limit.
@@ -140,8 +181,6 @@ const NEWS: Readonly<Record<number, News>> = {
     preVoteReply: without('newer'),
     // Another history is recognized only if both the replica and the config leader are new.
     answer: without('forked'),
-    // An older replica knows no views. The clerk ends such a watch, and its caller reads the changes with queries.
-    watch: (message) => (message.view === undefined ? message : undefined),
   },
   11: {
     // An older config leader compares only epochs. The replica itself then notices entries that the group lacks.
@@ -149,33 +188,19 @@ const NEWS: Readonly<Record<number, News>> = {
     // An older follower keeps its usual election timeout.
     confirm: without('overloaded'),
     answer: without('forkedAt', 'configuration.absent'),
-    // An older member forwards nothing, so a quiet clerk also connects to the primary, and asks for new epochs.
-    attach: unknown,
-    attached: unknown,
-    moveTo: unknown,
     forward: unknown,
     forwardedReply: unknown,
     // An older learner truncates its log one epoch at a time.
     fetchRefused: without('lineage'),
     // An older config server learns the new address of another only from that server or from a leader.
     preVoteReply: without('addresses'),
-    // An older replica knows no users, and cannot give a token a new lifetime.
-    tokens: (m) => (m.users !== undefined || (m.change?.kind === 'rotate' && m.change.ttlMs) ? undefined : m),
-    tokensAnswer: without('result.users'),
     // The etcd API of an older replica lists only the current members.
     grant: without('configuration.absent'),
     activate: without('configuration.absent'),
-    config: without('configuration.absent'),
     // An older primary upgrades a machine as soon as all members have its version, whatever their code.
     versions: without('code'),
-    statusAnswer: without('status.code'),
   },
   12: {
-    // An older server would misread these requests without their new fields, so they are not sent at all.
-    admin: (message) => (message.size === undefined ? message : undefined),
-    changeConfigServers: (message) => (message.standby === undefined ? message : undefined),
-    // No size is set while the leader knows of an older config server. One that joins later may make the cluster forget it.
-    groupAnswer: withoutSize('state'),
     propose: withoutSize('value'),
     promise: withoutSize('accepted.value'),
     preVoteReply: withoutSize('newer.accepted.value'),
@@ -190,14 +215,20 @@ const NEWS: Readonly<Record<number, News>> = {
     dialFailures: unknown,
   },
   13: {
-    // An older replica only compares hashes for `verify`.
-    hash: without('scrubSince'),
-    hashAnswer: without('scrub'),
     timeline: unknown,
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
   },
+})
+
+function allNews(): Readonly<Record<number, News>> {
+  const all = { ...CLIENT_NEWS }
+  for (const [version, news] of Object.entries(serverNews()))
+    all[Number(version)] = { ...all[Number(version)], ...news }
+  return all
 }
+
+const NEWS = /* @__PURE__ */ allNews()
 
 /**
  * Converts a message for a peer of wire `version` by omitting the fields that later versions added. Returns the same
@@ -206,6 +237,15 @@ const NEWS: Readonly<Record<number, News>> = {
  * @internal
  */
 export function asKnownBy(message: Message, version: number, news = NEWS): Message | undefined {
+  return converted(message, version, news)
+}
+
+/** @internal Like `asKnownBy`, for the links that have a client at one end. */
+export function asKnownOnClientLink(message: Message, version: number): Message | undefined {
+  return converted(message, version, CLIENT_NEWS)
+}
+
+function converted(message: Message, version: number, news: Readonly<Record<number, News>>): Message | undefined {
   let known: Message | undefined = message
   for (let v = NEWEST_PROTOCOL; v > version && known !== undefined; v--) {
     const older = news[v]?.[known.kind] as Older<Message> | undefined

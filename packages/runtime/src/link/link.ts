@@ -1,7 +1,7 @@
 // A link is one connection between two processes. It handles the hello, the heartbeat, the conversion between frames
 // and messages, and the reasons for closing the connection. Both ends use this class.
 import {
-  asKnownBy,
+  asKnownOnClientLink,
   commonVersion,
   DecodeError,
   decodeClientMessage,
@@ -69,6 +69,8 @@ export interface LinkOwner {
   readonly decode?: typeof decodeClientMessage
   /** A server passes `encodeMessage`, for the same reason. */
   readonly encode?: typeof encodeClientMessage
+  /** A server passes `asKnownBy`. */
+  readonly convert?: typeof asKnownOnClientLink
   /**
    * Returns the hello (the handshake message) that this end would send now. `theirs` is the other end's hello, if that
    * has arrived.
@@ -233,7 +235,7 @@ export class Link {
    * know this kind of message.
    */
   send(message: Message): void {
-    const known = asKnownBy(message, this.version)
+    const known = (this.#owner.convert ?? asKnownOnClientLink)(message, this.version)
     if (known !== undefined) this.sendBytes(this.#encode(known))
     if (known?.kind === 'watch') this.#keepAlive.onWatch(known.stream)
   }
@@ -279,7 +281,7 @@ export class Link {
   #sendAsKnown(bytes: Uint8Array): void {
     const length = headerLength(bytes)
     if (length > 0 && !knowsGroups(this.version)) return
-    const known = asKnownBy(this.#decodeBody(bytes.subarray(length)), this.version)
+    const known = (this.#owner.convert ?? asKnownOnClientLink)(this.#decodeBody(bytes.subarray(length)), this.version)
     if (known !== undefined) this.sendBytes(joined(bytes.subarray(0, length), this.#encode(known)))
   }
 
@@ -423,7 +425,7 @@ export class Link {
     const length = this.#acceptsGroups ? headerLength(bytes) : 0
     const message = this.#decodeBody(length === 0 ? bytes : bytes.subarray(length))
     const speaker = length === 0 ? undefined : speakerIn(bytes, length)
-    if (asKnownBy(message, this.version) === message) return { message, speaker }
+    if ((this.#owner.convert ?? asKnownOnClientLink)(message, this.version) === message) return { message, speaker }
     throw new DecodeError(
       `this form of ${message.kind} requires a later protocol version than the negotiated version ${this.version}`,
     )

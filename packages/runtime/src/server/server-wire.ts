@@ -2,6 +2,7 @@
 // received messages to the process. The cores decide what to send. A message that cannot be sent now is dropped, as on
 // a lossy network.
 import {
+  asKnownBy,
   decodeMessage,
   encodeMessage,
   isName,
@@ -299,6 +300,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     let sender: Sender = { id: peer.id, storeId: '', version: PROTOCOL_VERSION }
     return {
       decode: decodeMessage,
+      convert: asKnownBy,
       encode: encodeMessage,
       hello: () => this.#hello(),
       refuse: (theirs) => (theirs.id === peer.id ? this.#refuseServer(theirs, true) : wrongServer(peer.id, theirs)),
@@ -322,6 +324,7 @@ export class ServerWire<R extends ServerRole> implements HostWire<R> {
     let role: InboundRole | undefined
     const link: Link = new Link(channel, false, {
       decode: decodeMessage,
+      convert: asKnownBy,
       encode: encodeMessage,
       hello: (theirs) => {
         const isServer = this.#authMode !== 'closed' || (link.peer?.role ?? 'client') !== 'client'

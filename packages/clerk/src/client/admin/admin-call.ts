@@ -1,6 +1,6 @@
 // This file implements one call of the admin client. It tracks the call's deadline, abort signal and sent requests, and
 // builds the call's error.
-import { asKnownBy, CoppiceError, Deadline, positiveDuration, whenAborted } from '@coppice/protocol'
+import { asKnownOnClientLink, CoppiceError, Deadline, positiveDuration, whenAborted } from '@coppice/protocol'
 import type {
   AbortSignalLike,
   ClientLink,
@@ -137,7 +137,7 @@ export class AdminCall {
       const cancel = this.#deadline.after(waitMs, giveUp)
       this.#waits.add(giveUp)
       link.onOpen = () => {
-        if (asKnownBy(question, link.version) === undefined) return settle(TOO_OLD)
+        if (asKnownOnClientLink(question, link.version) === undefined) return settle(TOO_OLD)
         this.#attempts++
         if (isChange(question)) this.#changes++
       }
