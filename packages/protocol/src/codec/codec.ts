@@ -28,7 +28,7 @@ import {
   KIND_ORDERED_REQUESTS,
   KIND_READS,
 } from './kinds.js'
-import { HAS_SERVER_HALF, wrongDirection } from './server-half.js'
+import { HAS_SERVER_HALF, wrongDirection } from './directions.js'
 
 /**
  * Whether the receiver keeps no reference to the bytes of this message. That is the case if the receiver processes the

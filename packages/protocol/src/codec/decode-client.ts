@@ -39,7 +39,7 @@ import {
   KIND_WATCH,
   KIND_WATCH_END,
 } from './kinds.js'
-import { HAS_SERVER_HALF, wrongDirection } from './server-half.js'
+import { HAS_SERVER_HALF, wrongDirection } from './directions.js'
 
 // Each schema accepts the messages of both directions. The receiver's protocol core rejects a message that was sent in
 // the wrong direction.
