@@ -47,11 +47,18 @@ export type EffectHandlers = Readonly<Record<string, (payload: never, context: E
 export interface EffectOptions {
   /** The number of effects that the worker handles at once. Default: 10. */
   readonly concurrency?: number
-  /** The number of attempts before an effect becomes dead. Default: 12, which takes about half an hour. */
+  /**
+   * The number of attempts before an effect becomes dead. Default: 12, which takes about half an hour.
+   *
+   * An effect that kills its process does not use up the attempts of others. Effects whose worker is lost twice in a
+   * row run one at a time. A loss makes an effect dead only if it ran alone, so even with `tries: 1` it is retried.
+   */
   readonly tries?: number
   /**
    * The time after which an attempt counts as failed, and its `signal` aborts. Without it, the signal aborts after an
    * hour, but the attempt lasts until its handler ends.
+   *
+   * A handler that ignores its signal after this timeout may still run when the next attempt starts.
    */
   readonly timeout?: Duration
   /** The delay after the first failure. It doubles with each further failure. Default: '1s'. */

@@ -52,7 +52,18 @@ export interface Definition<
   readonly name: string
   /** Must increase with every change to the shape of the state. */
   readonly version: number
-  /** Returns the state of a new group. */
+  /**
+   * Returns the state of a new group.
+   *
+   * The state differs from plain JavaScript data in these ways, which cause no error:
+   * - Inputs, results, effects and published values are copies. A `Buffer` becomes a `Uint8Array`, an array's hole
+   *   becomes `undefined`, and an object without a prototype gets one.
+   * - Non-enumerable properties are not stored. Nor are the named properties of byte arrays, of regular expression
+   *   matches, and of new arrays with more than 64 elements. A new frozen object is stored unfrozen.
+   * - Maps, Sets and dates can be instances of subclasses. Copy them with `structuredClone` before you use
+   *   `util.isDeepStrictEqual` or `Map.prototype.get.call(map)`.
+   * - In production, a query's write is ignored if it comes from an unbundled library outside strict mode.
+   */
   readonly initial: () => State
   readonly commands: Commands
   readonly queries?: Queries
@@ -61,11 +72,22 @@ export interface Definition<
   /**
    * Upgrade steps, keyed by the version that each step produces. A step changes the previous version's state in place,
    * or returns a new state. The primary runs the steps, and replicates their result.
+   *
+   * If the module has neither a step nor a definition for a version, the step comes from the last four deployed
+   * versions. If the members have stored different steps, the upgrade waits until you add those steps to the module.
+   * The state passes unchanged through a version for which no module has a step.
+   *
+   * Steps that visit more than 50,000 objects run again on a full copy of the state. The copy must fit into the heap
+   * and into half the free memory, and the encoded result may have at most 2 GB.
    */
   readonly upgrade?: Readonly<Record<number, Upgrade>>
   /**
    * The CPU time that one command or query may use before it is aborted. An upgrade gets twice as much. The group's
    * other calls wait meanwhile. Default: '3s'.
+   *
+   * After a query has exceeded a limit, the replica rejects it for five times this period if its input is the same. A
+   * timer that has exceeded one runs again after a minute at the earliest. If it keeps crashing the server, it is dead
+   * without further retries.
    */
   readonly timeLimit?: Duration
   /**

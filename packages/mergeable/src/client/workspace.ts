@@ -51,6 +51,16 @@ export interface CopyOptions<Draft = unknown> {
   /**
    * Converts values of lower type versions, both in the workspace and in the store. The store's value is converted when
    * the first edit is synced. From then on, programs with a lower type version get the outcome `typeMismatch`.
+   *
+   * The function also runs on parts of the value, to find out where each new element came from, so it should not throw
+   * when an entry is missing. Offline edits merge with these limits:
+   * - An unsent edit of data that the function ignores is listed in `superseded`, with the reason `migrated`.
+   * - An element loses its identity if it does not come from exactly one old element, or if its key is made from a
+   *   position or an editable field. A concurrent edit is then superseded, a changed key leaves the element under both
+   *   keys, and a removal can hit another element. To turn a `listOf` into a map, use its view's `ids` as the keys.
+   * - If the function sorts elements into groups, let it create the empty groups too. Otherwise the removal of a
+   *   group's last element deletes the group, and supersedes concurrent additions to it.
+   * - If it rewrites a `sharedText` in which two devices have changed the same word, both versions can remain.
    */
   readonly migrate?: Migrate<Draft> | undefined
 }

@@ -136,6 +136,10 @@ export class Copy<View = unknown, Draft = unknown> {
    * Continues after a sync that could not merge, and then applies `change`. After the outcome `conflict`, the
    * conflicting regions take the store's value and all other edits stay. After `deleted`, the next sync creates the key
    * again. After `restored`, the next sync merges the data that the store has lost back into the store.
+   *
+   * After `restored`, the result is exactly the copy's value if nobody has written the key since the restore, and the
+   * restored version is among the last 512 that the copy has seen. Otherwise data that only one side has is kept, the
+   * newer `latest` wins, and a counter or a `text` keeps the store's value. `superseded` lists the differences.
    */
   resolve(change: (draft: Draft) => void = () => undefined): void {
     const entry = this.#idle('resolve')

@@ -99,7 +99,12 @@ export class TextHandle {
     return positionAt(list, index, attachTo === 'next')
   }
 
-  /** Returns the present index of a position. If its character was deleted, that is where the character was. */
+  /**
+   * Returns the present index of a position. If its character was deleted, that is where the character was.
+   *
+   * A handle that was opened after the deletion can return an earlier index. After a migration has rewritten the text,
+   * positions in the old text resolve to 0.
+   */
   indexOf(position: string): number {
     const anchor = parsePosition(position)
     if (anchor === undefined) throw invalid('indexOf: the argument must be a string that positionAt has returned')

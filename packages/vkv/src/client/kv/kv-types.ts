@@ -224,6 +224,12 @@ export interface TypedOptions {
   /**
    * If true, every field that you give reads back equal, or the write fails; the defaults of omitted fields are computed
    * once, and stored. zod's codecs still convert. Default false.
+   *
+   * `put`, `putMany` and `register` let you omit fields that have defaults. A field that is `undefined` counts as
+   * given.
+   *
+   * Under an `idempotencyKey`, give generated fields to a transaction or `putMany` yourself, or a repetition fails with
+   * IDEMPOTENCY_CONFLICT. A `put` that omits fields is remembered with its value, which needs the scope `read`.
    */
   readonly exact?: boolean | undefined
   /** Added to every key, and hidden from results. */

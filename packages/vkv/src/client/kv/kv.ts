@@ -277,7 +277,11 @@ export class Kv<K = string, V = string, W = never> {
     return changedIn(this.#clerk, this.#ports, this.#view, options)
   }
 
-  /** Returns the index of the log entry that was the newest one a given time ago. Use the result as `at` or `since`. */
+  /**
+   * Returns the index of the log entry that was the newest one a given time ago. Use the result as `at` or `since`.
+   *
+   * If the replicas cannot date some writes, the result is the earliest possible index.
+   */
   async indexAgo(ago: Duration, options: ReadOptions = {}): Promise<Index> {
     checkOptions(options, KNOWN.read, 'indexAgo')
     return this.#call('indexAgo', '', () =>
@@ -305,6 +309,9 @@ export class Kv<K = string, V = string, W = never> {
   /**
    * Writes a key that exists for as long as this process lives, or until the registration is closed. Other processes
    * discover such keys with `mirror`.
+   *
+   * A write with its own `ttl` or `session` replaces that lifetime, so the key survives `close`. If two processes
+   * register the same key, it has the value that was written last.
    */
   register(key: K | KeyLike, value: V | W, options: RegisterOptions = {}): Promise<Registration<V, W>> {
     return this.#call('register', key, () => Registration.open(this.#ports, this.part, key, value as V, options))
@@ -401,6 +408,9 @@ export class Kv<K = string, V = string, W = never> {
    * Compare-and-swap: if the key's value is `expected`, sets the value to `next`. An undefined `expected` requires a
    * missing key, and an undefined `next` deletes the key. Values are compared after decoding, so white space and the
    * order of fields in JSON do not matter. If `expected` is a Uint8Array, the stored bytes must be identical to it.
+   *
+   * Use `ifVersion` for a value that was stored without a field whose default is generated, or that has a number such
+   * as `1e999`, because it cannot be compared reliably.
    */
   async condPut(
     key: K | KeyLike,
