@@ -1,4 +1,4 @@
-// Mutants of planned changes (PROTOCOL 2, last paragraph).
+// Mutants of planned changes (PROTOCOL 2.2).
 import type { MutantDefinition } from './mutant.js'
 
 const CORE = 'replica/dist/core'

@@ -1,4 +1,4 @@
-// Scenarios about planned changes (PROTOCOL 2, last paragraph): handovers under load, crashes during a drain, and
+// Scenarios about planned changes (PROTOCOL 2.2): handovers under load, crashes during a drain, and
 // members that shut down.
 import type { Cluster } from '../cluster.js'
 import type { ReplicaHost } from '../hosts/replica-host.js'
