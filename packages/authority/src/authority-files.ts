@@ -38,7 +38,7 @@ export function writeAuthority(dataDir: string, { key, certificates, leftOut }: 
   if (before !== '' && before !== key) replaceSecret(files.key, key)
 }
 
-/** The certificates go first, because a server does not start if it has them without their key. */
+/** The certificates are deleted first, because a server does not start if it has them without their key. */
 export function removeAuthority(dataDir: string): void {
   const { certificates, key, leftOut } = filesBelow(dataDir)
   for (const file of [certificates, key, leftOut]) rmSync(file, { force: true })

@@ -15,7 +15,7 @@ export const MOMENT_HELP = 'an index (a version), a time ago such as 10m, or a t
 /** RFC 3339, in which the seconds, the time of day and the offset may be left out. */
 const TIMESTAMP = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:[.,]\d+)?)?) ?(Z|UTC|[+-]\d\d(?::?\d\d)?)?)?$/i
 
-/** An answer that took longer is asked for again, because the replica counts an age from when it answers. */
+/** The command repeats a query that took longer than this, because the replica counts an age from when it answers. */
 const PROMPT_MS = 250
 const MAX_TRIES = 4
 /** A refusal lists this many versions, of at most this many keys. */

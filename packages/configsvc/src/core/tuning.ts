@@ -21,7 +21,7 @@ export const LAG_BUDGET_MS = { usual: 1_500, idle: 10_000, saturated: 30_000 }
 /** The first and the longest period of a probation, in ms. Slowness takes seconds to notice, so a relapse costs more. */
 export const PROBATION = { firstMs: 500, longestMs: 15_000 }
 export const SLOW_PROBATION = { firstMs: 5_000, longestMs: 600_000 }
-/** The same for taking the place of a healthy member after a second failure. The group loses nothing by waiting. */
+/** The probation before a server that has failed twice may displace a healthy member. Waiting costs the group nothing. */
 export const DISPLACING_PROBATION = { firstMs: 60_000, longestMs: 3_600_000 }
 /** The minimum time between two handovers by one sick config leader, in ms. Its successor may be just as sick. */
 export const HANDOVER_PAUSE_MS = 60_000

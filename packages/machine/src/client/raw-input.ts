@@ -1,5 +1,5 @@
 // Prepares a caller's input for a replica that has to parse it. A replica runs in UTC, and may neither read the time nor
-// draw random numbers. The input therefore carries as many of the client's results as the schema takes back.
+// draw random numbers. The input therefore carries as many of the client's results as the schema accepts as input.
 import { copyOf } from '../core/data/copy.js'
 import { isObject, isPlain, putOwn } from '../core/data/data.js'
 import { isDate } from '../core/data/dates.js'

@@ -1,6 +1,6 @@
 // Chooses the form in which a call's input is sent. The command gets what the client's schema has produced, plus the
 // defaults of a newer schema. A replica parses only those parts whose result the schema rejects, because it must validate
-// them. A group with older members takes no marks, and then parses the whole input.
+// them. A group with older members refuses marked input, and then parses the whole input.
 import { CoppiceError } from '@coppice/protocol'
 import { copyOf } from '../core/data/copy.js'
 import { isAtom } from '../core/data/data.js'
@@ -75,6 +75,6 @@ export const fallsBack = ([, , fallback, isFinal]: Request, error: unknown): err
   error.unsupported !== true &&
   (error.code === 'INVALID_ARGUMENT' || error.code === 'TOO_LARGE')
 
-/** Whether a group takes no marked input at all. Released servers give this refusal no code of its own. */
+/** Whether a group refuses all marked input. Released servers give this refusal no code of its own. */
 export const refusesMarks = ({ message }: CoppiceError): boolean =>
   /has no (command|query) "\$(raw|marked):|a schema that changes the type of its input needs every member/.test(message)

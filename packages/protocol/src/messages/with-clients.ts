@@ -87,7 +87,7 @@ const scrubReport = z.strictObject({
   /** The client polls with this time until `state` is `done`. */
   since: index,
   state: z.enum(['reading', 'repairing', 'done']),
-  /** It changes while the replica makes progress. */
+  /** A number that changes while the replica makes progress. */
   progress: index,
   /** The number of damaged values, blocks and files that the pass has found. */
   damaged: index,

@@ -18,7 +18,7 @@ interface TunnelDials {
   direct(address: string, asServer: boolean): Channel
 }
 
-/** Connects a new channel in the way that suits the present state of its address. */
+/** Connects a new channel according to the present state of its address. */
 type Route = (channel: DeferredChannel) => void
 
 export class TunnelDialer {

@@ -5,7 +5,7 @@ import { connect, type Socket } from 'node:net'
 import { noteWait } from '../time/backlog.js'
 import { monotonicMs } from '../time/timers.js'
 
-/** The first probe follows this many ms of uninterrupted accepting, and further ones keep the same distance. */
+/** The first probe follows this many ms of uninterrupted accepting, and further ones follow at the same interval. */
 const PROBE_EVERY_MS = 250
 
 export class AcceptWait {

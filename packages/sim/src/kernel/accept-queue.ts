@@ -10,7 +10,7 @@ export class AcceptQueue {
   readonly #kernel: Kernel
   readonly #everyMs: number
   readonly #waiting: { readonly accept: () => boolean; readonly since: number }[] = []
-  /** Since when the first connection in the queue has always had a long wait. */
+  /** The time since which every connection at the front of the queue has had a long wait. */
   #slowSince = Infinity
   #busySince = Infinity
 

@@ -1,7 +1,7 @@
 // Checks expiry by the log's time, at a state machine that has seen every entry:
 // - A key must expire in the first tick at or after its expiry time, and in no other entry.
 // - A session must expire in one entry, together with everything that is bound to it.
-// - A session lasts as long as the logged trouble earns (G2), and for at most a minute of serving time longer (G3).
+// - A session lasts as long as the logged trouble allows (G2), and for at most a minute of serving time longer (G3).
 // - Watchers must be notified of each expiry once.
 // - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
 // stops while there is no primary.

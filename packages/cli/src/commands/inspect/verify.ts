@@ -71,7 +71,7 @@ function areEqual(members: readonly Member[]): boolean {
   return members.every(({ hash }) => hash === members[0]!.hash)
 }
 
-/** The time depends on the size of the store, so without `--timeout` it waits for as long as the member makes progress. */
+/** A large store takes long, so without `--timeout` the command waits for as long as the member makes progress. */
 export async function scrubStore(admin: AdminClient, id: string, address: string, until: number): Promise<Store> {
   const first = await admin.scrub(address, 0)
   let report = first

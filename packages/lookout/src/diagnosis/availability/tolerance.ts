@@ -77,7 +77,7 @@ function separatedFindings(liveness: Liveness | undefined): Finding[] {
   ]
 }
 
-/** A cluster grows by itself, but only the command takes votes, and it records a first size last. */
+/** A cluster grows by itself, but only `coppice size` removes voters. That command records a first size as its last step. */
 function interruptedResizeFindings({ state, liveness, context }: Assessment): Finding[] {
   const { size, hasQuorum } = context
   const voters = state!.configServers.length

@@ -15,12 +15,12 @@ export type ScrubCursor =
   | { readonly part: 'values'; readonly after?: string }
   | { readonly part: 'history'; readonly below: number }
 
-/** @internal What a restart continues from. Losing it only repeats or delays work. */
+/** @internal The progress from which the scrub continues after a restart. Losing it only repeats or delays work. */
 export interface ScrubProgress {
   /** The wall-clock time at which the last complete pass ended. */
   readonly endedAt?: Millis | undefined
   readonly pass?: { readonly cursor: ScrubCursor; readonly isUrgent: boolean } | undefined
-  /** Covers the values that are known to be damaged. */
+  /** An address range that covers the values that are known to be damaged. */
   readonly damaged?: AddressRange | undefined
 }
 

@@ -226,7 +226,7 @@ export class Applier {
         if (values !== undefined && values.reply.gaps.length > 0) {
           isDropped ||= isLarge && large === 'drop'
           if (isDropped) values.reply.take()
-          // V3: a value that was lost everywhere after the entry had been logged costs only the reply.
+          // V3: if a value was lost everywhere after the entry had been logged, only the reply is dropped.
           else isDropped = !(yield* values.completeReply())
         }
         if (isDropped) {

@@ -49,7 +49,7 @@ export interface LostValue {
   /** The value's offset in its chunk. */
   readonly at: number
   readonly crc: number
-  /** In base64. A stopped store does not name it. */
+  /** The value's key, in base64. The backup of a stopped store omits the key. */
   readonly key?: string
 }
 
@@ -95,7 +95,7 @@ export async function packBlock(block: Block): Promise<Uint8Array> {
 async function isIncompressible(bytes: Uint8Array): Promise<boolean> {
   if (bytes.length < 2 * SAMPLE.stretchBytes) return false
   const counts = new Uint32Array(256)
-  // An irrational step does not fall in line with values of equal length.
+  // An irrational step keeps the samples from hitting the same offset in values of equal length.
   for (let i = 0; i < SAMPLE.bytes; i++) counts[bytes[Math.floor(((i * Math.SQRT2) % 1) * bytes.length)]!]!++
   const collisions = counts.reduce((sum, count) => sum + count * (count - 1), 0)
   if (collisions > MAX_COLLISIONS * SAMPLE.bytes ** 2) return false

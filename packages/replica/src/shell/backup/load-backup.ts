@@ -27,7 +27,7 @@ interface LoadOptions extends Pick<
   RestoreReplicaOptions,
   'backup' | 'group' | 'machine' | 'report' | 'onProgress' | 'holdVersion'
 > {
-  /** Called while the journal's new changes are still in memory. With it, the previous values of keys are not loaded. */
+  /** Called while the journal's new changes are still in memory. If this is set, the previous values of keys are not loaded. */
   readonly onChanges?: (journal: Journal) => void
 }
 

@@ -60,7 +60,7 @@ export class RestoredFiles {
     rmSync(join(this.#dir, SCRATCH_FILE))
   }
 
-  /** Lets the history give way if the disk or the memory is scarce, as it does in a server. */
+  /** Drops the oldest key history if disk space or memory is scarce, as a server does. */
   limitHistory(): void {
     if (this.#user === undefined) return
     const { state, blocks, io } = this.#user

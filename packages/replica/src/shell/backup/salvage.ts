@@ -16,7 +16,7 @@ export interface Loss {
   readonly keys: readonly Uint8Array[]
   /** The writes that needed a lost value. Their effects on other keys may be missing too. */
   readonly writes: readonly Index[]
-  /** Whether the key history is left out. Any lost value costs it, even one that a later write has replaced. */
+  /** Whether the key history is left out. That happens for any lost value, even one that a later write has replaced. */
   readonly dropsHistory: boolean
 }
 

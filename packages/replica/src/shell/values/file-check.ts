@@ -13,7 +13,7 @@ const RETRY_MS = 10_000
 
 export class ValueFileCheck {
   readonly #files: ValueFiles
-  /** Covers the values that were missing when the store was loaded, until they are reported. */
+  /** The address range of the values that were missing when the store was loaded, until they are reported. */
   #missing: AddressRange | undefined
   #retryAt = 0
 

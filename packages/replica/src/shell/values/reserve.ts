@@ -55,7 +55,7 @@ export class Reserve {
     return freeBytes + (monotonicMs() < this.#released.until ? this.#released.bytes : 0) >= bytes
   }
 
-  /** It blocks, so that the caller's next write finds the space. */
+  /** Removes the file synchronously, so that the caller's next write finds the space. */
   release(): void {
     const now = monotonicMs()
     this.#growsFrom = Math.max(this.#growsFrom, now + PAUSE_MS.needed)

@@ -46,7 +46,7 @@ export function encodeIndex(runs: readonly Run[]): Uint8Array {
 
 export class ValueFile {
   readonly name: string
-  /** It is replaced if the file is restored. */
+  /** The open file. The handle is replaced when a deleted file is restored. */
   handle: FileHandle
   readonly from: number
   size: number

@@ -15,7 +15,7 @@ export const VALUES_DIR = 'values'
 const FILE_BYTES = 32 * 1024 * 1024
 /** The name of a compacted file until it is durable. */
 const UNFINISHED = 'compaction.tmp'
-/** The same for the copy of a deleted file. */
+/** The name of a deleted file's copy until that copy is durable. */
 const RESTORED = 'restore.tmp'
 
 export class ValueFiles implements ValueDisk {

@@ -95,7 +95,7 @@ export class ValueReads {
       this.#missed.clear()
       this.#missedSince = monotonicMs()
     }
-    // The next gap is the last one.
+    // The gaps are sorted in descending order, so the next one to read is at the end.
     const left = gaps.toSorted((a, b) => b.address - a.address)
     const readInPool = (): Promise<void> => this.#inPool(() => this.#fillInPool(into, left, readsRegions))
     while (left.length > 0) {
@@ -161,7 +161,7 @@ export class ValueReads {
     return this.#buffers.pop() ?? new Uint8Array(2 * REGION_BYTES)
   }
 
-  /** Returns the gaps that a read has not reached. They are read alone, so that a bad sector costs only its values. */
+  /** Returns the gaps that a read has not reached. They are read alone, so that a bad sector affects only its values. */
   #copyOut({ file, from, gaps }: Span, buffer: Uint8Array, bytesRead: number, into: Uint8Array): Gap[] {
     this.#buffers.push(buffer)
     return gaps.filter((gap) => {

@@ -153,7 +153,7 @@ export class Draft {
     if (handle !== 0) this.#store.remove(handle, this.#index, b, start, end, changes)
   }
 
-  /** A lost value must not cost the transaction's other writes, some of which have been made already. */
+  /** A lost value must not prevent the transaction's other writes, some of which have been made already. */
   #keptValue(key: Uint8Array): Job<Uint8Array> {
     const loading = loadValue(currentKey(this.#store, key)!)
     return this.#store.keys.values?.job.orStandIn(loading) ?? loading

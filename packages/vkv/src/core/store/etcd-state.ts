@@ -78,7 +78,7 @@ export class EtcdState {
     return this.#offset
   }
 
-  /** Each lease has two rows. */
+  /** The number of etcd leases. Each has two rows. */
   get leaseCount(): number {
     return this.#leases.count / 2
   }

@@ -19,7 +19,7 @@ export class BlockRepair {
   readonly routine: Routine
   readonly #s: Needs
   readonly #fetcher: BlockFetcher
-  /** The first is being repaired. */
+  /** The blocks that need a repair. The first one is being repaired. */
   readonly #queue = new Set<Block>()
 
   constructor(s: Needs, fetcher: BlockFetcher, onSleep: () => void) {

@@ -27,7 +27,7 @@ export class Routine {
   readonly #onSleep: () => void
   #isAsleep = true
 
-  /** `steps` begin asleep. `onSleep` must make sure that `tick` is called at `wakeAt`. */
+  /** The routine starts asleep. `onSleep` must make sure that `tick` is called at `wakeAt`. */
   constructor(steps: Steps, onSleep: () => void) {
     this.#steps = steps
     this.#onSleep = onSleep

@@ -15,7 +15,7 @@ const HARMS = ['delay', 'failover', 'storm'] as const
 type Harm = (typeof HARMS)[number]
 
 export interface LoggedTrouble {
-  /** The log time since which the group has served nobody. The store tells an outage by this. */
+  /** The log time since which the group has served nobody. The store recognizes an outage by this time. */
   readonly stalledAt: Millis
   /** Undefined if all TTLs restart. */
   readonly short: ShortTrouble | undefined
@@ -60,7 +60,7 @@ export class Trouble implements Task {
     // After a restart of the group, all clients reconnect, and log time may not show how long it was down.
     if (!isPlanned && formerMembers.length === 0) return 'storm'
     const [formerPrimary] = formerMembers
-    // To its clients, a primary that stops gracefully is as gone as one that fails.
+    // Clients must reconnect whether their primary has stopped gracefully or has failed.
     if (formerPrimary !== undefined && !members.includes(formerPrimary)) return 'failover'
     if (formerPrimary !== primary) return isPlanned ? 'delay' : 'failover'
     const onlyAdds = members.length > formerMembers.length && formerMembers.every((id) => members.includes(id))

@@ -59,7 +59,7 @@ function wordOf(mark: TimeMark, end: LogEnd): Millis {
 export class LogClock {
   /** Whether a time has been received since this process started. */
   hasNews: boolean
-  /** The newest time that a primary has told, or with which this replica began to lead. It is not an estimate. */
+  /** The newest time that a primary has sent, or with which this replica began to lead. It is not an estimate. */
   told: TimeMark | undefined
   /**
    * The newest log time that this process has received, with its arrival time. The process's clock has run without

@@ -13,7 +13,7 @@ export interface TimelineSource {
   wallOffsetMs(): Millis | undefined
   /** The wall clock minus the log time that queries see now, which is a lower bound. */
   originMs(): Millis | undefined
-  /** The span of this replica's epoch by the core's clock, if its primary has told the time. */
+  /** The span of this replica's epoch by the core's clock, if its primary has sent the log time. */
   current(): TimelineSpan | undefined
 }
 

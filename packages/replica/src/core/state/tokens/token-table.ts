@@ -154,7 +154,7 @@ export class TokenTable {
     return { problem: '', token }
   }
 
-  /** A token that is no longer valid does not count, because it makes way for a new one. */
+  /** A token that is no longer valid does not count, because a new one can replace it. */
   limitsInUse(elapsedMs: Millis): LimitUse[] {
     const valid = [...this.#bySerial.values()].filter((token) => !isOver(token, elapsedMs))
     return [

@@ -23,7 +23,7 @@ export function valueStoreFor(
 export class ChunkPacker {
   /** The ranges of addresses that hold nothing but the values of these chunks. */
   readonly ranges: { readonly from: number; to: number }[] = []
-  /** Covers the values that the chunks only named. Zeros take their places, so they count as damaged (V7). */
+  /** The address range of the values that the chunks lacked. Zeros take their places, so they count as damaged (V7). */
   missing: AddressRange | undefined
   readonly #values: ValueStore
   readonly #table: ValueTable

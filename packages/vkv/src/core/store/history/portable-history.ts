@@ -191,7 +191,7 @@ function keyOf(b: Uint8Array, start: number): Uint8Array {
   return b.subarray(start + CHANGE_HEADER_BYTES + PORTABLE_UNDO_HEAD_BYTES, changeTopicEnd(b, start))
 }
 
-/** A damaged value costs the history up to the journal's present entry. */
+/** If a value is damaged, the key history is dropped up to the journal's present entry. */
 function valueOrGap(state: KeyState, journal: Journal): Uint8Array {
   try {
     return state.value
