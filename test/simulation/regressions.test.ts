@@ -110,9 +110,10 @@ test('slow writes of the past do not delay the election of a config leader', asy
 })
 
 test('a saturated primary stays a member although its handover has ended the delays', async () => {
-  await runCleanScenario(
+  await expectSituation(
     MUTANT_SCENARIOS.find(({ name }) => name === 'all-members-have-thin-links-and-slow-disks')!,
     2,
+    [HANDOVER],
   )
 })
 
