@@ -75,7 +75,7 @@ test('50 watches of busy keys that resume at different revisions take fewer than
     const readers = times(watches, (i) => new EventReader(hub, filterOf(below(`node/${i}`)), 2 + i))
     await m.settle()
     expect(readers.map(({ parts }) => parts.length)).toEqual(times(watches, (i) => 100 - i))
-    return { ...m.counts, reads: m.reads }
+    return { ...m.counts, reads: m.reads, messages: m.messages }
   }
   const [one, many] = [await costOf(1), await costOf(50)]
   expect(one.reads).toBeGreaterThan(50)
@@ -83,6 +83,8 @@ test('50 watches of busy keys that resume at different revisions take fewer than
   // A lone watch looks up only its own changes, of the 5,000.
   expect(one.names).toBeLessThan(300)
   expect(many.names).toBeLessThan(4 * 5_000)
+  // Each block has one or two changes for each watch.
+  expect(many.messages).toBeLessThan(many.changes / 10)
 })
 
 test.each([

@@ -23,6 +23,8 @@ export const filterOf = (range: etcd.KeyRange, options: Partial<etcd.EventFilter
 export class WatchedMachine extends JournaledMachine implements EventClerk {
   /** The changes that were sent, the queries that were made, and the records and summaries that were looked up. */
   readonly counts = { changes: 0, queries: 0, names: 0 }
+  /** The number of messages with changes. */
+  messages = 0
   /** With false, the replica is of a release without views. */
   knowsViews = true
   readonly clock = {
@@ -123,6 +125,7 @@ export class WatchedMachine extends JournaledMachine implements EventClerk {
     if (m.kind !== 'changes' || m.next === 0) return
     const changes = readChanges(m.changes.buffer, m.changes.start, m.changes.end)
     this.counts.changes += changes.length
+    if (changes.length > 0) this.messages++
     if (changes.length > 0) handler?.changes(changes, m.next)
     else handler?.synced?.(m.next)
   }

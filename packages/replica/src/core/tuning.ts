@@ -250,6 +250,8 @@ export const WATCHES = {
   busyMs: { arrival: 20, backlog: 1_000 },
   /** A busy member defers the changes for a fleet by at most this time. */
   maxDeferralMs: 5_000,
+  /** The changes of watches that catch up together are collected for at most this time. */
+  maxCollectMs: 100,
   /** A watcher without changes gets a progress notification at this interval. */
   progressEveryMs: 10_000,
   /**

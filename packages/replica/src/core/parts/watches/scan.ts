@@ -150,7 +150,11 @@ export class Scan {
         if (isLarge) deliveries.push({ watches: group.watches, changes: change })
         else {
           if (group.batch === undefined) touched.push(group)
-          ;(group.batch ??= new Writer(256)).rawRange(change.buffer, change.start, change.end)
+          ;(group.batch ??= new Writer(Math.max(256, change.end - change.start))).rawRange(
+            change.buffer,
+            change.start,
+            change.end,
+          )
           isFull ||= group.batch.length >= WATCH_BATCH_BYTES
         }
       }

@@ -20,6 +20,7 @@ import type { Ping, PingOutcome } from '../reads/ping.js'
 import type { Reporter } from '../health/report.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
+import { CatchUpBatches } from './catch-up-batches.js'
 import { CatchUp } from './catch-up.js'
 import { WatchLeaseGuard } from './lease-guard.js'
 import { DeferredChanges } from './deferred-changes.js'
@@ -38,6 +39,9 @@ const NOTHING: Ops = { buffer: new Uint8Array(0), start: 0, end: 0 }
 export class Watches implements Task {
   readonly deferred = new DeferredChanges(({ connection, watchId }, changes, next) =>
     this.#s.step.reply(connection, { kind: 'changes', watchId, epoch: this.#s.role.meta.epoch, next, changes }),
+  )
+  readonly #batches = new CatchUpBatches((watch, changes, next) =>
+    this.deferred.offer(this.#s.step.now, watch, changes, next, 1),
   )
   readonly #s: Needs
   readonly #lease: Lease
@@ -240,7 +244,13 @@ export class Watches implements Task {
 
   get wakeAt(): Millis {
     if (this.#open.size === 0) return Infinity
-    return Math.min(this.#progressDueAt, this.#right.wakeAt, this.#pausedUntil || Infinity, this.deferred.dueAt)
+    return Math.min(
+      this.#progressDueAt,
+      this.#right.wakeAt,
+      this.#pausedUntil || Infinity,
+      this.deferred.dueAt,
+      this.#batches.dueAt,
+    )
   }
 
   get #progressDueAt(): Millis {
@@ -254,6 +264,7 @@ export class Watches implements Task {
     const { now } = this.#s.step
     if (now >= this.#pausedUntil) this.#pausedUntil = 0
     this.deferred.tick(now)
+    this.#batches.tick(now)
     if (now >= this.#progressDueAt) this.#sendProgress()
     if (this.#isFine) this.#fineAt = now
     else if (now - this.#fineAt > WATCHES.timeoutMs) this.#endAll()
@@ -329,8 +340,13 @@ export class Watches implements Task {
       }
       for (const watch of watches) {
         if (scan === this.#live) this.#announceEndOf(next, watch)
-        if (this.#maySend(watch)) this.#send(watch, changes, next, scan.at, scan === this.#live ? watches.size : 1)
-        else this.#block(watch, from)
+        if (!this.#maySend(watch)) this.#block(watch, from)
+        else if (scan === this.#live) this.#send(watch, changes, next, scan.at, watches.size)
+        else if (watches.size === scan.watches.size || watch.stream !== 0) this.#send(watch, changes, next, scan.at)
+        else {
+          this.#countAsSent(watch, changes, scan.at)
+          this.#batches.add(this.#s.step.now, watch, changes, next)
+        }
       }
     }
     return next
@@ -367,6 +383,12 @@ export class Watches implements Task {
   }
 
   #send(watch: Watch, changes: Ops, next: Index, at: Position, watchers = 1): void {
+    this.#countAsSent(watch, changes, at)
+    this.#batches.release(watch)
+    this.deferred.offer(this.#s.step.now, watch, changes, next, watchers)
+  }
+
+  #countAsSent(watch: Watch, changes: Ops, at: Position): void {
     const bytes = changes.end - changes.start
     this.#sent++
     watch.credit -= bytes
@@ -375,7 +397,6 @@ export class Watches implements Task {
     this.#underWay += bytes
     this.#meter.left -= WATCHES.messageWork + bytes
     this.#unanswered.delete(watch)
-    this.deferred.offer(this.#s.step.now, watch, changes, next, watchers)
   }
 
   /** Sends a progress notification to a live watcher. */
@@ -409,6 +430,7 @@ export class Watches implements Task {
    * reached, delivery resumes when other watchers acknowledge theirs.
    */
   #block(watch: Watch, at: Position): void {
+    this.#batches.release(watch)
     this.#leaveScan(watch)
     watch.at = at
     watch.isBlocked = true
@@ -440,6 +462,7 @@ export class Watches implements Task {
 
   #end(watch: Watch, reason: WatchEndReason, floor: Index): void {
     const { connection, watchId } = watch
+    this.#batches.release(watch)
     this.deferred.release(watch)
     this.#drop(connection, watchId)
     this.#s.step.reply(connection, { kind: 'watchEnd', watchId, epoch: this.#s.role.meta.epoch, reason, floor })
@@ -453,6 +476,7 @@ export class Watches implements Task {
     const watch = this.#open.get(connection, watchId)
     if (watch === undefined) return
     this.#open.delete(watch)
+    this.#batches.discard(watch)
     this.deferred.discard(watch)
     this.#leaveScan(watch)
     this.#unanswered.delete(watch)
