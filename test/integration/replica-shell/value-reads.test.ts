@@ -3,7 +3,9 @@ import { randomBytes } from 'node:crypto'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { monotonicMs } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { CpuWaits } from '../../../packages/replica/src/shell/values/cpu-waits.js'
 import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
 import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
 
@@ -85,4 +87,20 @@ test('a get does not wait for the prefetch of every chunk in flight', async () =
   await new Promise(setImmediate)
   await Promise.all([fill(1, 777), ...chunks])
   expect(lengths.indexOf(777)).toBe(2)
+})
+
+test.each([
+  ['the disk', 0, true],
+  ['a CPU', 1e6, false],
+])('after reads that wait for %s (%i ms for a CPU), the disk counts as slow: %s', (_, cpuMs, isSlow) => {
+  let waitedMs = 0
+  const readSync = () => {
+    waitedMs += cpuMs
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+  }
+  const waits = new CpuWaits(() => waitedMs)
+  waits.afterSlowRead(monotonicMs())
+  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never, waits)
+  for (let i = 0; i < 4; i++) reads.readNow({ address: 0, length: 1, crc: 0 }, new Uint8Array(1), 0, true)
+  expect(reads.isSlow).toBe(isSlow)
 })

@@ -2,6 +2,7 @@
 export { heapLimitBytes, watchMemory } from '../process/watch-memory.js'
 export { holdingTimers } from '../time/clock.js'
 export { endpointOf, localHostOf, reachLocally } from '../dns/own-addresses.js'
+export { cpuWaitedMs } from '../process/cpu-load.js'
 export { probePort } from '../websocket/probe-port.js'
 export { admitsPassword, NEEDS_CERTIFICATE, proofOf } from '../tls/proof.js'
 export { isLoginToken, isRandomToken } from '../tls/certificate-token.js'

@@ -6,6 +6,7 @@
 import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
 import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
 import type { FullScan } from '../../core/journal/values/ports.js'
+import { CpuWaits } from './cpu-waits.js'
 import type { FileSystem, ValueFile } from './value-file.js'
 
 /** The time that requests may take of one turn of the event loop. The core's own reads may take as much again. */
@@ -13,7 +14,7 @@ const TURN_MS = 5
 /** A read is slow if it takes longer than this, plus the time to copy its bytes. */
 const SLOW_MS = 1
 const COPIED_BYTES_PER_MS = 256 * 1024
-/** A busy CPU also delays a read now and then. The disk counts as slow after one stall, or if slow reads are frequent. */
+/** The disk counts as slow after one stall, or if slow reads are frequent. */
 const STALL_MS = 50
 const SLOW_READ_DEBT = 16
 const MAX_DEBT = 2 * SLOW_READ_DEBT
@@ -47,6 +48,7 @@ export class ValueReads {
   blockedMs = 0
   readonly #fileOf: (value: ValueRef) => ValueFile | undefined
   readonly #fs: FileSystem
+  readonly #cpuWaits: CpuWaits
   /** The time that reads have taken in this turn. */
   readonly #turnMs = { core: 0, requests: 0 }
   /** Rises with each slow read, and falls by one with each fast one. */
@@ -66,7 +68,8 @@ export class ValueReads {
   /** Prefetches wait for each other outside the pool, so that a get does not queue behind all of them. */
   #prefetched: Promise<unknown> = Promise.resolve()
 
-  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
+  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem, cpuWaits = new CpuWaits()) {
+    this.#cpuWaits = cpuWaits
     this.#fileOf = fileOf
     this.#fs = fs
   }
@@ -83,6 +86,7 @@ export class ValueReads {
     const offset = file?.offsetOf(value) ?? -1
     if (offset < 0) return true
     const begunAt = monotonicMs()
+    this.#cpuWaits.beforeRead(begunAt)
     this.#readSync(file!, into, at, value.length, offset)
     this.#measure('core', begunAt, value.length)
     return true
@@ -111,6 +115,7 @@ export class ValueReads {
     if (span === undefined) return
     const { file, from, to, gaps } = span
     const begunAt = monotonicMs()
+    this.#cpuWaits.beforeRead(begunAt)
     let unread = gaps
     if (gaps.length > 1) {
       const buffer = this.#takeBuffer()
@@ -197,7 +202,8 @@ export class ValueReads {
     const tookMs = monotonicMs() - begunAt
     if (this.#turnMs[reader] === 0) setImmediate(() => (this.#turnMs[reader] = 0))
     this.#turnMs[reader] += tookMs
-    const waitedMs = tookMs - bytes / COPIED_BYTES_PER_MS
+    let waitedMs = tookMs - bytes / COPIED_BYTES_PER_MS
+    if (waitedMs > SLOW_MS) waitedMs -= this.#cpuWaits.afterSlowRead(begunAt)
     if (waitedMs <= SLOW_MS) this.#debt = Math.max(0, this.#debt - 1)
     else {
       this.blockedMs += waitedMs
