@@ -56,13 +56,19 @@ export class BlockReader {
     })
   }
 
+  /** Reads consecutive whole blocks as they are stored, which may be in their packed form. */
+  readStored(id: number, blocks: readonly Extent[], then: OnRead): void {
+    const { at } = blocks[0]!
+    const length = blocks.at(-1)!.at + blocks.at(-1)!.length - at
+    const sparse = this.#values?.isInUse === true && { lengths: blocks.map((block) => block.length) }
+    this.#request({ op: 'read', id, at, length, ...sparse }, then)
+  }
+
   /** Like `read`, but asks no other replica. */
   readLocal(id: number, blocks: readonly Extent[], then: (read: LocalBlocks) => void): void {
     const { at } = blocks[0]!
-    const length = blocks.at(-1)!.at + blocks.at(-1)!.length - at
     const values = this.#values
-    const sparse = values?.isInUse === true && { lengths: blocks.map((block) => block.length) }
-    this.#request({ op: 'read', id, at, length, ...sparse }, ({ bytes, error }) => {
+    this.readStored(id, blocks, ({ bytes, error }) => {
       if (bytes === undefined) return then({ error, parts: [] })
       const parts = blocks.map((block) => {
         const own = bytes.subarray(block.at - at, block.at - at + block.length)

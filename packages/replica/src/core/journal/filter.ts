@@ -13,13 +13,13 @@ const FNV_PRIME = 0x01000193
 
 const scratch = new Int32Array(MAX_WORDS)
 
-/** Returns the filter of a block whose records are in `b`. Its length is a power of two. */
+/** Returns the filter of a block whose records, or their outline, are in `b`. Its length is a power of two. */
 function filterOf({ firstIndex, length }: Block, b: Uint8Array): Int32Array {
   let words = MIN_WORDS
   while (words < MAX_WORDS && 32 * words < length) words *= 2
   scratch.fill(0, 0, words)
   let entries = 0
-  for (let at = 0; at < length;) {
+  for (let at = 0; at < length && at < b.length;) {
     const start = changeOf(b, at)
     const topicEnd = changeTopicEnd(b, start)
     let hash = extended(FNV_BASIS, changeStream(b, start))

@@ -6,10 +6,11 @@ import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/pr
 import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.js'
 import type { Journal } from './journal.js'
 import { encodeMark, type Block } from './mark.js'
+import { Outline } from './outline.js'
 import { changeOf, type Position } from './record.js'
 import type { JournalDone, JournalEffect, JournalRequest } from './requests.js'
 import { crcWithGaps } from './values/checksum.js'
-import { pack, type Gap } from './values/packing.js'
+import { bytesIn, pack, type Gap } from './values/packing.js'
 import type { ValueMark } from './values/ports.js'
 import { JOURNAL } from '../tuning.js'
 
@@ -22,6 +23,12 @@ interface Copies {
   /** Called when damage has raised the journal's `intactFrom`. */
   repair(reason: string): void
   betweenEntries(run: () => void): void
+}
+
+interface CachedRead {
+  readonly blocks: readonly Block[]
+  readonly bytes: number
+  readonly isOutline: boolean
 }
 
 export class JournalIo {
@@ -45,13 +52,15 @@ export class JournalIo {
   #tailBytes = 0
   /** The blocks up to this position leave memory as soon as they are written. */
   #evictedTo: Position = -1
-  /** The blocks of recent reads, oldest read first, and their size. */
-  readonly #cache: (readonly Block[])[] = []
+  /** The recent reads, oldest first, and their size. */
+  readonly #cache: CachedRead[] = []
   #cacheBytes = 0
   /** The time since which nothing was read, or undefined if there was a read since the last `trim`. */
   #quietSince: Millis | undefined
   /** The blocks that are needed, in the order of their first request, each with its waiters. */
   readonly #waiting = new Map<Block, (() => void)[]>()
+  /** Those of them that are needed with their values. */
+  readonly #neededWhole = new Set<Block>()
   readonly #reading = new Set<Block>()
   #readsInFlight = 0
   /** The disk was told to remove everything below this position. */
@@ -161,7 +170,11 @@ export class JournalIo {
 
   /** Reads the block at `position`, which must not be in memory. Calls `then` when it is loaded or has been dropped. */
   whenLoaded(position: Position, then?: () => void): void {
-    const block = this.#journal.blockAt(position)
+    const journal = this.#journal
+    const block = journal.blockAt(position)
+    const isOutlineEnough = journal.wantedOutline === position && journal.usesOutlines && block.outline === undefined
+    if (!isOutlineEnough || journal.values?.isInUse !== true) this.#neededWhole.add(block)
+    journal.wantedOutline = undefined
     const waiters = this.#waiting.get(block) ?? []
     this.#waiting.set(block, waiters)
     if (then !== undefined) waiters.push(then)
@@ -189,6 +202,7 @@ export class JournalIo {
    */
   evictLacking(addresses: ReadonlySet<number>): void {
     this.#damaged = addresses
+    this.#journal.usesOutlines = false
     this.#unpackDamaged()
     const lastLacking = ({ stored }: Block): Gap | undefined =>
       stored?.holes.findLast(({ address }) => addresses.has(address))
@@ -281,19 +295,39 @@ export class JournalIo {
     for (const first of this.#waiting.keys()) {
       if (this.#readsInFlight >= JOURNAL.maxReadsInFlight) return
       if (this.#reading.has(first)) continue
+      const isWhole = this.#neededWhole.has(first)
       const blocks = [first]
       let end = first.at + first.length
       while (end >= journal.start && end < journal.end) {
         const next = journal.blockAt(end)
         const isTooFar = end + next.length - first.at > this.#shareBytes * JOURNAL.readAheadPart
-        if (isTooFar || next.bytes !== undefined || this.#reading.has(next)) break
+        const isLoaded = next.bytes !== undefined || (!isWhole && next.outline !== undefined)
+        if (isTooFar || isLoaded || this.#reading.has(next)) break
         blocks.push(next)
         end += next.length
       }
       for (const block of blocks) this.#reading.add(block)
       this.#readsInFlight++
-      this.reader.read(journal.id!, blocks, (done) => this.#onRead(blocks, done))
+      if (isWhole) this.reader.read(journal.id!, blocks, (done) => this.#onRead(blocks, done))
+      else this.reader.readStored(journal.id!, blocks, ({ bytes }) => this.#onOutlinesRead(blocks, bytes))
     }
+  }
+
+  /** A block that cannot be verified is read again as a whole, which repairs it. */
+  #onOutlinesRead(blocks: readonly Block[], bytes: Uint8Array = EMPTY_BYTES): void {
+    this.#readsInFlight--
+    this.#quietSince = undefined
+    for (const block of blocks) {
+      this.#reading.delete(block)
+      const from = block.at - blocks[0]!.at
+      const own = bytes.subarray(from, from + block.length)
+      const outline = own.length === block.length ? Outline.of(own, block.crc, this.#crc32) : undefined
+      if (outline !== undefined) this.#journal.loadOutline(block, outline)
+      else if (this.#waiting.has(block)) this.#neededWhole.add(block)
+    }
+    const memoryBytes = blocks.reduce((sum, { outline }) => sum + (outline?.memoryBytes ?? 0), 0)
+    this.#addToCache({ blocks, bytes: memoryBytes, isOutline: true })
+    this.#wake(blocks.filter((block) => !this.#neededWhole.has(block)))
   }
 
   #onRead(blocks: readonly Block[], { bytes = EMPTY_BYTES, error, parts }: LocalBlocks): void {
@@ -340,24 +374,37 @@ export class JournalIo {
   /** Caches the blocks that have their bytes now, and calls the waiters of all. */
   #onLoaded(blocks: readonly Block[]): void {
     const loaded = blocks.filter((block) => block.bytes !== undefined)
-    for (const block of loaded) {
-      this.#cacheBytes += block.length
-      this.#journal.describe(block, block.bytes!)
-    }
-    if (loaded.length > 0) this.#cache.push(loaded)
-    while (this.#cache.length > JOURNAL.minCachedReads && this.#cacheBytes > this.#shareBytes * JOURNAL.cachePart)
-      this.#evictRead()
+    for (const block of loaded) this.#journal.describe(block, block.bytes!)
+    this.#addToCache({ blocks: loaded, bytes: bytesIn(loaded), isOutline: false })
+    this.#wake(blocks)
+  }
+
+  #wake(blocks: readonly Block[]): void {
     const waiters = blocks.flatMap((block) => this.#waiting.get(block) ?? [])
-    for (const block of blocks) this.#waiting.delete(block)
+    for (const block of blocks) {
+      this.#waiting.delete(block)
+      this.#neededWhole.delete(block)
+    }
     for (const then of waiters) then()
     this.#readNext()
   }
 
+  #addToCache(read: CachedRead): void {
+    if (read.bytes > 0) this.#cache.push(read)
+    this.#cacheBytes += read.bytes
+    while (this.#cache.length > JOURNAL.minCachedReads && this.#cacheBytes > this.#shareBytes * JOURNAL.cachePart)
+      this.#evictRead()
+  }
+
   #evictRead(): void {
-    for (const block of this.#cache.shift()!) {
-      this.#cacheBytes -= block.length
-      block.bytes = undefined
-      block.stored = undefined
+    const { blocks, bytes, isOutline } = this.#cache.shift()!
+    this.#cacheBytes -= bytes
+    for (const block of blocks) {
+      if (isOutline) block.outline = undefined
+      else {
+        block.bytes = undefined
+        block.stored = undefined
+      }
     }
   }
 }

@@ -22,6 +22,7 @@ import type { BytesPort, Index, Millis } from '@coppice/protocol'
 import type { Chronology } from './chronology.js'
 import { BlockFilters } from './filter.js'
 import type { Block, JournalMark } from './mark.js'
+import type { Outline } from './outline.js'
 import type { ScratchFile } from './portable.js'
 import {
   changeOf,
@@ -59,6 +60,10 @@ export class Journal implements ChangeSink {
   opened: Uint8Array = EMPTY_BYTES
   /** Set by a query that has to be repeated once the block at this position is in memory. The replica resets it. */
   wanted: Position | undefined
+  /** Equals `wanted` if the outline of that block is enough. */
+  wantedOutline: Position | undefined
+  /** Once a value is known to be damaged, searches load whole blocks, because that repairs them or marks their loss. */
+  usesOutlines = true
   /** The complete blocks that have not been handed to the disk, oldest first. */
   readonly unwritten: Block[] = []
   /** The blocks below this position have been written to the disk. */
@@ -231,9 +236,29 @@ export class Journal implements ChangeSink {
   /** Returns the value that the undo part or the change which ends at b[start] lacks, if it lacks one. */
   holeBefore(b: Uint8Array, start: number): Gap | undefined {
     const block = this.values?.isInUse === true ? this.#withHoles.get(b) : undefined
+    if (block?.outline?.bytes === b) return block.outline.gaps.get(start)
     const holes = block?.bytes === b ? block.stored?.holes : undefined
     const hole = holes?.[firstWhere(holes, ({ at, length }) => at + length >= start)]
     return hole !== undefined && hole.at + hole.length === start ? hole : undefined
+  }
+
+  loadOutline(block: Block, outline: Outline): void {
+    block.outline = outline
+    this.#withHoles.set(outline.bytes, block)
+    this.describe(block, outline.bytes)
+  }
+
+  /**
+   * Like `scan` within one block, for a reader that takes previous values from `holeBefore`, and needs no new ones. If the
+   * block is not in memory, it sets `wanted` and returns undefined.
+   */
+  search(block: Block, from: Position, to: Position, visit: Visit): Position | undefined {
+    const { at, bytes, outline } = block
+    if (bytes !== undefined) return at + scanRecords(bytes, from - at, to - at, visit)
+    if (outline !== undefined && this.usesOutlines) return at + outline.scan(from - at, to - at, visit)
+    this.wanted = from
+    this.wantedOutline = from
+    return undefined
   }
 
   /** Loads a block that lacks these lost values, so that its other records can be read (V7). */
@@ -339,7 +364,7 @@ export class Journal implements ChangeSink {
 
   /** Gives a complete block the summary and the filter by which readers skip it. */
   describe(block: Block, bytes: Uint8Array): void {
-    block.summary ??= summarize(bytes, block.length)
+    block.summary ??= summarize(bytes, Math.min(bytes.length, block.length))
     if (block.at >= this.start) this.#filters.add(block, bytes, block === this.#newest)
   }
 

@@ -6,6 +6,7 @@
 //   block:  u32 length · u32 CRC · u32 undo bytes · u32 portable undo bytes · u32 undo count ·
 //           u53 first index · u53 last index · u53 undo index · u53 undo time
 import { DecodeError, Reader, Writer, type Index, type Millis } from '@coppice/protocol'
+import type { Outline } from './outline.js'
 import type { Position } from './record.js'
 import type { Gap } from './values/packing.js'
 
@@ -40,6 +41,8 @@ export interface Block {
    * for them, which may then be new values too.
    */
   lacksValues?: boolean
+  /** Set while a search of the history has the block in memory without its values. */
+  outline?: Outline | undefined
   /** See summary.ts. A block that another replica or an earlier release has written gets it when it is first read. */
   summary?: Uint8Array | undefined
   /** See filter.ts. */

@@ -80,7 +80,9 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
 
   /** The searches of the history that queries have begun. */
   get searches(): Searches {
-    return (this.#searches ??= new Searches(this, this.history))
+    if (this.#searches?.usesOutlines !== this.history.journal.usesOutlines)
+      this.#searches = new Searches(this, this.history)
+    return this.#searches
   }
 
   /** The sessions that count against their limit. */

@@ -42,15 +42,14 @@ export class KeyScanner {
       const block = journal.blockAt(position)
       const end = Math.min(to, block.at + block.length)
       if (mayMatch(block, probe) && mayHoldKeys(block, span)) {
-        if (block.bytes === undefined) return (journal.wanted = position)
-        position = journal.scan(position, end, Infinity, (b, start, _end, index, undoAt) => {
+        const stop = journal.search(block, position, end, (b, start, _end, index, undoAt) => {
           this.left--
           countWork(VISIT_WORK)
           if (undoAt === start) return true
           const isOther = !spanContains(span, b, start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start))
           return isOther || visit(b, undoAt, start, index)
         })
-        if (position < end) break
+        if (stop === undefined || stop < end) return stop ?? position
       }
       position = end
     }

@@ -91,6 +91,8 @@ export class KeyState {
     const payloadAt = at + UNDO.head + b[at + UNDO.extensionLength]!
     this.decode(b[at + UNDO.kind]!, b[at + UNDO.flags]!, readU53(b, at + UNDO.version), b, payloadAt, end)
     if (b[at + UNDO.extensionLength] === 2 * META_BYTES) this.metaStart = payloadAt - META_BYTES
+    // An outline leaves no space for the value.
+    if (stored !== undefined && this.valueLength === 0) this.valueEnd += stored.length
     assert(stored === undefined || stored.length === this.valueLength, 'a hole has the length of its value')
     this.stored = stored
     return this

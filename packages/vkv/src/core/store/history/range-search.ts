@@ -15,6 +15,8 @@ import type { KeyState } from './key-state.js'
 /** Collecting a key takes as long as examining this many records, plus one for each so many bytes. */
 const RECORDS_PER_KEY = 16
 const BYTES_PER_RECORD = 256
+/** The memory for the reference to a value. */
+const STORED_VALUE_BYTES = 320
 
 /** The keys from `start` up to, but excluding, `end`. An empty `end` is no bound. */
 export interface Bounds {
@@ -97,7 +99,7 @@ export class RangeSearch {
       const stored = StoredValue.before(this.#journal, b, undoAt, start)
       if (stored !== undefined) this.#stored.set(keys.find(b, keyStart, keyEnd), stored)
       scanner.left -= RECORDS_PER_KEY + (start - undoAt) / BYTES_PER_RECORD
-      while (keys.usedBytes > maxBytes && keys.count > 1) this.#shrink()
+      while (this.bytes > maxBytes && keys.count > 1) this.#shrink()
       return true
     })
     return this.#position >= end
@@ -110,7 +112,7 @@ export class RangeSearch {
   }
 
   get bytes(): number {
-    return this.keys.usedBytes
+    return this.keys.usedBytes + STORED_VALUE_BYTES * this.#stored.size
   }
 
   /** Reads the state of a collected key. */

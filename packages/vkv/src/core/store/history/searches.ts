@@ -1,6 +1,6 @@
 // Answers questions about the past by searching those blocks of the journal whose summaries match (PROTOCOL 9). A search
 // that one query cannot finish is kept, so that the repeated query continues it. A method returns undefined in that case.
-import { EMPTY_BYTES, GENESIS_NEXT, MAX_PAGE_BYTES, readU53, type Index, type Millis } from '@coppice/protocol'
+import { GENESIS_NEXT, MAX_PAGE_BYTES, readU53, type Index, type Millis } from '@coppice/protocol'
 import { UNDO, type Position } from '@coppice/replica'
 import { hashKey } from '../../table/hash-index.js'
 import { StoredValue } from '../stored-value.js'
@@ -24,7 +24,6 @@ const MAX_RANGE_BYTES = 16 * 1024 * 1024
 const SHARED_BYTES = 128 * 1024 * 1024
 const ASSURED_BYTES = 128 * 1024
 
-const ALL_KEYS: Span = { start: EMPTY_BYTES, end: EMPTY_BYTES, single: false }
 const only = (key: Uint8Array): Span => ({ start: key, end: key, single: true })
 const ticketOf = (key: Uint8Array, index: Index): number => hashKey(key, 0, key.length) ^ index
 
@@ -64,6 +63,8 @@ export class Searches {
   isQueued = false
   /** Comparisons of current values, which are continued and freed like searches. */
   readonly valueOrders = new ValueOrders()
+  /** Whether the searches may hold references that have not been verified. */
+  readonly usesOutlines: boolean
   readonly #store: Keys
   readonly #history: KeyHistory
   readonly #scanner: KeyScanner
@@ -72,6 +73,7 @@ export class Searches {
   readonly #ranges = new KeptSearches<RangeSearch>(MAX_SEARCHES)
 
   constructor(store: Keys, history: KeyHistory) {
+    this.usesOutlines = history.journal.usesOutlines
     this.#store = store
     this.#history = history
     this.#scanner = new KeyScanner(history.journal)
@@ -158,10 +160,9 @@ export class Searches {
       const found: KeyChange[] = []
       const stop = this.#scanner.scan(from, to, only(key), (b, undoAt, start, index) => {
         if (index >= before) return true
-        search.bytes += UNDO.head + start - undoAt
-        return (
-          found.push({ index, undo: b.slice(undoAt, start), stored: StoredValue.before(journal, b, undoAt, start) }) > 0
-        )
+        const stored = StoredValue.before(journal, b, undoAt, start)
+        search.bytes += UNDO.head + Math.max(start - undoAt, stored?.length ?? 0)
+        return found.push({ index, undo: b.slice(undoAt, start), stored }) > 0
       })
       return [found.reverse(), stop]
     }
@@ -192,12 +193,13 @@ export class Searches {
     const later = blocks[number]
     let found = blocks[number - 1]?.undoIndex ?? 0
     if (later !== undefined) {
-      if (later.bytes === undefined) return void (journal.wanted = later.at)
-      this.#scanner.scan(later.at, later.at + later.length, ALL_KEYS, (b, undoAt, _start, index) => {
+      const stop = journal.search(later, later.at, later.at + later.length, (b, start, _end, index, undoAt) => {
+        if (undoAt === start) return true
         const isEarlier = isOldEnough(index, readU53(b, undoAt + UNDO.time))
         if (isEarlier) found = index
         return isEarlier
       })
+      if (stop === undefined) return undefined
     }
     return found < undoFloor && undoFloor > GENESIS_NEXT ? 'gone' : found
   }
