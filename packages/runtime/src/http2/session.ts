@@ -1,5 +1,6 @@
 // One accepted HTTP/2 connection. It passes bytes between the socket and the HTTP/2 core, with one write per turn of the
 // event loop. A stream is either a gRPC call or a request for the routes that HTTP/1.1 has too.
+import { Socket as NetSocket } from 'node:net'
 import { Writer } from '@coppice/protocol'
 import { ServerConnection } from '../core/http2/connection.js'
 import { ErrorCode } from '../core/http2/frames.js'
@@ -19,6 +20,9 @@ import { isValidInHttp1, StreamExchange } from './exchange.js'
 
 /** The most that one turn writes, and also the most that waits in the socket before the connection stops writing. */
 const WRITE_BYTES = 256 * 1024
+/** The last frame of a turn may exceed the limit. */
+const OUTPUT_BYTES = WRITE_BYTES + 32 * 1024
+const MAX_SPARE_BUFFERS = 4
 const ANONYMOUS_WRITE_BYTES = 16 * 1024
 /** The input that is handled without a look at the clock: a few hundred small requests. */
 const READ_BYTES = 16 * 1024
@@ -43,6 +47,7 @@ const NO_GRPC = encodeHeaders({
 
 /** Writing is synchronous, so all connections share one buffer. */
 let output: Writer | undefined
+const spareBuffers: Uint8Array[] = []
 const sessions = new Set<Http2Session>()
 /** Runs only while there are sessions. */
 let ticker: Timer | undefined
@@ -186,10 +191,10 @@ export class Http2Session implements Http2Connection {
     const hasSpace = socket.writableLength < maxBytes || !socket.writableNeedDrain
     this.#isFlushDue = false
     if (this.#endedAt === undefined && socket.writable && (hasSpace || core.isClosed)) {
-      output ??= new Writer(2 * WRITE_BYTES)
+      output ??= new Writer(OUTPUT_BYTES)
       output.reset()
       core.flush(output, maxBytes)
-      if (output.length > 0) socket.write(Buffer.from(output.view()))
+      if (output.length > 0) send(socket, output)
       if (core.isClosed) {
         this.#endedAt = monotonicMs()
         socket.end()
@@ -228,4 +233,14 @@ export class Http2Session implements Http2Connection {
       this.#owner.onRequest(exchange.request, exchange.response)
     } else this.core.finish(id, BAD_REQUEST)
   }
+}
+
+/** A large write lends its buffer to the socket, because fresh memory for a copy costs more than the write itself. */
+function send(socket: Socket, out: Writer): void {
+  if (out.length < WRITE_BYTES / 2 || !(socket instanceof NetSocket)) return void socket.write(Buffer.from(out.view()))
+  const { buffer } = out
+  out.buffer = spareBuffers.pop() ?? new Uint8Array(OUTPUT_BYTES)
+  socket.write(buffer.subarray(0, out.length), (error) => {
+    if (!error && spareBuffers.length < MAX_SPARE_BUFFERS) spareBuffers.push(buffer)
+  })
 }
