@@ -3,13 +3,15 @@
 export {
   comparatorOf,
   compareKeys,
+  isFiltered,
+  isSortedInPages,
   mayWrite,
   plainRange,
   someStep,
   spanContains,
   spanOf,
 } from './core/wire/etcd/model.js'
-export { CompareResult, CompareTarget, SORT_DESCEND, SortTarget } from './core/wire/etcd/model.js'
+export { CompareResult, CompareTarget, ListForm, SORT_DESCEND, SortTarget } from './core/wire/etcd/model.js'
 export type {
   Compare,
   DeleteRangeRequest,
@@ -58,6 +60,7 @@ export {
   type StepResult,
   type TxnResult,
 } from './core/wire/etcd/replies.js'
+export { KVS_FIELD, protobufBytes, writeProtobuf } from './core/wire/etcd/protobuf.js'
 export { writeEvent, type EventFilter } from './core/wire/etcd/events.js'
 export { topicsOf } from './client/etcd/event-source.js'
 export { EventHub, WatchMemoryFull, type Subscription } from './client/etcd/event-hub.js'

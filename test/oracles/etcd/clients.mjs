@@ -20,6 +20,7 @@ protobuf.configure()
 /** The JSON path, the gRPC method, and its package unless that is etcdserverpb. */
 const METHODS = {
   range: ['/kv/range', 'KV/Range'],
+  rangeStream: [undefined, 'KV/RangeStream'],
   put: ['/kv/put', 'KV/Put'],
   deleteRange: ['/kv/deleterange', 'KV/DeleteRange'],
   txn: ['/kv/txn', 'KV/Txn'],
@@ -134,7 +135,7 @@ export function grpcClient(
   const definitionOf = (name) => {
     const [, path, packageName = 'etcdserverpb'] = METHODS[name]
     const [service, method] = path.split('/')
-    const methods = services[`etcdserverpb.${service}`] ?? services[`recipes.${service}`]
+    const methods = { ...services[`etcdserverpb.${service}`], ...services[`recipes.${service}`] }
     return [`/${packageName}.${path}`, methods[method].requestSerialize, methods[method].responseDeserialize]
   }
   const failure = ({ code, details }) => ({ error: { code, message: details } })

@@ -6,6 +6,7 @@ import { CompactedRevision } from '../../../packages/etcd-api/src/errors.js'
 import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
 import { runTxn } from '../../../packages/etcd-api/src/store/run-txn.js'
 import { checked, type Store } from '../../../packages/etcd-api/src/store/store.js'
+import { SLICE } from '../../../packages/replica/src/core/tuning.js'
 import { bytes, DrivenMachine } from '../../unit/vkv/machine-help.js'
 
 const { SortTarget, SORT_DESCEND } = etcd
@@ -52,17 +53,19 @@ class Subject {
     return { revision: this.driven.index, rows: [...this.#rows.values()].sort((a, b) => order(a.key, b.key)) }
   }
 
-  /** Its pages have at most PAGE_KEYS keys, as if the values were large. */
-  store(): Store {
+  /** Its pages have at most PAGE_KEYS keys, as if the values were large. An earlier release ignores their form. */
+  store(isEarlier = () => false): Store {
     const read = async (request: etcd.EtcdRequest): Promise<etcd.EtcdReply> => {
-      const query =
-        request.kind === etcd.QUERY_ETCD_PAGE
-          ? { ...request, range: { ...request.range, limit: Math.min(request.range.limit || Infinity, PAGE_KEYS) } }
-          : request
+      let query = request
+      if (request.kind === etcd.QUERY_ETCD_PAGE) {
+        const { range } = request
+        const limit = Math.min(range.limit || Infinity, PAGE_KEYS)
+        query = { ...request, range: { ...range, limit, form: isEarlier() ? undefined : range.form } }
+      }
       const reply = etcd.decodeEtcdReply(this.driven.read(etcd.encodeEtcdRequest(query)).reply)
       return reply.status === etcd.EtcdStatus.INDEXING ? read(request) : checked(reply)
     }
-    return { read } as unknown as Store
+    return { read, readList: read } as unknown as Store
   }
 }
 
@@ -81,7 +84,7 @@ function expected(rows: readonly Row[], range: etcd.RangeRequest) {
 }
 
 async function actual(store: Store, range: etcd.RangeRequest) {
-  const { kvs, more, count } = await readRange(store.read, range, { produce: () => undefined, hold: () => undefined })
+  const { kvs, more, count } = await readRange(store.read, range, { produce: () => Infinity, hold: () => undefined })
   const lines: string[] = []
   for await (const page of 'pages' in kvs ? kvs.pages() : [kvs])
     for (const kv of page) lines.push(lineOf({ ...kv, key: text(kv.key), value: text(kv.value) }))
@@ -124,6 +127,37 @@ test.each(Object.entries(FORMS))('%s is exact at every revision', async (_, form
   }
 })
 
+test.each(Object.entries(FORMS))('%s is exact if an earlier release answers some of its pages', async (_, form) => {
+  let pages = 0
+  const range = { ...ALL, ...form, revision: lately.revision }
+  expect(
+    await actual(
+      subject.store(() => pages++ % 3 === 1),
+      range,
+    ),
+  ).toEqual(expected(lately.rows, range))
+})
+
+test('no query of a sorted, filtered or whole list does more work than three slices', async () => {
+  const large = new Subject()
+  large.write(numbered(60_000).map((i) => [`k${(i * 7_919) % 60_000}`, 'v']))
+  const { read } = large.store()
+  let most = 0
+  const counted = (request: etcd.EtcdRequest) => {
+    const before = workDone()
+    const reply = read(request)
+    most = Math.max(most, workDone() - before)
+    return reply
+  }
+  const newest = { sortTarget: SortTarget.MOD, sortOrder: SORT_DESCEND, limit: 1 }
+  for (const form of [newest, { minModRevision: 1e9 }, { keysOnly: true }]) {
+    const store = { read: counted, readList: counted } as unknown as Store
+    const { largeResults } = await runTxn(store, txnOf([{ requestRange: { ...ALL, ...form } }]))
+    expect([...largeResults.values()]).toMatchObject([{ count: 60_000 }])
+  }
+  expect(most).toBeLessThan(3 * SLICE.work)
+})
+
 test('a page of a recent revision is found among the later changes, without a scan of the history', async () => {
   const before = workDone()
   await actual(subject.store(), { ...ALL, limit: 500, revision: lately.revision })
@@ -164,7 +198,7 @@ test('a large read of the present begins again when its revision leaves the hist
   const readDespite = (losses: number) => {
     const losing = (request: etcd.EtcdRequest) =>
       request.kind === etcd.QUERY_ETCD_PAGE && losses-- > 0 ? Promise.reject(new CompactedRevision(1)) : read(request)
-    return runTxn({ read: losing } as unknown as Store, txnOf([{ requestRange: ALL }]))
+    return runTxn({ read: losing, readList: losing } as unknown as Store, txnOf([{ requestRange: ALL }]))
   }
   expect([...(await readDespite(2)).largeResults.values()]).toMatchObject([{ count: 10 }])
   await expect(readDespite(3)).rejects.toThrow(CompactedRevision)

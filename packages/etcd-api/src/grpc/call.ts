@@ -246,6 +246,7 @@ export class GrpcCall implements Call {
     if (!this.#takeSlot(LISTS)) await this.#untilSlotIsFree()
     const response = await runDirectly(this, method, txn)
     if (response instanceof Uint8Array) this.#write(response)
+    else if (Array.isArray(response)) for (const part of response as Uint8Array[]) this.#write(part)
     else await this.#sendInParts(method, response)
   }
 
@@ -264,6 +265,7 @@ export class GrpcCall implements Call {
   async #serveStream(method: StreamingMethod): Promise<void> {
     const { signal } = this
     signal.throwIfAborted()
+    if (method.isList === true && !this.#takeSlot(LISTS)) await this.#untilSlotIsFree()
     let sent: Promise<void> = Promise.resolve()
     const send = (response: object): Promise<void> =>
       (sent = sent.then(() => {

@@ -1,12 +1,13 @@
 // The direct path of Range, Put, DeleteRange and Txn. The operation is encoded into the clerk's send buffer, and the
 // state machine's reply is converted to protobuf in the receive buffer, without objects in between. Whatever is not
 // an immediate and complete success continues on the general path.
-import { copyRange, Reader, Writer, writeU32, type Index, type Ops } from '@coppice/protocol'
-import { decodeEtcdReply, EtcdStatus, mayWrite, OP_ETCD_TXN, QUERY_ETCD_TXN } from '@coppice/vkv/etcd'
+import { Reader, Writer, type Index } from '@coppice/protocol'
+import { decodeEtcdReply, EtcdStatus, ListForm, mayWrite, OP_ETCD_TXN, QUERY_ETCD_TXN } from '@coppice/vkv/etcd'
 import { RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN, writeEtcdRequest } from '@coppice/vkv/etcd'
-import type { TxnRequest } from '@coppice/vkv/etcd'
+import type { StepResult, TxnRequest } from '@coppice/vkv/etcd'
 import type { Call, UnaryMethod } from '../services/method.js'
 import { checkTxn, needsPreparation } from '../store/check-txn.js'
+import { asOps } from '../store/local-reads.js'
 import { completeTxn, runTxn } from '../store/run-txn.js'
 import { checked, needsNewSession, UNORDERED, type Store } from '../store/store.js'
 import { ProtoWriter } from './proto-writer.js'
@@ -23,7 +24,7 @@ interface Context {
   readonly store: Store
 }
 
-/** A gRPC message with its prefix, or a response that the general encoder must send. */
+/** A gRPC message with its prefix, an array of its parts, or a response that the general encoder must send. */
 export type Response = Uint8Array | object
 
 /** Throws or rejects if the transaction fails. */
@@ -31,13 +32,17 @@ export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): P
   const store = call.gateway.connections.ready(call.token)
   if (store === undefined || needsPreparation(txn)) return runGenerally(call, method, txn)
   checkTxn(txn)
+  const context = { call, method, txn, store }
+  if (method.transaction!.isLoneStep && isList(txn)) return call.withStore(() => runList(context))
   const { direct } = store
   const isWrite = mayWrite(txn)
   operation.reset()
-  writeEtcdRequest(operation, isWrite ? { kind: OP_ETCD_TXN, txn, floor: 0 } : { kind: QUERY_ETCD_TXN, txn })
+  writeEtcdRequest(
+    operation,
+    isWrite ? { kind: OP_ETCD_TXN, txn, floor: 0 } : { kind: QUERY_ETCD_TXN, txn, form: ListForm.PLAIN },
+  )
   const { length } = operation
-  const context = { call, method, txn, store }
-  const answer = isGet(txn) ? store.local?.read(asOps(operation)) : undefined
+  const answer = isGet(txn) ? store.local?.read(asOps(operation.buffer, length)) : undefined
   if (answer !== undefined) return Promise.resolve(onReply(answer.buffer, answer.start, answer.end, context))
   const space = isWrite ? direct.operations : direct.queries
   const start = space.begin(length)
@@ -54,14 +59,28 @@ export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): P
 
 function isGet({ compare, success, failure }: TxnRequest): boolean {
   const range = compare.length + failure.length === 0 && success.length === 1 ? success[0]!.requestRange : undefined
-  return range?.rangeEnd.length === 0 && range.revision === 0
+  return range?.rangeEnd.length === 0
 }
 
-function asOps({ buffer: query, length }: Writer): Ops {
-  const buffer = new Uint8Array(4 + length)
-  writeU32(buffer, 0, length)
-  copyRange(query, 0, length, buffer, 4)
-  return { buffer, start: 0, end: buffer.length }
+function isList({ success }: TxnRequest): boolean {
+  const range = success[0]!.requestRange
+  return range !== undefined && range.rangeEnd.length > 0 && !range.countOnly
+}
+
+/** The state machine writes the keys of a lone range in protobuf, and they go to the socket from its reply. */
+async function runList(context: Context): Promise<Response> {
+  const { call, method, txn, store } = context
+  const reply = await store.readList({ kind: QUERY_ETCD_TXN, txn, form: ListForm.PROTOBUF }, call)
+  const outcome = await completeTxn(store, txn, reply, call)
+  const { protobuf, more, count } = outcome.result.results[0] as StepResult
+  if (protobuf === undefined) return method.transaction!.respond(call, store, outcome)
+  proto.beginFrame()
+  proto.header(call.gateway.header(store, outcome.revision))
+  const keysAt = proto.length
+  proto.integer(3, Number(more))
+  proto.integer(4, count)
+  const parts = proto.endFrameAround(keysAt, protobuf.bytes)
+  return protobuf.length > BUFFER_BYTES ? parts : Buffer.concat(parts)
 }
 
 function runGenerally(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {

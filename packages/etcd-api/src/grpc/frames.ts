@@ -31,7 +31,8 @@ export async function* encodeFrameInParts<Out>(type: Message<unknown, Out>, valu
     else
       for await (const page of part.read()) {
         if (page.length === 0) continue
-        yield ready.length === 0 ? page : Buffer.concat([...ready, page])
+        if (ready.length > 0) yield Buffer.concat(ready)
+        yield page
         ready = []
       }
   }

@@ -2,7 +2,7 @@
 // its default value is left out. Field numbers must be below 16.
 import { Writer } from '@coppice/protocol'
 import { readU32, writeU32 } from '@coppice/runtime/server'
-import { LENGTH_DELIMITED, VARINT } from '../schema/fields.js'
+import { asBuffer, LENGTH_DELIMITED, VARINT } from '../schema/fields.js'
 import type { Header } from '../schema/kv.js'
 import { PREFIX_BYTES } from './frames.js'
 
@@ -31,6 +31,17 @@ export class ProtoWriter {
     writeU32(out, length - PREFIX_BYTES)
     out.length = length
     return length > this.#capacity ? out.giveAway(this.#capacity) : Buffer.from(out.view())
+  }
+
+  /** Like `endFrame`, with `fields` inserted at the offset `at`. They are not copied. */
+  endFrameAround(at: number, fields: Uint8Array): Uint8Array[] {
+    const frame = asBuffer(this.endFrame())
+    frame.writeUInt32BE(frame.length - PREFIX_BYTES + fields.length, 1)
+    return [frame.subarray(0, at), fields, frame.subarray(at)]
+  }
+
+  get length(): number {
+    return this.#out.length
   }
 
   header({ clusterId = 0n, memberId = 0n, revision = 0, raftTerm = 0 }: Header): void {

@@ -40,6 +40,7 @@ export const RangeRequest = message({
   maxCreateRevision: [13, integer],
 })
 export const RangeResponse = message({ header, kvs: [2, repeated(KeyValue)], more: [3, bool], count: [4, integer] })
+export const RangeStreamResponse = message({ rangeResponse: [1, RangeResponse] })
 
 export const PutRequest = message({
   key: [1, bytes],

@@ -139,7 +139,7 @@ class MessageType implements Message<Values, Values> {
         return w.finish()
       }
       const list = isRepeated ? (value as readonly unknown[]) : [value]
-      if (value instanceof PagedList) parts.push({ length: value.encodedBytes, read: () => mapPages(value, encode) })
+      if (value instanceof PagedList) parts.push({ length: value.encodedBytes, read: () => value.withTag(tag) })
       else if (type.split === undefined || !list.some(hasPagedList)) parts.push(encode(list))
       else
         for (const each of list) {
@@ -164,9 +164,8 @@ class MessageType implements Message<Values, Values> {
     for (const { name, jsonName, type, isRepeated } of this.#fields) {
       const value = values[name]
       if (isAbsent(value, type)) continue
-      const convert = (list: readonly unknown[]): unknown[] => list.map((each) => type.toJson(each))
-      if (value instanceof PagedList) json[jsonName] = new PagedList(value.encodedBytes, () => mapPages(value, convert))
-      else json[jsonName] = isRepeated ? convert(value as unknown[]) : type.toJson(value)
+      const convert = (each: unknown): unknown => type.toJson(each)
+      json[jsonName] = isRepeated ? (value as unknown[] | PagedList<unknown>).map(convert) : convert(value)
     }
     return json
   }
@@ -236,10 +235,6 @@ export function decodeResponse<In>(type: Message<In, never>, data: Uint8Array): 
 export function hasPagedList(value: unknown): boolean {
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return false
   return value instanceof PagedList || Object.values(value).some(hasPagedList)
-}
-
-async function* mapPages<T>(list: PagedList<unknown>, convert: (page: readonly unknown[]) => T): AsyncGenerator<T> {
-  for await (const page of list.pages()) yield convert(page)
 }
 
 function readValue({ type, jsonName }: Field, r: Reader, depth: number): unknown {

@@ -69,7 +69,8 @@ export async function authenticate(call: Call, token = call.token): Promise<void
 
 /** Whether a call may wait indefinitely. Public calls do not count, so that strangers cannot use up the memory for those. */
 export function isLongLived(method: Method): boolean {
-  return 'stream' in method ? (method.token ?? 'required') === 'required' : WAITING_METHODS.has(method.name)
+  if ('unary' in method) return WAITING_METHODS.has(method.name)
+  return method.isList !== true && (method.token ?? 'required') === 'required'
 }
 
 /** Counts the memory of a long-lived call until it ends. Throws if there is none left. */

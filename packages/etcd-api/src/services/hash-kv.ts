@@ -6,7 +6,7 @@ import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, plainRange } from '@cop
 import type { EtcdReply, EtcdRequest, Revision } from '@coppice/vkv/etcd'
 import { callerOf } from '../credentials.js'
 import { CANCELED, Code, CompactedRevision, EtcdError, permissionDenied } from '../errors.js'
-import { readPages } from '../store/read-range.js'
+import { readPages } from '../store/pages.js'
 import { checked, pause, type Store } from '../store/store.js'
 import type { Call } from './method.js'
 
@@ -24,7 +24,7 @@ export async function hashKeys(call: Call, store: Store, wanted: Revision) {
   const all = { ...plainRange(Uint8Array.of(0), Uint8Array.of(0)), revision: wanted > 0 ? wanted : revision }
   let hash = 0
   for await (const page of readPages((request) => readLocally(call, request, wanted <= revision), all)) {
-    for (const { key, value, createRevision, modRevision, version, lease } of page) {
+    for (const { key, value, createRevision, modRevision, version, lease } of page.kvs) {
       const fields = [key.length, value.length, createRevision, modRevision, version, lease].join(' ')
       hash = crc32(Buffer.concat([Buffer.from(fields), key, value]), hash)
     }

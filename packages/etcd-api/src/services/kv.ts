@@ -6,6 +6,7 @@ import * as pb from '../schema/kv.js'
 import { loneStep, runTxn, type TxnOutcome } from '../store/run-txn.js'
 import { WatchStream } from '../watch/watch-stream.js'
 import { method, withHeader, type Method, type Transaction, type UnaryMethod } from './method.js'
+import { rangeStream } from './range-stream.js'
 
 export const kvMethods: readonly Method[] = [
   method({
@@ -15,6 +16,7 @@ export const kvMethods: readonly Method[] = [
     response: pb.RangeResponse,
     ...asStep((requestRange: RequestOp['requestRange']) => ({ requestRange }), 'responseRange'),
   }),
+  rangeStream,
   method({
     name: '/etcdserverpb.KV/Put',
     paths: ['/kv/put'],

@@ -103,6 +103,8 @@ export interface UnaryMethod<In = unknown, Out = object> extends Signature<In, O
 }
 
 export interface StreamingMethod<In = unknown, Out = object> extends Signature<In, Out> {
+  /** Set if the stream returns many keys, and ends by itself. It then takes the slot of a list. */
+  readonly isList?: boolean
   /** The stream ends when the promise settles. */
   stream(call: Call, requests: AsyncIterable<In>, send: Send<Out>, write: Write): Promise<void>
 }

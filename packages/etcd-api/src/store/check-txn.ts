@@ -1,7 +1,7 @@
 // The checks that etcd makes on a transaction before it runs. They cover both branches, so a request is
 // valid or invalid regardless of the data. Also what a transaction's form says about its cost.
 import { MAX_ETCD_TXN_PARTS, MAX_VALUE_BYTES } from '@coppice/protocol'
-import { comparatorOf, compareKeys, someStep } from '@coppice/vkv/etcd'
+import { comparatorOf, compareKeys, isFiltered, someStep } from '@coppice/vkv/etcd'
 import type { KeyRange, PutRequest, RangeRequest, RequestOp, TxnRequest } from '@coppice/vkv/etcd'
 import { invalidArgument, keyNotFound, requestTooLarge } from '../errors.js'
 import { asBuffer } from '../schema/fields.js'
@@ -33,8 +33,7 @@ const MAX_CHEAP_LIMIT = 100
 
 function isScan(range: RangeRequest): boolean {
   if (range.rangeEnd.length === 0 || range.countOnly) return false
-  const isFiltered = range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision
-  return range.limit <= 0 || range.limit > MAX_CHEAP_LIMIT || isFiltered !== 0 || comparatorOf(range) !== undefined
+  return range.limit <= 0 || range.limit > MAX_CHEAP_LIMIT || isFiltered(range) || comparatorOf(range) !== undefined
 }
 
 export function readsPast(txn: TxnRequest): boolean {

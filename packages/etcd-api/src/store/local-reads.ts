@@ -1,13 +1,15 @@
 // Passes a query straight to this process's replica, without a clerk and its link. The replica applies the same rules
-// as for any client: its lease, the caller's token and the commit index. Only an immediate answer is used.
+// as for any client: its lease, the caller's token and the commit index. Whatever it refuses is left to the clerk.
 import type { DirectCalls } from '@coppice/clerk/core'
-import type { Ops, ReadRepliesMessage } from '@coppice/protocol'
+import { copyRange, writeU32, type Ops } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { monotonicMs } from '@coppice/runtime'
+import { clearTimeout, monotonicMs, setTimeout } from '@coppice/runtime'
 import type { CallerCredentials, Visit } from '@coppice/runtime/server'
 
 /** A query without an immediate answer is executed twice, so the next ones are left to the clerk for this many ms. */
 const PAUSE_MS = 20
+/** If an answer takes longer, in ms, the clerk may find a faster replica. It then gets all queries for a while. */
+const SLOW = { answerMs: 1_000, pauseMs: 10_000 }
 /** An answer follows its position in the request and its length. */
 const ANSWER_HEAD_BYTES = 8
 
@@ -15,9 +17,10 @@ export class LocalReads {
   readonly #visit: Visit<'replica'>
   readonly #observed: NonNullable<DirectCalls['observed']>
   #readId = 0
-  /** Takes the reply to the query that is being asked. */
-  #onReply: ((reply: ReadRepliesMessage) => void) | undefined
+  /** The queries that are being asked, by their IDs. A refusal has no answer. */
+  readonly #asking = new Map<number, (answer?: Ops) => void>()
   #pausedUntil = 0
+  #slowUntil = 0
 
   /** `observed` belongs to the caller's clerk, so that a read never goes back behind one of that clerk's results. */
   constructor(
@@ -27,29 +30,62 @@ export class LocalReads {
   ) {
     this.#observed = observed
     this.#visit = access.visit(who, (m) => {
-      if (m.kind === 'readReplies' && m.firstReadId === this.#readId) this.#onReply?.(m)
+      if (m.kind === 'refused') this.#asking.get(m.firstId)?.()
+      if (m.kind !== 'readReplies' || !this.#asking.has(m.firstReadId)) return
+      const { buffer, start, end } = m.replies
+      observed.saw(m.epoch, m.minIndex)
+      this.#asking.get(m.firstReadId)!({ buffer, start: start + ANSWER_HEAD_BYTES, end })
     })
   }
 
-  /** Returns the answer to the one query in `ops`, or undefined if the clerk must ask. The replica may keep `ops`. */
+  /** Returns the immediate answer to the one query in `ops`, or undefined if the clerk must ask. The replica may keep `ops`. */
   read(ops: Ops): Ops | undefined {
     if (this.#pausedUntil > 0 && monotonicMs() < this.#pausedUntil) return undefined
-    const { minEpoch, minIndex } = this.#observed
     let answer: Ops | undefined
-    this.#onReply = (reply) => {
-      const { buffer, start, end } = reply.replies
-      this.#observed.saw(reply.epoch, reply.minIndex)
-      answer = { buffer, start: start + ANSWER_HEAD_BYTES, end }
-    }
-    this.#readId++
-    this.#visit.send({ kind: 'reads', firstReadId: this.#readId, minEpoch, minIndex, stale: false, count: 1, ops })
-    this.#onReply = undefined
+    const id = this.#send(ops, (immediate) => (answer = immediate))
+    this.#asking.delete(id)
     this.#pausedUntil = answer === undefined ? monotonicMs() + PAUSE_MS : 0
     return answer
   }
 
+  /** Like `read`, but waits for the disk and for commits. The caller owns the answer. */
+  async readWaiting(query: Uint8Array): Promise<Uint8Array | undefined> {
+    if (monotonicMs() < this.#slowUntil) return undefined
+    let settle!: (answer?: Ops) => void
+    const answered = new Promise<Ops | undefined>((resolve) => (settle = resolve))
+    const timer = setTimeout(() => {
+      this.#slowUntil = monotonicMs() + SLOW.pauseMs
+      settle()
+    }, SLOW.answerMs)
+    const id = this.#send(asOps(query, query.length), settle)
+    const answer = await answered
+    clearTimeout(timer)
+    this.#asking.delete(id)
+    return answer?.buffer.subarray(answer.start, answer.end)
+  }
+
   close(): void {
     this.#pausedUntil = Infinity
+    this.#slowUntil = Infinity
+    for (const settle of this.#asking.values()) settle()
     this.#visit.close()
   }
+
+  /** Returns the ID of the read. */
+  #send(ops: Ops, settle: (answer?: Ops) => void): number {
+    const { minEpoch, minIndex } = this.#observed
+    this.#readId++
+    const id = this.#readId
+    this.#asking.set(id, settle)
+    this.#visit.send({ kind: 'reads', firstReadId: id, minEpoch, minIndex, stale: false, count: 1, ops })
+    return id
+  }
+}
+
+/** Copies a query of this length. */
+export function asOps(query: Uint8Array, length: number): Ops {
+  const buffer = new Uint8Array(4 + length)
+  writeU32(buffer, 0, length)
+  copyRange(query, 0, length, buffer, 4)
+  return { buffer, start: 0, end: buffer.length }
 }

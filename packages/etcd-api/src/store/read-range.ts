@@ -1,15 +1,13 @@
-// Reads a range that does not fit into one reply of the state machine, page by page at one revision. A first pass
-// measures the result. A second one produces it while the client reads, so memory does not grow with the range.
-import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
+// Reads a range that is too large for one query. A response begins with its size, so a first pass adds up the sizes, which
+// reads no values. A second one produces the keys while the client reads, so memory does not grow with the range.
+import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
-import { comparatorOf, plainRange, QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, SortTarget } from '@coppice/vkv/etcd'
-import type { EtcdReply, EtcdRequest, KeyValue, RangeRequest } from '@coppice/vkv/etcd'
-import protobuf from 'protobufjs/minimal.js'
+import { comparatorOf, isFiltered, ListForm, plainRange, protobufBytes } from '@coppice/vkv/etcd'
+import { QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
 import { KeyValue as KeyValueMessage } from '../schema/kv.js'
 import { PagedList } from '../schema/paged-list.js'
-import { sortPages } from './sort-pages.js'
-
-type Read = (request: EtcdRequest) => Promise<EtcdReply>
+import { encodeKeyValues, keysIn, protobufOf, readPages, type Read } from './pages.js'
+import { readSorted } from './read-sorted.js'
 
 /** The number of sorted keys that are encoded in one turn of the event loop. */
 const KEYS_PER_PAGE = 4_096
@@ -23,71 +21,82 @@ export interface RangeResult {
 
 /** Each function throws if the response has become too large. */
 export interface ResponseBudget {
-  readonly produce: (bytes: number) => void
+  /** Returns the size of the response so far. */
+  readonly produce: (bytes: number) => number
   /** Counts bytes that stay in memory until the response has been sent. They are given back with a negative number. */
   readonly hold: (bytes: number) => void
 }
 
 /** `range.revision` must be set. */
 export async function readRange(read: Read, range: RangeRequest, budget: ResponseBudget): Promise<RangeResult> {
-  const counting = {
-    ...plainRange(range.key, range.rangeEnd),
-    revision: range.revision,
+  const count = await countKeys(read, range)
+  if (range.countOnly) return { kvs: [], more: false, count }
+  if (comparatorOf(range) !== undefined) {
+    const { kvs, more } = await readSorted(read, range, count, budget.hold)
+    if (range.keysOnly) for (const kv of kvs) kv.value = NO_VALUE
+    const bytes = sizeOf(kvs)
+    budget.produce(bytes)
+    return { kvs: listOf(bytes, () => encodeInPages(kvs)), more, count }
+  }
+  const { keys, bytes, next } = await measure(read, range, budget)
+  const more = next !== undefined && (isFiltered(range) ? await hasKeys(read, { ...range, key: next }) : keys < count)
+  async function* pages(): AsyncGenerator<Uint8Array> {
+    for await (const page of readPages(read, range, ListForm.PROTOBUF, keys)) yield protobufOf(page)
+  }
+  if (budget.produce(0) > MAX_ETCD_READ_BYTES) return { kvs: listOf(bytes, pages), more, count }
+  // A response that one reply could hold is read now, so it does not depend on how long the history lasts.
+  const held: Uint8Array[] = []
+  for await (const page of pages()) held.push(page)
+  return { kvs: listOf(bytes, () => held), more, count }
+}
+
+async function countKeys(read: Read, { key, rangeEnd, revision }: RangeRequest): Promise<number> {
+  const range = {
+    ...plainRange(key, rangeEnd),
+    revision,
     countOnly: true,
     keysOnly: true,
     limit: 1,
+    form: ListForm.PLAIN,
   }
-  const { count } = readStepResult((await read({ kind: QUERY_ETCD_PAGE, range: counting })).body, RESULT_RANGE)
-  if (range.countOnly) return { kvs: [], more: false, count }
-  const limit = range.limit > 0 ? range.limit : Infinity
-  // One key beyond the limit shows whether there are more.
-  const sorted = comparatorOf(range) === undefined ? undefined : await readSorted(read, range, limit + 1, budget)
-  const pagesUpTo = (keys: number): AsyncIterable<readonly KeyValue[]> =>
-    sorted === undefined ? readPages(read, range, keys) : inPages(sorted, keys, range.keysOnly)
-  let keys = 0
-  let bytes = 0
-  for await (const page of pagesUpTo(limit + 1)) {
-    const size = encodedSize(page.slice(0, limit - keys))
-    budget.produce(size)
-    bytes += size
-    keys += page.length
-  }
-  return { kvs: keys === 0 ? [] : new PagedList(bytes, () => pagesUpTo(limit)), more: keys > limit, count }
+  const { body } = await read({ kind: QUERY_ETCD_PAGE, range })
+  return readStepResult(body, RESULT_RANGE).count
 }
 
-/** Yields up to `maxKeys` keys of a range in key order, one reply at a time. `range.revision` must be set. */
-export async function* readPages(read: Read, range: RangeRequest, maxKeys = Infinity): AsyncGenerator<KeyValue[]> {
-  for (let { key } = range, left = maxKeys; ;) {
-    const page = { ...range, key, limit: left > Number.MAX_SAFE_INTEGER ? 0 : left }
-    const { body } = await read({ kind: QUERY_ETCD_PAGE, range: page })
-    const { kvs, more } = readStepResult(body, RESULT_RANGE)
-    left -= kvs.length
-    const isLast = !more || left === 0 || range.rangeEnd.length === 0
-    if (!isLast) key = body.at < body.end ? body.bytes() : Buffer.concat([kvs.at(-1)!.key, Uint8Array.of(0)])
-    yield kvs
-    if (isLast) return
+/** Returns the size of the result, and where the range continues after it. */
+async function measure(read: Read, range: RangeRequest, budget: ResponseBudget) {
+  const total = { keys: 0, bytes: 0, next: undefined as Uint8Array | undefined }
+  for await (const page of readPages(read, range, ListForm.SIZE, range.limit > 0 ? range.limit : Infinity)) {
+    const bytes = page.protobuf?.length ?? sizeOf(page.kvs)
+    budget.produce(bytes)
+    total.keys += keysIn(page)
+    total.bytes += bytes
+    total.next = page.next
   }
+  return total
 }
 
-/** Any key may sort first, so all are read. */
-function readSorted(read: Read, range: RangeRequest, maxKeys: number, budget: ResponseBudget): Promise<KeyValue[]> {
-  const keysOnly = range.keysOnly && range.sortTarget !== SortTarget.VALUE
-  return sortPages(readPages(read, { ...range, keysOnly }), comparatorOf(range)!, maxKeys, budget.hold)
+async function hasKeys(read: Read, range: RangeRequest): Promise<boolean> {
+  for await (const page of readPages(read, { ...range, keysOnly: true }, ListForm.SIZE, 1))
+    if (keysIn(page) > 0) return true
+  return false
 }
 
-async function* inPages(kvs: readonly KeyValue[], maxKeys: number, keysOnly: boolean): AsyncGenerator<KeyValue[]> {
-  const end = Math.min(kvs.length, maxKeys)
-  for (let first = 0, next = 0, bytes = 0; next < end;) {
-    bytes += kvs[next++]!.value.length
-    if (bytes < MAX_ETCD_READ_BYTES && next - first < KEYS_PER_PAGE && next < end) continue
-    yield kvs.slice(first, next).map((kv) => (keysOnly ? { ...kv, value: NO_VALUE } : kv))
-    ;[first, bytes] = [next, 0]
-    await nextTurn()
+export function listOf(bytes: number, pages: PagedList<KeyValue>['encodedPages']): RangeResult['kvs'] {
+  return bytes === 0 ? [] : new PagedList(bytes, pages, (r) => KeyValueMessage.read(r, 0)!)
+}
+
+async function* encodeInPages(kvs: readonly KeyValue[]): AsyncGenerator<Uint8Array> {
+  for (let first = 0; first < kvs.length;) {
+    const end = Math.min(kvs.length, first + KEYS_PER_PAGE)
+    let next = first
+    for (let bytes = 0; next < end && bytes < MAX_PAGE_BYTES; next++) bytes += kvs[next]!.value.length
+    yield encodeKeyValues(kvs.slice(first, next))
+    first = next
+    if (first < kvs.length) await nextTurn()
   }
 }
 
-function encodedSize(kvs: readonly KeyValue[]): number {
-  const w = protobuf.Writer.create()
-  for (const kv of kvs) KeyValueMessage.write(w, kv)
-  return w.len + kvs.length
+function sizeOf(kvs: readonly KeyValue[]): number {
+  return kvs.reduce((sum, kv) => sum + protobufBytes(kv, kv.key.length, kv.value.length), 0)
 }

@@ -1,7 +1,15 @@
 // Runs a transaction as one operation, or as one query if the transaction contains no writes. If a result is very
 // large, the state machine returns only the revision at which to read it, and the gateway reads it page by page. This
 // file bounds what one transaction may make the replica scan and produce.
-import { mayWrite, OP_ETCD_TXN, plainRange, QUERY_ETCD_TXN, readTxnResult, RESULT_TXN } from '@coppice/vkv/etcd'
+import {
+  ListForm,
+  mayWrite,
+  OP_ETCD_TXN,
+  plainRange,
+  QUERY_ETCD_TXN,
+  readTxnResult,
+  RESULT_TXN,
+} from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyRange, RequestOp, Revision } from '@coppice/vkv/etcd'
 import type { StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError } from '../errors.js'
@@ -47,7 +55,7 @@ export async function runTxn(store: Store, txn: TxnRequest, caller?: Caller): Pr
         undefined,
         caller,
       )
-    : await store.read({ kind: QUERY_ETCD_TXN, txn }, undefined, caller)
+    : await store.read({ kind: QUERY_ETCD_TXN, txn, form: ListForm.PLAIN }, undefined, caller)
   return completeTxn(store, txn, reply, caller)
 }
 
@@ -76,7 +84,7 @@ export async function completeTxn(
   const deferred = [...deferredSteps(txn, result)]
   const largeResults = new Map<StepResult, RangeResult>()
   const budget = budgetOf(txn, deferred.length > 1 ? MAX_TXN_BYTES : MAX_RANGE_BYTES)
-  const read = (request: EtcdRequest): Promise<EtcdReply> => store.read(request, undefined, caller)
+  const read = (request: EtcdRequest): Promise<EtcdReply> => store.readList(request, caller)
   try {
     for (const [{ requestRange, requestDeleteRange: deletion }, step] of deferred) {
       const range = requestRange ?? plainRange(deletion!.key, deletion!.rangeEnd)
@@ -85,6 +93,7 @@ export async function completeTxn(
   } catch (error) {
     budget.release()
     if (!(error instanceof CompactedRevision) || mayWrite(txn) || attempt === MAX_READ_ATTEMPTS) throw error
+    // Without a form, the query leaves to the gateway only what its reply cannot hold.
     return completeTxn(store, txn, await read({ kind: QUERY_ETCD_TXN, txn }), caller, attempt + 1)
   }
   if (caller === undefined) budget.release()
@@ -121,7 +130,9 @@ function budgetOf(txn: TxnRequest, maxBytes: number): ResponseBudget & { readonl
   }
   return {
     produce: (bytes) => {
-      if ((produced += bytes) > maxBytes) refuse('the response would have', maxBytes)
+      produced += bytes
+      if (produced > maxBytes) refuse('the response would have', maxBytes)
+      return produced
     },
     hold: (bytes) => {
       held += bytes

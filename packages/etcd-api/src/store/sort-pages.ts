@@ -11,7 +11,7 @@ const COMPARISONS_PER_TURN = 16_384
 
 /** Returns the first `maxKeys` keys. `hold` gets each change of the memory in use, and may throw to end the sort. */
 export async function sortPages(
-  pages: AsyncIterable<KeyValue[]>,
+  pages: AsyncIterable<{ readonly kvs: KeyValue[] }>,
   comparator: Comparator,
   maxKeys: number,
   hold: (bytes: number) => void,
@@ -24,7 +24,9 @@ export async function sortPages(
     hold(-sizeOf(merged.splice(maxKeys)))
     runs.push(merged)
   }
-  for await (const page of pages) {
+  for await (const { kvs } of pages) {
+    const last = runs[0]?.[maxKeys - 1]
+    const page = last === undefined ? kvs : kvs.filter((kv) => comparator(kv, last) < 0)
     for (let at = 0; at < page.length; at += KEYS_PER_RUN) {
       const kept = page
         .slice(at, at + KEYS_PER_RUN)

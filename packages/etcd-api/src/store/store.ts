@@ -164,6 +164,14 @@ export class Store {
     }
   }
 
+  /** Like `read`, for a reply that may be large. This process's replica hands it over without a copy. */
+  async readList(request: EtcdRequest, caller?: Cancelable): Promise<EtcdReply> {
+    if (caller?.isCanceled === true) throw CANCELED
+    const answer = await this.local?.readWaiting(encodeEtcdRequest(request))
+    if (answer === undefined || answer[0] === EtcdStatus.INDEXING) return this.read(request, undefined, caller)
+    return checked(decodeEtcdReply(answer))
+  }
+
   /** An operation that is applied exactly once. Throws unless the status is OK or `tolerated`. */
   async write(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<EtcdReply> {
     if (!this.enabled) throw new NotEnabled()

@@ -1,11 +1,13 @@
-// The direct path of the most frequent etcd read: the current value of one key. It needs no view and no job, and its
+// The direct path of the most frequent etcd read: one key that is unchanged since the revision that is read. It needs no view and no job, and its
 // result is always that of the general path.
 import type { Writer } from '@coppice/protocol'
 import type { KeyStore } from '../store/key-store.js'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import type { RangeRequest } from '../wire/etcd/model.js'
+import { isFiltered, type RangeRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_RANGE, writeKeyValues } from '../wire/etcd/replies.js'
 import { QUERY_ETCD_TXN, type EtcdRequest } from '../wire/etcd/requests.js'
+import { oldestRevision } from './read.js'
+import { checkRevision } from './txn.js'
 import { currentKey } from './views.js'
 
 /** The general path decides whether a larger value fits into a reply. */
@@ -17,6 +19,7 @@ export function getDirectly(request: EtcdRequest, store: KeyStore, out: Writer):
   const { compare, success } = request.txn
   const range = compare.length === 0 && success.length === 1 ? success[0]!.requestRange : undefined
   if (range === undefined || !isPlain(range)) return false
+  if (range.revision !== 0 && !isCurrentAt(range, store)) return false
   const kv = currentKey(store, range.key)
   const bytes = (kv?.stored ?? kv?.value)?.length ?? 0
   if (bytes > MAX_VALUE_BYTES) return false
@@ -35,6 +38,12 @@ export function getDirectly(request: EtcdRequest, store: KeyStore, out: Writer):
 }
 
 function isPlain(range: RangeRequest): boolean {
-  const filter = range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision
-  return range.rangeEnd.length === 0 && range.revision === 0 && !range.countOnly && filter === 0
+  return range.rangeEnd.length === 0 && !range.countOnly && !isFiltered(range)
+}
+
+function isCurrentAt({ key, revision }: RangeRequest, store: KeyStore): boolean {
+  const handle = store.keys.find(key, 0, key.length)
+  const index = revision - store.etcd.offset
+  if (handle === 0 || store.keys.versionOf(handle) > index || index < store.history.oldest) return false
+  return checkRevision(store, revision, oldestRevision(store)) === EtcdStatus.OK
 }

@@ -16,7 +16,7 @@ import {
 import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
 import { accepts, compareInMemory, holdsFor, isOrdering, MAX_QUERY_READS } from './comparisons.js'
 import { currentParts } from './parts.js'
-import { passesFilters } from './select.js'
+import { passesFilters } from './key-list.js'
 
 /** Twice the number of large values that fit into a reply. */
 const MAX_SORTED_KEYS = 100_000

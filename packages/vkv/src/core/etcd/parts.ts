@@ -2,17 +2,47 @@
 import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
 import type { Span } from '../wire/etcd/model.js'
-import { currentView, type SpanView } from './views.js'
+import { currentView, type SpanScan } from './views.js'
 
 const KEYS_PER_PART = 256
+/** Entries and other reads wait for a query, so it visits about as many keys as one slice can. */
+export const MAX_QUERY_KEYS = 8_192
+
+/** The keys of a span from `start` up to the start of the next part. */
+export interface Part extends SpanScan {
+  readonly start: Uint8Array
+}
+
+/** The parts that one query may visit. */
+export class FirstParts implements Iterable<Part> {
+  /** The start of the first part that was left out. */
+  cutAt: Uint8Array | undefined
+  readonly #all: Iterable<Part>
+
+  constructor(all: Iterable<Part>) {
+    this.#all = all
+  }
+
+  *[Symbol.iterator](): Generator<Part> {
+    let keys = 0
+    for (const part of this.#all) {
+      keys += KEYS_PER_PART
+      if (keys > MAX_QUERY_KEYS) {
+        this.cutAt = part.start
+        return
+      }
+      yield part
+    }
+  }
+}
 
 /** Yields a view of each part of the span, in order. By default it shows the current keys. */
 export function* currentParts(
   store: KeyStore,
   span: Span,
-  viewOf = (part: Span): SpanView => currentView(store, part),
-): Generator<SpanView> {
-  for (const part of partsOf(span, store.keys)) yield viewOf(part)
+  viewOf = (part: Span): SpanScan => currentView(store, part),
+): Generator<Part> {
+  for (const part of partsOf(span, store.keys)) yield { start: part.start, scan: viewOf(part).scan }
 }
 
 /** Yields consecutive spans that together cover `span`, each with at most KEYS_PER_PART keys of the table. */

@@ -11,8 +11,17 @@ import type { Table } from '../table/table.js'
 import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
 import { isReserved } from '../wire/etcd/reserved-keys.js'
 import { KEY_MISSING } from '../wire/past-replies.js'
-import { currentParts, partsOf } from './parts.js'
-import { countKeys, currentView, keyValueOf, scanOverlaid, scanTable, type Override, type SpanScan } from './views.js'
+import { currentParts, partsOf, type Part } from './parts.js'
+import {
+  asKeyValues,
+  countKeys,
+  currentView,
+  keyValueOf,
+  scanOverlaid,
+  scanTable,
+  type Override,
+  type SpanScan,
+} from './views.js'
 
 /** A search that began this many keys before a page is not worth reusing, because they would have to be counted. */
 const MAX_KEYS_BEFORE_PAGE = 16_384
@@ -22,7 +31,7 @@ const KEYS_BETWEEN_COUNTS = 1_024
 /** The keys of a span at an earlier revision. It is valid until the next change or search. */
 export interface PastView {
   /** Consecutive parts of the span, each of which is quick to visit. They can be iterated once. */
-  readonly parts: Iterable<SpanScan>
+  readonly parts: Iterable<Part>
   /** The key at which the parts end, if the search could not hold the whole span in memory. */
   readonly cutAt: Uint8Array | undefined
   /** Counts the keys of the whole span. */
@@ -49,7 +58,7 @@ export function pastView(
     const found = isReserved(start, 0, start.length) ? null : searches.stateAt(start, index, state)
     if (found === undefined) return undefined
     const kv = found === null ? undefined : keyValueAt(store, found, start, index)
-    const parts: SpanScan[] = kv === undefined ? [] : [{ scan: (visit) => void visit(kv) }]
+    const parts: Part[] = kv === undefined ? [] : [{ start, scan: (visit) => void visit(kv) }]
     return { parts, cutAt: undefined, count: () => parts.length }
   }
   const suits = (kept: RangeSearch): boolean =>
@@ -84,27 +93,29 @@ function keyValueAt(store: KeyStore, found: KeyState, key: Uint8Array, index: In
   return isCurrent ? keyValueOf(store, handle, key) : pastKeyValue(found, key)
 }
 
-function* pastParts(store: KeyStore, search: RangeSearch, span: Span): Generator<SpanScan> {
+function* pastParts(store: KeyStore, search: RangeSearch, span: Span): Generator<Part> {
   for (const part of partsOf(span, store.keys))
-    for (const smaller of partsOf(part, search.keys)) yield { scan: scanOf(store, search, smaller) }
+    for (const smaller of partsOf(part, search.keys))
+      yield { start: smaller.start, scan: scanOf(store, search, smaller) }
 }
 
 function scanOf(store: KeyStore, search: RangeSearch, span: Span): SpanScan['scan'] {
   const { keys } = store
   const unchanged: SpanScan = {
-    scan: (visit) =>
+    scan: (visit, visitRecord = asKeyValues(store, visit)) =>
       scanTable(
         keys,
         span,
-        (handle, key) => keys.versionOf(handle) > search.at || visit(keyValueOf(store, handle, key)),
+        (handle, b, start, end) => keys.versionOf(handle) > search.at || visitRecord(handle, b, start, end),
       ),
   }
-  return (visit) => {
+  return (visit, visitRecord) => {
     const overrides: Override[] = []
-    scanTable(search.keys, span, (handle, key) => {
+    scanTable(search.keys, span, (handle, b, start, end) => {
+      const key = b.subarray(start, end)
       return overrides.push({ key, read: () => pastKeyValue(search.read(handle, state), key) }) > 0
     })
-    scanOverlaid(unchanged, overrides, visit)
+    scanOverlaid(unchanged, overrides, visit, visitRecord)
   }
 }
 

@@ -1,18 +1,12 @@
 // Answers the etcd queries. The queries work in every version of the state machine. Until a group enables its etcd
 // state, they read the etcd metadata from the ordinary keys and sessions in which earlier releases stored it.
-import {
-  MAX_ETCD_READ_BYTES,
-  MAX_ETCD_WRITE_REPLY_BYTES,
-  type Index,
-  type Millis,
-  type Writer,
-} from '@coppice/protocol'
+import { MAX_ETCD_WRITE_REPLY_BYTES, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { Job, QueryCaller } from '@coppice/replica'
 import { legacyLeases } from '../store/compat/etcd-legacy.js'
 import type { KeyStore } from '../store/key-store.js'
 import { BOUND_KEY } from '../store/lifetimes/session-table.js'
 import { writeInt64 } from '../wire/etcd/int64.js'
-import { spanOf, type RangeRequest, type Revision } from '../wire/etcd/model.js'
+import type { Revision } from '../wire/etcd/model.js'
 import { EtcdStatus } from '../wire/etcd/replies.js'
 import {
   QUERY_ETCD_EVENTS,
@@ -27,14 +21,8 @@ import { QUEUED_PAUSE_MS } from '../wire/past-replies.js'
 import { writeReply } from './apply.js'
 import { writeEvents } from './events.js'
 import { mayInspect } from './lease-access.js'
-import { currentParts } from './parts.js'
-import { pastView } from './past-view.js'
-import { select } from './select.js'
+import { writePage } from './page.js'
 import { TxnEvaluation } from './txn.js'
-import { currentView } from './views.js'
-
-/** The gateway decodes a page in one step, which takes a few milliseconds for this many keys. */
-const MAX_PAGE_KEYS = 4_096
 
 /** Returns the newest entry that the answer depends on. `lastIndex` is the newest applied entry. */
 export function* readEtcd(
@@ -63,7 +51,7 @@ function* writeBody(
     case QUERY_ETCD_TXN:
       return yield* new TxnEvaluation(store, undefined, oldestRevision(store), out, now).run(request.txn)
     case QUERY_ETCD_PAGE:
-      return yield* writePage(request.range, store, now, out)
+      return yield* writePage(request.range, store, oldestRevision(store), now, out)
     case QUERY_ETCD_EVENTS:
       return writeEventsPage(request.events, store, now, out)
     case QUERY_ETCD_LEASE:
@@ -80,7 +68,7 @@ function* writeBody(
 }
 
 /** The oldest revision that this replica's history can reconstruct. The current one needs no history. */
-function oldestRevision(store: KeyStore): Revision {
+export function oldestRevision(store: KeyStore): Revision {
   const { history, etcd } = store
   return Math.max(Math.min(history.oldest, etcd.lastChange) + etcd.offset, restoredRevision(store))
 }
@@ -104,35 +92,6 @@ function watchFloor(store: KeyStore): Revision {
 /** The first revision whose events this replica's history has. */
 function historyFloor({ history, etcd }: KeyStore): Revision {
   return history.isComplete ? 0 : Math.min(history.oldest, etcd.lastChange) + etcd.offset + 1
-}
-
-/**
- * Writes one page of a range. A page continues a read that was accepted earlier, so it is served even if a client has
- * compacted its revision in the meantime.
- */
-function* writePage(range: RangeRequest, store: KeyStore, now: Millis, out: Writer): Job<number> {
-  const { etcd } = store
-  const revision = range.revision || etcd.revision
-  if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
-  if (revision < oldestRevision(store)) return EtcdStatus.COMPACTED
-  const isPast = revision < etcd.revision
-  const span = spanOf(range)
-  const past = isPast
-    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
-    : undefined
-  if (isPast && past === undefined) return EtcdStatus.INDEXING
-  const page = { ...range, sortOrder: 0, sortTarget: 0, limit: Math.min(range.limit || Infinity, MAX_PAGE_KEYS) }
-  out.u53(revision)
-  const { more, overflows } = yield* select(past?.parts ?? currentParts(store, span), page, MAX_ETCD_READ_BYTES, out)
-  const cutAt = more || overflows ? undefined : past?.cutAt
-  const isLast = !more && !overflows && cutAt === undefined
-  if (isLast && !range.countOnly) past?.end?.()
-  out.u8(isLast ? 0 : 1)
-  if (!range.countOnly) out.u53(0)
-  else out.u53((past ?? currentView(store, span)).count())
-  // The filters may have left this page empty, so its last key would not say where the next one begins.
-  if (cutAt !== undefined) out.bytes(cutAt)
-  return EtcdStatus.OK
 }
 
 /**

@@ -3,20 +3,20 @@
 import { MAX_ETCD_READ_BYTES, MAX_ETCD_WRITE_REPLY_BYTES, writeU53, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { plainRange, SortTarget, spanOf } from '../wire/etcd/model.js'
+import { comparatorOf, isFiltered, plainRange, SortTarget, spanOf } from '../wire/etcd/model.js'
 import type { DeleteRangeRequest, PutRequest, RangeRequest, Revision, Span, TxnRequest } from '../wire/etcd/model.js'
 import { EtcdStatus, RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN } from '../wire/etcd/replies.js'
 import { writeDeferred, writeKeyValues } from '../wire/etcd/replies.js'
 import { Comparisons } from './comparisons.js'
 import type { Draft } from './draft.js'
-import { currentParts } from './parts.js'
+import { currentParts, MAX_QUERY_KEYS } from './parts.js'
 import { pastView } from './past-view.js'
 import { select } from './select.js'
 import { isSortedByGateway } from './sort-by-value.js'
 import { currentKey, currentView } from './views.js'
 
 /** Returns the status of a read at `revision`, given the oldest revision that can be read. */
-function checkRevision({ etcd }: KeyStore, revision: Revision, floor: Revision): number {
+export function checkRevision({ etcd }: KeyStore, revision: Revision, floor: Revision): number {
   if (revision === 0) return EtcdStatus.OK
   if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
   return revision < Math.max(floor, etcd.compacted) ? EtcdStatus.COMPACTED : EtcdStatus.OK
@@ -32,6 +32,8 @@ export class TxnEvaluation {
   /** The length of `out` up to which key-values are written into the reply. */
   #maxLength: number
   #overflows = 0
+  /** The keys that the further ranges of a query may visit. */
+  #keysLeft = MAX_QUERY_KEYS
   readonly #comparisons: Comparisons
 
   /**
@@ -78,9 +80,11 @@ export class TxnEvaluation {
     return EtcdStatus.OK
   }
 
-  *#range(range: RangeRequest): Job<number> {
+  *#range(request: RangeRequest): Job<number> {
     const store = this.#store
     const draft = this.#draft
+    // The reply to an entry is the same on every release.
+    const range = draft === undefined || request.form === undefined ? request : { ...request, form: undefined }
     const out = this.#out
     const { etcd } = store
     const status = checkRevision(store, range.revision, this.#floor)
@@ -92,6 +96,7 @@ export class TxnEvaluation {
     // In a transaction that writes, leave a read of an earlier revision to the gateway. The result of a log entry must
     // not depend on the history, which differs between replicas.
     if (isPast && draft !== undefined) return this.#deferRange(range.revision)
+    if (!this.#mayVisit(range, span)) return this.#deferRange(range.revision || etcd.revision)
     if (range.sortTarget === SortTarget.VALUE && draft === undefined && (yield* isSortedByGateway(store, range)))
       return this.#deferRange(range.revision || etcd.revision)
     const index = range.revision - etcd.offset
@@ -104,7 +109,7 @@ export class TxnEvaluation {
     const viewOf = (part: Span) => (seesDraft ? draft.view(part) : currentView(store, part))
     const parts = past?.parts ?? currentParts(store, span, viewOf)
     const start = out.length
-    const selection = range.countOnly ? undefined : yield* select(parts, range, this.#maxLength - start, out)
+    const selection = range.countOnly ? undefined : yield* select(store, parts, range, this.#maxLength - start, out)
     if (selection === undefined) writeKeyValues(out, [])
     else if (selection.overflows) {
       store.keys.rewind(out, start)
@@ -116,6 +121,18 @@ export class TxnEvaluation {
     out.u8(selection?.more === true ? 1 : 0)
     out.u53((past ?? viewOf(span)).count())
     return EtcdStatus.OK
+  }
+
+  /** Returns false if a range is too long for this query. The gateway then reads it in pages, which need the history. */
+  #mayVisit(range: RangeRequest, span: Span): boolean {
+    if (range.form === undefined || span.single || range.countOnly || this.#store.history.keptBytes === 0) return true
+    // The gateway would have to hold values that it does not return.
+    if (range.sortTarget === SortTarget.VALUE && range.keysOnly) return true
+    const endsAtLimit = range.limit > 0 && !isFiltered(range) && comparatorOf(range) === undefined
+    const keys = Math.min(endsAtLimit ? range.limit : Infinity, currentView(this.#store, span).count())
+    if (keys > this.#keysLeft) return false
+    this.#keysLeft -= keys
+    return true
   }
 
   #deferRange(revision: Revision): number {
@@ -151,7 +168,7 @@ export class TxnEvaluation {
     const revisionAt = out.grow(8)
     if (request.prevKv) {
       const parts = currentParts(this.#store, span, (part) => draft.view(part))
-      const { overflows } = yield* select(parts, plainRange(request.key, request.rangeEnd), maxBytes, out)
+      const { overflows } = yield* select(this.#store, parts, plainRange(request.key, request.rangeEnd), maxBytes, out)
       if (overflows) {
         if (draft.mayHaveChanged(span)) return EtcdStatus.REPLY_TOO_LARGE
         this.#store.keys.rewind(out, revisionAt + 8)

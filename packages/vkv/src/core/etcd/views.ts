@@ -2,8 +2,9 @@
 // last two views are built by overlaying the current keys with a sorted list of differences.
 import type { KeyStore } from '../store/key-store.js'
 import { StoredKeyValue, StoredValue } from '../store/stored-value.js'
+import { compareBytes } from '../table/compare-bytes.js'
 import type { Table } from '../table/table.js'
-import { compareKeys, type KeyValue, type Span } from '../wire/etcd/model.js'
+import { compareKeys, type KeyMeta, type KeyValue, type Span } from '../wire/etcd/model.js'
 import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-keys.js'
 
 /**
@@ -12,10 +13,13 @@ import { isReserved, RESERVED_END, RESERVED_START } from '../wire/etcd/reserved-
  */
 export type VisitKey = (kv: KeyValue) => boolean
 
+/** Like `VisitKey`, for a record of a table, whose key is b[start, end). */
+export type VisitRecord = (handle: number, b: Uint8Array, start: number, end: number) => boolean
+
 /** The keys of one span. */
 export interface SpanView {
-  /** Visits the keys in ascending order. */
-  scan(visit: VisitKey): void
+  /** Visits the keys in ascending order. A current key may go to `visitRecord` instead, which saves its objects. */
+  scan(visit: VisitKey, visitRecord?: VisitRecord): void
   count(): number
 }
 
@@ -36,7 +40,7 @@ export function currentKey(store: KeyStore, key: Uint8Array): KeyValue | undefin
 export function currentView(store: KeyStore, span: Span): SpanView {
   const { keys } = store
   return {
-    scan: (visit) => scanTable(keys, span, (handle, key) => visit(keyValueOf(store, handle, key))),
+    scan: (visit, visitRecord = asKeyValues(store, visit)) => scanTable(keys, span, visitRecord),
     count: () => {
       const { start, end, single } = span
       if (single) return isReserved(start, 0, start.length) || keys.find(start, 0, start.length) === 0 ? 0 : 1
@@ -52,38 +56,69 @@ export function currentView(store: KeyStore, span: Span): SpanView {
  * Visits the keys of `base` in order, with `overrides` applied. An override replaces, adds or hides one key.
  * `overrides` must be sorted by key.
  */
-export function scanOverlaid(base: SpanScan, overrides: readonly Override[], visit: VisitKey): void {
+export function scanOverlaid(
+  base: SpanScan,
+  overrides: readonly Override[],
+  visit: VisitKey,
+  visitRecord?: VisitRecord,
+): void {
   let next = 0
   let going = true
-  const visitOverride = (): boolean => {
+  const visitOverride = (): void => {
     const kv = overrides[next++]!.read()
-    return (going = kv === undefined || visit(kv))
+    going = kv === undefined || visit(kv)
   }
-  base.scan((kv) => {
-    while (next < overrides.length) {
-      const order = compareKeys(overrides[next]!.key, kv.key)
+  /** Visits the overrides up to a key of `base`, and returns whether that key is still to be visited. */
+  const advanceTo = (b: Uint8Array, start: number, end: number): boolean => {
+    while (going && next < overrides.length) {
+      const { key } = overrides[next]!
+      const order = compareBytes(key, 0, key.length, b, start, end)
       if (order > 0) break
-      if (!visitOverride()) return false
-      if (order === 0) return true
+      visitOverride()
+      if (order === 0) return false
     }
-    return (going = visit(kv))
-  })
+    return going
+  }
+  const onKey: VisitKey = (kv) => {
+    if (advanceTo(kv.key, 0, kv.key.length)) going = visit(kv)
+    return going
+  }
+  const onRecord: VisitRecord = (handle, b, start, end) => {
+    if (advanceTo(b, start, end)) going = visitRecord!(handle, b, start, end)
+    return going
+  }
+  base.scan(onKey, visitRecord && onRecord)
   while (going && next < overrides.length) visitOverride()
 }
 
 /** Visits the records of a table whose keys lie in the span and are not reserved. */
-export function scanTable(table: Table, span: Span, visit: (handle: number, key: Uint8Array) => boolean): void {
+export function scanTable(table: Table, span: Span, visit: VisitRecord): void {
   const { start, end, single } = span
   if (single) {
     const handle = isReserved(start, 0, start.length) ? 0 : table.find(start, 0, start.length)
-    if (handle !== 0) visit(handle, start)
+    if (handle !== 0) visit(handle, start, 0, start.length)
     return
   }
   table.scan(start, 0, start.length, false, (handle) => {
     if (end.length > 0 && table.compareKey(handle, end) >= 0) return false
-    const key = table.pageOf(handle).subarray(table.keyOffset(handle), table.valueOffset(handle))
-    return isReserved(key, 0, key.length) || visit(handle, key)
+    const page = table.pageOf(handle)
+    const keyStart = table.keyOffset(handle)
+    const keyEnd = table.valueOffset(handle)
+    return isReserved(page, keyStart, keyEnd) || visit(handle, page, keyStart, keyEnd)
   })
+}
+
+export function asKeyValues(store: KeyStore, visit: VisitKey): VisitRecord {
+  return (handle, b, start, end) =>
+    visit(keyValueOf(store, handle, end - start === b.length ? b : b.subarray(start, end)))
+}
+
+const sharedMeta: KeyMeta = { createRevision: 0, modRevision: 0, version: 0, lease: 0n }
+
+/** The result is valid until the next call. */
+export function metaOf({ etcd }: KeyStore, handle: number, b: Uint8Array, start: number, end: number): KeyMeta {
+  etcd.describe(handle, b, start, end, sharedMeta)
+  return sharedMeta
 }
 
 export function keyValueOf({ keys, etcd }: KeyStore, handle: number, key: Uint8Array): KeyValue {

@@ -2,7 +2,7 @@
 // table also tracks the versions of deletes, because a read of a missing key depends on them. Before a record changes,
 // the table notifies any snapshot or hash computation in progress. The table of keys may keep its large values in the
 // value files (PROTOCOL 7 V1), which changes no result of any method.
-import { assert, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
+import { assert, copyOfRange, copyRange, type BytesPort, type Index, type Writer } from '@coppice/protocol'
 import type { NamedValue, ValueRef, ValueStore } from '@coppice/replica'
 import { HashIndex, hashKey } from './hash-index.js'
 import { compareBytes } from './compare-bytes.js'
@@ -76,7 +76,8 @@ export class Table {
     const stored = this.#slab.referenceOf(handle)
     if (stored === undefined) return undefined
     const { address, length, crc } = stored
-    return { address, length, crc, key: this.keyOf(handle), version: this.versionOf(handle) }
+    const key = copyOfRange(this.pageOf(handle), this.keyOffset(handle), this.valueOffset(handle))
+    return { address, length, crc, key, version: this.versionOf(handle) }
   }
 
   /** Writes the unchanged value of a key to a new place in the value files. Listeners see no change. */

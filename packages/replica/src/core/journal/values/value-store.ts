@@ -4,8 +4,9 @@ import { assert, type BytesPort, type Millis } from '@coppice/protocol'
 import { VALUES } from '../../tuning.js'
 import { joinCrcs } from './checksum.js'
 import { MIN_PACKED_VALUE_BYTES, type Gap, type ValueRef } from './packing.js'
-import type { FullScan, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
+import type { FullScan, NamedValue, SendRequest, ValueDisk, ValueMark, ValueOptions } from './ports.js'
 import { JobValues } from './job-values.js'
+import { DamagedValueError } from './value-errors.js'
 import { ValueLoader } from './value-loader.js'
 import { ValueWriter } from './value-writer.js'
 
@@ -103,6 +104,13 @@ export class ValueStore {
     assert(this.storedBytes >= 0, 'a value is released once')
     this.loader.cache.delete(address)
     if (this.lost.delete(address)) this.onLostReleased(value)
+  }
+
+  /** Fails a query that does not read this value itself, but promises it to a later one. */
+  throwIfLost(value: NamedValue | undefined): void {
+    if (value === undefined || !(this.lost.has(value.address) || this.lostInHistory.has(value.address))) return
+    this.suspect(value)
+    throw new DamagedValueError(value)
   }
 
   /** Describes the files for a snapshot that begins now. `open` are the values of the journal's open block. */

@@ -4,6 +4,7 @@
 //   change:  the topic is the u53 revision; the payload is one field `events` of etcd's WatchResponse
 import { DecodeError, MAX_KEY_BYTES, Reader, Writer, type Index } from '@coppice/protocol'
 import type { KeyRange, KeyValue } from './model.js'
+import { headBytes, LENGTH_DELIMITED, protobufBytes, VARINT, writeHead, writeProtobuf } from './protobuf.js'
 import type { KeyEvent } from './replies.js'
 
 /** The kind of a change that is an event. */
@@ -43,53 +44,14 @@ export function decodeEventFilter(view: Uint8Array): EventFilter | undefined {
   }
 }
 
-const VARINT = 0
-const LENGTH_DELIMITED = 2
-
-/** Appends an event in protobuf. The field numbers are those of etcd's WatchResponse, Event and KeyValue. */
+/** Appends an event in protobuf. The field numbers are those of etcd's WatchResponse and Event. */
 export function writeEvent(out: Writer, { type, kv, prevKv }: KeyEvent): void {
-  const size = sizeOf(kv)
-  const previousSize = prevKv === undefined ? 0 : sizeOf(prevKv)
-  writeHead(
-    out,
-    11,
-    LENGTH_DELIMITED,
-    headBytes(type) + headBytes(size) + size + headBytes(previousSize) + previousSize,
-  )
+  writeHead(out, 11, LENGTH_DELIMITED, headBytes(type) + sizeOf(kv) + (prevKv === undefined ? 0 : sizeOf(prevKv)))
   writeHead(out, 1, VARINT, type)
-  writeKeyValue(out, 2, size, kv)
-  if (prevKv !== undefined) writeKeyValue(out, 3, previousSize, prevKv)
+  writeProtobuf(out, 2, kv)
+  if (prevKv !== undefined) writeProtobuf(out, 3, prevKv)
 }
 
-function writeKeyValue(out: Writer, field: number, size: number, kv: KeyValue): void {
-  writeHead(out, field, LENGTH_DELIMITED, size)
-  writeHead(out, 1, LENGTH_DELIMITED, kv.key.length)
-  out.rawRange(kv.key, 0, kv.key.length)
-  writeHead(out, 2, VARINT, kv.createRevision)
-  writeHead(out, 3, VARINT, kv.modRevision)
-  writeHead(out, 4, VARINT, kv.version)
-  writeHead(out, 5, LENGTH_DELIMITED, kv.value.length)
-  out.rawRange(kv.value, 0, kv.value.length)
-  if (kv.lease === 0n) return
-  out.u8((6 << 3) | VARINT)
-  for (let rest = BigInt.asUintN(64, kv.lease); rest > 0n; rest >>= 7n)
-    out.u8(Number(rest & 0x7fn) | (rest > 0x7fn ? 0x80 : 0))
-}
-
-function sizeOf({ key, value, createRevision, modRevision, version, lease }: KeyValue): number {
-  const leaseBytes = lease === 0n ? 0 : 1 + Math.ceil(BigInt.asUintN(64, lease).toString(2).length / 7)
-  const numbers = headBytes(createRevision) + headBytes(modRevision) + headBytes(version) + leaseBytes
-  return headBytes(key.length) + key.length + headBytes(value.length) + value.length + numbers
-}
-
-/** Writes a field's tag, and its value or length. As in proto3, a field with the value 0 is left out. */
-function writeHead(out: Writer, field: number, wireType: number, value: number): void {
-  if (value > 0) out.u8((field << 3) | wireType)
-  for (let rest = value; rest > 0; rest = Math.floor(rest / 128)) out.u8((rest & 0x7f) | (rest > 0x7f ? 0x80 : 0))
-}
-
-function headBytes(value: number): number {
-  let bytes = value > 0 ? 1 : 0
-  for (let limit = 1; limit <= value; limit *= 128) bytes++
-  return bytes
+function sizeOf(kv: KeyValue): number {
+  return protobufBytes(kv, kv.key.length, kv.value.length)
 }

@@ -38,6 +38,9 @@ export const SortTarget = { KEY: 0, VERSION: 1, CREATE: 2, MOD: 3, VALUE: 4 } as
 export const CompareTarget = { VERSION: 0, CREATE: 1, MOD: 2, VALUE: 3, LEASE: 4 } as const
 export const CompareResult = { EQUAL: 0, GREATER: 1, LESS: 2, NOT_EQUAL: 3 } as const
 
+/** The forms in which a query returns keys (replies.ts). `SIZE` returns only the size that `PROTOBUF` would have. */
+export const ListForm = { PLAIN: 1, PROTOBUF: 2, SIZE: 3 } as const
+
 /** A request for a range of keys. In each numeric field, 0 means that the option is not set. */
 export interface RangeRequest extends KeyRange {
   readonly limit: number
@@ -50,6 +53,11 @@ export interface RangeRequest extends KeyRange {
   readonly maxModRevision: Revision
   readonly minCreateRevision: Revision
   readonly maxCreateRevision: Revision
+  /**
+   * A `ListForm`. With one, a query visits a bounded number of keys, and its sender continues in pages. Operations and
+   * earlier releases ignore it.
+   */
+  readonly form?: number | undefined
 }
 
 export interface PutRequest {
@@ -125,24 +133,39 @@ export function mayWrite(txn: TxnRequest): boolean {
   return someStep(txn, (step) => step.requestPut !== undefined || step.requestDeleteRange !== undefined)
 }
 
+export function isFiltered(range: RangeRequest): boolean {
+  return (range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision) !== 0
+}
+
 /** Returns the comparator for a request's sort order, or undefined if ascending key order is wanted. */
-export function comparatorOf({
-  sortOrder,
-  sortTarget,
-}: RangeRequest): ((a: KeyValue, b: KeyValue) => number) | undefined {
-  const sign = sortOrder === SORT_DESCEND ? -1 : 1
-  switch (sortTarget) {
+export function comparatorOf(range: RangeRequest): ((a: KeyValue, b: KeyValue) => number) | undefined {
+  const sign = range.sortOrder === SORT_DESCEND ? -1 : 1
+  if (range.sortTarget === SortTarget.VALUE) return (a, b) => sign * compareKeys(a.value, b.value)
+  return metaComparatorOf(range) ?? (sign === 1 ? undefined : (a, b) => compareKeys(b.key, a.key))
+}
+
+/** Like `comparatorOf`, but undefined if the order depends on keys or values. */
+export function metaComparatorOf(range: RangeRequest): ((a: KeyMeta, b: KeyMeta) => number) | undefined {
+  const sign = range.sortOrder === SORT_DESCEND ? -1 : 1
+  switch (range.sortTarget) {
     case SortTarget.VERSION:
       return (a, b) => sign * (a.version - b.version)
     case SortTarget.CREATE:
       return (a, b) => sign * (a.createRevision - b.createRevision)
     case SortTarget.MOD:
       return (a, b) => sign * (a.modRevision - b.modRevision)
-    case SortTarget.VALUE:
-      return (a, b) => sign * compareKeys(a.value, b.value)
     default:
-      return sign === 1 ? undefined : (a, b) => compareKeys(b.key, a.key)
+      return undefined
   }
+}
+
+/** This many keys of any length fit into a reply. */
+const MAX_SORTED_PAGE_KEYS = 2_048
+
+/** Whether a page has the keys that sort first among those that it has visited, instead of all keys in their own order. */
+export function isSortedInPages(range: RangeRequest): boolean {
+  const isSmall = range.keysOnly && range.limit > 0 && range.limit <= MAX_SORTED_PAGE_KEYS
+  return isSmall && range.sortTarget !== SortTarget.VALUE && comparatorOf(range) !== undefined
 }
 
 /** A range request for the given keys with every option at its default. */

@@ -3,14 +3,15 @@
 //   reply:    u8 status · u53 current revision · body (only if the status is OK)
 //   txn:      u8 succeeded · u32 n · n × (u8 kind · result)
 //   range:    u53 revision · keys · u8 more · u53 count
-//   page:     range · [u32 n · the key at which the next page begins, unless it is the one after the last key]
+//   page:     range · [u32 n · the key at which the next page begins; by default, the one after the last key]
 //   put:      u53 revision · keys (the previous one, if it was asked for)
 //   delete:   u53 revision · keys (the previous ones, if they were asked for) · u53 deleted
-//   keys:     u8 0 · u32 n · n × key-value  |  u8 1 · u53 revision at which the gateway must read them
+//   keys:     u8 0 · u32 n · n × key-value  |  u8 1 · u53 revision at which the gateway must read them  |
+//             u8 2 · u32 n · u53 m · m bytes: the n keys in protobuf  |  u8 3 · u32 n · u53 m: only their size
 //   events:   u53 floor · u53 offset · u32 n · n × (u8 flags · key-value · [previous key-value]) · u53 next · u53 skip
 import { EMPTY_BYTES, Reader, type Writer } from '@coppice/protocol'
 import { readInt64, writeInt64 } from './int64.js'
-import type { KeyValue, Revision } from './model.js'
+import { ListForm, type KeyMeta, type KeyValue, type Revision } from './model.js'
 
 export const EtcdStatus = {
   OK: 0,
@@ -46,15 +47,29 @@ export const EVENT_HAS_PREVIOUS = 2
 /** The encoded size of a key-value, apart from its key and value. */
 export const KEY_VALUE_OVERHEAD = 40
 
+/** Appends a key-value with the key b[start, end), up to its value. The caller appends that. */
+export function beginKeyValue(
+  out: Writer,
+  meta: KeyMeta,
+  b: Uint8Array,
+  start: number,
+  end: number,
+  valueBytes: number,
+): void {
+  out.u53(meta.createRevision)
+  out.u53(meta.modRevision)
+  out.u53(meta.version)
+  writeInt64(out, meta.lease)
+  out.u32(end - start)
+  out.rawRange(b, start, end)
+  out.u32(valueBytes)
+}
+
 export function writeKeyValue(out: Writer, kv: KeyValue, keysOnly = false): void {
-  out.u53(kv.createRevision)
-  out.u53(kv.modRevision)
-  out.u53(kv.version)
-  writeInt64(out, kv.lease)
-  out.bytes(kv.key)
-  if (keysOnly || kv.stored === undefined) return out.bytes(keysOnly ? EMPTY_BYTES : kv.value)
-  out.u32(kv.stored.length)
-  kv.stored.writeTo(out)
+  beginKeyValue(out, kv, kv.key, 0, kv.key.length, keysOnly ? 0 : (kv.stored ?? kv.value).length)
+  if (keysOnly) return
+  if (kv.stored === undefined) out.raw(kv.value)
+  else kv.stored.writeTo(out)
 }
 
 export function writeKeyValues(out: Writer, kvs: readonly KeyValue[], keysOnly = false): void {
@@ -87,6 +102,8 @@ export interface StepResult {
   /** The revision of the store after this step. */
   readonly revision: Revision
   readonly kvs: KeyValue[]
+  /** Replaces `kvs` in the other forms. `bytes` is empty if only their length was asked for. */
+  readonly protobuf?: { readonly keys: number; readonly length: number; readonly bytes: Uint8Array } | undefined
   /** If not 0, the keys were left out of the reply and must be read at this revision. */
   readonly deferredAt: Revision
   readonly more: boolean
@@ -113,10 +130,18 @@ export function readTxnResult(r: Reader): TxnResult {
 export function readStepResult(r: Reader, kind: StepResult['kind']): StepResult {
   const revision = r.u53()
   const kvs: KeyValue[] = []
-  const deferredAt = r.u8() === 1 ? r.u53() : 0
-  if (deferredAt === 0) for (let n = r.u32(); n > 0; n--) kvs.push(readKeyValue(r))
+  const form = r.u8()
+  const deferredAt = form === 1 ? r.u53() : 0
+  const protobuf = form > 1 ? readProtobuf(r, form) : undefined
+  if (form === 0) for (let n = r.u32(); n > 0; n--) kvs.push(readKeyValue(r))
   const more = kind === RESULT_RANGE && r.u8() === 1
-  return { kind, revision, kvs, deferredAt, more, count: kind === RESULT_PUT ? 0 : r.u53() }
+  return { kind, revision, kvs, protobuf, deferredAt, more, count: kind === RESULT_PUT ? 0 : r.u53() }
+}
+
+function readProtobuf(r: Reader, form: number): StepResult['protobuf'] {
+  const keys = r.u32()
+  const length = r.u53()
+  return { keys, length, bytes: form === ListForm.SIZE ? EMPTY_BYTES : r.buffer.subarray(r.skip(length), r.at) }
 }
 
 export interface KeyEvent {

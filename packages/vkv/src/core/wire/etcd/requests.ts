@@ -56,8 +56,9 @@ export type EtcdRequest =
   | { readonly kind: typeof OP_ETCD_REVOKE | typeof OP_ETCD_KEEP_ALIVE; readonly id: bigint }
   | { readonly kind: typeof OP_ETCD_COMPACT | typeof OP_ETCD_BEGIN_IMPORT; readonly revision: Revision }
   | { readonly kind: typeof OP_ETCD_ENABLE | typeof QUERY_ETCD_LEASES }
-  | { readonly kind: typeof QUERY_ETCD_TXN; readonly txn: TxnRequest }
-  /** Reads as many keys of a range as fit into one reply, in key order. */
+  /** `form` is encoded as that of every range. */
+  | { readonly kind: typeof QUERY_ETCD_TXN; readonly txn: TxnRequest; readonly form?: number | undefined }
+  /** Reads as many keys of a range as fit into one reply, in key order unless it `isSortedInPages`. */
   | { readonly kind: typeof QUERY_ETCD_PAGE; readonly range: RangeRequest }
   | { readonly kind: typeof QUERY_ETCD_EVENTS; readonly events: EventsQuery }
   /**
@@ -71,6 +72,9 @@ const STEP_RANGE = 0
 const STEP_PUT = 1
 const STEP_DELETE = 2
 const STEP_TXN = 3
+
+/** The form of a range is in the two highest bits of its flags. */
+const FORM_SHIFT = 6
 
 const WRITER_BYTES = 16 * 1024
 /** Encoding is synchronous, so all requests share one buffer and each allocates only its result. */
@@ -90,7 +94,7 @@ export function writeEtcdRequest(w: Writer, request: EtcdRequest): void {
       writeTxn(w, request.txn)
       break
     case QUERY_ETCD_TXN:
-      writeTxn(w, request.txn)
+      writeTxn(w, request.txn, request.form)
       break
     case OP_ETCD_GRANT:
       writeInt64(w, request.id)
@@ -105,7 +109,7 @@ export function writeEtcdRequest(w: Writer, request: EtcdRequest): void {
       w.u53(request.revision)
       break
     case QUERY_ETCD_PAGE:
-      writeRange(w, request.range)
+      writeRange(w, request.range, request.range.form)
       break
     case QUERY_ETCD_EVENTS: {
       const { events } = request
@@ -187,19 +191,19 @@ function readRequest(r: Reader): EtcdRequest {
   }
 }
 
-function writeTxn(w: Writer, { compare, success, failure }: TxnRequest): void {
+function writeTxn(w: Writer, { compare, success, failure }: TxnRequest, form?: number): void {
   w.u32(compare.length)
   for (const each of compare) writeCompare(w, each)
-  writeSteps(w, success)
-  writeSteps(w, failure)
+  writeSteps(w, success, form)
+  writeSteps(w, failure, form)
 }
 
-function writeSteps(w: Writer, steps: readonly RequestOp[]): void {
+function writeSteps(w: Writer, steps: readonly RequestOp[], form: number | undefined): void {
   w.u32(steps.length)
   for (const { requestRange, requestPut, requestDeleteRange, requestTxn } of steps) {
     if (requestRange !== undefined) {
       w.u8(STEP_RANGE)
-      writeRange(w, requestRange)
+      writeRange(w, requestRange, form)
     } else if (requestPut !== undefined) {
       w.u8(STEP_PUT)
       writePut(w, requestPut)
@@ -209,7 +213,7 @@ function writeSteps(w: Writer, steps: readonly RequestOp[]): void {
       w.u8(flags(requestDeleteRange.prevKv))
     } else {
       w.u8(STEP_TXN)
-      writeTxn(w, requestTxn!)
+      writeTxn(w, requestTxn!, form)
     }
   }
 }
@@ -256,12 +260,12 @@ function readCompare(r: Reader): Compare {
   return { key, rangeEnd, result, target, value, lease, version: number, createRevision: number, modRevision: number }
 }
 
-function writeRange(w: Writer, range: RangeRequest): void {
+function writeRange(w: Writer, range: RangeRequest, form = 0): void {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = range
   const bounds = [minModRevision, maxModRevision, minCreateRevision, maxCreateRevision]
   const filtered = bounds.some((bound) => bound !== 0)
   writeKeyRange(w, range)
-  w.u8(flags(range.keysOnly, range.countOnly, filtered))
+  w.u8(flags(range.keysOnly, range.countOnly, filtered) | (form << FORM_SHIFT))
   w.u53(Math.max(0, range.limit))
   w.u53(Math.max(0, range.revision))
   w.u8(range.sortOrder)
@@ -287,6 +291,7 @@ function readRange(r: Reader): RangeRequest {
     maxModRevision: filtered ? Number(readInt64(r)) : 0,
     minCreateRevision: filtered ? Number(readInt64(r)) : 0,
     maxCreateRevision: filtered ? Number(readInt64(r)) : 0,
+    form: bits >> FORM_SHIFT || undefined,
   }
 }
 

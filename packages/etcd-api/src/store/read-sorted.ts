@@ -1,0 +1,46 @@
+// Reads a large range in another order than that of its keys. Only a sort by value reads values that it does not return.
+import { comparatorOf, isSortedInPages, ListForm, plainRange, SortTarget } from '@coppice/vkv/etcd'
+import type { KeyValue, RangeRequest } from '@coppice/vkv/etcd'
+import { readPage, readPages, type Page, type Read } from './pages.js'
+import { sortPages } from './sort-pages.js'
+
+/** Reading the value of a single key costs as much as reading this many in a page. */
+const COST_OF_GET = 4
+const GETS_AT_ONCE = 8
+
+/** `count` is the number of keys in the range, and `hold` is as for `sortPages`. */
+export async function readSorted(
+  read: Read,
+  range: RangeRequest,
+  count: number,
+  hold: (bytes: number) => void,
+): Promise<{ kvs: KeyValue[]; more: boolean }> {
+  const limit = range.limit > 0 ? range.limit : Infinity
+  const keysOnly = range.sortTarget !== SortTarget.VALUE && (range.keysOnly || limit * COST_OF_GET < count)
+  // One key beyond the limit shows whether there are more.
+  const search = { ...range, keysOnly, limit: limit + 1, form: ListForm.PLAIN }
+  const pages = isSortedInPages(search) ? readCandidates(read, search) : readPages(read, search)
+  const kvs = await sortPages(pages, comparatorOf(range)!, limit + 1, hold)
+  const more = kvs.splice(limit).length > 0
+  if (!keysOnly || range.keysOnly) return { kvs, more }
+  const addValue = async (kv: KeyValue): Promise<void> => {
+    const page = await readPage(read, { ...plainRange(kv.key), revision: range.revision })
+    kv.value = page.kvs[0]!.value
+  }
+  for (let at = 0; at < kvs.length; at += GETS_AT_ONCE) {
+    const some = kvs.slice(at, at + GETS_AT_ONCE)
+    await Promise.all(some.map(addValue))
+    for (const { value } of some) hold(value.length)
+  }
+  return { kvs, more }
+}
+
+/** Yields the keys that sort first in each part of the range. */
+async function* readCandidates(read: Read, range: RangeRequest): AsyncGenerator<Page> {
+  for (let key: Uint8Array | undefined = range.key; key !== undefined;) {
+    const page = await readPage(read, { ...range, key })
+    yield page
+    key = page.next
+    if (!page.namesNext) return yield* readPages(read, { ...range, key: key! })
+  }
+}

@@ -1,0 +1,48 @@
+// Writes one page of a range. A page continues a read that was accepted earlier, so it is served even if a client has
+// compacted its revision in the meantime.
+import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES, type Millis, type Writer } from '@coppice/protocol'
+import type { Job } from '@coppice/replica'
+import type { KeyStore } from '../store/key-store.js'
+import { isSortedInPages, ListForm, spanOf, type RangeRequest, type Revision } from '../wire/etcd/model.js'
+import { EtcdStatus } from '../wire/etcd/replies.js'
+import { currentParts, FirstParts } from './parts.js'
+import { pastView } from './past-view.js'
+import { select } from './select.js'
+import { currentView } from './views.js'
+
+/** The gateway may decode a page in one step, which takes a few milliseconds for this many keys. */
+const MAX_PAGE_KEYS = 4_096
+
+/** `oldest` is the oldest revision that can be read. */
+export function* writePage(
+  range: RangeRequest,
+  store: KeyStore,
+  oldest: Revision,
+  now: Millis,
+  out: Writer,
+): Job<number> {
+  const { etcd } = store
+  const revision = range.revision || etcd.revision
+  if (revision > etcd.revision) return EtcdStatus.FUTURE_REVISION
+  if (revision < oldest) return EtcdStatus.COMPACTED
+  const isPast = revision < etcd.revision
+  const span = spanOf(range)
+  const past = isPast
+    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
+    : undefined
+  if (isPast && past === undefined) return EtcdStatus.INDEXING
+  const all = past?.parts ?? currentParts(store, span)
+  const first = range.form === undefined ? undefined : new FirstParts(all)
+  const isSorted = range.form !== undefined && isSortedInPages(range)
+  const limit = range.form === ListForm.SIZE ? range.limit : Math.min(range.limit || Infinity, MAX_PAGE_KEYS)
+  const page = isSorted ? range : { ...range, sortOrder: 0, sortTarget: 0, limit }
+  const maxBytes = range.form === undefined || isSorted ? MAX_ETCD_READ_BYTES : MAX_PAGE_BYTES
+  out.u53(revision)
+  const selection = yield* select(store, first ?? all, page, maxBytes, out)
+  const next = (isSorted ? undefined : selection.next) ?? first?.cutAt ?? past?.cutAt
+  if (next === undefined && !range.countOnly && range.form !== ListForm.SIZE) past?.end?.()
+  out.u8(next === undefined ? 0 : 1)
+  out.u53(range.countOnly ? (past ?? currentView(store, span)).count() : 0)
+  if (next !== undefined) out.bytes(next)
+  return EtcdStatus.OK
+}
