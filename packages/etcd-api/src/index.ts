@@ -11,7 +11,7 @@ export type { EtcdImport, EtcdSource }
 
 /** The options of the etcd API. */
 export interface EtcdApiOptions {
-  /** The etcd release that the API reports, as MAJOR.MINOR.PATCH. It changes no behaviour. Default: 3.5.33. */
+  /** The etcd release that the API reports, as MAJOR.MINOR.PATCH. It changes no behaviour. Default: 3.7.0. */
   readonly etcdVersion?: string | undefined
   /** Whether `/metrics` also has the metrics that etcd's standard alerts use. Default: false. */
   readonly etcdMetrics?: boolean | undefined

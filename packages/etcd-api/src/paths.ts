@@ -1,10 +1,11 @@
 // The facts about the API that a replica needs before it has loaded the rest of this package.
 
 /**
- * The etcd release that the API reports by default. kubeadm 1.34 refuses releases below 3.5.24. Kubernetes serves lists
- * from its cache only from 3.5.13 on, because in earlier releases a progress notification could overtake events.
+ * The etcd release that the API reports by default. Clients check only for a minimum. With RejectOldCluster, etcd's Go
+ * client refuses a server that is more than one minor release behind it. kubeadm 1.34 needs 3.5.24, and Kubernetes serves
+ * lists from its cache from 3.5.13 on. Patroni chooses its URL prefix by the version, and uses /v3 from 3.4 on.
  */
-export const DEFAULT_ETCD_VERSION = '3.5.33'
+export const DEFAULT_ETCD_VERSION = '3.7.0'
 
 /** The JSON paths of all methods, without the version prefix. A test checks that this list matches the method table. */
 export const JSON_PATHS: readonly string[] = [

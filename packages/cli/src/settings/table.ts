@@ -129,9 +129,9 @@ const TABLE = {
   },
   etcdVersion: {
     value: 'version',
-    schema: z.string().regex(/^\d+\.\d+\.\d+$/, 'must be a version such as "3.5.33"'),
+    schema: z.string().regex(/^\d+\.\d+\.\d+$/, 'must be a version such as "3.7.0"'),
     help: 'the etcd release that the etcd API reports',
-    default: '3.5.33',
+    default: '3.7.0',
     only: 'replica',
     isStored: true,
     page: 'etcd-api.md#services',

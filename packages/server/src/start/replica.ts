@@ -31,7 +31,7 @@ export interface ServeReplicaOptions extends ServerOptions {
   readonly valueCacheBytes?: number | undefined
   /** Keeps a downgrade to this release possible, by refusing operations that need a newer data format. */
   readonly holdVersion?: Release | undefined
-  /** The etcd release that the etcd API reports. Default: 3.5.33. */
+  /** The etcd release that the etcd API reports. Default: 3.7.0. */
   readonly etcdVersion?: string | undefined
   /**
    * The CAs, as PEM text, whose client certificates identify users of the etcd API by their Common Name. The
