@@ -7,7 +7,7 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 
 const here = fileURLToPath(new URL('.', import.meta.url))
 
-const COMMITS = {
+export const COMMITS = {
   '0.1.0': '826efd4',
   '0.2.0': '7b201c16',
   '0.3.0': 'd2ad7268',

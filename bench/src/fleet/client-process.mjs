@@ -1,12 +1,13 @@
 // A share of the fleet. Each client has a connection, a lease with one key, and a watch of a common prefix.
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import { jsonValues } from '../base/values.mjs'
 import { grpcClient } from './grpc-client.mjs'
 import { nativeClient } from './native-client.mjs'
 
 const CONNECTING_AT_ONCE = 25
 const OVERDUE_CALLS_PER_TURN = 50
-const VALUE = 'v'.repeat(1_000)
+const nextValue = jsonValues(1_000)
 /** This clock is the same in all processes of a host. */
 const now = () => Number(process.hrtime.bigint()) / 1e6
 
@@ -19,7 +20,7 @@ stalls.enable()
 
 const CALLS = {
   renewals: ({ api }) => api.renew(),
-  puts: ({ api, id }) => api.put(`state/${id}`, VALUE),
+  puts: ({ api, id }) => api.put(`state/${id}`, String(nextValue())),
   gets: ({ api, id }) => api.get(`member/${id}`),
 }
 

@@ -13,7 +13,7 @@
 //   --part history               300 resumed watches, 24 lists of an old revision, and a watched delete. Only over gRPC.
 //   --tls on                     TLS for clients. Coppice then also checks a token and encrypts between its servers.
 //   --warm-up 150  --seconds 2   the length of the warm-up and of a measurement. For restarts, the defaults are 2 and 1.
-//   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle
+//   --clients 1000  --runs 1  --loads renewals,puts,gets,fan-out,idle  -o json
 import { markdownTable, short } from '../../dist/base/markdown.js'
 import { median, pairRatios } from '../../dist/base/stats.js'
 import { namesOf, note, numberOf, optionsOf, runTool } from '../../dist/base/tool.js'
@@ -73,6 +73,11 @@ await runTool(async (atEnd) => {
   const results = await PARTS[part](names, start, settings)
   const ratios = part === 'loads' ? RATIOS.filter((pair) => pair.every((name) => names.includes(name))) : []
   const column = (name, row) => results[names.indexOf(name)].map((stats) => stats[row])
+  if (options.output === 'json') {
+    const figuresOf = (row) => Object.fromEntries(names.map((name) => [name, column(name, row)]))
+    const figures = Object.keys(results[0][0]).map((row) => [row, figuresOf(row)])
+    return console.log(JSON.stringify(Object.fromEntries(figures)))
+  }
   const rows = Object.keys(results[0][0]).map((row) => [
     row,
     ...names.map((name) => format(median(column(name, row)))),

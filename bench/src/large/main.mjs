@@ -4,12 +4,12 @@
 //
 //   --systems etcd,coppice   also: release, the servers and the command of --release DIR
 //   --mib 2048               the size of all values
-//   --bytes 8000             the size of one value, of which half is random and half is text
-//   --runs 1
+//   --bytes 8000             the size of one value, which is JSON
+//   --runs 1  -o json
 //   --part comparison        or capacity: a failover, a replacement and a restore of Coppice alone, such as with --mib 10240
-import { markdownTable, short } from '../../dist/base/markdown.js'
-import { median, pairRatios } from '../../dist/base/stats.js'
+import { short } from '../../dist/base/markdown.js'
 import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { addFigure, printResults } from '../base/results.mjs'
 import { measureCapacity } from './capacity.mjs'
 import { measure } from './measure.mjs'
 import { SYSTEMS } from './systems.mjs'
@@ -23,7 +23,6 @@ await runTool(async (atEnd) => {
     throw new UsageError('the system release needs --release DIR')
   const [mib, bytes, runs] = ['mib', 'bytes', 'runs'].map((name) => numberOf(name, options[name]))
   const settings = { keys: Math.ceil((mib * 2 ** 20) / bytes), bytes, dir: tempDir(atEnd) }
-  /** For each row and each system, the figures of all runs. */
   const results = {}
   let system
   atEnd(() => system?.close())
@@ -32,19 +31,11 @@ await runTool(async (atEnd) => {
       system = await SYSTEMS[name](options.release)
       for await (const [row, figure] of (isCapacity ? measureCapacity : measure)(system, settings)) {
         note(`${name}: ${row}: ${short(figure)}`)
-        ;((results[row] ??= {})[name] ??= []).push(figure)
+        addFigure(results, row, name, figure)
       }
       await system.close()
       system = undefined
     }
   }
-  const others = names.includes('coppice') ? names.filter((name) => name !== 'coppice') : []
-  const rows = Object.entries(results).map(([row, figures]) => [
-    row,
-    ...names.map((name) => short(median(figures[name]))),
-    ...others.map((name) => short(pairRatios(figures.coppice, figures[name]).median)),
-  ])
-  console.log(
-    markdownTable([`${mib} MiB in values of ${bytes} bytes`, ...names, ...others.map((name) => `÷ ${name}`)], rows),
-  )
+  printResults(`${mib} MiB in values of ${bytes} bytes`, results, options.output)
 })

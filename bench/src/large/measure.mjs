@@ -1,11 +1,11 @@
 // The steps of one run with a large store.
-import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { connect } from 'node:http2'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { run } from '../../../test/kit/servers.mjs'
-import { frame, messagesTo } from '../fleet/grpc-client.mjs'
+import { millisOf } from '../base/calls.mjs'
+import { GrpcClient } from '../base/grpc.mjs'
+import { jsonValues } from '../base/values.mjs'
 import { eventually } from './systems.mjs'
 
 const CALLERS = 24
@@ -18,8 +18,7 @@ export const keyOf = (n) => `/registry/pods/ns-${n % 100}/pod-${n}`
 /** Yields the name and the figure of each row. */
 export async function* measure(system, { keys, bytes, dir }) {
   const clients = system.addresses.map(clientOf)
-  const valueOf = () =>
-    Buffer.alloc(bytes, '"imagePullPolicy":"IfNotPresent",').fill(randomBytes(Math.ceil(bytes / 2)), bytes >> 1)
+  const valueOf = jsonValues(bytes)
   const write = (count, stride) => {
     let next = 0
     const caller = async (_, id) => {
@@ -92,22 +91,11 @@ async function deviceBytes(dir) {
 }
 
 export async function secondsOf(work) {
-  const begunAt = performance.now()
-  await work()
-  return (performance.now() - begunAt) / 1_000
+  return (await millisOf(work)) / 1_000
 }
 
-/** Returns a function that calls a method of etcd's KV service. It resolves with undefined if the server refuses. */
+/** Returns a function that calls a method of etcd's KV service. */
 function clientOf(address) {
-  let session
-  return (method, request, timeoutMs = CALL_TIMEOUT_MS) =>
-    new Promise((resolve, reject) => {
-      // An error of the session also fails its streams.
-      if (session === undefined || session.destroyed || session.closed)
-        session = connect(`http://${address}`, { maxSessionMemory: 100 }).on('error', () => undefined)
-      const headers = { ':method': 'POST', ':path': `/etcdserverpb.KV/${method}`, 'content-type': 'application/grpc' }
-      const stream = session.request({ ...headers, te: 'trailers' })
-      stream.setTimeout(timeoutMs, () => stream.destroy(new Error(`${method} has timed out`)))
-      stream.on('error', reject).on('data', messagesTo(resolve)).on('close', resolve).end(frame(request))
-    })
+  const client = new GrpcClient(address)
+  return (method, request, timeoutMs = CALL_TIMEOUT_MS) => client.call(`KV/${method}`, request, timeoutMs)
 }

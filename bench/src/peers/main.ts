@@ -27,6 +27,7 @@ Usage: npm run bench -- peers [options]
   --mix LIST       workloads (default: put,mixed50,get95)
   --callers LIST   calls in flight, up to 4096 (default: 64,256)
   --replicas LIST  of Coppice, one cluster each (default: 1,3)
+  --release DIR    also measures three replicas and the client of this built clone
   --seconds N      of each run (default: 2)
   --runs N         of each system under each load (default: 3)
   --keys N         (default: 100000)
@@ -54,6 +55,7 @@ await runTool(async (atEnd) => {
     runs: '3',
     keys: '100000',
     value: '128',
+    release: '',
     dir: '',
     out: 'bench-results',
     output: 'table',
@@ -64,7 +66,7 @@ await runTool(async (atEnd) => {
   const dir = tempDir(atEnd, given.dir === '' ? undefined : given.dir)
   if (systems.some((system) => system !== 'coppice' && system !== 'bare')) installClients()
   note('starting …')
-  const sides = await startSystems(atEnd, dir, systems, replicas)
+  const sides = await startSystems(atEnd, dir, systems, replicas, given.release)
   // One server may appear with several client settings.
   for (const side of new Map(sides.map((each) => [each.watched[0]?.pid, each])).values()) {
     note(`${side.name} ×${side.replicas}: writing ${whole(options.keys)} keys …`)

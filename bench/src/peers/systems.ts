@@ -1,6 +1,6 @@
 // Starts the systems to compare. A system whose program is not installed is skipped, with a hint on how to install it.
 import { mkdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { CLERK_WINDOW } from '@coppice/protocol'
 import { coppiceSide } from '../base/coppice.js'
 import { findProgram } from '../base/server-process.js'
@@ -27,6 +27,7 @@ export async function startSystems(
   dir: string,
   systems: readonly System[],
   replicas: readonly number[],
+  release: string,
 ): Promise<Side[]> {
   const sides: Side[] = []
   const place = (name: string): string => {
@@ -38,6 +39,12 @@ export async function startSystems(
       sides.push(
         await coppiceSide(atEnd, { dataDir: place(`coppice-${count}`), replicas: count, maxInFlight: CLERK_WINDOW }),
       )
+  if (release !== '') {
+    const build = { name: 'release', root: resolve(release), sdkRoot: resolve(release) }
+    sides.push(
+      await coppiceSide(atEnd, { ...build, dataDir: place('release'), replicas: 3, maxInFlight: CLERK_WINDOW }),
+    )
+  }
   const redis = systems.includes('redis') ? programOf('redis') : undefined
   if (redis !== undefined) sides.push(...(await startRedis(atEnd, redis, place('redis'))))
   const three = systems.includes('three-redis') ? programOf('three-redis') : undefined

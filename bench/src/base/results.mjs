@@ -1,0 +1,74 @@
+// The figures of a comparison: for each row and each system, those of all runs. Less is always better.
+import { join, resolve } from 'node:path'
+import { COMMAND } from '../../../test/kit/command.mjs'
+import { markdownTable, short } from '../../dist/base/markdown.js'
+import { median, pairRatios } from '../../dist/base/stats.js'
+import { note } from '../../dist/base/tool.js'
+
+/** A row is marked if today's figure exceeds another system's by more than this factor. */
+const TOLERANCE = 1.05
+const TITLES = { coppice: 'Coppice', etcd: 'etcd', release: 'last release', redis: 'Redis' }
+const MARKS = { etcd: 'etcd wins', release: 'got worse' }
+
+/** The coppice commands to compare, by the name of their system. `release` is the directory of a built clone, or ''. */
+export function commandsOf(release) {
+  return { coppice: COMMAND, ...(release !== '' && { release: join(resolve(release), 'bin/coppice.js') }) }
+}
+
+export function addFigure(results, row, system, figure) {
+  results[row] ??= {}
+  results[row][system] ??= []
+  results[row][system].push(figure)
+}
+
+/** Measures one row on the systems in turn. A failed run is recorded as null, and fails the program at its end. */
+export async function measureRow(results, row, systems, runs, measure) {
+  note(`measuring: ${row}`)
+  for (let run = 0; run < runs; run++) {
+    for (const [name, system] of Object.entries(systems)) {
+      const figure = await measure(system).catch((error) => {
+        note(`${name} has failed: ${error.message}`)
+        process.exitCode = 1
+        return null
+      })
+      addFigure(results, row, name, figure)
+    }
+  }
+}
+
+export function printResults(title, results, output) {
+  console.log(output === 'json' ? JSON.stringify(results) : tableOf(title, results))
+}
+
+export function tableOf(title, results) {
+  const systems = Object.keys(TITLES).filter((name) => Object.values(results).some((figures) => name in figures))
+  const rivals = systems.filter((name) => name in MARKS)
+  const rows = Object.entries(results).map(([row, figures]) => [
+    row,
+    ...systems.map((name) => (isComplete(figures[name]) ? short(median(figures[name])) : 'failed')),
+    ...rivals.map((name) => ratioOf(figures, name)).map((ratio) => (Number.isFinite(ratio) ? ratio.toFixed(2) : '-')),
+    marksOf(figures).join(', '),
+  ])
+  return markdownTable(
+    [title, ...systems.map((name) => TITLES[name]), ...rivals.map((name) => `÷ ${TITLES[name]}`), ''],
+    rows,
+  )
+}
+
+/** Today's figure divided by that of `rival`, run by run. A system that has failed loses. */
+export function ratioOf(figures, rival) {
+  if (figures.coppice === undefined || !isComplete(figures[rival])) return Number.NaN
+  return isComplete(figures.coppice) ? pairRatios(figures.coppice, figures[rival]).median : Infinity
+}
+
+export function loses(figures, rival) {
+  return ratioOf(figures, rival) > TOLERANCE
+}
+
+function marksOf(figures) {
+  return Object.entries(MARKS).flatMap(([rival, mark]) => (loses(figures, rival) ? `**${mark}**` : []))
+}
+
+function isComplete(runs) {
+  return runs?.every(Number.isFinite) === true
+}

@@ -1,0 +1,38 @@
+// npm run bench -- reads: what Kubernetes reads from a large store over gRPC, beside three members of etcd. The page
+// cache is warm, values are random, and the times include the client's work.
+//
+//   --keys 100000   a multiple of 1000. A tenth of them is overwritten, so that there is a past to read.
+//   --bytes 2000    the size of a value
+//   --release DIR   also measures the servers of this built clone
+//   --settle 15     the seconds between the writes and the reads, in which the servers finish their background work
+//   --runs 3  -o json
+import { setTimeout as sleep } from 'node:timers/promises'
+import { startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
+import { note, numberOf, optionsOf, runTool, UsageError } from '../../dist/base/tool.js'
+import { millisOf } from '../base/calls.mjs'
+import { GrpcClient } from '../base/grpc.mjs'
+import { commandsOf, measureRow, printResults } from '../base/results.mjs'
+import { loadsOf, PodStore } from './pod-store.mjs'
+
+await runTool(async (atEnd) => {
+  const defaults = { keys: '100000', bytes: '2000', release: '', settle: '15', runs: '3' }
+  const options = optionsOf('See npm run bench -- reads --help.', defaults)
+  const [keys, bytes, settle, runs] = ['keys', 'bytes', 'settle', 'runs'].map((name) => numberOf(name, options[name]))
+  if (keys % 1_000 !== 0) throw new UsageError(`--keys: ${keys} is not a multiple of 1000`)
+  const stores = {}
+  const fill = async (name, cluster) => {
+    atEnd(cluster.close)
+    const client = new GrpcClient(cluster.addresses[1])
+    atEnd(() => client.close())
+    note(`${name}: writing ${keys} keys`)
+    stores[name] = new PodStore(client, keys)
+    await stores[name].fill(bytes)
+  }
+  await fill('etcd', await startEtcd(3, { detached: true }))
+  for (const [name, bin] of Object.entries(commandsOf(options.release))) await fill(name, await startCoppice({ bin }))
+  await sleep(1_000 * settle)
+  const results = {}
+  for (const [row, load] of Object.entries(loadsOf(keys)))
+    await measureRow(results, row, stores, runs, (store) => millisOf(() => load(store)))
+  printResults('time, ms', results, options.output)
+})

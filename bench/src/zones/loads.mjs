@@ -1,0 +1,91 @@
+// Each load gets a client of each host, the leader's first, and runs for `ms`. It resolves with a latency in ms.
+import { randomBytes, randomInt } from 'node:crypto'
+import { EventEmitter, once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { median } from '../../dist/base/stats.js'
+import { millisOf, together } from '../base/calls.mjs'
+import { decode } from '../fleet/grpc-client.mjs'
+
+const KEYS = 10_000
+const VALUE_BYTES = 200
+const LEASE_SECONDS = 600
+const NOISE = randomBytes(8_000_000)
+
+const someKey = () => `key/${randomInt(KEYS)}`
+const valueOf = (bytes) => NOISE.subarray(randomInt(NOISE.length - bytes)).subarray(0, bytes)
+const put = (client, key = someKey(), value = valueOf(VALUE_BYTES)) => client.call('KV/Put', { 1: key, 2: value })
+
+export const LONE_PUT = 'a lone put, at the leader'
+
+export const LOADS = {
+  [LONE_PUT]: ([leader], ms) => closedLoop(ms, 1, () => put(leader)),
+  'a lone put, at a follower': ([, follower], ms) => closedLoop(ms, 1, () => put(follower)),
+  '300 puts/s, at the leader': ([leader], ms) => openLoop(ms, 300, () => put(leader)),
+  '300 puts/s, at a follower': ([, follower], ms) => openLoop(ms, 300, () => put(follower)),
+  '12 busy writers': busyWriters(12),
+  '192 busy writers': busyWriters(192),
+  'a get at a follower, under writes': readsUnderWrites(100, () => ({ 1: someKey() })),
+  'a list at a follower, under writes': readsUnderWrites(50, () => ({ 1: 'key/10', 2: 'key/11' })),
+  'put to event at a follower, 300/s': putToEvent,
+  'lock and unlock, 3 contenders': contendedLock,
+  'a put of 1 MB, at a follower': ([, follower], ms) => openLoop(ms, 3, () => put(follower, 'large', valueOf(1e6))),
+}
+
+function busyWriters(callers) {
+  return (clients, ms) => closedLoop(ms, callers, (n) => put(clients[n % clients.length]))
+}
+
+function readsUnderWrites(perSecond, requestOf) {
+  return async ([leader, follower], ms) => {
+    const reads = openLoop(ms, perSecond, () => follower.call('KV/Range', requestOf()))
+    const [latency] = await Promise.all([reads, openLoop(ms, 100, () => put(leader))])
+    return latency
+  }
+}
+
+/** Each value is the time of its put, and the last one is a word. */
+async function putToEvent([leader, follower], ms) {
+  const delays = []
+  const watch = new EventEmitter()
+  const watching = follower.watch({ 1: 'watched' }, (events) => {
+    watch.emit('response')
+    const values = events.map((event) => String(decode(decode(event)[2][0])[5][0]))
+    for (const value of values) if (value !== 'end') delays.push(performance.now() - Number(value))
+    return values.includes('end') && delays.length > 0
+  })
+  const write = async () => {
+    await once(watch, 'response')
+    await openLoop(ms, 300, () => put(leader, 'watched', String(performance.now())))
+    await put(leader, 'watched', 'end')
+  }
+  await Promise.all([watching, write()])
+  return median(delays)
+}
+
+async function contendedLock(clients, ms) {
+  const leases = clients.map(() => randomInt(1, 2 ** 40))
+  await together(clients.length, (n) => clients[n].call('Lease/LeaseGrant', { 1: LEASE_SECONDS, 2: leases[n] }))
+  return closedLoop(ms, clients.length, async (n) => {
+    const held = await clients[n].call('Lock/Lock', { 1: 'lock', 2: leases[n] })
+    await clients[n].call('Lock/Unlock', { 1: held[2][0] })
+  })
+}
+
+/** Each caller waits for its previous call. Resolves with the mean latency. */
+async function closedLoop(ms, callers, call) {
+  const endsAt = performance.now() + ms
+  const latencies = []
+  await together(callers, async (n) => {
+    while (performance.now() < endsAt) latencies.push(await millisOf(() => call(n)))
+  })
+  return latencies.reduce((sum, each) => sum + each) / latencies.length
+}
+
+/** The calls start at random times, independently of each other. Resolves with the median latency. */
+async function openLoop(ms, perSecond, call) {
+  const latencies = await together(Math.ceil((perSecond * ms) / 1_000), async () => {
+    await sleep(randomInt(ms))
+    return millisOf(call)
+  })
+  return median(latencies)
+}

@@ -1,0 +1,44 @@
+// The scoreboard's marks, and the pages that it writes.
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { jsonValues } from '../../../bench/src/base/values.mjs'
+import { withSummary, withTables } from '../../../bench/src/scoreboard/pages.mjs'
+import { PARTS } from '../../../bench/src/scoreboard/parts.mjs'
+
+const pageOf = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
+const results = {
+  'row-won': { coppice: [1], etcd: [2], release: [1] },
+  'row-close': { coppice: [104], etcd: [100], release: [100] },
+  'row-lost': { coppice: [3], etcd: [2], release: [3] },
+  'row-worse': { coppice: [3], etcd: [4], release: [2] },
+  'row-failed': { coppice: [1, null], etcd: [2, 2], release: [1, 1] },
+  'row-unopposed': { coppice: [1], etcd: [null], release: [1] },
+}
+const board = { command: 'a command', setting: 'a host', results }
+const rowsIn = (page: string) => page.split('\n').filter((line) => /^\|.*\brow-/.test(line))
+
+test('a row is marked if it is more than 5 % behind etcd or the last release, or has failed', () => {
+  const rows = rowsIn(withTables(pageOf('docs/performance.md'), { reads: board }))
+  const marks = rows.map((row) => row.match(/etcd wins|got worse/g)?.join() ?? '')
+  expect(marks).toEqual(['', '', 'etcd wins', 'got worse', 'etcd wins,got worse', ''])
+})
+
+test('the manual gets every row of every part, and a later run replaces only its own table', () => {
+  const boards = Object.fromEntries(Object.keys(PARTS).map((name) => [name, board]))
+  const page = withTables(pageOf('docs/performance.md'), boards)
+  expect(rowsIn(page)).toHaveLength(5 * 6)
+  expect(withTables(page, { reads: board })).toBe(page)
+  expect(() => withTables('# No markers', boards)).toThrow('lacks <!-- scoreboard: zones -->')
+})
+
+test('the README gets five rows, with wins and the clearest losses', () => {
+  const page = withSummary(pageOf('README.md'), { reads: board })
+  expect(rowsIn(page).map((row) => /row-(\w+)/.exec(row)![1])).toEqual(['won', 'close', 'worse', 'failed', 'lost'])
+  expect(page).toContain('etcd wins 2 of the 6 rows')
+})
+
+test('the values are distinct JSON documents of the requested size', () => {
+  const next = jsonValues(8_000)
+  expect(next()).toHaveLength(8_000)
+  expect(JSON.parse(String(next()))).not.toEqual(JSON.parse(String(next())))
+})
