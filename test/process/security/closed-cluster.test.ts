@@ -135,6 +135,7 @@ test('revoking ends a token that is in use, and rotating keeps the previous secr
 test('the state of a client is refused after its token is revoked, but not after a call beyond its scope', async () => {
   const secret = await newToken('viewer', '--scope', 'read', '--prefix', 'a')
   const [writer, reader, follower] = [await client(secret), await client(secret), await client(secret)]
+  const idle = await client(secret)
   const states: string[] = []
   for (const db of [writer, reader, follower]) db.onState((state) => states.push(state))
   await Promise.all([refusal(writer.kv.put('a', '1')), refusal(reader.kv.get('b'))])
@@ -144,6 +145,7 @@ test('the state of a client is refused after its token is revoked, but not after
   await asOperator('token', 'revoke', 'viewer')
   await Promise.all([refusal(writer.kv.put('a', '1')), refusal(reader.kv.get('a')), refusal(all(watch))])
   await expect.poll(() => [writer.state, reader.state, follower.state]).toEqual(['refused', 'refused', 'refused'])
+  await expect.poll(() => idle.state).toBe('refused')
 })
 
 test('HTTP accepts a token from programs and from browsers', async () => {

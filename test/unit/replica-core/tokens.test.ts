@@ -37,6 +37,24 @@ describe('a token', () => {
     expect(app.read('c')).toMatchObject({ reason: 'denied' })
   })
 
+  test.each(['revoked', 'expired'])('each member tells an idle client once that its token is %s', (why) => {
+    const s = startCluster()
+    const admin = operator(s)
+    admin.create('app', { ttlMs: why === 'expired' ? 5_000 : null })
+    admin.create('other')
+    const [app, other] = [program(s, 'app'), program(s, 'other')]
+    if (why === 'revoked') admin.revoke('app')
+    s.c.run(10_000)
+    admin.create('third')
+    s.c.run(1_000)
+    const denial = { kind: 'denied', requestId: 0, why }
+    expect(app.notices).toMatchObject(MEMBERS.map(() => denial))
+    expect(other.notices).toEqual([])
+    const returning = program(s, 'app')
+    returning.ask('b', { kind: 'attach', epoch: 1 })
+    expect(returning.notices[0]).toMatchObject(denial)
+  })
+
   test('a token without the write scope can only read', () => {
     const s = startCluster()
     operator(s).create('reader', { scopes: ['read'] })

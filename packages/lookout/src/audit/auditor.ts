@@ -57,6 +57,9 @@ export class Auditor implements ClientObserver {
     this.#pending.delete(message.requestId)
     // A server is refused only on behalf of a caller of its gateway.
     if (action === undefined && this.#actor.kind === 'server') return
+    // The notice that a token has ended answers no request.
+    const hasEnded = message.kind === 'denied' && (message.why === 'revoked' || message.why === 'expired')
+    if (hasEnded && action === undefined && message.requestId === 0) return
     if (message.kind === 'denied') return this.#finish(action ?? request, 'denied', { reason: message.why })
     // A null result means that this server is not the leader. The client will repeat the request at the leader, and the
     // leader records the audit entry.

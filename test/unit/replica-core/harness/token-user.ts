@@ -17,6 +17,8 @@ let connections = 1_000
 /** One connection to each server. */
 export class User {
   readonly received: { from: string; message: ReplicaToClient }[] = []
+  /** The denials that answer no request. */
+  readonly notices: ReplicaToClient[] = []
   readonly connection = ++connections
   readonly #s: Setup
   #asked = 0
@@ -25,8 +27,9 @@ export class User {
     this.#s = s
     const before = s.c.onClient
     s.c.onClient = (from, connection, message) => {
-      if (connection === this.connection) this.received.push({ from, message })
-      else before(from, connection, message)
+      if (connection !== this.connection) before(from, connection, message)
+      else if (message.kind === 'denied' && message.requestId === 0) this.notices.push(message)
+      else this.received.push({ from, message })
     }
     s.c.shows(this.connection, caller)
   }

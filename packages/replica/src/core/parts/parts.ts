@@ -79,7 +79,7 @@ export function createParts(s: Services) {
   const backfill = new Backfill(s, blocks)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
-  const tokenRevalidator = new TokenRevalidator(s, reads, watches)
+  const tokenRevalidator = new TokenRevalidator(s, reads, watches, questions)
   const leaving = new Leaving(s, reporter)
   const attached = new AttachedClerks(s, questions, leaving)
   const forwarder = new Forwarder(s, attached)

@@ -36,6 +36,10 @@ export class Callers {
     this.#byConnection.delete(connection)
   }
 
+  connections(): Iterable<ConnectionId> {
+    return this.#byConnection.keys()
+  }
+
   /** The hashes of the secrets that connected callers have presented. */
   *hashes(): Generator<string> {
     for (const caller of this.#byConnection.values()) if (caller.kind === 'token') yield caller.hash

@@ -39,6 +39,7 @@ export function onClientMessage(s: Needs, parts: Parts, connection: ConnectionId
       return parts.watches.onCredit(connection, m)
     case 'attach':
       parts.watches.deferred.noteBusy(s.step.now, 'arrival')
+      parts.tokenRevalidator.tellIfEnded(connection)
       return parts.attached.onAttach(connection, m.epoch)
     case 'zone':
       return parts.writes.onZone(connection, m.zone)
