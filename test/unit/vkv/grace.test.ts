@@ -191,9 +191,10 @@ test.each(KINDS)('short troubles do not add up for a %s, but adjacent stalls do'
 })
 
 test.each([
-  { renewals: [11], end: 13 },
-  { renewals: [11, 12.5], end: 14.5 },
-  { renewals: [11, 12.5, 14], end: 24 },
+  { renewals: [11.9], end: 12.7 },
+  { renewals: [11.9, 12.5], end: 13.9 },
+  { renewals: [11, 11.9, 12.5], end: 14.5 },
+  { renewals: [11, 11.9, 12.5, 14], end: 24 },
 ])('after short trouble, late renewals at $renewals s keep the others until $end s', ({ renewals, end }) => {
   const driven = store('vkv/11')
   HOLDERS.lock(driven, 10_000)
@@ -207,6 +208,16 @@ test.each([
   expect(driven.machine.counts.locks).toBe(1)
   driven.passTo(1_000 * end + 1)
   expect(driven.machine.counts.locks).toBe(0)
+})
+
+test('one late renewal after a failover does not restart the other etcd leases again', () => {
+  const driven = store('vkv/11')
+  const [renew] = [HOLDERS.lease(driven, 10_000), HOLDERS.lease(driven, 10_000)]
+  trouble(driven, 4, 4, 'failover')
+  driven.passTo(13_000)
+  expect(renew(driven)).toBe(true)
+  driven.passTo(14_001)
+  expect(driven.machine.holders).toBe(1)
 })
 
 test.each([

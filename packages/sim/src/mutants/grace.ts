@@ -30,7 +30,7 @@ export const GRACE_MUTANTS: readonly MutantDefinition[] = [
     'G2',
     'holders-return-late',
     GRACE,
-    'withLateRenewal(this.#times, now, ttlMs)',
+    'withLateRenewal(this.#times, now)',
     'this.#times',
   ),
   mutant('a storm is short trouble', 'G1', ENDLESS, TROUBLE, "pending.harm === 'storm' ||", ''),
@@ -38,7 +38,8 @@ export const GRACE_MUTANTS: readonly MutantDefinition[] = [
   mutant('the return of a member is trouble', 'G1', SHORT, TROUBLE, 'return onlyAdds &&', 'return false &&'),
   mutant('a server without holders reports its stalls', 'G1', SHORT, TROUBLE, '!hasHolders && !hasBacklog', 'false'),
   mutant('short trouble restarts the TTL', 'G2', SHORT, TIMES, 'deadline + SHORT_GRACE_MS', 'Infinity'),
-  mutant('trouble keeps no lock', 'G2', SUSPENDED, LOCKS, 'lock.fence === 0 || lock.granted ? 0 :', 'true ? 0 :'),
+  mutant('trouble keeps no lock', 'G2', SUSPENDED, LOCKS, 'mayReturn ?', 'false ?'),
+  mutant('trouble keeps a plain lock', 'G2', SHORT, LOCKS, ' && !lock.isPlain;', ';'),
   mutant(
     'a suspension ends the renewals',
     'G2',

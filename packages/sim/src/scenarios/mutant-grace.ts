@@ -168,15 +168,23 @@ async function deadHoldersAfterFaults(s: Script): Promise<void> {
   const rival = nativeClient(s, 'rival').db
   for (const [i, [what, delayMs, fault]] of HARMS.entries()) {
     const dead = nativeClient(s, `dead-${i}`, true)
+    await dead.db.lock('plain', { ttl: ttlMs, suspend: false })
     await dead.db.lock(what, { ttl: ttlMs })
     dead.host.crash()
     const diedAt = s.c.kernel.now
     await s.sleep(ttlMs / 2)
     await fault(s)
-    const lock = await rival.lock(what, { timeout: PLAN.healMs })
-    const lateMs = (s.c.kernel.now - diedAt) * (1 - s.c.plan.params.drift) - ttlMs
-    check(lateMs <= delayMs + GRANT_MS, 'endings', () => `${what} has kept a dead holder for ${Math.round(lateMs)} ms`)
-    await lock.release()
+    const inherit = async (name: string, boundMs: number): Promise<void> => {
+      const lock = await rival.lock(name, { timeout: PLAN.healMs })
+      const lateMs = (s.c.kernel.now - diedAt) * (1 - s.c.plan.params.drift) - ttlMs
+      check(
+        lateMs <= boundMs + GRANT_MS,
+        'endings',
+        () => `${what} has kept the lock "${name}" for ${Math.round(lateMs)} ms`,
+      )
+      await lock.release()
+    }
+    await Promise.all([inherit('plain', 0), inherit(what, delayMs)])
   }
 }
 
@@ -228,7 +236,7 @@ export const GRACE_SCENARIOS: readonly Scenario[] = [
   untilDone(
     'dead-holders-in-endless-trouble',
     async (s) => {
-      const [dead, rival] = [nativeClient(s, 'dead'), nativeClient(s, 'rival')]
+      const [dead, rival] = [nativeClient(s, 'dead', true), nativeClient(s, 'rival')]
       const isHeld = (): Promise<boolean> =>
         rival.db.lock('job', { wait: 0 }).then(
           (lock) => lock.release().then(() => false),

@@ -172,6 +172,7 @@ export class KvMachine extends FormerMethods implements StateMachine {
     this.#registry.use(version)
     this.#digest = version
     this.#store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
+    this.#store.locks.knowsPlain = this.#registry.has(SINCE_SHORT_GRACE)
     this.#store.limitsLeases = !this.#registry.has(SINCE_UNLIMITED_LEASES)
     if (this.#registry.has(SINCE_GRACE)) {
       this.#store.vkv9Grace.disableAt(index)
@@ -492,6 +493,7 @@ export class KvMachine extends FormerMethods implements StateMachine {
     this.#import = undefined
     this.#store = store
     store.ttlUnbinds = this.#registry.has(SINCE_OWN_LIFETIMES)
+    store.locks.knowsPlain = this.#registry.has(SINCE_SHORT_GRACE)
     store.limitsLeases = !this.#registry.has(SINCE_UNLIMITED_LEASES)
     store.grace.isEnabled = this.#registry.has(SINCE_GRACE)
     store.vkv9Grace.isEnabled = this.#registry.has(SINCE_LEASE_GRACE) && !store.grace.isEnabled

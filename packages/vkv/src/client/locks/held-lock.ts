@@ -2,6 +2,7 @@
 // client can hold the lock, and renewals in the background.
 import {
   CoppiceError,
+  EMPTY_BYTES,
   isPermanent,
   latestOf,
   type AbortSignalLike,
@@ -40,6 +41,8 @@ export interface Holding extends SuspendOptions {
   readonly ttlMs: Millis
   /** Names the lock in errors. */
   readonly what: string
+  /** Describes the holder to observers. */
+  readonly value?: Uint8Array | undefined
 }
 
 /**
@@ -72,6 +75,7 @@ export class HeldLock {
    */
   #failed = false
   #ttlMs: Millis
+  #value: Uint8Array
   /** Whether the program will release the lock even after a suspension. Otherwise it may take the lock for lost. */
   #isKept = false
   /** Set while the lock has resumed, and the program has not used it since. */
@@ -86,6 +90,7 @@ export class HeldLock {
     this.#ports = ports
     this.#holding = holding
     this.#ttlMs = holding.ttlMs
+    this.#value = holding.value ?? EMPTY_BYTES
     this.token = token
     this.taken = taken
     const owner = {
@@ -179,20 +184,25 @@ export class HeldLock {
    */
   async say(value: Uint8Array, options?: Options): Promise<void> {
     await this.#renewNow(this.#ttlMs, value, options)
+    this.#value = value
   }
 
   /**
    * Renews the lock now. If `ttl` is given, it becomes the lock's ttl for this and all later renewals. A shorter ttl
    * does not reduce the time that was already granted. Rejects with LOCK_LOST once the lock has been lost.
    */
-  async extend(ttl?: Duration, options?: Options): Promise<void> {
+  extend(ttl?: Duration, options?: Options): Promise<void> {
+    return this.#extend(ttl, undefined, options)
+  }
+
+  async #extend(ttl: Duration | undefined, value: Uint8Array | undefined, options?: Options): Promise<void> {
     warnOfOptions(this.#clerk, options, KNOWN.call, 'extend')
     const ttlMs = ttl === undefined ? this.#ttlMs : lockTtlMs(ttl)
     await observed(
       this.#clerk,
       'extend',
       () => this.#ports.text.decode(this.name),
-      () => this.#renewNow(ttlMs, undefined, options),
+      () => this.#renewNow(ttlMs, value, options),
     )
     this.#ttlMs = ttlMs
     this.#renewIn(ttlMs / RENEWALS)
@@ -211,7 +221,8 @@ export class HeldLock {
    * store continues to accept writes with the token.
    */
   async detach(options?: Options): Promise<Index> {
-    await this.extend(undefined, options)
+    // A renewal with a value tells the store that the lock is no longer plain (rule G2).
+    await this.#extend(undefined, this.#value, options)
     // Check again, because the lock may have been released since the renewal above.
     if (!this.#detached && this.#hold.state === 'ended')
       throw lost(this.#holding.what, 'the lock expired before it could be detached')

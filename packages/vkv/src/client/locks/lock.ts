@@ -3,7 +3,7 @@
 // sent that renewal.
 import { CoppiceError, latestOf, type Index, type Millis, type Duration } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
-import { encodeAcquire, encodeLeave, encodeRenew } from '../../core/wire/lock-operations.js'
+import { encodeAcquire, encodeLeave, encodeRenew, PLAIN_OWNER_PREFIX } from '../../core/wire/lock-operations.js'
 import { MAX_LOCK_VALUE_BYTES, type OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
 import { decodeAcquireReply, decodeConfirmation } from '../../core/wire/replies.js'
 import { heldResourcesOf, closedError, type HeldResources } from '../calls/held-resources.js'
@@ -57,12 +57,11 @@ export async function acquireLock(
   checkOptions(options, value === undefined ? KNOWN.lock : KNOWN.elect, value === undefined ? 'lock' : 'elect')
   const request = lockRequest(clerk, ports, name, options, value)
   if (options.token === undefined) return requestLock(clerk, ports, request, options)
-  return heldResourcesOf(clerk).track(takeOver(clerk, ports, request, options.token, options, request.value))
+  return heldResourcesOf(clerk).track(takeOver(clerk, ports, request, options.token, options))
 }
 
 /** What one acquisition asks of the store. */
 export interface LockRequest extends Holding {
-  readonly value: Uint8Array | undefined
   /** Default: an ordinary lock. */
   readonly kind?: typeof OP_ACQUIRE_PERMIT
   /** Orders the requests of a call for a permit. The caller holds the turn, and passes it when the acquisition ends. */
@@ -87,6 +86,7 @@ export function lockRequest(
   const owner = new Uint8Array(OWNER_BYTES)
   // A takeover keeps the id of the former holder.
   if (options.token === undefined) for (let i = 0; i < OWNER_BYTES; i++) owner[i] = Math.floor(clerk.random() * 256)
+  if (!(options.suspend ?? ports.suspend)) owner.set(PLAIN_OWNER_PREFIX)
   return { lock, owner, ttlMs, what: `lock ${shown(lock, ports.text)}`, value, suspend: options.suspend }
 }
 

@@ -17,19 +17,20 @@ import { readLock } from './read-lock.js'
 export async function takeOver(
   clerk: ClerkLike,
   ports: KvPorts,
-  { lock, ttlMs, what, suspend }: Omit<Holding, 'owner'>,
+  { lock, ttlMs, what, suspend, value: ownValue }: Omit<Holding, 'owner'>,
   token: Index,
   options: Options,
-  value: Uint8Array | undefined,
 ): Promise<HeldLock> {
   checkToken(token)
   const budget = new Budget(clerk, ports, options)
   const found = (await readLock(clerk, lock, budget.next(what))).lock
   const sentAt = latestOf(clerk.clock)
   const isHeld = found.fence === token && !found.granted
+  // A renewal with a value tells the store that the lock is no longer plain (rule G2).
+  const value = ownValue ?? found.value
   const renewal = encodeRenew(lock, found.owner, token, ttlMs, value)
   if (isHeld && decodeDone(await clerk.submit(renewal, budget.next(what)))) {
-    const held = new HeldLock(clerk, ports, { lock, owner: found.owner, ttlMs, what }, token, 'own', sentAt)
+    const held = new HeldLock(clerk, ports, { lock, owner: found.owner, ttlMs, what, value }, token, 'own', sentAt)
     if (heldResourcesOf(clerk).closing) {
       await held.abandon()
       throw closedError(what)

@@ -68,7 +68,7 @@ export class Grace {
     if (row.length <= 8) return
     const ttlMs = readU53(row, 0)
     this.expiries.add(index, expiry, kind, name, 0, name.length, encode([ttlMs]))
-    const times = withLateRenewal(this.#times, now, ttlMs)
+    const times = withLateRenewal(this.#times, now)
     if (times !== this.#times) this.#save(index, times)
   }
 

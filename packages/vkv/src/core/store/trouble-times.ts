@@ -9,6 +9,8 @@ export const OUTAGE_FROM_MS = 3_000
 const SHORT_GRACE_MS = 2_000
 /** A stall earns its own length, and this much for the renewals that have waited. */
 const AFTER_STALL_MS = 500
+/** A series of late renewals earns its own length and this much, up to the short grace. */
+const AFTER_LATE_MS = 800
 /** Late renewals that go on for this long are a reconnection storm. */
 const STORM_FROM_MS = 3_000
 
@@ -26,7 +28,7 @@ export const NO_TROUBLE = {
   outageMs: 0,
   /** The last logged short trouble. Until there is one (vkv/11), this field and the following ones are not stored. */
   shortAt: 0,
-  /** The TTLs of etcd leases count from here: the last failure or stop of a primary, which late renewals move. */
+  /** The TTLs of etcd leases count from here: the last failure or stop of a primary. */
   failoverAt: 0,
   /** The beginning and the end of the last stall that has earned more than the short grace. */
   stallFrom: 0,
@@ -61,13 +63,13 @@ export function withTrouble(times: TroubleTimes, now: Millis, stalledAt: Millis,
  * Adds the renewal of a holder that is past its own deadline, which shows that others may still be on their way. Returns
  * `times` itself if no recent trouble explains the delay.
  */
-export function withLateRenewal(times: TroubleTimes, now: Millis, ttlMs: Millis): TroubleTimes {
+export function withLateRenewal(times: TroubleTimes, now: Millis): TroubleTimes {
   const isWithin = (at: Millis, ms: Millis): boolean => at > 0 && now < at + ms
   if (isWithin(times.loggedAt, MAX_GRACE_MS)) return { ...times, restartAt: now }
   if (!isWithin(times.shortAt, MAX_GRACE_MS)) return times
   const lateFrom = isWithin(times.lateTo, SHORT_GRACE_MS) ? times.lateFrom : now
   if (now - lateFrom >= STORM_FROM_MS) return { ...times, loggedAt: times.shortAt, restartAt: now }
-  return { ...times, lateFrom, lateTo: now, failoverAt: isWithin(times.failoverAt, ttlMs) ? now : times.failoverAt }
+  return { ...times, lateFrom, lateTo: now }
 }
 
 /** The time until which trouble keeps a holder with its own `deadline`, before the bound of rule G3 is applied. */
@@ -79,6 +81,6 @@ export function keptUntil(times: TroubleTimes, deadline: Millis, ttlMs: Millis, 
     isLease ? after(times.failoverAt) : 0,
     after(times.shortAt, deadline + SHORT_GRACE_MS),
     after(times.stallTo, deadline + times.stallTo - times.stallFrom + AFTER_STALL_MS),
-    after(times.lateTo, times.lateTo + SHORT_GRACE_MS),
+    after(times.lateTo, times.lateTo + Math.min(SHORT_GRACE_MS, times.lateTo - times.lateFrom + AFTER_LATE_MS)),
   )
 }

@@ -4,6 +4,12 @@ import { writeKey } from './operation-parts.js'
 import { OP_ACQUIRE, OP_RELEASE, OP_RENEW, type OP_ACQUIRE_PERMIT } from './operations.js'
 
 /**
+ * An owner id that begins with these bytes asks for a plain lock: its holder gives it up at its own deadline, so trouble
+ * need not postpone its expiry (rule G2). Before vkv/11, the store treats such an id like any other.
+ */
+export const PLAIN_OWNER_PREFIX = Uint8Array.of(0xff, 0x70, 0x6c, 0x6e)
+
+/**
  * Encodes the operation that acquires a lock. `owner` is an ID of 1–64 bytes for this one acquisition, by which the
  * store distinguishes a retry from another caller's attempt. If the lock is busy, the owner waits in the queue for as
  * long as `session` lasts. With session 0 the owner does not wait. `value` is published to observers of the lock.

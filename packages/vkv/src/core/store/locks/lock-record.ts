@@ -11,6 +11,7 @@ export const BANK_LOCK_PREFIX = 'bank/'
 const FLAG_INHERITED = 1
 const FLAG_GRANTED = 2
 const FLAG_PERMIT = 4
+const FLAG_PLAIN = 8
 
 export interface LockRecord {
   /** The fencing token: the index of the entry that gave the lock to its owner, or 0 if the lock is free. */
@@ -29,6 +30,8 @@ export interface LockRecord {
   readonly granted: boolean
   /** True if the store granted the lock as a permit of a semaphore (vkv/9). */
   readonly isPermit: boolean
+  /** True if the holder gives the lock up at its own deadline, so that trouble does not postpone the expiry (vkv/11). */
+  readonly isPlain: boolean
   /** The length of the queue, including waiters whose session has ended but that have not been swept yet. */
   readonly waiters: number
   readonly owner: Uint8Array
@@ -42,6 +45,7 @@ export const FREE: LockRecord = {
   inherited: false,
   granted: false,
   isPermit: false,
+  isPlain: false,
   waiters: 0,
   owner: EMPTY_BYTES,
   value: EMPTY_BYTES,
@@ -60,14 +64,20 @@ export function decodeLock(record: Uint8Array): LockRecord {
   const value = copyOf(r.rest())
   const inherited = (flags & FLAG_INHERITED) !== 0
   const isPermit = (flags & FLAG_PERMIT) !== 0
-  return { fence, expiry, inherited, granted: (flags & FLAG_GRANTED) !== 0, isPermit, waiters, owner, value }
+  const isPlain = (flags & FLAG_PLAIN) !== 0
+  return { fence, expiry, inherited, granted: (flags & FLAG_GRANTED) !== 0, isPermit, isPlain, waiters, owner, value }
 }
 
 export function encodeLock(lock: LockRecord, w: Writer): void {
   w.reset()
   w.u53(lock.fence)
   w.u53(lock.expiry)
-  w.u8((lock.inherited ? FLAG_INHERITED : 0) | (lock.granted ? FLAG_GRANTED : 0) | (lock.isPermit ? FLAG_PERMIT : 0))
+  w.u8(
+    (lock.inherited ? FLAG_INHERITED : 0) |
+      (lock.granted ? FLAG_GRANTED : 0) |
+      (lock.isPermit ? FLAG_PERMIT : 0) |
+      (lock.isPlain ? FLAG_PLAIN : 0),
+  )
   w.u32(lock.waiters)
   w.u8(lock.owner.length)
   w.raw(lock.owner)

@@ -19,7 +19,8 @@ import {
   STREAM_LOCKS,
   writeLockTopic,
 } from '../../wire/changes.js'
-import type { ParsedOperation } from '../../wire/operations.js'
+import { PLAIN_OWNER_PREFIX } from '../../wire/lock-operations.js'
+import { OP_RENEW, type ParsedOperation } from '../../wire/operations.js'
 import {
   ACQUIRE_BUSY,
   ACQUIRE_FULL,
@@ -53,6 +54,8 @@ const MAX_ADMITTED = 64
 const AWAITS_ROOM = Number.MAX_SAFE_INTEGER
 
 export class LockTable {
+  /** Whether the group's version has plain locks. */
+  knowsPlain = false
   readonly table: Table
   readonly abandoned: AbandonedLocks
   readonly #queue: LockQueue
@@ -124,7 +127,7 @@ export class LockTable {
       return acquired(out, lock.fence, taken)
     }
     if (!isInUse(lock)) {
-      const taken = { ...lock, fence: this.#index, expiry: until, owner: me, value: valueOf(op, b) }
+      const taken = this.#takenBy(me, lock, until, valueOf(op, b))
       this.#save(name, lock, taken)
       this.#publish(CHANGE_LOCK_HELD, name, taken)
       return acquired(out, this.#index, lock.inherited ? TAKEN_EXPIRED : TAKEN_FREE)
@@ -147,10 +150,18 @@ export class LockTable {
       const record = isInUse(queue) ? queue : { ...queue, expiry: AWAITS_ROOM }
       return this.#wait(waiter.name, record, waiter.owner, op.session, out)
     }
-    const permit = { ...FREE, isPermit: true, fence: this.#index, expiry: until, owner: me, value: valueOf(op, b) }
+    const permit = this.#takenBy(me, { ...FREE, isPermit: true }, until, valueOf(op, b))
     this.#save(name, lock, permit)
     this.#publish(CHANGE_LOCK_HELD, name, permit)
     acquired(out, this.#index, TAKEN_FREE)
+  }
+
+  #takenBy(owner: Uint8Array, free: LockRecord, expiry: Millis, value: Uint8Array): LockRecord {
+    return { ...free, fence: this.#index, expiry, owner, value, isPlain: this.#asksForPlain(owner) }
+  }
+
+  #asksForPlain(owner: Uint8Array): boolean {
+    return this.knowsPlain && PLAIN_OWNER_PREFIX.every((byte, i) => owner[i] === byte)
   }
 
   /** Adds the owner `me` to the lock's queue. If the request has no session, the reply reports a busy lock instead. */
@@ -234,7 +245,8 @@ export class LockTable {
     const lock = this.#load(name)
     if (!isInUse(lock) || this.#now < lock.expiry) return lock
     const holder = { kind: EXPIRY_LOCK, name, expiry: lock.expiry }
-    const expiry = lock.fence === 0 || lock.granted ? 0 : this.#grace.postpone(this.#index, this.#now, holder)
+    const mayReturn = lock.fence !== 0 && !lock.granted && !lock.isPlain
+    const expiry = mayReturn ? this.#grace.postpone(this.#index, this.#now, holder) : 0
     if (expiry !== 0) {
       const kept = { ...lock, expiry }
       this.#save(name, kept, kept)
@@ -249,8 +261,11 @@ export class LockTable {
   /** Confirms or extends the owner's hold, so that it lasts at least until `until`. */
   #hold(name: Uint8Array, lock: LockRecord, op: ParsedOperation, b: Uint8Array, until: Millis): void {
     this.#grace.onRenewal(this.#index, this.#now, { kind: EXPIRY_LOCK, name, expiry: lock.expiry })
+    // A detachment and a takeover set the value. They keep the owner id, which says nothing about the next process.
+    const mayChangeHands = op.kind === OP_RENEW && op.hasNext
     const held = {
       ...lock,
+      isPlain: lock.granted ? this.#asksForPlain(lock.owner) : lock.isPlain && !mayChangeHands,
       granted: false,
       expiry: lock.granted ? until : Math.max(lock.expiry, until),
       value: op.hasNext ? valueOf(op, b) : lock.value,
