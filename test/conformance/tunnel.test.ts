@@ -104,6 +104,7 @@ test('a client certificate opens no tunnel', async () => {
 test.each([
   [[1], 'the frame names no channel'],
   [[1, 0, 0, 0, 99], 'unknown kind 99'],
+  [[0, 0, 0, 0, 8], 'the echo answers no probe'],
   [[1, 0, 0, 0, 1], 'channel 1 cannot be opened'],
 ])('the frame %j, sent twice, closes its tunnel', async (bytes, reason) => {
   const { address, credentials } = await started()

@@ -79,7 +79,8 @@ export class TunnelChannel implements Channel {
     if (!this.#isClosed) this.#tunnel.sendClose(this, code, reason)
   }
 
-  takeTurn(): void {
+  /** Returns the number of bytes that it has sent. */
+  takeTurn(): number {
     const allowedBytes = Math.min(this.#credit, TURN_BYTES)
     let bytes = 0
     let count = 0
@@ -96,6 +97,7 @@ export class TunnelChannel implements Channel {
       if (this.#credit > 0) this.#tunnel.schedule(this)
     } else if (this.#closing === undefined) this.owner.onDrain()
     else this.cut()
+    return bytes
   }
 
   onData(frame: Uint8Array): void {

@@ -9,8 +9,9 @@ import { CLOSE_GOING_AWAY, CLOSE_MALFORMED, CLOSE_NORMAL, shortReason } from '..
 import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
 import { joined } from '../process/concat-bytes.js'
 import { nodeText, uninitialized } from '../process/node-bytes.js'
-import { clearTimeout, setTimeout, type Timer } from '../time/timers.js'
+import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
+import { BulkWindow } from './bulk-window.js'
 import { TunnelChannel, type ChannelCarrier } from './tunnel-channel.js'
 
 const Kind = {
@@ -27,10 +28,15 @@ const Kind = {
   /** Names the channel of the large frame that follows, so that its link sees progress on a slow network. */
   ANNOUNCE: 5,
   PING: 6,
+  /** The other end answers with ECHO, which shows that it has read all earlier frames. */
+  PROBE: 7,
+  ECHO: 8,
 } as const
 
 const TRAILER_BYTES = 5
 const ANNOUNCED_FROM_BYTES = 4 * 1024
+/** A channel with this much to send waits for the window of bulk data. Other channels overtake it. */
+const BULK_FROM_BYTES = 16 * 1024
 /** Channels wait, and take turns, while the socket has buffered this much. */
 const SOCKET_WINDOW_BYTES = 256 * 1024
 const PING_MS = 1_000
@@ -53,6 +59,7 @@ export class Tunnel implements ChannelCarrier {
   readonly #channels = new Map<number, TunnelChannel>()
   /** The channels that may have something to send, in the order of their turns. */
   readonly #ready = new Set<TunnelChannel>()
+  readonly #bulk = new BulkWindow()
   /** The channel whose announced frame is arriving. */
   #arriving: TunnelChannel | undefined
   #lastId = 0
@@ -96,7 +103,7 @@ export class Tunnel implements ChannelCarrier {
 
   /** Sends the frames that have credit, and closes all channels. */
   close(code: number, reason: string): void {
-    this.#sendReady(Infinity)
+    for (const channel of this.#ready) this.#giveTurn(channel)
     this.#abort(code, reason)
   }
 
@@ -159,6 +166,11 @@ export class Tunnel implements ChannelCarrier {
         return channel && this.#remove(channel, readU32(body, 0), nodeText.decode(body.subarray(4)))
       case Kind.CREDIT:
         return channel?.onCredit(readU32(body, 0))
+      case Kind.PROBE:
+        return this.#write(Kind.ECHO, 0)
+      case Kind.ECHO:
+        this.#bulk.onEcho(monotonicMs())
+        return this.#flushSoon()
       case Kind.ANNOUNCE:
       case Kind.PING:
         return
@@ -198,19 +210,30 @@ export class Tunnel implements ChannelCarrier {
     this.#isFlushDue = true
     this.#socket.cork()
     afterTurn(() => {
-      this.#sendReady(SOCKET_WINDOW_BYTES)
+      this.#sendReady()
       this.#isFlushDue = false
       this.#socket.uncork()
     })
   }
 
-  #sendReady(windowBytes: number): void {
-    // A channel that has more to send schedules itself again, so this loop comes back to it.
+  #sendReady(): void {
+    // A channel that has more to send schedules itself again, so these loops come back to it.
     for (const channel of this.#ready) {
-      if (this.#socket.bufferedBytes >= windowBytes) return
-      this.#ready.delete(channel)
-      channel.takeTurn()
+      if (this.#socket.bufferedBytes >= SOCKET_WINDOW_BYTES) return
+      if (channel.bufferedBytes < BULK_FROM_BYTES) this.#giveTurn(channel)
     }
+    for (const channel of this.#ready) {
+      if (this.#socket.bufferedBytes >= SOCKET_WINDOW_BYTES || this.#bulk.isFull) return
+      const bytes = this.#giveTurn(channel)
+      const needsProbe = this.#bulk.onSent(monotonicMs(), bytes)
+      if (needsProbe) this.#write(Kind.PROBE, 0)
+    }
+  }
+
+  /** Returns the number of bytes that the channel has sent. */
+  #giveTurn(channel: TunnelChannel): number {
+    this.#ready.delete(channel)
+    return channel.takeTurn()
   }
 
   #abort(code: number, reason: string): void {
