@@ -1,6 +1,8 @@
 // What many callers, streams and watches cost a gateway of a secured cluster, and what it reports about them.
 import { once } from 'node:events'
 import { connect } from 'node:http2'
+import { Agent, request } from 'node:https'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { KnownClients } from '@coppice/lookout/diagnostics'
 import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -62,6 +64,21 @@ test('a connection gets GOAWAY before its certificate expires', async () => {
   const issued = await userCa.issue('brief', { toMs: Date.now() + 6_000 })
   const [code, , reason] = await once(dial({ key: issued.key, cert: issued.chain }), 'goaway')
   expect([code, String(reason)]).toEqual([0, 'the client certificate is about to expire'])
+})
+
+test('an HTTP/1.1 connection is not kept alive until its certificate expires', async () => {
+  const issued = await userCa.issue('brief', { toMs: Date.now() + 6_000 })
+  const agent = new Agent({ ...cluster.tls, servername: '', keepAlive: true, key: issued.key, cert: issued.chain })
+  onTestFinished(() => agent.destroy())
+  const options = { agent, method: 'POST', headers: { authorization: cluster.adminToken } }
+  const seen = new Set<string>()
+  while ([...seen].every((answer) => answer === '200 keep-alive')) {
+    const asking = request(`https://${backup}/v3/kv/range`, options).end(JSON.stringify({ key }))
+    const [response] = await once(asking, 'response')
+    seen.add(`${response.resume().statusCode} ${response.headers.connection}`)
+    await sleep(100)
+  }
+  expect([...seen]).toEqual(['200 keep-alive', '200 close'])
 })
 
 test('a replica reports a renewal that it has refused to a caller without an identity', async () => {

@@ -3,7 +3,8 @@ import { once } from 'node:events'
 import { STATUS_CODES } from 'node:http'
 import type { Call as HttpCall } from '@coppice/lookout'
 import { addressOf } from '@coppice/lookout/internal/helpers'
-import { admitsPassword } from '@coppice/runtime/internal/helpers'
+import { wallMs } from '@coppice/runtime'
+import { admitsPassword, expiryOf } from '@coppice/runtime/internal/helpers'
 import { tokenOfConnection, tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
@@ -33,11 +34,7 @@ const HTTP_STATUS: Readonly<Record<number, number>> = {
   [Code.UNAUTHENTICATED]: 401,
 }
 
-/**
- * Keep the connection alive, because clients of this API use a connection pool. The server closes other HTTP
- * connections after one request.
- */
-const HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store', connection: 'keep-alive' }
+const HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' }
 /** nginx holds a response back until its buffer is full, unless this header is set. */
 const STREAM_HEADERS = { ...HEADERS, 'x-accel-buffering': 'no' }
 
@@ -150,9 +147,7 @@ export class JsonServer {
     const { calls } = this.#gateway
     const startedAt = calls?.started(method) ?? 0
     let code: number = Code.OK
-    response.once('finish', () => {
-      if (!authenticatedSockets.has(request.socket)) request.socket.setTimeout(ANONYMOUS_IDLE_MS)
-    })
+    response.once('finish', () => limitIdleTime(request.socket))
     try {
       call = new JsonCall(this.#gateway, http)
       if (this.#isStopping) call.abort(SERVER_STOPPED)
@@ -188,7 +183,7 @@ async function run(call: JsonCall, method: Method, { request, response }: HttpCa
   const writeWith = async (writeNow: () => boolean): Promise<void> => {
     const { signal } = call
     signal.throwIfAborted()
-    if (!response.headersSent) response.writeHead(200, STREAM_HEADERS)
+    if (!response.headersSent) response.writeHead(200, { ...STREAM_HEADERS, connection: connectionHeader(response) })
     if (!writeNow()) await once(response, 'drain', { signal })
   }
   const write = (text: string): Promise<void> => writeWith(() => response.write(text))
@@ -240,11 +235,33 @@ async function* stringifyInParts(json: unknown): AsyncGenerator<string> {
   yield isList ? ']' : '}'
 }
 
+/**
+ * The server closes other HTTP connections after one request, but clients of this API use a connection pool. Shortly before
+ * a client's certificate expires, `close` does for HTTP/1.1 what GOAWAY does for HTTP/2.
+ */
+function connectionHeader({ req }: ServerResponse): string {
+  return wallMs() < expiryOf(req.socket).drainAtMs ? 'keep-alive' : 'close'
+}
+
+/** An idle connection ends before its client's certificate does, because its next call could be cut off. */
+function limitIdleTime(socket: HttpCall['request']['socket']): void {
+  if (!authenticatedSockets.has(socket)) socket.setTimeout(ANONYMOUS_IDLE_MS)
+  const { drainAtMs, endMs } = expiryOf(socket)
+  const leftMs = Math.ceil((drainAtMs + endMs) / 2 - wallMs())
+  if (leftMs < (socket.timeout ?? 0)) socket.setTimeout(Math.max(1, leftMs))
+}
+
 function sendJson(response: ServerResponse, status: number, json: string): void {
   const text = `${json}\n`
   // Unlike the dashboard, this API takes no basic authentication.
   if (status === 401) response.setHeader('www-authenticate', 'Bearer realm="Coppice"')
-  response.writeHead(status, { ...HEADERS, 'content-length': Buffer.byteLength(text) }).end(text)
+  response
+    .writeHead(status, {
+      ...HEADERS,
+      connection: connectionHeader(response),
+      'content-length': Buffer.byteLength(text),
+    })
+    .end(text)
 }
 
 export function sendError(response: ServerResponse, { code, message, details }: EtcdError): void {

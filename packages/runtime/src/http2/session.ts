@@ -33,8 +33,6 @@ const LINGER_MS = 10_000
 const ANONYMOUS_MS = 5_000
 /** How long the gRPC calls of such a connection may then go on, in ms. */
 const ANONYMOUS_GRACE_MS = 10_000
-/** A connection gets GOAWAY this long before its client's certificate expires, in ms. A call takes no longer. */
-const BEFORE_EXPIRY_MS = 10_000
 
 const BAD_REQUEST = encodeHeaders({ ':status': '400' })
 /** The status is UNAVAILABLE, after which a client or a proxy tries its other endpoints. */
@@ -85,9 +83,7 @@ export class Http2Session implements Http2Connection {
     this.peer = proofOf(socket)?.name
     this.core = new ServerConnection(now, !owner.needsToken)
     this.#owner = owner
-    const expiryMs = expiryOf(socket) ?? Infinity
-    // A client that returns with the same certificate gets half of the remaining time, so it reconnects only a few times.
-    this.#goAwayAtMs = expiryMs - Math.min(BEFORE_EXPIRY_MS, (expiryMs - wallMs()) / 2)
+    this.#goAwayAtMs = expiryOf(socket).drainAtMs
     socket.allowHalfOpen = false
     unauthenticated.stopTimer(socket)
     if (owner.needsToken) this.#anonymousSince = Infinity

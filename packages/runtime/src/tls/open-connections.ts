@@ -8,7 +8,17 @@ import { issuerOf, type TrustedCas } from './user-cas.js'
 
 /** A longer timer would miss a change of the wall clock, in ms. */
 const RECHECK_MS = 3_600_000
+/** A connection is drained for this long before its client's certificate expires, in ms. A call takes no longer. */
+const DRAIN_MS = 10_000
 
+/** When a client is asked to reconnect, and when its certificate has expired, in ms since 1970. */
+interface Expiry {
+  readonly drainAtMs: number
+  readonly endMs: number
+}
+
+const NEVER: Expiry = { drainAtMs: Infinity, endMs: Infinity }
+const expiryBySocket = new WeakMap<Socket, Expiry>()
 const byCredentials = new WeakMap<Credentials, OpenConnections>()
 
 /** The connections that one server has accepted or dialed. */
@@ -28,10 +38,15 @@ export class OpenConnections {
    * renewed while its connections stay open.
    */
   add(socket: TLSSocket): void {
-    if (certificateFrom(socket) === undefined) return
+    const certificate = certificateFrom(socket)
+    if (certificate === undefined) return
     keepWhileOpen(this.#certified, socket)
-    const endMs = expiryOf(socket)
-    if (endMs !== undefined) closeAt(socket, endMs)
+    if (proofOf(socket)?.token === undefined) return
+    // OpenSSL accepts a certificate throughout its last second.
+    const endMs = Date.parse(certificate.validTo) + 1_000
+    // A client that returns with the same certificate gets half of the remaining time, so it reconnects only a few times.
+    expiryBySocket.set(socket, { drainAtMs: endMs - Math.min(DRAIN_MS, (endMs - wallMs()) / 2), endMs })
+    closeAt(socket, endMs)
   }
 
   addWithPassword(socket: TLSSocket): void {
@@ -52,11 +67,9 @@ export class OpenConnections {
   }
 }
 
-/** When a connection is closed because its client's certificate has expired, in ms since 1970. */
-export function expiryOf(socket: Socket): number | undefined {
-  if (proofOf(socket)?.token === undefined) return undefined
-  // OpenSSL accepts a certificate throughout its last second.
-  return Date.parse(certificateFrom(socket as TLSSocket)!.validTo) + 1_000
+/** @internal Both times are Infinity for a connection without a client's certificate. */
+export function expiryOf(socket: Socket): Expiry {
+  return expiryBySocket.get(socket) ?? NEVER
 }
 
 function keepWhileOpen(sockets: Set<TLSSocket>, socket: TLSSocket): void {
