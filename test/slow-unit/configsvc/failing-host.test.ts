@@ -58,6 +58,16 @@ test.each(Object.entries(FAULTS))('a host that %s while it waits starts its peri
   net.untilActive(VOTING)
 })
 
+test('a hang that is shorter than the failure timeout starts the period again too', () => {
+  const net = afterTwoFailures(FAULTS.hangs)
+  expectSpareToStay(net, 40_000)
+  net.isolate('r3')
+  net.runFor(700)
+  net.heal()
+  expectSpareToStay(net, 55_000)
+  net.untilActive(VOTING)
+})
+
 test('a host that keeps failing still takes a vacant place', () => {
   const net = afterTwoFailures(FAULTS.hangs)
   expectSpareToStay(net, 5_000)

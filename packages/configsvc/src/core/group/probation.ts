@@ -71,10 +71,10 @@ export class Probation {
     return now < (this.#failuresById.get(id)?.until ?? -Infinity)
   }
 
-  /** Starts the period before `displacesFrom` again for each server that is down. */
-  observeOutages(now: Millis, isAlive: (id: NodeId) => boolean): void {
+  /** Starts the period before `displacesFrom` again for each server that is down or hangs. */
+  observeOutages(now: Millis, isInterrupted: (id: NodeId) => boolean): void {
     for (const [id, failures] of this.#failuresById)
-      if (now < failures.until && !isAlive(id)) failures.until = now + failures.forMs
+      if (now < failures.until && isInterrupted(id)) failures.until = now + failures.forMs
   }
 
   forgetFailures(): void {

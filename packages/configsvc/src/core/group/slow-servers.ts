@@ -5,6 +5,7 @@ import type { Millis, NodeId, SlowServer } from '@coppice/protocol'
 import { entryOf } from '../attempt/attempt.js'
 import type { Detector } from '../liveness/detector.js'
 import { answerMs, describeLag, fillsLink, lags } from '../liveness/lag.js'
+import { isInterrupted } from '../liveness/timeouts.js'
 import type { Outbox } from '../outbox.js'
 import { LAG_BUDGET_MS, LEARN_REPEAT_MS, SLOW_PROBATION } from '../tuning.js'
 import { Probation, type Offence } from './probation.js'
@@ -49,7 +50,7 @@ export class SlowServers {
       ...this.probation.watched.flatMap((each) => this.#observe(each)),
     ]
     this.#comparedAt = now
-    this.probation.observeOutages(now, (id) => detector.alive(now, id))
+    this.probation.observeOutages(now, (id) => isInterrupted(detector, id))
     const standbys = this.probation.watched.flatMap(({ id }) => (detector.alive(now, id) ? id : []))
     const learn = { kind: 'learn', group, attempt: `standby-${epoch}`, epoch, standby: true } as const
     for (const id of standbys)

@@ -1,5 +1,5 @@
 // How long a server may be silent (PROTOCOL 2.8, S1 and S3). These functions are pure.
-import { CURRENT_MS, RECENT_MS, timeoutsOf } from '@coppice/protocol'
+import { CURRENT_MS, IDLE_REPORTS_PER_FAIL_MS, RECENT_MS, timeoutsOf } from '@coppice/protocol'
 import type { Millis, NodeId, Report } from '@coppice/protocol'
 import { completed } from '../compat/timing.js'
 import { ALLOWANCE_FACTOR, MARGIN, PROMPT_MS } from '../tuning.js'
@@ -45,6 +45,13 @@ function frozenAt(e: Evidence, id: NodeId): Millis {
   const leaseMs = suspect.nonce === '' ? 0 : (suspect.leaseMs ?? params.leaseMs)
   // A process that still reports for another group is not frozen.
   return Math.max(e.silentSince(id), e.processHeardAt(id)) + Math.max(ms, ALLOWANCE_FACTOR * jitterMs, leaseMs)
+}
+
+/** S5: whether a server is down, or its report is so late that a member would count as frozen. */
+export function isInterrupted(e: Evidence, id: NodeId): boolean {
+  const { now, chosen } = e.judge
+  const intervalMs = Math.max(chosen.params.renewMs, e.failMs / IDLE_REPORTS_PER_FAIL_MS)
+  return now >= Math.min(deadlineOf(e, id), e.silentSince(id) + intervalMs + timeoutsOf(chosen).minFailMs)
 }
 
 /** Whether the report shows a replica that has work to do and does it without delay. */
