@@ -56,7 +56,12 @@ async function readRegisters(settings: Settings): Promise<Registers> {
 }
 
 /** Resolves when the cluster has come as close to the size as its running hosts allow. */
-export function resize(settings: Settings, size: ClusterSize, onStep: (message: string) => void): Promise<Registers> {
+export function resize(
+  settings: Settings,
+  size: ClusterSize,
+  clusterOptions: string,
+  onStep: (message: string) => void,
+): Promise<Registers> {
   const deadline = performance.now() + (settings.timeoutMs ?? DEFAULT_TIMEOUT_MS)
   const ofMain = { ...settings, group: DEFAULT_GROUP }
   return withAdmin(ofMain, ASK_MS, async (admin) => {
@@ -64,7 +69,7 @@ export function resize(settings: Settings, size: ClusterSize, onStep: (message: 
     await refuseOlderVoters(admin, before.main)
     const areHosts = await retrying(deadline, () => areVotersHosts(ofMain, before.main))
     const asked = groupsToAsk(before, settings.group)
-    for (const notice of moveNotices(before, asked, size, areHosts)) onStep(notice)
+    for (const notice of moveNotices(before, asked, size, areHosts, clusterOptions)) onStep(notice)
     for (const group of asked)
       await withAdmin({ ...settings, group }, DEFAULT_TIMEOUT_MS, (ofGroup) =>
         change((id) => ofGroup.setSize(size, id)),
@@ -128,6 +133,7 @@ export function moveNotices(
   asked: readonly string[],
   size: ClusterSize,
   areHosts: boolean,
+  clusterOptions: string,
 ): string[] {
   return groups.flatMap(({ group, members, servers, followsSize }) => {
     if (!asked.includes(group) || followsSize === true || members.length === 0) return []
@@ -137,7 +143,8 @@ export function moveNotices(
     const effect = moves
       ? `moves from ${members.join(', ')} to the hosts that vote`
       : `goes from ${members.length} to ${size} members`
-    return `group ${group} will follow the size, and ${effect}; to place it again: coppice reconfigure --group ${group} --to ${members.join()}`
+    const undo = `coppice reconfigure --group ${group} --to ${members.join()} ${clusterOptions}`.trimEnd()
+    return `group ${group} will follow the size, and ${effect}; to place it again: ${undo}`
   })
 }
 

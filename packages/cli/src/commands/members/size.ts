@@ -1,6 +1,7 @@
 // coppice size: shows or sets the number of hosts that vote and hold the data (PROTOCOL P9).
 import type { ClusterSize } from '@coppice/protocol'
 import type { Command } from 'commander'
+import { clusterOptionsOf } from '../../base/command-line.js'
 import { settingsFor } from '../../base/context.js'
 import { sizeOption } from '../../base/options.js'
 import { note, print, printJson, table } from '../../base/output.js'
@@ -28,7 +29,8 @@ Examples:
     .action(async (asked: ClusterSize | undefined, _flags, command: Command) => {
       const { readSize, resize } = await import('../../change/resize.js')
       const settings = settingsFor(command)
-      const { main, groups } = asked === undefined ? await readSize(settings) : await resize(settings, asked, note)
+      const { main, groups } =
+        asked === undefined ? await readSize(settings) : await resize(settings, asked, clusterOptionsOf(command), note)
       const voters = main.configServers.map(({ id }) => id)
       const rows = groups.map(({ group, members, followsSize = false }) => ({ group, members, followsSize }))
       if (settings.output === 'json') return printJson({ size: main.size ?? null, voters, groups: rows })
