@@ -160,13 +160,17 @@ export function askToRenew(
   leastRank = rankOfChain(credentials.chain),
 ): Promise<{ chain: string; roots: string }> {
   const certificate = certificateOf(credentials.chain)!.toString()
-  const signature = sign('sha256', Buffer.from(request), String(credentials.contextOptions.key)).toString('base64')
-  const question = { certificate, request, signature }
+  const question = { certificate, request, signature: signatureOf(request, credentials) }
   return askFirst(configServers, async (address) => {
     const answer = await askServer(address, { ca: credentials.roots }, '/renew', question, renewedSchema)
     checkNotOlder(address, answer.chain, leastRank)
     return answer
   })
+}
+
+/** Shows that a certificate request comes from the holder of the present key. */
+export function signatureOf(request: string, { contextOptions }: Credentials): string {
+  return sign('sha256', Buffer.from(request), String(contextOptions.key)).toString('base64')
 }
 
 /** A config server that has missed a step of a rotation must not take another server back to the old CA. */

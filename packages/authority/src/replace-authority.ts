@@ -4,7 +4,7 @@
 // can be repeated.
 import type { ConfigState, NodeId } from '@coppice/protocol'
 import { certificatesIn, fingerprintOf, wallMs, type Credentials } from '@coppice/runtime'
-import { askServer } from './ask.js'
+import { askFirst, askServer } from './ask.js'
 import {
   readAuthorityTexts,
   successorOf,
@@ -15,6 +15,9 @@ import {
 import { exchange } from './hand-over.js'
 import { renewedNowSchema } from './messages.js'
 import { shownCertificate } from './shown-certificate.js'
+
+/** How long a renewal is retried, in ms. A dropped CA ends the links between servers, which can cause an election. */
+const RENEW_WITHIN_MS = 15_000
 
 /** One step of a CA rotation. */
 export interface ReplacementStep {
@@ -115,7 +118,8 @@ async function follow(
 ): Promise<string | undefined> {
   if ((await whyBehind(server, newest, credentials)) === undefined) return undefined
   try {
-    await askServer(server.address, { credentials }, '/renew-now', {}, renewedNowSchema)
+    const renew = (address: string) => askServer(address, { credentials }, '/renew-now', {}, renewedNowSchema)
+    await askFirst([server.address], renew, RENEW_WITHIN_MS)
     // Check the certificate again, because the server may have finished an earlier renewal that still used the old CA.
     const behind = await whyBehind(server, newest, credentials)
     if (behind === undefined) report(`${server.id} has a new certificate`)

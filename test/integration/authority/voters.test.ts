@@ -5,12 +5,16 @@ import { askServer, Authority, newRequest, readAuthority, replaceAuthority, writ
 import { giveUpAuthority, reissueOutdated } from '@coppice/authority/internal/helpers'
 import { REPLICA_PORT_OFFSET } from '@coppice/protocol/internal/helpers'
 import { Credentials } from '@coppice/runtime'
-import { expect, test } from 'vitest'
+import { secureTransport } from '@coppice/runtime/server'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { exchange } from '../../../packages/authority/src/hand-over.js'
 import { askToRenew } from '../../../packages/authority/src/renewal.js'
 import { until } from '../../kit/index.mjs'
 import { equip, TestCluster } from './kit.js'
+
+const replicaBeside = (address: string): string =>
+  address.replace(/\d+$/, (port) => String(Number(port) + REPLICA_PORT_OFFSET))
 
 async function start() {
   const cluster = await TestCluster.start()
@@ -73,6 +77,16 @@ test('the last copy of the CA stays until the voter that has replaced its server
   expect(readAuthority(first.dataDir)).toBeUndefined()
 })
 
+test('a rotation waits for the election that the end of the old connections may cause', async () => {
+  const { cluster, first, newServer, rotate } = await start()
+  const replica = await cluster.run(await newServer('r2'))
+  await rotate(['begin'])
+  const getGroup = vi.spyOn(cluster, 'getGroup')
+  first.credentials.onChange(() => getGroup.mockRejectedValueOnce(new Error('no config server leads')))
+  await rotate(['drop-old'])
+  expect(replica.credentials.rootFingerprints).toHaveLength(1)
+})
+
 test('an excluded voter cannot fetch the new CA', async () => {
   const { cluster, first, newServer, rotate } = await start()
   const { credentials } = await cluster.run(await newServer('c2'))
@@ -85,7 +99,9 @@ test("a replica gets a certificate for its own host's config server that has mis
   const outdated = new Map<string, Credentials>()
   for (const id of ['c1', 'c2', 'c3', 'c4', 'c1002']) outdated.set(id, Credentials.open(await newServer(id))!)
   await rotate(undefined, ['c3'])
-  const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: `${id}.test:7111` }))
+  const standby = await secureTransport(outdated.get('c2')!).listen('127.0.0.1:0', (channel) => channel.cut())
+  onTestFinished(() => standby.close())
+  const servers = ['r1', 'r2', 'r3'].map((id) => ({ id, storeId: id, address: replicaBeside(standby.address) }))
   cluster.register = { ...(await cluster.getGroup()).state, servers }
   const reissue = async (id: string, by: string) =>
     reissueOutdated(outdated.get(id)!, Credentials.open(await newServer(by))!, cluster.addresses)
@@ -102,19 +118,37 @@ test("a replica gets a certificate for its own host's config server that has mis
   expect(outdated.get('c2')).toMatchObject({ roots: first.credentials.roots, name: { role: 'config', id: 'c2' } })
 })
 
-test('a replica gets no certificate for a voter that needs none, and none with a dropped CA', async () => {
+test.each(['votes', 'is on standby'])(
+  'the key of a replica alone gets no certificate for a config server that %s, whether that runs or not',
+  async (role) => {
+    const { cluster, newServer, rotate } = await start()
+    const target = await cluster.run(await newServer('c2'), false)
+    const withOtherKey = Credentials.open(await newServer('c2'))!
+    await rotate()
+    const voters = cluster.addresses
+    if (role === 'votes') cluster.configServers.push(target)
+    const servers = [{ id: 'r2', storeId: 'r2', address: replicaBeside(target.listener.address) }]
+    cluster.register = { ...(await cluster.getGroup()).state, servers }
+    const replica = Credentials.open(await newServer('r2'))!
+    const ask = () => reissueOutdated(withOtherKey, replica, voters)
+    await expect(ask()).rejects.toThrow('not signed with the key of c2')
+    expect(await reissueOutdated(target.credentials, replica, voters)).toBe(true)
+    await expect(ask()).rejects.toThrow('not signed with the key of c2')
+    await target.listener.close()
+    await expect(ask()).rejects.toThrow('c2 shows no certificate')
+  },
+)
+
+test('a replica with a certificate of a dropped CA gets no certificate for its config server', async () => {
   const { cluster, first, newServer, rotate } = await start()
-  const { address } = first.listener
-  const beside = address.replace(/\d+$/, (port) => String(Number(port) + REPLICA_PORT_OFFSET))
-  const servers = ['r1', 'r2'].map((id) => ({ id, storeId: id, address: beside }))
-  cluster.register = { ...(await cluster.getGroup()).state, servers }
-  const { request } = await newRequest()
-  const ask = (id: string, credentials: Credentials) =>
-    askServer(address, { credentials }, '/reissue', { id, request, hosts: [] }, z.object({}))
+  const target = await cluster.run(await newServer('c2'), false)
+  await rotate()
   const dropped = Credentials.open(await newServer('r2'))!
   await rotate()
   dropped.replace({ roots: first.credentials.roots })
-  await expect(ask('c2', dropped)).rejects.toThrow()
-  await ask('c2', Credentials.open(await newServer('r2'))!)
-  await expect(ask('c1', Credentials.open(await newServer('r1'))!)).rejects.toThrow('c1 has a valid certificate')
+  const servers = [{ id: 'r2', storeId: 'r2', address: replicaBeside(target.listener.address) }]
+  cluster.register = { ...(await cluster.getGroup()).state, servers }
+  const askAs = (replica: Credentials) => reissueOutdated(target.credentials, replica, cluster.addresses)
+  await expect(askAs(dropped)).rejects.toThrow(first.listener.address)
+  expect(await askAs(Credentials.open(await newServer('r2'))!)).toBe(true)
 })

@@ -1,6 +1,6 @@
 // Does for the certificates of a host's servers what those servers cannot do themselves.
 import { join } from 'node:path'
-import { Credentials } from '@coppice/runtime'
+import { Credentials, type Channel, type Listener } from '@coppice/runtime'
 import { note } from '../base/note.js'
 import type { Machine } from './machine-file.js'
 
@@ -22,11 +22,19 @@ export class HostCertificates {
     return config && replica && new HostCertificates(configDir, config, replica)
   }
 
-  /** A server with a certificate of a dropped CA is refused everywhere. */
-  async replaceOutdated(voters: readonly string[]): Promise<void> {
+  /**
+   * A server with a certificate of a dropped CA is refused everywhere. `standbyAddress` is where the config server would
+   * listen, unless it runs.
+   */
+  async replaceOutdated(voters: readonly string[], standbyAddress: string | undefined): Promise<void> {
     if (this.#config.roots === this.#replica.roots) return
     const { reissueOutdated } = await import('@coppice/authority/internal/helpers')
-    if (await reissueOutdated(this.#config, this.#replica, voters))
+    const standIn = async (outdated: Credentials): Promise<Listener | undefined> => {
+      if (outdated !== this.#config || standbyAddress === undefined) return undefined
+      const { secureTransport } = await import('@coppice/runtime/server')
+      return secureTransport(outdated).listen(standbyAddress, refuse)
+    }
+    if (await reissueOutdated(this.#config, this.#replica, voters, standIn))
       note('a certificate of a dropped CA has been replaced on this host')
   }
 
@@ -42,4 +50,11 @@ export class HostCertificates {
     const { giveUpAuthority } = await import('@coppice/authority/internal/helpers')
     await giveUpAuthority(await Authority.open(this.#configDir), this.#replica, voters)
   }
+}
+
+/** Ends a link to a config server that does not run. */
+function refuse(channel: Channel): void {
+  const ignore = (): void => undefined
+  channel.owner = { onOpen: ignore, onFrame: ignore, onDrain: ignore, onError: ignore, onClose: ignore }
+  channel.cut()
 }

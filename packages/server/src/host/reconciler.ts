@@ -141,7 +141,7 @@ export class HostReconciler {
     const version = this.#servers.configVersion
     if (version !== undefined && version === this.#certifiedAt) return true
     const isDone = await this.#withCertificates('replace a certificate of a dropped CA', (certificates, voters) =>
-      certificates.replaceOutdated(voters),
+      certificates.replaceOutdated(voters, this.#servers.standbyAddress(this.#machine)),
     )
     if (isDone) this.#certifiedAt = version
     return isDone

@@ -3,6 +3,7 @@
 // its load nor its death affects the config server.
 import type { RunningConfigServer } from '@coppice/configsvc/server'
 import { Child } from '../process/child.js'
+import { addressesOf } from '../start/options.js'
 import { confirmLearned } from './learned-servers.js'
 import { LocalConfigServer } from './local-config-server.js'
 import type { Machine } from './machine-file.js'
@@ -31,6 +32,11 @@ export class MachineServers {
   /** The version of the newest configuration that the config server in this process knows, if there is one. */
   get configVersion(): number | undefined {
     return this.#configServer instanceof LocalConfigServer ? this.#configServer.version : undefined
+  }
+
+  /** The address that the config server would bind, or undefined if it runs. */
+  standbyAddress(machine: Machine): string | undefined {
+    return this.runsConfigServer ? undefined : addressesOf(configServerOptions(machine, this.#settings)).listen
   }
 
   /** Resolves when the config server is ready, and rejects if it cannot start. */
