@@ -25,7 +25,7 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
 const ADDED = [
   // What earlier releases can read.
-  'readsValueFiles',
+  'isTooOldFor readsValueFiles',
   // A constant of the log's format.
   'RUN_SHORT_TROUBLE',
   // The etcd API tells this error from overload.

@@ -7,7 +7,7 @@ import { KvMachine } from '@coppice/vkv/core'
 import { expect, test } from 'vitest'
 import { VERSIONS } from '../../packages/sim/dist/hosts/operation-count.js'
 import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/releases.js'
-import { UPGRADE_FROM_PREVIOUS } from '../../packages/sim/dist/scenarios/mutant-versions.js'
+import { UPGRADE_FROM_PREVIOUS, VERSION_SCENARIOS } from '../../packages/sim/dist/scenarios/mutant-versions.js'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
 const PREVIOUS = EARLIER_RELEASES.at(-1)!
@@ -26,6 +26,11 @@ test('the simulated releases have the wire version and the newest stores of the 
 test('a rolling upgrade switches to the newest version only after the last restart', async () => {
   const upgrade = UPGRADE_FROM_PREVIOUS as unknown as Scenario
   expect((await runCleanScenario(upgrade, 1)).coverage.versionSwitches).toBe(2)
+})
+
+test('a spare of the previous release keeps running if the group switches its version while it joins', async () => {
+  const join = VERSION_SCENARIOS.find(({ name }) => name === 'old-spare-joins-during-a-switch') as unknown as Scenario
+  expect((await runCleanScenario(join, 1)).coverage.versionSwitches).toBe(2)
 })
 
 test.each([1, 2])('seed %i holds every invariant in a mixed cluster with value files', async (seed) => {

@@ -2,15 +2,15 @@
 // cluster can be downgraded, and which switches `--hold-version` forbids. A format that is newer than every row needs
 // the current release, so a new format needs no entry here; a release adds its row when the next one begins.
 
-/** Earlier releases, oldest first, with the newest key-value state machine (vkv/N) and log format (log/N) of each. */
+/** Earlier releases, oldest first, with the newest wire version, key-value store (vkv/N) and log format (log/N) of each. */
 const RELEASES = [
-  { release: '0.1.0', vkv: 3, log: 2 },
-  { release: '0.2.0', vkv: 6, log: 4 },
-  { release: '0.3.0', vkv: 7, log: 5 },
-  { release: '0.4.0', vkv: 8, log: 6 },
-  { release: '0.5.0', vkv: 8, log: 7 },
-  { release: '0.6.0', vkv: 9, log: 8 },
-  { release: '0.7.0', vkv: 10, log: 8 },
+  { release: '0.1.0', wire: 3, vkv: 3, log: 2 },
+  { release: '0.2.0', wire: 7, vkv: 6, log: 4 },
+  { release: '0.3.0', wire: 8, vkv: 7, log: 5 },
+  { release: '0.4.0', wire: 9, vkv: 8, log: 6 },
+  { release: '0.5.0', wire: 10, vkv: 8, log: 7 },
+  { release: '0.6.0', wire: 11, vkv: 9, log: 8 },
+  { release: '0.7.0', wire: 12, vkv: 10, log: 8 },
 ] as const
 
 /** The version number of this release of Coppice, or of an earlier one. */
@@ -35,6 +35,15 @@ export function releasesReading(name: string): Release[] {
   const vkv = Number(/^vkv\/(\d+)/.exec(name)?.[1] ?? 0)
   const log = Number(/ log\/(\d+)$/.exec(name)?.[1] ?? 0)
   return RELEASES.filter((each) => vkv <= each.vkv && log <= each.log).map(({ release }) => release)
+}
+
+/**
+ * Whether a peer of this wire version runs a release that cannot read the version `name`.
+ * @internal
+ */
+export function isTooOldFor(name: string, wireVersion: number): boolean {
+  const peer = RELEASES.find(({ wire }) => wire === wireVersion)
+  return peer !== undefined && !releasesReading(name).includes(peer.release)
 }
 
 /**

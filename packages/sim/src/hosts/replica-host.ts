@@ -1,6 +1,6 @@
 // Runs the production ReplicaNode with a KvMachine on a simulated host. It covers recovery through ReplicaLoader, the
 // disk, reloads and health reports.
-import { NEWEST_PROTOCOL, replicaFactsOf, storeIdWithin } from '@coppice/protocol'
+import { replicaFactsOf, storeIdWithin } from '@coppice/protocol'
 import type { BytesPort, ClusterFacts, ListHistory, Message, NodeId } from '@coppice/protocol'
 import { MachineWaits, ReplicaLoader } from '@coppice/replica'
 import type {
@@ -20,7 +20,7 @@ import type { HostObserver } from './observer.js'
 import { JournalDisk } from './journal-disk.js'
 import type { AcceptQueue } from '../kernel/accept-queue.js'
 import { Host } from './host.js'
-import { machineVersionsOf, OLD_LOG_FORMAT, runsFirstRelease, WIRE_VERSIONS } from './releases.js'
+import { machineVersionsOf, OLD_LOG_FORMAT, runsFirstRelease } from './releases.js'
 import type { Placement, Surroundings } from './host.js'
 import { ReplicaDisk } from './replica-disk.js'
 import { ReplicaStore } from './replica-store.js'
@@ -32,8 +32,6 @@ const TINY_VALUES = { minBytes: 32, cacheBytes: 700, bufferBytes: 120, startByte
 const GROUP = 'main'
 /** The interval in ms between the simulated reports of another group in the same process. */
 const VOICE_MS = 150
-/** The time in which an operator upgrades a server that has stopped. */
-const UPGRADE_MS = 1_000
 
 /** The interval at which a host checks whether its core waits for user code, in ms. */
 const MACHINE_CHECK_MS = 150
@@ -294,25 +292,6 @@ export class ReplicaHost extends Host {
     if (this.onLeft !== undefined) this.around.kernel.after(0, () => this.input({ kind: 'leave' }))
     this.#oracle.loaded(this)
     this.installed()
-  }
-
-  /**
-   * A group may switch its version while a server of the previous release is joining it. That program stops at the
-   * switch, and its operator upgrades it. For a member, an unknown version remains a violation.
-   */
-  protected override guarded(run: () => void): void {
-    super.guarded(() => {
-      try {
-        run()
-      } catch (error) {
-        const isTooOld =
-          this.speaks === WIRE_VERSIONS.previous && (error as Error).constructor.name === 'UnknownVersionError'
-        if (!isTooOld || this.#oracle.registers.newest?.members.includes(this.id) === true) throw error
-        this.crash('too old for its group')
-        this.speaks = NEWEST_PROTOCOL
-        this.around.kernel.after(UPGRADE_MS, () => this.retired || this.start())
-      }
-    })
   }
 
   #witness(): ApplyWitness {

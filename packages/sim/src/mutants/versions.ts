@@ -5,6 +5,19 @@ const SCENARIO = 'rolling-upgrade'
 
 export const VERSION_MUTANTS: readonly MutantDefinition[] = [
   {
+    name: 'an old spare receives a switch that it cannot read',
+    rule: 'D1',
+    edits: [
+      {
+        file: 'replica/dist/core/parts/transfer/source.js',
+        find: 'isTooOldFor(s.versions.current, from.version)',
+        replace: 'false',
+      },
+    ],
+    scenario: 'old-spare-joins-during-a-switch',
+    seeds: 1,
+  },
+  {
     // In this mutant, the primary switches the version without waiting for members that have not confirmed the new
     // version. Members with older programs never confirm it.
     name: 'version changes before all have it',

@@ -6,7 +6,10 @@ import type { Scenario } from './scenarios.js'
 
 const PLAN = { programs: 'oldAtFirst', healMs: 40_000 } as const
 
-export const VERSION_SCENARIOS: readonly Scenario[] = [scripted('rolling-upgrade', rollingUpgrade, PLAN)]
+export const VERSION_SCENARIOS: readonly Scenario[] = [
+  scripted('rolling-upgrade', rollingUpgrade, PLAN),
+  scripted('old-spare-joins-during-a-switch', joinDuringSwitch, { ...PLAN, oldRelease: 'previous', spares: 1 }),
+]
 
 export const UPGRADE_FROM_PREVIOUS = scripted('rolling-upgrade-from-the-previous-release', rollingUpgrade, {
   ...PLAN,
@@ -39,6 +42,35 @@ async function rollingUpgrade(s: Script): Promise<void> {
   await restart(s, s.members[1]!)
   await client.puts('x', 3)
   check(ledger.switches === before + 1, 'D1', () => 'the version changed more than once')
+}
+
+/** The members switch to today's version while a spare of the previous release asks for their log. */
+async function joinDuringSwitch(s: Script): Promise<void> {
+  const { ledger } = s.c.oracle
+  const client = s.client('writer')
+  const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+  await s.until(() => ledger.switches === 1)
+  const allowSwitch = s.loseKinds('askVersions')
+  const allowCopy = s.lose((from, _to, { kind }) => from === spare.id && kind === 'fetchLog')
+  const others = s.c.configs.map(({ id }) => id)
+  s.cut(spare.id, others)
+  await s.sleep(3_000)
+  for (const host of s.members) await restart(s, host)
+  s.join(spare.id, others)
+  await s.sleep(3_000)
+  allowSwitch()
+  let requests = 0
+  s.onMessage((from, _to, { kind }) => {
+    if (from === spare.id && kind === 'fetchLog') requests++
+  })
+  s.c.requestReconfiguration([...s.members, spare])
+  await s.until(() => ledger.switches === 2)
+  await client.puts('x', 3)
+  allowCopy()
+  const before = requests
+  check(await s.until(() => requests > before, 3_000), 'I10', () => 'the spare does not ask after the switch')
+  await s.sleep(1_000)
+  check(spare.alive && !s.members.includes(spare), 'D1', () => 'the old spare has stopped or joined')
 }
 
 /** Restarts a server, which upgrades it, and waits until the group is whole again. */

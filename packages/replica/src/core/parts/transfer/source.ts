@@ -5,8 +5,10 @@ import {
   backoffMs,
   CHANGE_LOG_BYTES,
   GENESIS_NEXT,
+  isTooOldFor,
   LOADED_BYTES_PER_MS,
   LOG_PIECE_BYTES,
+  NEWEST_PROTOCOL,
   VERSIONS_PROTOCOL,
 } from '@coppice/protocol'
 import type { Index, Millis, NodeId, ReplicaToReplicaControl, Sender } from '@coppice/protocol'
@@ -97,6 +99,11 @@ export class TransferSource {
       return this.#refuse(from.id, m.token, 'notServing')
     // A learner can copy only from a replica in an active epoch, because only then is the commit index meaningful.
     if (m.committedOnly && !s.role.activated) return this.#refuse(from.id, m.token, 'notServing')
+    // D1: only members agree to a switch. A learner or a standby of an earlier release would stop at its entry.
+    if (m.committedOnly && from.version < NEWEST_PROTOCOL) {
+      if (!s.due.settleVersion()) return this.#refuse(from.id, m.token, 'notServing')
+      if (isTooOldFor(s.versions.current, from.version)) return this.#refuse(from.id, m.token, 'mismatch')
+    }
     if (m.standby !== true) s.retention.shipUntil(s.step.now + TRANSFER.pinMs)
     if (m.from < s.log.base) return this.#refuse(from.id, m.token, 'compacted')
     if (this.#needsSnapshot(m)) return this.#refuse(from.id, m.token, 'compacted')
