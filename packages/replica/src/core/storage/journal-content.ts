@@ -82,13 +82,11 @@ export class JournalContent {
   /** Removes every value that a store with this snapshot may remove (V4). */
   reclaim({ journal, values }: SnapshotHeader, chunks: readonly Uint8Array[]): void {
     if (values === undefined) return
-    const kept = new Map<number, number>()
-    const reads = markNeededValues(chunks.length, journal && decodeMark(journal), values, ({ address, length }) =>
-      kept.set(address, length),
-    )
-    for (let read = reads.next().value; read !== undefined;)
-      read = reads.next(read.op === 'chunk' ? chunks[read.chunk] : this.execute(read)).value
-    this.values.keepOnly(values.end, kept)
+    this.values.reclaim(values.end, (keep) => {
+      const reads = markNeededValues(chunks.length, journal && decodeMark(journal), values, keep)
+      for (let read = reads.next().value; read !== undefined;)
+        read = reads.next(read.op === 'chunk' ? chunks[read.chunk] : this.execute(read)).value
+    })
   }
 
   /** Returns the position from which this has the journal that a snapshot names. */

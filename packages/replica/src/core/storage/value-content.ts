@@ -2,6 +2,7 @@
 import { assert, firstWhere } from '@coppice/protocol'
 import type { ValueRef } from '../journal/values/packing.js'
 import type { ValueDisk, ValueRequest } from '../journal/values/ports.js'
+import { Sweep, type SweptFile } from '../journal/values/sweep.js'
 
 /** @internal The bytes of one append. */
 export interface Extent {
@@ -10,6 +11,9 @@ export interface Extent {
   /** False if a crash may lose or garble the bytes. */
   isDurable: boolean
 }
+
+/** A few extents are rewritten together. */
+const FILE_BYTES = 1_024
 
 export class ValueContent implements ValueDisk {
   end = 0
@@ -44,18 +48,27 @@ export class ValueContent implements ValueDisk {
     return true
   }
 
-  /** Removes the values below `end`, except those with these addresses and lengths. */
-  keepOnly(end: number, kept: ReadonlyMap<number, number>): void {
-    const earlier = [...kept].map(([at, length]) => {
-      assert(at + length <= end, 'a snapshot names only values that are older than it')
-      const bytes = new Uint8Array(length)
-      this.read({ address: at, length }, bytes, 0)
-      return { at, bytes, isDurable: this.#extentAt(at)?.isDurable ?? true }
+  /** Removes the values below `end` that `mark` does not keep. Each extent counts as a file, and all are rewritten. */
+  reclaim(end: number, mark: (keep: (value: Omit<ValueRef, 'crc'>) => void) => void): void {
+    const sweep = new Sweep(this.extents.map(fileOf), end, FILE_BYTES)
+    mark((value) => {
+      assert(value.address + value.length <= end, 'a snapshot names only values that are older than it')
+      sweep.keep(value)
     })
-    const later = this.extents
-      .filter(({ at, bytes }) => at + bytes.length > end)
-      .map((each) => (each.at >= end ? each : { ...each, at: end, bytes: each.bytes.subarray(end - each.at) }))
-    this.extents = [...earlier.sort((a, b) => a.at - b.at), ...later]
+    const replacements = new Map<Extent, Extent[]>()
+    for (const step of sweep.steps(1)) {
+      if (step.op === 'remove') replacements.set(step.file.extent, [])
+      if (step.op !== 'rewrite') continue
+      for (const [i, { extent }] of step.files.entries()) {
+        const kept = step.runs[i]!.map(({ address, offset, length }) => ({
+          ...extent,
+          at: address,
+          bytes: extent.bytes.subarray(offset, offset + length),
+        }))
+        replacements.set(extent, kept)
+      }
+    }
+    this.extents = this.extents.flatMap((extent) => replacements.get(extent) ?? extent)
   }
 
   #extentAt(address: number): Extent | undefined {
@@ -67,5 +80,18 @@ export class ValueContent implements ValueDisk {
     this.end = end
     this.extents = this.extents.filter(({ at }) => at < end)
     for (const extent of this.extents.slice(-1)) extent.bytes = extent.bytes.subarray(0, end - extent.at)
+  }
+}
+
+function fileOf(extent: Extent): SweptFile & { readonly extent: Extent } {
+  const { at, bytes } = extent
+  const to = at + bytes.length
+  return {
+    extent,
+    from: at,
+    to,
+    size: bytes.length,
+    offsetOf: ({ address, length }) => (address + length <= to ? address - at : -1),
+    addressAt: (offset) => at + offset,
   }
 }

@@ -2,49 +2,28 @@
 // Files without any are then removed, and files with few are rewritten. Addresses do not change, so nothing that refers
 // to a value is involved, and a crash at any moment loses nothing.
 import { assert } from '@coppice/protocol'
+import { bytesIn } from '../../core/journal/values/packing.js'
+import { Sweep, type KeptRun } from '../../core/journal/values/sweep.js'
 import { encodeIndex, type Run, type ValueFile } from './value-file.js'
 import type { ValueFiles } from './value-files.js'
 
-/** A mark is one number, offset × LENGTHS + length, so that marks take little memory and sort by offset. */
-const LENGTHS = 2 ** 25
 /** A file is copied in pieces of this size. */
 const PIECE_BYTES = 2 * 1024 * 1024
-/** A file below this fraction of the usual size is merged with its neighbours. */
-const SMALL_PART = 1 / 8
-
-interface Source {
-  readonly file: ValueFile
-  marks: Float64Array
-  count: number
-  keptBytes: number
-}
 
 export class Compaction {
   readonly #files: ValueFiles
-  /** In the order of their addresses. */
-  readonly #sources = new Map<ValueFile, Source>()
+  readonly #sweep: Sweep<ValueFile>
 
   /** Only files that lie wholly below the address `end` are affected. */
   constructor(files: ValueFiles, end: number) {
     this.#files = files
-    for (const file of files.files)
-      if (file.to <= end && file !== files.current)
-        this.#sources.set(file, { file, marks: new Float64Array(16), count: 0, keptBytes: 0 })
+    const complete = files.files.filter((file) => file !== files.current)
+    this.#sweep = new Sweep(complete, end, files.fileBytes)
   }
 
   /** Marks a value as needed. It may be marked several times. */
   keep(value: Run): void {
-    const file = this.#files.fileAt(value.address)
-    const source = file && this.#sources.get(file)
-    const offset = source?.file.offsetOf(value) ?? -1
-    if (source === undefined || offset < 0 || value.length >= LENGTHS) return
-    if (source.count === source.marks.length) {
-      const { marks } = source
-      ;(source.marks = new Float64Array(2 * marks.length)).set(marks)
-    }
-    const mark = offset * LENGTHS + value.length
-    assert(Number.isSafeInteger(mark), 'a value file is shorter than 256 MiB')
-    source.marks[source.count++] = mark
+    this.#sweep.keep(value)
   }
 
   /**
@@ -52,63 +31,34 @@ export class Compaction {
    * the cycle. A file that cannot be rewritten does not keep the others from it; the first error is thrown at the end.
    */
   async sweep(maxKeptPart: number, pause: () => Promise<void>, fits: (bytes: number) => boolean): Promise<void> {
-    for (const source of this.#sources.values()) {
-      source.keptBytes = runsOf(source).reduce((sum, { length }) => sum + length, 0)
-      if (source.count === 0) await this.#files.remove([source.file])
-      await pause()
-    }
     let failure: unknown
-    // On a nearly full disk, the group that needs the least space makes room for the others.
-    for (const group of this.#groups(maxKeptPart).sort((a, b) => keptIn(a) - keptIn(b))) {
+    for (const step of this.#sweep.steps(maxKeptPart)) {
+      if (step.op === 'remove') await this.#files.remove([step.file])
       await pause()
-      if (!fits(keptIn(group))) throw failure ?? new Error('the disk has no space for rewriting a file')
-      const files = group.map(({ file }) => file)
-      await this.#files.replace(files, (target) => copy(group, target, pause)).catch((error) => (failure ??= error))
+      if (step.op !== 'rewrite') continue
+      const { files, runs } = step
+      if (!fits(bytesIn(runs.flat()))) throw failure ?? new Error('the disk has no space for rewriting a file')
+      try {
+        await this.#files.replace(files, (target) => copy(files, runs, target, pause))
+      } catch (error) {
+        failure ??= error
+      }
     }
     if (failure !== undefined) throw failure
   }
-
-  /** Returns the lists of adjacent files that each become one file. */
-  #groups(maxKeptPart: number): Source[][] {
-    const { fileBytes } = this.#files
-    const isSparse = ({ file, keptBytes }: Source): boolean => keptBytes <= maxKeptPart * file.size
-    const groups: Source[][] = [[]]
-    for (const source of this.#sources.values()) {
-      if (source.count === 0) continue
-      const isRewritten = isSparse(source) || source.file.size < SMALL_PART * fileBytes
-      if (!isRewritten || keptIn(groups.at(-1)!) + source.keptBytes > fileBytes) groups.push([])
-      if (isRewritten) groups.at(-1)!.push(source)
-    }
-    return groups.filter((group) => group.length > 1 || group.some(isSparse))
-  }
-}
-
-const keptIn = (group: readonly Source[]): number => group.reduce((sum, { keptBytes }) => sum + keptBytes, 0)
-
-/** Returns the marked bytes of a file as runs that ascend and do not overlap. */
-function runsOf({ file, marks, count }: Source): (Run & { readonly offset: number })[] {
-  const runs: (Run & { readonly offset: number })[] = []
-  for (const mark of marks.subarray(0, count).sort()) {
-    const offset = Math.floor(mark / LENGTHS)
-    const length = mark - offset * LENGTHS
-    const address = file.addressAt(offset)
-    const last = runs.at(-1)
-    if (last === undefined || address > last.address + last.length) runs.push({ address, length, offset })
-    else {
-      assert(address - last.address === offset - last.offset, 'adjacent addresses are adjacent in their file')
-      last.length = Math.max(last.length, address + length - last.address)
-    }
-  }
-  return runs
 }
 
 /** The bytes are copied as they are. Each reference has the checksum of its value, so damage stays detectable. */
-async function copy(group: readonly Source[], target: ValueFile, pause: () => Promise<void>): Promise<void> {
-  const lists = group.map(runsOf)
+async function copy(
+  files: readonly ValueFile[],
+  lists: readonly KeptRun[][],
+  target: ValueFile,
+  pause: () => Promise<void>,
+): Promise<void> {
   const index = encodeIndex(lists.flat())
   await target.append([index])
   const piece = new Uint8Array(PIECE_BYTES)
-  for (const [i, { file }] of group.entries()) {
+  for (const [i, file] of files.entries()) {
     const runs = lists[i]!
     for (let next = 0, from = 0; next < runs.length; from += PIECE_BYTES) {
       from = Math.max(from, runs[next]!.offset)
@@ -127,5 +77,5 @@ async function copy(group: readonly Source[], target: ValueFile, pause: () => Pr
       await pause()
     }
   }
-  assert(target.size === index.length + keptIn(group), 'a compacted file has all marked bytes')
+  assert(target.size === index.length + bytesIn(lists.flat()), 'a compacted file has all marked bytes')
 }
