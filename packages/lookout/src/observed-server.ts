@@ -103,7 +103,11 @@ export interface ObservedServer {
    */
   backup?(
     who: CallerCredentials,
-    options?: { readonly mayLackValues?: boolean; readonly history?: 'all' | 'none' },
+    options?: {
+      readonly mayLackValues?: boolean
+      readonly history?: 'all' | 'none'
+      readonly onHistoryLost?: () => void
+    },
   ): Promise<AsyncIterable<Uint8Array> | HttpRefusal>
   /** The metrics that other protocols on this port export under their own names. */
   readonly foreignMetrics?: () => Promise<Metric[]>

@@ -38,8 +38,8 @@ async function coppice(...args: string[]) {
   return { code, err, ...(out === '' ? {} : JSON.parse(out)) }
 }
 
-function damage({ dataDir }: ServerProcess, key: string): void {
-  const paths = readdirSync(join(dataDir, 'values')).map((name) => join(dataDir, 'values', name))
+function damage({ dataDir }: ServerProcess, key: string, folder = 'values'): void {
+  const paths = readdirSync(join(dataDir, folder)).map((name) => join(dataDir, folder, name))
   const path = paths.findLast((each) => readFileSync(each).includes(`<${key}>`))!
   const fd = openSync(path, 'r+')
   writeSync(fd, '!', readFileSync(path).lastIndexOf(`<${key}>`) + 99)
@@ -68,6 +68,11 @@ beforeAll(async () => {
     // Each gets its own block of the journal, because a repaired block holds further copies of its values.
     await filler.write(db, [0])
   }
+  for (const key of ['in r1', 'in r2', 'in both']) {
+    await db.kv.put('small', `<${key}>`.padEnd(200, '.'))
+    await db.kv.delete('small')
+    await filler.write(db, [0])
+  }
   await age(r1, r2)
 })
 afterAll(async () => {
@@ -75,15 +80,27 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true })
 })
 
-test('a backup is whole at the first attempt if each value is intact on some member', async () => {
+test('a backup is whole at the first attempt if each value and block is intact on some member', async () => {
   damage(r1, 'first')
   damage(r2, 'second')
-  expect(await coppice('backup', file)).toMatchObject({ code: 0, err: expect.not.stringContaining('damaged') })
+  damage(r1, 'in r1', 'journal')
+  damage(r2, 'in r2', 'journal')
+  expect(await coppice('backup', file)).toMatchObject({ code: 0, err: expect.not.stringContaining('damage') })
   expect(await coppice('backup', 'verify', file)).toMatchObject({ code: 0, whole: true })
   const chunks: Buffer[] = []
   await readBackup(createReadStream(file), () => ({ snapshotChunk: (_, __, bytes) => chunks.push(Buffer.from(bytes)) }))
   // Each value is in the state and in the history.
   for (const key of ['first', 'second']) expect(chunks.filter((each) => each.includes(valueOf(key)))).toHaveLength(2)
+  for (const key of ['in r1', 'in r2']) expect(chunks.some((each) => each.includes(`<${key}>`))).toBe(true)
+})
+
+test('a backup says so if no member has a block of the history', async () => {
+  expect(await coppice('verify')).toMatchObject({ code: 0 })
+  for (const each of [r1, r2]) damage(each, 'in both', 'journal')
+  expect(await coppice('backup', file)).toMatchObject({
+    code: 0,
+    err: expect.stringContaining('the key history is dropped'),
+  })
 })
 
 test('a value that is lost everywhere costs a backup and its restore only that key, which they name', async () => {

@@ -6,7 +6,13 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BackupHead, GroupName } from '@coppice/protocol'
 import { BackupError, encodeBackupFile, packBackup, type BackupTaker } from '@coppice/replica/server'
-import { encrypterFor, missingInFile, type BackupTarget, type MissingItem } from '@coppice/server/internal/backup'
+import {
+  describeDroppedHistory,
+  encrypterFor,
+  missingInFile,
+  type BackupTarget,
+  type MissingItem,
+} from '@coppice/server/internal/backup'
 import { endProgress, ExitError, EXIT, messageOf, showProgress } from '@coppice/server/internal/base'
 import { httpWayTo, openHttp, textOf } from '../base/ask-http.js'
 import { note } from '../base/output.js'
@@ -138,6 +144,7 @@ async function* readGroup(
   }
   try {
     yield* packBackup(response as AsyncIterable<Uint8Array>, onHead)
+    if (response.trailers['coppice-history'] === 'damaged') note(describeDroppedHistory(group))
   } catch (error) {
     throw new Interrupted(EXIT.error, `${source.addresses.shift()}: ${reasonOf(error)}`)
   }

@@ -1,5 +1,5 @@
 // /backup: streams one group of this server as a backup file. With ?lost=list, lost values are listed in the file, and
-// do not fail it. With ?history=none, the file has no key history.
+// do not fail it. With ?history=none, the file has no key history. A trailer says if damage has cost it any.
 import { pipeline } from 'node:stream/promises'
 import type { ObservedServer } from '../observed-server.js'
 import { sendText, type Route } from '../http/route.js'
@@ -13,7 +13,11 @@ export function backupRoute(server: ObservedServer, taken: () => void): Route {
     answer: async ({ response, url, who }) => {
       const history = url.searchParams.get('history') ?? 'all'
       if (history !== 'all' && history !== 'none') return sendText(response, 'history must be all or none', 400)
-      const backup = await server.backup?.(who, { mayLackValues: url.searchParams.get('lost') === 'list', history })
+      const backup = await server.backup?.(who, {
+        mayLackValues: url.searchParams.get('lost') === 'list',
+        history,
+        onHistoryLost: () => response.addTrailers({ 'coppice-history': 'damaged' }),
+      })
       if (backup === undefined)
         return sendText(response, `${server.id} is not a replica, so it has no data to back up`, 404)
       if ('status' in backup) return sendText(response, backup.words, backup.status)

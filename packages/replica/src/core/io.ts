@@ -23,6 +23,7 @@ import type {
 import type { Journal } from './journal/journal.js'
 import type { Position } from './journal/record.js'
 import type { JournalDone, JournalEffect } from './journal/requests.js'
+import type { Block } from './journal/mark.js'
 import type { NamedGap } from './journal/values/ports.js'
 import type { FileDamage, ScrubOptions } from './journal/scrub-ports.js'
 import type { ValueMark, ValueOptions } from './journal/values/ports.js'
@@ -283,12 +284,15 @@ export type ReplicaInput =
       /** Whether clients hold etcd leases through this process. */
       readonly hasLeases?: boolean
     }
-  /** A backup file needs these damaged values. The core fills the gaps of which it finds a copy, and repairs them. */
+  /**
+   * A backup file needs these damaged values, or a whole damaged block of the journal. The core fills in the copies that
+   * it finds, and starts the repair.
+   */
   | {
       readonly kind: 'loadValues'
       readonly token: number
       readonly into: Uint8Array
-      readonly gaps: readonly NamedGap[]
+      readonly damaged: readonly NamedGap[] | Block
     }
   | { readonly kind: 'fileDamaged'; readonly damage: FileDamage }
   /** A slow message to or from another replica has made progress (R6). */

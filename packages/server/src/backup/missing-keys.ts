@@ -46,7 +46,7 @@ export function describeMissing({ group, key, keyBase64, write }: MissingItem): 
 }
 
 export function describeDroppedHistory(group: GroupName): string {
-  return `group ${group}: the key history is dropped, because a value is damaged, so earlier versions cannot be read`
+  return `group ${group}: the key history is dropped, wholly or in part, because of damage, so earlier versions may be unreadable`
 }
 
 /** The field for `-o json`, which complete results do not have. */

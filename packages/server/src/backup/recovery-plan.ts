@@ -170,7 +170,9 @@ async function findLost(
   const withoutHistory: GroupName[] = []
   const lost: MissingItem[][] = []
   for (const { group, store } of groups) {
-    if (!(await store.lacksValues())) continue
+    const lacking = await store.findLoss()
+    if (lacking === 'history') withoutHistory.push(group)
+    if (lacking !== 'values') continue
     const { loss, close } = await loadChanges(store, new KvMachine(nodeBytes, mergeables), store.end, scratchDir)
     await close()
     lost.push(missingInState(group, loss))

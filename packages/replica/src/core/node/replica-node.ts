@@ -1,5 +1,6 @@
 // The replica's core. It dispatches each input to the responsible part. After each step, it sends the replies whose
 // entries are now committed.
+import { loadForBackup } from '../parts/scrub/backup-loads.js'
 import { MERGES_PROTOCOL, usableConfigServers } from '@coppice/protocol'
 import type { BytesPort, Core, Index, Millis, ReplicaStats, ZoneWrites } from '@coppice/protocol'
 import { onClientMessage } from './dispatch/clients.js'
@@ -228,9 +229,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'journalDone':
         return s.recovered.journalIo.onDone(input)
       case 'loadValues':
-        return s.recovered.changes.values?.loader.load(input.into, input.gaps, () =>
-          s.step.effects.push({ kind: 'valuesLoaded', token: input.token }),
-        )
+        return loadForBackup(s, input)
       case 'fileDamaged':
         return parts.scrub.onFileDamaged(input.damage)
       case 'apply':

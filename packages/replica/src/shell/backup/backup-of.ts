@@ -20,11 +20,17 @@ interface RunningReplica extends Pick<SnapshotSource, 'requestSnapshot' | 'warn'
   readonly headerFields: () => Pick<BackupPoint, 'clientTrust' | 'timeline'>
 }
 
+interface Wanted {
+  readonly mayLackValues?: boolean
+  readonly history?: BackupHistory
+  readonly onHistoryLost?: () => void
+}
+
 /** Returns a stream with a backup of the store. Rejects if the replica has no complete state. */
 export async function backupOf(
   store: ReplicaStorage,
   { endNow, headerFields, ...replica }: RunningReplica,
-  { mayLackValues, history = 'all' }: { readonly mayLackValues?: boolean; readonly history?: BackupHistory } = {},
+  { mayLackValues, history = 'all', onHistoryLost }: Wanted = {},
 ): Promise<AsyncIterable<Uint8Array>> {
   if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
   const snapshotIndex = (): number => (store.durableSnapshot?.journal === undefined ? 0 : store.durableSnapshot.index)
@@ -41,6 +47,12 @@ export async function backupOf(
         store.hold(historyFrom),
         { takenAt, index, committed, version, logBytes, ...headerFields() },
         mayLackValues,
+        () => {
+          replica.warn(
+            'a backup lacks the older key history, because a block is damaged, and no server has supplied it',
+          )
+          onHistoryLost?.()
+        },
       )
     }
     await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))

@@ -2,7 +2,7 @@
 // therefore complete in itself, and every release since 0.2.0 can restore it.
 import type { Index } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
-import { decodeMark, markFrom, storedEnd } from '../../core/journal/mark.js'
+import { decodeMark, markFrom, storedEnd, type Block } from '../../core/journal/mark.js'
 import { namesOf } from '../../core/journal/values/block-values.js'
 import { crcWithGaps } from '../../core/journal/values/checksum.js'
 import { unpackBlock, type Gap } from '../../core/journal/values/packing.js'
@@ -29,12 +29,13 @@ export function withHistory(
     const journal = files.hold(mark.id, offer.start, end)
     // One silent member must not make the backup wait for every block.
     let mayAsk = true
-    const fillFromPeers = async (position: number, block: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
+    let lacksHistory = false
+    const fillFromPeers = async (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
+      if (host === undefined) return
       const { crc32 } = nodeBytes
-      const damaged = gaps.filter(({ at, length, crc }) => crc32(block, at, at + length) !== crc)
-      const isRestIntact =
-        crcWithGaps(crc32, block, block.length, damaged) === mark.blocks.find(({ at }) => at === position)!.crc
-      if (host !== undefined && mayAsk && isRestIntact) mayAsk = await host.load(block, namesOf(block, damaged))
+      const damaged = gaps.filter(({ at, length, crc }) => crc32(bytes, at, at + length) !== crc)
+      const isRestIntact = crcWithGaps(crc32, bytes, bytes.length, damaged) === block.crc
+      if (mayAsk) mayAsk = await host.load(bytes, isRestIntact ? namesOf(bytes, damaged) : block)
     }
     return {
       ...held,
@@ -47,10 +48,15 @@ export function withHistory(
         if (gaps.length > 0) await values.execute({ op: 'readValues', into: block!, gaps })
         const intact = offer.chunk(chunk, block)
         if (intact !== undefined) return intact
-        if (gaps.length > 0) await fillFromPeers(extent!.at, block!, gaps)
+        const wanted = mark.blocks.find(({ at }) => at === extent!.at)!
+        const bytes = block?.length === wanted.length ? block : new Uint8Array(wanted.length)
+        await fillFromPeers(wanted, bytes, bytes === block ? gaps : [])
+        const repaired = offer.chunk(chunk, bytes)
+        lacksHistory ||= repaired === undefined
         // Damaged history must not prevent a backup of the state.
-        return offer.chunk(chunk, block) ?? offer.without(chunk)
+        return repaired ?? offer.without(chunk)
       },
+      lacksHistory: () => lacksHistory,
       release() {
         journal.release()
         held.release()

@@ -29,8 +29,8 @@ export interface StoppedStore {
   readonly version: string | undefined
   /** Everything on the disk as a format 1 backup, which lacks the values that are damaged. */
   backup(): AsyncIterable<Uint8Array>
-  /** Reads all values, and resolves with whether `backup` would lack any. */
-  lacksValues(): Promise<boolean>
+  /** Reads all values and the history, and resolves with the first of the two of which `backup` would lack a part. */
+  findLoss(): Promise<'values' | 'history' | undefined>
 }
 
 /**
@@ -43,7 +43,8 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
   const identity = { id: meta.id, group: meta.group }
   let end = GENESIS_NEXT
   let { version } = meta
-  const packedChunks: number[] = []
+  const packedChunks = new Set<number>()
+  let storedChunks = 0
   const store = await openReplicaStore(dir, identity)
   try {
     const record = (bytes: Uint8Array): void => {
@@ -51,7 +52,8 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
       end = Math.max(end, firstIndex + entries)
     }
     const snapshotChunk = ({ index, digest }: SnapshotHeader, chunk: number, bytes: Uint8Array): void => {
-      if (isPacked(bytes)) packedChunks.push(chunk)
+      if (isPacked(bytes)) packedChunks.add(chunk)
+      storedChunks++
       end = index
       version ??= digest
     }
@@ -78,23 +80,24 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
       await source.close()
     }
   }
-  async function lacksValues(): Promise<boolean> {
-    if (packedChunks.length === 0) return false
+  async function findLoss(): ReturnType<StoppedStore['findLoss']> {
+    if (storedChunks === 0) return undefined
     const source = await openReplicaStore(dir, identity)
     let held: HeldStore | undefined
     try {
       held = source.hold()
-      for (const chunk of packedChunks) {
+      for (let chunk = 0; chunk < held.snapshot!.chunks; chunk++) {
+        if (chunk < storedChunks && !packedChunks.has(chunk)) continue
         await held.readSnapshot(chunk)
-        if (held.lostIn?.(chunk) !== undefined) return true
+        if (held.lostIn?.(chunk) !== undefined) return 'values'
       }
-      return false
+      return held.lacksHistory?.() === true ? 'history' : undefined
     } finally {
       held?.release()
       await source.close()
     }
   }
-  return { meta, end, version, hasState: end > GENESIS_NEXT || meta.epoch > 0, backup, lacksValues }
+  return { meta, end, version, hasState: end > GENESIS_NEXT || meta.epoch > 0, backup, findLoss }
 }
 
 async function readMeta(dir: string): Promise<ReplicaMeta> {

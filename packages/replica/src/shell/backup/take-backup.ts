@@ -20,6 +20,7 @@ export async function* takeBackup(
   held: HeldStore,
   point: BackupPoint,
   mayLackValues = false,
+  onHistoryLost?: () => void,
 ): AsyncGenerator<Uint8Array, void, void> {
   let number = 0
   let bytes = 0
@@ -39,6 +40,7 @@ export async function* takeBackup(
       if (lost !== undefined) yield block(BLOCK_LOST, json(lost))
       yield block(BLOCK_SNAPSHOT, content)
     }
+    if (held.lacksHistory?.() === true) onHistoryLost?.()
     for (let from = snapshot?.index ?? GENESIS_NEXT; from < point.index;) {
       const { next, records } = await held.readLog(from, point.index, LOG_PIECE_BYTES)
       if (next === from) throw new Error(`the log of ${meta.id} ends at ${from}, not at ${point.index}`)

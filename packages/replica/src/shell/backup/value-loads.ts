@@ -1,7 +1,8 @@
-// Asks a replica's core for copies of the damaged values that a backup needs (PROTOCOL 7 V3).
+// Asks a replica's core for copies of the damaged values and blocks that a backup needs (PROTOCOL 7 V3).
 import { within } from '@coppice/protocol'
 import { systemClock } from '@coppice/runtime'
 import type { ReplicaInput } from '../../core/io.js'
+import type { Block } from '../../core/journal/mark.js'
 import type { NamedGap } from '../../core/journal/values/ports.js'
 
 /** A backup must also end while other members are down, and its reader gives up after 30 s of silence. */
@@ -17,10 +18,10 @@ export class ValueLoads {
   }
 
   /** See `ValueHost.load`. */
-  async load(into: Uint8Array, gaps: readonly NamedGap[]): Promise<boolean> {
+  async load(into: Uint8Array, damaged: readonly NamedGap[] | Block): Promise<boolean> {
     const token = ++this.#token
     const answer = new Promise<true>((resolve) => this.#waiting.set(token, resolve))
-    this.#input({ kind: 'loadValues', token, into, gaps })
+    this.#input({ kind: 'loadValues', token, into, damaged })
     const isAnswered = await within(systemClock, PATIENCE_MS, answer)
     this.#waiting.delete(token)
     return isAnswered === true

@@ -2,6 +2,7 @@
 import type { Index } from '@coppice/protocol'
 import type { Position } from '../../core/journal/record.js'
 import type { JournalRequest } from '../../core/journal/requests.js'
+import type { Block } from '../../core/journal/mark.js'
 import type { NamedGap, ValueDisk, ValueTable } from '../../core/journal/values/ports.js'
 import type { FileDamage, ScrubProgress } from '../../core/journal/scrub-ports.js'
 import type { DiskWrite, ReplicaMeta, SnapshotHeader, UnfinishedSnapshot } from '../../core/io.js'
@@ -74,8 +75,8 @@ export interface ValueHost {
   /** Returns the latest measurement. Space that the store could give up does not count. */
   space(): DiskSpace
   readonly table: Pick<ValueTable, 'locate'>
-  /** Fills the gaps of damaged values with any intact copies. Resolves with false if it has given up waiting for them. */
-  load(into: Uint8Array, gaps: readonly NamedGap[]): Promise<boolean>
+  /** Fills in any intact copies of damaged values, or of a whole block. Resolves with false if it has given up waiting. */
+  load(into: Uint8Array, damaged: readonly NamedGap[] | Block): Promise<boolean>
   warn(message: string): void
 }
 
@@ -92,6 +93,8 @@ export interface HeldStore {
   readSnapshot(chunk: number): Promise<Uint8Array>
   /** Returns the values that a chunk has lacked when it was read, if any. Their places hold arbitrary bytes. */
   lostIn?(chunk: number): readonly LostValue[] | undefined
+  /** Whether damage has cost the chunks so far a block of the history, and thus all before that block. */
+  lacksHistory?(): boolean
   /** Like the store's `readLog`. */
   readLog(from: Index, to: Index, maxBytes: number): Promise<LogSlice>
   /** Allows the held data to be reclaimed. Idempotent. */
