@@ -51,7 +51,9 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   expect(Object.keys(await above('0'))).toEqual(['header'])
   expect(lock.signal.reason).toBeUndefined()
 
-  // The result of this write depends on every value.
+  // The result of this write depends on every value. Reading them takes longer than the gateway's usual timeout.
+  const long = upTo(12).map((n) => `big/~${n}`)
+  for (const key of long) await db.kv.put(key, 'v'.repeat(300_000))
   const { ID } = await etcd.call('grant', { TTL: 3 })
   const compares = etcd.call('txn', {
     compare: [{ ...all, target: VALUE, result: GREATER, value: b64('!') }],
@@ -59,7 +61,9 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   })
   // These need the whole state, as does the version switch that the first lease causes.
   const [verified, tokens] = [coppice('verify'), coppice('token', 'list')]
-  while ((await Promise.race([compares, sleep(500)])) === undefined) await etcd.call('keepAlive', { ID })
+  for (puts = 0; (await Promise.race([compares, sleep(100)])) === undefined; puts++)
+    await Promise.all([etcd.call('put', { key: b64('beside') }), etcd.call('keepAlive', { ID })])
+  expect(puts).toBeGreaterThan(10)
   expect(await compares).toMatchObject({ succeeded: true })
   expect(lock.signal.reason).toBeUndefined()
   const lease = await etcd.call('timeToLive', { ID })
@@ -67,6 +71,7 @@ test('scans of cold values on a slow disk cause no failover, and expire no lease
   expect(lease).toMatchObject({ grantedTTL: '3' })
   expect(await verified).toMatchObject({ code: 0 })
   expect((await tokens).err).toContain('not secured')
+  for (const key of long) await db.kv.delete(key)
 
   // Only the reply of this entry needs the values, so later entries do not wait for it.
   const { kvs } = await etcd.call('range', all)

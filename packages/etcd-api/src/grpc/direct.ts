@@ -7,6 +7,7 @@ import { RESULT_DELETE, RESULT_PUT, RESULT_RANGE, RESULT_TXN, writeEtcdRequest }
 import type { StepResult, TxnRequest } from '@coppice/vkv/etcd'
 import type { Call, UnaryMethod } from '../services/method.js'
 import { checkTxn, needsPreparation } from '../store/check-txn.js'
+import { scansValues } from '../store/scans-values.js'
 import { asOps } from '../store/local-reads.js'
 import { completeTxn, runTxn } from '../store/run-txn.js'
 import { checked, needsNewSession, UNORDERED, type Store } from '../store/store.js'
@@ -30,12 +31,13 @@ export type Response = Uint8Array | object
 /** Throws or rejects if the transaction fails. */
 export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
   const store = call.gateway.connections.ready(call.token)
-  if (store === undefined || needsPreparation(txn)) return runGenerally(call, method, txn)
+  const isWrite = mayWrite(txn)
+  if (store === undefined || needsPreparation(txn) || (isWrite && scansValues(txn)))
+    return runGenerally(call, method, txn)
   checkTxn(txn)
   const context = { call, method, txn, store }
   if (method.transaction!.isLoneStep && isList(txn)) return call.withStore(() => runList(context))
   const { direct } = store
-  const isWrite = mayWrite(txn)
   operation.reset()
   writeEtcdRequest(
     operation,

@@ -1,12 +1,12 @@
 // Recognizes the writes that may read many values. The primary holds such a write until it has loaded them, and with it the
 // later writes of its session (PROTOCOL 7 V3).
-import { CompareTarget, OP_ETCD_TXN, SortTarget } from '@coppice/vkv/etcd'
-import type { EtcdRequest, RequestOp, TxnRequest } from '@coppice/vkv/etcd'
+import { CompareTarget, SortTarget } from '@coppice/vkv/etcd'
+import type { RequestOp, TxnRequest } from '@coppice/vkv/etcd'
 
 const FEW_VALUES = 16
 
-export function scansValues(request: EtcdRequest): boolean {
-  return request.kind === OP_ETCD_TXN && mostValuesOf(request.txn) > FEW_VALUES
+export function scansValues(txn: TxnRequest): boolean {
+  return mostValuesOf(txn) > FEW_VALUES
 }
 
 function mostValuesOf({ compare, success, failure }: TxnRequest): number {

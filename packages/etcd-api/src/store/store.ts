@@ -1,12 +1,19 @@
 // One caller's access to the group's state machine. Requests go through a clerk that carries the caller's token, so the
 // replicas apply the same access rules as for a native client.
 import { directOf, type ClerkLike, type DirectCalls } from '@coppice/clerk/core'
-import { CoppiceError, type Index } from '@coppice/protocol'
+import { CoppiceError, within, type Index } from '@coppice/protocol'
 import { monotonicMs, setTimeout } from '@coppice/runtime'
 import { decodeEtcdReply, encodeEtcdRequest, EtcdStatus, OP_ETCD_ENABLE, QUERY_ETCD_STATUS } from '@coppice/vkv/etcd'
 import { watchMemory } from '@coppice/runtime/internal/helpers'
 import { EventHub, FeedMemory, QUERY_ETCD_EVENTS, readEventsPage, type KeyRange } from '@coppice/vkv/etcd'
-import { OP_ETCD_KEEP_ALIVE, readStoreStatus, type EtcdReply, type EtcdRequest, type Revision } from '@coppice/vkv/etcd'
+import {
+  OP_ETCD_KEEP_ALIVE,
+  OP_ETCD_TXN,
+  readStoreStatus,
+  type EtcdReply,
+  type EtcdRequest,
+  type Revision,
+} from '@coppice/vkv/etcd'
 import {
   CANCELED,
   Code,
@@ -31,7 +38,9 @@ const MAX_BLOCKED_PAUSE_MS = 50
 /** Writes are unordered, because many callers share one clerk, and a write that waits must not delay the others. */
 export const UNORDERED = { ordered: false }
 const RENEWAL = { renewal: true }
-const SCAN = { ...UNORDERED, scans: true }
+const SCAN = { ...UNORDERED, scans: true, timeoutMs: 600_000 }
+/** The interval at which a waiting scan checks its caller and the group, in ms. */
+const SCAN_CHECK_MS = 1_000
 
 export interface QueryReply extends EtcdReply {
   /**
@@ -180,19 +189,44 @@ export class Store {
 
   async #submit(request: EtcdRequest, tolerated?: number, caller?: Cancelable): Promise<EtcdReply> {
     const operation = encodeEtcdRequest(request)
-    const options = request.kind === OP_ETCD_KEEP_ALIVE ? RENEWAL : scansValues(request) ? SCAN : UNORDERED
+    const options = request.kind === OP_ETCD_KEEP_ALIVE ? RENEWAL : UNORDERED
+    const isScan = request.kind === OP_ETCD_TXN && scansValues(request.txn)
+    const submit = (): Promise<Uint8Array> =>
+      isScan ? this.#submitScan(operation, caller) : this.clerk.submit(operation, options)
     let deadline: number | undefined
     for (let pauseMs = FIRST_BLOCKED_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, MAX_BLOCKED_PAUSE_MS)) {
       if (caller?.isCanceled === true) throw CANCELED
-      const bytes = await this.clerk.submit(operation, options).catch((error: unknown) => {
+      const bytes = await submit().catch((error: unknown) => {
         if (!needsNewSession(error)) throw error
-        return this.clerk.submit(operation, options)
+        return submit()
       })
       const reply = decodeEtcdReply(bytes)
       if (reply.status !== EtcdStatus.BLOCKED) return checked(reply, tolerated)
       deadline ??= monotonicMs() + this.clerk.timeoutMs
       if (monotonicMs() > deadline) throw timedOut('client caches still hold leases on a key, so nothing was written')
       await pause(pauseMs)
+    }
+  }
+
+  /**
+   * A scan that timed out while the primary loads its values would fail at each retry too. It therefore continues while
+   * its caller waits and the group answers.
+   */
+  async #submitScan(operation: Uint8Array, caller: Cancelable | undefined): Promise<Uint8Array> {
+    const abandon = new AbortController()
+    const replied = this.clerk.submit(operation, { ...SCAN, signal: abandon.signal })
+    try {
+      for (;;) {
+        const reply = await within(this.clerk.clock, SCAN_CHECK_MS, replied)
+        if (reply !== undefined) return reply
+        if (caller?.isCanceled === true) throw CANCELED
+        // The write may have been applied, which the error of a read would deny.
+        const answered = this.recentStatus().catch((error: Error) => Promise.reject(timedOut(error.message)))
+        await Promise.race([replied, answered])
+      }
+    } catch (error) {
+      abandon.abort()
+      throw error
     }
   }
 }
