@@ -79,7 +79,11 @@ export class Damage {
       const path = this.#savedFiles(member, 'values').at(-1)
       if (this.#how === 'flip') this.#flipIn(path, values)
       else if (this.#how === 'truncate') truncateSync(path, this.#below(values[0].length))
-      else rmSync(path)
+      else {
+        // A running replica would restore the contents from its open descriptor.
+        truncateSync(path)
+        rmSync(path)
+      }
     }
   }
 
