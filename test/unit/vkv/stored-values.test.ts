@@ -6,6 +6,7 @@ import * as kv from '@coppice/vkv/core'
 import * as etcd from '@coppice/vkv/etcd'
 import * as wire from '@coppice/vkv/internal'
 import { expect, test, vi } from 'vitest'
+import { placesOf } from '../../../packages/replica/src/core/journal/values/block-values.js'
 import { ValueOrders } from '../../../packages/vkv/src/core/store/value-orders.js'
 import { rounds } from '../../kit/index.mjs'
 import fc from '../seeded-fast-check.js'
@@ -199,6 +200,74 @@ test('a logged comparison takes its operand as the copy of a lost value with the
   const entry = kv.encodeCondPut(KEYS[0]!, VALUES[4], VALUES[0])
   expect(m.apply(entry)).toEqual(plain.apply(entry))
   expect(m.machine.hash()).toBe(plain.machine.hash())
+})
+
+test('the next entry needs a lost value only if the comparisons before it hold', () => {
+  const [, m] = machines()
+  const [key, flag, value] = [KEYS[0]!, bytes('zz'), VALUES[4]!]
+  m.apply(kv.encodePut(key, value))
+  m.snapshot()
+  m.crash()
+  for (const extent of m.disk.values.extents) extent.bytes[5]! ^= 1
+  const table = m.machine.journalUser.values!
+  const reference = {
+    ...(table.find(key, m.log.length) as { address: number; length: number; crc: number }),
+    key,
+    version: m.log.length,
+  }
+  m.journal.values!.lost.set(reference.address, reference)
+  const { EQUAL, GREATER } = etcd.CompareResult
+  const fields = { rangeEnd: EMPTY_BYTES, version: 0, createRevision: 0, modRevision: 0, lease: 0n, value }
+  const ordering = { ...fields, key, target: etcd.CompareTarget.VALUE, result: GREATER }
+  const guarded = (compare: etcd.Compare[], ...steps: etcd.RequestOp[]) => {
+    const exists = { ...fields, key: flag, target: etcd.CompareTarget.VERSION, result: GREATER }
+    const success = [...steps, { requestDeleteRange: { key: flag, rangeEnd: EMPTY_BYTES, prevKv: false } }]
+    return etcd.encodeEtcdRequest({
+      kind: etcd.OP_ETCD_TXN,
+      floor: 0,
+      txn: { compare: [exists, ...compare], success, failure: [] },
+    })
+  }
+  const comparisons: wire.Comparison[] = [
+    { relation: wire.EXISTS, key: flag },
+    { relation: wire.VALUE_EQUAL, key, value },
+  ]
+  const entries = [
+    wire.encodeTxn({ guards: [], comparisons, success: [{ kind: wire.STEP_DELETE, key }], failure: [] }),
+    guarded([ordering]),
+    guarded([{ ...ordering, result: EQUAL }]),
+    guarded([{ ...ordering, rangeEnd: ALL.rangeEnd }]),
+    guarded([], { requestTxn: { compare: [ordering], success: [], failure: [] } }),
+    guarded([], { requestRange: { ...ALL, sortTarget: etcd.SortTarget.VALUE } }),
+    guarded([], {
+      requestPut: { key, value: EMPTY_BYTES, lease: 0n, prevKv: false, ignoreValue: true, ignoreLease: false },
+    }),
+  ]
+  const needs = (isNext: boolean) =>
+    entries.map((entry) =>
+      [...(table.neededBy(entry, 0, entry.length, isNext) ?? [])].some(({ values }) => values.length > 0),
+    )
+  expect(needs(false)).not.toContain(false)
+  expect(needs(true)).not.toContain(true)
+  for (const entry of entries) m.apply(entry)
+  m.apply(kv.encodePut(flag, VALUES[0]!))
+  expect(needs(true)).not.toContain(false)
+})
+
+test('the search of a damaged block for a value does not fail, and finds a value before the damage', () => {
+  const [m] = machines()
+  const [key, value] = [KEYS[0]!, VALUES[3]!]
+  const wanted = { key, version: m.log.length + 1, length: value.length, crc: 0 }
+  for (const each of [value, VALUES[0]!, VALUES[1]!]) m.apply(kv.encodePut(key, each))
+  const open = m.journal.blocks.at(-1)!
+  const block = open.bytes!.slice(0, open.length)
+  const places = placesOf(block, wanted)
+  expect(places.map((at) => text(block.subarray(at, at + value.length)))).toEqual([text(value), text(value)])
+  for (let at = 0; at < block.length; at++)
+    for (const damaged of [block.with(at, 0xff), block.slice().fill(0, at), block.slice(0, at)]) {
+      const found = placesOf(damaged, wanted)
+      if (at >= places[0]! + value.length) expect(found).toContain(places[0])
+    }
 })
 
 const MANY = Array.from({ length: 100 }, (_, n) => bytes(`m${n}`))

@@ -216,6 +216,8 @@ const serverNews = (): Readonly<Record<number, News>> => ({
   },
   13: {
     timeline: unknown,
+    // An older replica supplies no value from its stored replies.
+    fetchSnapshot: without('block.reply'),
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
   },

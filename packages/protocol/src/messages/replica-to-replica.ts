@@ -34,9 +34,18 @@ const fetchSnapshot = z.strictObject({
   journal: z.boolean().optional(),
   /**
    * Asks for a chunk of this block of the journal instead of a snapshot. Since protocol 10. With `key` (Latin-1), it asks
-   * for the value that this key has had since `firstIndex`. Since protocol 12.
+   * for the value that this key has had since `firstIndex`. Since protocol 12. With `reply`, that value also begins
+   * `tail` bytes before the end of the reply to the entry `index`. Since protocol 13.
    */
-  block: z.optional(z.strictObject({ firstIndex: index, length: index, crc: index, key: z.optional(z.string()) })),
+  block: z.optional(
+    z.strictObject({
+      firstIndex: index,
+      length: index,
+      crc: index,
+      key: z.optional(z.string()),
+      reply: z.optional(z.strictObject({ index, tail: index })),
+    }),
+  ),
 })
 const fetchRefused = z.strictObject({
   kind: z.literal('fetchRefused'),

@@ -64,8 +64,39 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V3', 'an operation that needs a lost value is logged', 'values-of-an-operation-are-lost', [
     'parts/writes/operations',
-    'lost?.get(id)',
+    'problem ??= lost',
+    '',
+  ]),
+  mutant('V3', 'a branch that is not reached needs its values', 'values-of-an-unreached-branch-are-lost', [
+    'parts/writes/load-ahead',
+    'permit, true)',
+    'permit)',
+  ]),
+  mutant('V3', 'only the first request is checked for lost values', 'values-of-an-unreached-branch-are-lost', [
+    'parts/writes/load-ahead',
+    'doubtful ?? load.to',
+    'load.to',
+  ]),
+  mutant('V3', 'a peer supplies no value from a stored reply', 'values-of-a-replay-are-only-in-a-reply', [
+    'parts/history/block-source',
+    'name.reply',
     'undefined',
+  ]),
+  mutant(
+    'V3',
+    'no snapshot is taken for a replica that cannot apply its log',
+    'values-of-a-replay-are-gone-in-an-idle-group',
+    ['node/dispatch/servers', 'm.minIndex !== undefined', 'false'],
+  ),
+  mutant('V3', 'a stop leaves entries that read values in the log', 'values-of-an-entry-are-lost-after-a-stop', [
+    'parts/snapshots/snapshots',
+    'readsValues &&',
+    'false &&',
+  ]),
+  mutant('V4', 'a rewritten file keeps only the first value of a run', HISTORY, [
+    'journal/values/sweep',
+    'Math.max(last.length, address + length - last.address)',
+    'last.length',
   ]),
   mutant('V3', 'a backup reads the values of each entry alone', 'values-of-a-burst-are-cold', [
     'journal/values/job-values',
@@ -76,7 +107,7 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'V3',
     'the primary asks no peer for the values of an operation',
     'values-of-an-entry-are-damaged-on-every-member',
-    ['parts/writes/load-ahead', 'gaps, onLoaded)', 'gaps, onLoaded, () => false)'],
+    ['parts/writes/load-ahead', 'all, onLoaded)', 'all, onLoaded, () => false)'],
   ),
   mutant('V3', 'an entry asks no peer for a value', 'values-of-a-replay-are-damaged-on-every-member', [
     'journal/values/job-values',

@@ -1,6 +1,6 @@
 // Directed scenarios about entries that need a value which is cold, damaged or lost (V3).
-import { encodeOnce } from '@coppice/vkv/core'
-import { encodeTxn, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
+import { encodeDelete, encodeOnce } from '@coppice/vkv/core'
+import { encodeTxn, EXISTS, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { scripted, type Script, type Scripted } from './mutant-kit.js'
@@ -26,6 +26,18 @@ async function writeOldValues(s: Script): Promise<Scripted> {
   return client
 }
 
+/** Like `writeOldValues`, but also fills the newest blocks of the journal, which are in memory with their values. */
+async function writeColdValues(s: Script): Promise<Scripted> {
+  const client = await writeOldValues(s)
+  while (s.members.some(({ view }) => view!.journal.isLoaded(0))) await client.puts('filler', 1)
+  return client
+}
+
+/** Ends right after a snapshot of this member, which thus replays the next entries when it restarts. */
+async function writeUntilSnapshot(client: Scripted, { store }: ReplicaHost): Promise<void> {
+  for (const before = store.snapshot; store.snapshot === before;) await client.puts('filler', 1)
+}
+
 /** Flips a bit in the first value of a key. */
 function damage(s: Script, { store }: ReplicaHost, key: string): void {
   s.c.oracle.journals.mayBeDamaged = true
@@ -37,10 +49,10 @@ function damage(s: Script, { store }: ReplicaHost, key: string): void {
 }
 
 /** The idempotency key makes the values a part of the state. They are deleted, so that peers have only old versions. */
-function takeAll({ clerk }: Scripted): Promise<Uint8Array> {
+function takeAll({ clerk }: Scripted, isOnce = true): Promise<Uint8Array> {
   const success = ([STEP_GET, STEP_DELETE] as const).flatMap((kind) => KEYS.map((key) => ({ kind, key: ascii(key) })))
   const txn = encodeTxn({ guards: [], comparisons: [], success, failure: [] })
-  return clerk.submit(encodeOnce({ key: ascii('once'), keepMs: 1_000_000 }, txn), { timeoutMs: 10_000 })
+  return clerk.submit(isOnce ? encodeOnce({ key: ascii('once'), keepMs: 1_000_000 }, txn) : txn, { timeoutMs: 10_000 })
 }
 
 async function expectEqualMembers(s: Script, client: Scripted, mayRebuild = false): Promise<void> {
@@ -87,8 +99,9 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
     scripted(
       `values-of-a-replay-are-${isKept ? 'only-in-the-history' : 'gone'}`,
       async (s) => {
-        const client = await writeOldValues(s)
+        const client = await writeColdValues(s)
         const [primary, other, backup] = s.members as [ReplicaHost, ReplicaHost, ReplicaHost]
+        await writeUntilSnapshot(client, backup)
         await takeAll(client)
         const { nextIndex } = backup.view!
         backup.crash()
@@ -110,9 +123,7 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
   scripted(
     'values-of-an-operation-are-lost',
     async (s) => {
-      const client = await writeOldValues(s)
-      // The newest blocks of the journal are in memory, where they would hold intact copies.
-      while (s.members.some(({ view }) => view!.journal.isLoaded(0))) await client.puts('filler', 1)
+      const client = await writeColdValues(s)
       for (const member of s.members) damage(s, member, 'b')
       const refusal = await takeAll(client).then(String, (error: Error) => error.message)
       check(refusal.includes('the key "b"'), 'I10', () => `the operation ends with: ${refusal}`)
@@ -121,6 +132,95 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
       await expectEqualMembers(s, client)
     },
     PLAN,
+  ),
+  // Only the second branch of a transaction needs the lost value. An entry just before it decides which one is taken.
+  scripted(
+    'values-of-an-unreached-branch-are-lost',
+    async (s) => {
+      const client = await writeColdValues(s)
+      for (const member of s.members) damage(s, member, 'b')
+      const submit = (operation: Uint8Array): Promise<string> =>
+        client.clerk.submit(operation, { timeoutMs: 10_000 }).then(
+          () => 'ok',
+          (error: Error) => error.message,
+        )
+      const guarded = (name: string): Uint8Array => {
+        const failure = ([STEP_GET, STEP_DELETE] as const).map((kind) => ({ kind, key: ascii('b') }))
+        const txn = encodeTxn({
+          guards: [],
+          comparisons: [{ relation: EXISTS, key: ascii('a') }],
+          success: [],
+          failure,
+        })
+        return encodeOnce({ key: ascii(name), keepMs: 1_000_000 }, txn)
+      }
+      const [first, , second] = await Promise.all([guarded('1'), encodeDelete(ascii('a')), guarded('2')].map(submit))
+      check(first === 'ok' && second!.includes('the key "b"'), 'I10', () => `the calls end with: ${first}; ${second}`)
+      await client.puts('b', 1)
+      await expectEqualMembers(s, client)
+    },
+    PLAN,
+  ),
+  // A backup replays an entry whose reply the others store, and that reply is the last copy of a value.
+  scripted(
+    'values-of-a-replay-are-only-in-a-reply',
+    async (s) => {
+      const client = await writeColdValues(s)
+      const [primary, other, backup] = s.members as [ReplicaHost, ReplicaHost, ReplicaHost]
+      await writeUntilSnapshot(client, backup)
+      await takeAll(s.client('taker'), false)
+      backup.crash()
+      await client.puts('filler', 200)
+      for (const member of [primary, other, backup]) {
+        member.crash()
+        damage(s, member, 'a')
+        member.start()
+      }
+      await expectEqualMembers(s, client)
+    },
+    { ...PLAN, minLogBytesKept: 1_000_000 },
+  ),
+  // The others have applied the entry, but an idle group takes no snapshot unless the backup asks for one.
+  scripted(
+    'values-of-a-replay-are-gone-in-an-idle-group',
+    async (s) => {
+      const client = await writeColdValues(s)
+      const backup = s.members[2]!
+      await writeUntilSnapshot(client, backup)
+      await takeAll(client)
+      await client.puts('filler', 1)
+      s.lose((from, to, m) => {
+        if (m.kind !== 'fetchSnapshot' || m.block?.key === undefined) return false
+        s.c.network.send(s.replica(to), from, {
+          kind: 'fetchRefused',
+          group: m.group,
+          token: m.token,
+          reason: 'noSnapshot',
+        })
+        return true
+      })
+      backup.crash()
+      damage(s, backup, 'a')
+      backup.start()
+      await expectEqualMembers(s, client, true)
+    },
+    PLAN,
+  ),
+  scripted(
+    'values-of-an-entry-are-lost-after-a-stop',
+    async (s) => {
+      const client = await writeColdValues(s)
+      const member = s.members[0]!
+      await writeUntilSnapshot(client, member)
+      await takeAll(client)
+      member.stop(1_000)
+      await s.until(() => !member.alive)
+      damage(s, member, 'a')
+      member.start()
+      check(member.view!.settle(), 'I10', () => 'the replay needs a lost value')
+      await client.puts('filler', 1)
+    },
+    { ...PLAN, wanted: 1 },
   ),
   // One read for each entry would take a backup 12 s.
   scripted(

@@ -16,11 +16,12 @@ export function valuesNeededBy(
   b: Uint8Array,
   start: number,
   end: number,
+  isNext = false,
 ): Iterable<ValueBatch> | undefined {
   if (op.parse(b, start, end) !== undefined) return undefined
-  if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN) return valuesOfEtcdTxn(op.etcd.txn, store)
-  const deciding = decidingValues(op, b, store)
-  const returned = returnedValues(op, b, store)
+  if (op.kind === OP_ETCD_TXN && op.etcd.kind === OP_ETCD_TXN) return valuesOfEtcdTxn(op.etcd.txn, store, isNext)
+  const deciding = decidingValues(op, b, store, isNext)
+  const returned = returnedValues(op, b, store, isNext)
   if (deciding.length + returned.length === 0) return undefined
   // A repeated operation only gets its stored reply.
   if (op.onceEnd > op.onceStart && store.once.find(op, b) !== 'new') return undefined

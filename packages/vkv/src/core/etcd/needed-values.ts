@@ -35,9 +35,9 @@ function addTo(found: Found, kv: KeyValue): void {
 }
 
 /** Returns undefined for a transaction that reads no value in any state. */
-export function valuesOfEtcdTxn(txn: TxnRequest, store: KeyStore): Iterable<ValueBatch> | undefined {
+export function valuesOfEtcdTxn(txn: TxnRequest, store: KeyStore, isNext: boolean): Iterable<ValueBatch> | undefined {
   const mayRead = comparesValues(txn) || someStep(txn, readsValues)
-  return mayRead ? new Prediction(store).ofTxn(txn, true) : undefined
+  return mayRead ? new Prediction(store, isNext).ofTxn(txn, true) : undefined
 }
 
 function comparesValues({ compare }: TxnRequest): boolean {
@@ -51,28 +51,44 @@ function readsValues({ requestPut, requestDeleteRange, requestTxn }: RequestOp):
 
 class Prediction {
   readonly #store: KeyStore
+  /** See `ValueTable.neededBy`. What is unlikely is then impossible. */
+  readonly #isNext: boolean
   /** The gateway reads a range that does not fit into the rest of the reply. */
   #replyBytesLeft = MAX_ETCD_WRITE_REPLY_BYTES
 
-  constructor(store: KeyStore) {
+  constructor(store: KeyStore, isNext: boolean) {
     this.#store = store
+    this.#isNext = isNext
   }
 
   *ofTxn(txn: TxnRequest, isLikely: boolean): Batches {
     const results: (boolean | undefined)[] = []
     for (const compare of txn.compare) {
+      const isRange = compare.rangeEnd.length > 0
+      if (isRange && !this.#isNext) yield* this.#lostIn(compare)
       // A range is not worth reading for a comparison that will probably not be reached.
-      const isSkipped = compare.rangeEnd.length > 0 && (!isLikely || results.includes(false))
+      const isSkipped = (isRange || this.#isNext) && (!isLikely || results.includes(false))
       results.push(isSkipped ? undefined : yield* this.#ofComparison(compare))
     }
     for (const step of txn.success) yield* this.#ofStep(step, isLikely && !results.includes(false))
     for (const step of txn.failure) yield* this.#ofStep(step, isLikely && !results.every(Boolean))
   }
 
+  /** The entries before the transaction may let a comparison reach more of its range than it does now. */
+  *#lostIn(compare: Compare): Batches {
+    if (compare.target !== CompareTarget.VALUE || !isOrdering(compare)) return
+    const { start, end } = spanOf(compare)
+    const lost = [...this.#store.keys.values!.lost.values()].filter(
+      ({ key }) => compareKeys(key, start) >= 0 && (end.length === 0 || compareKeys(key, end) < 0),
+    )
+    if (lost.length > 0) for (const values of batchesOf(lost)) yield { values, isScan: false }
+  }
+
   /** Returns the likely result, or undefined if it is unknown. */
   *#ofComparison(compare: Compare): Batches<boolean | undefined> {
     const span = spanOf(compare)
     let isEmpty = true
+    let isKnown = true
     for (const part of currentParts(this.#store, span)) {
       const { holds, count, cold } = compareInMemory(part, compare)
       if (!holds) return false
@@ -80,38 +96,44 @@ class Prediction {
       if (span.single) {
         if (cold.length === 0) break
         yield { values: cold, isScan: false }
+        if (this.#isNext) return this.#compareLoaded(cold, compare)
         return isOrdering(compare) ? undefined : accepts(compare, 0)
       }
       for (const values of batchesOf(cold)) {
         yield { values, isScan: true }
-        if (values.length > 0 && !this.#compareLoaded(values, compare)) return false
+        const result = values.length === 0 || this.#compareLoaded(values, compare)
+        if (result === false) return false
+        isKnown &&= result === true
       }
     }
-    return !isEmpty || holdsFor(undefined, compare)
+    return isKnown ? !isEmpty || holdsFor(undefined, compare) : undefined
   }
 
   /** Keeps the results for the entry, because the values of a range may not stay in memory. */
-  #compareLoaded(batch: readonly NamedValue[], compare: Compare): boolean {
+  #compareLoaded(batch: readonly NamedValue[], compare: Compare): boolean | undefined {
     const { elapsedMs, keys, searches } = this.#store
     const known = searches.beginQuery(elapsedMs).valueOrders.of(keys.values!, compare.value, elapsedMs)
     if (known !== undefined) known.askedAt = elapsedMs
     // An operand that stays in use would collect the results of replaced values for ever.
     if (known !== undefined && known.orders.size > 2 * keys.count) known.orders.clear()
     let holds = true
+    let isKnown = true
     for (const { address } of batch) {
       const value = keys.values!.loader.ahead.get(address)
+      isKnown &&= value !== undefined
       if (value === undefined) continue
       const order = compareKeys(value, compare.value)
       known?.orders.set(address, order)
       holds &&= accepts(compare, order)
     }
-    return holds
+    return holds && !isKnown ? undefined : holds
   }
 
   *#ofStep(
     { requestRange: range, requestPut: put, requestDeleteRange: remove, requestTxn }: RequestOp,
     isLikely: boolean,
   ): Batches {
+    if (this.#isNext && !isLikely) return
     if (requestTxn !== undefined) yield* this.ofTxn(requestTxn, isLikely)
     else if (put?.ignoreValue === true) yield* this.#ofWholeRange(plainRange(put.key))
     else if (put?.prevKv === true && isLikely) yield* this.#ofReply(plainRange(put.key))

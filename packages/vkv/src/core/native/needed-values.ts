@@ -15,14 +15,19 @@ import { firstFailed } from './apply-txn.js'
 /** A merge reaches its limit of work before it has read more than this. */
 const MAX_MERGED_BYTES = 256 * 1024 * 1024
 
-/** Returns the values on which the operation's result may depend. */
-export function decidingValues(op: ParsedOperation, b: Uint8Array, { keys, merges }: KeyStore): NeededValue[] {
+/** Returns the values on which the operation's result may depend. For `isNext`, see `ValueTable.neededBy`. */
+export function decidingValues(
+  op: ParsedOperation,
+  b: Uint8Array,
+  { keys, merges }: KeyStore,
+  isNext = false,
+): NeededValue[] {
   switch (op.kind) {
     case OP_COND_PUT:
       return op.hasExpected ? maybeEqual(keys, b, op.keyStart, op.keyEnd, op.expectedStart, op.expectedEnd) : []
     case OP_TXN:
     case OP_TXN_TIMED:
-      return comparedValues(op, b, keys)
+      return isNext && succeeds(op.txn, b, keys) !== undefined ? [] : comparedValues(op, b, keys)
     case OP_MERGE: {
       const edits = op.merge.edits.filter(({ keyStart, keyEnd }) => merges.has(b, keyStart, keyEnd))
       return upTo(
@@ -36,7 +41,7 @@ export function decidingValues(op: ParsedOperation, b: Uint8Array, { keys, merge
 }
 
 /** Returns the values that the operation's reply is likely to contain. */
-export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: KeyStore): NamedValue[] {
+export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: KeyStore, isNext: boolean): NamedValue[] {
   switch (op.kind) {
     case OP_COND_PUT:
       return storedAt(keys, b, op.keyStart, op.keyEnd)
@@ -46,7 +51,7 @@ export function returnedValues(op: ParsedOperation, b: Uint8Array, { keys }: Key
       return storedAt(keys, b, op.keyStart, op.keyEnd).filter(({ version }) => version !== op.ifVersion)
     case OP_TXN:
     case OP_TXN_TIMED:
-      return valuesOfGets(op, b, keys)
+      return valuesOfGets(op, b, keys, isNext)
     case OP_CACHE_LEASE:
       return upTo(MAX_LEASED_VALUE_BYTES, storedAt(keys, b, op.keyStart + LEASED_KEY_AT, op.keyEnd))
     default:
@@ -66,7 +71,12 @@ function comparedValues({ txn }: ParsedOperation, b: Uint8Array, keys: Table): N
   return found
 }
 
-function valuesOfGets({ txn, onceStart, onceEnd }: ParsedOperation, b: Uint8Array, keys: Table): NamedValue[] {
+function valuesOfGets(
+  { txn, onceStart, onceEnd }: ParsedOperation,
+  b: Uint8Array,
+  keys: Table,
+  isNext: boolean,
+): NamedValue[] {
   const valuesOf = (branch: 'success' | 'failure'): NamedValue[] => {
     const found: NamedValue[] = []
     for (const steps = txn.stepsOf(branch); steps.next(b);)
@@ -76,11 +86,17 @@ function valuesOfGets({ txn, onceStart, onceEnd }: ParsedOperation, b: Uint8Arra
   const [success, failure] = [valuesOf('success'), valuesOf('failure')]
   const both = [...success, ...failure]
   // An idempotency key makes the reply a part of the state.
-  if (both.length === 0 || onceEnd > onceStart) return both
+  const isSuccess = both.length === 0 || (onceEnd > onceStart && !isNext) ? undefined : succeeds(txn, b, keys)
+  if (isSuccess === undefined) return both
+  return isSuccess ? success : failure
+}
+
+/** Returns undefined if the comparisons reach a value that cannot be read at once. */
+function succeeds(txn: ParsedOperation['txn'], b: Uint8Array, keys: Table): boolean | undefined {
   try {
-    return firstFailed(txn, b, keys) < 0 ? success : failure
+    return firstFailed(txn, b, keys) < 0
   } catch (error) {
-    if (error instanceof ValueNotLoaded) return both
+    if (error instanceof ValueNotLoaded) return undefined
     throw error
   }
 }

@@ -1,19 +1,46 @@
 // Names the large values of a journal block, so that other replicas can find their copies (PROTOCOL 7 V3).
-import { CHANGE_HEADER_BYTES, changeTopicEnd, readU53 } from '@coppice/protocol'
+import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53, type Index } from '@coppice/protocol'
 import { scanRecords, UNDO } from '../record.js'
 import type { Gap } from './packing.js'
-import type { NamedGap } from './ports.js'
+import type { NamedGap, NamedValue } from './ports.js'
 
 /** A value ends either the change that wrote it, or the undo part of the change that replaced it. */
+function forEachValueEnd(block: Uint8Array, visit: (end: number, key: Uint8Array, version: Index) => void): void {
+  scanRecords(block, 0, block.length, (b, start, end, index, undoAt) => {
+    const topicEnd = changeTopicEnd(b, start)
+    const key = b.subarray(start + CHANGE_HEADER_BYTES, topicEnd)
+    if (undoAt < start) visit(start, key, readU53(b, undoAt + UNDO.version))
+    if (topicEnd < end) visit(end, key, index)
+    return true
+  })
+}
+
+/** The bytes between the gaps must have been verified. */
 export function namesOf(block: Uint8Array, gaps: readonly Gap[]): NamedGap[] {
   const byEnd = new Map(gaps.map((gap) => [gap.at + gap.length, gap]))
   const named: NamedGap[] = []
-  scanRecords(block, 0, block.length, (b, start, end, index, undoAt) => {
-    const key = b.subarray(start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start))
-    const [replaced, written] = [byEnd.get(start), byEnd.get(end)]
-    if (replaced !== undefined) named.push({ ...replaced, key, version: readU53(b, undoAt + UNDO.version) })
-    if (written !== undefined) named.push({ ...written, key, version: index })
-    return true
+  forEachValueEnd(block, (end, key, version) => {
+    const gap = byEnd.get(end)
+    if (gap !== undefined) named.push({ ...gap, key, version })
   })
   return named
+}
+
+/** Returns the offsets at which a block may have a value. The block may be damaged, so the caller verifies each. */
+export function placesOf(block: Uint8Array, wanted: Omit<NamedValue, 'address'>): number[] {
+  const places: number[] = []
+  try {
+    forEachValueEnd(block, (end, key, version) => {
+      if (version === wanted.version && end >= wanted.length && isSameKey(key, wanted.key))
+        places.push(end - wanted.length)
+    })
+  } catch (error) {
+    // The records before the damage are still of use.
+    if (!(error instanceof DecodeError)) throw error
+  }
+  return places
+}
+
+export function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && a.every((byte, i) => byte === b[i])
 }

@@ -24,7 +24,11 @@ export class JobValues {
   onLost: (() => Uint8Array) | undefined
   /** Names the values of later entries, which are loaded when an entry must wait anyway. */
   upcoming: () => readonly NamedValue[] = () => []
+  /** How often entries have read a value. */
+  uses = 0
   readonly #loader: ValueLoader
+  /** The gaps that `completeReply` is filling. */
+  #replyGaps: readonly NamedGap[] = []
   #isQuery = false
   #held: HeldValues | undefined
   /** Whether only `retry` ends the wait. */
@@ -114,9 +118,17 @@ export class JobValues {
   /** Fills the gaps of the reply in progress. Returns false if a value is lost, unless the state needs the reply. */
   *completeReply(isNeeded = false): Waiting<boolean> {
     const { buffer } = this.reply.out!
-    const missing = yield* this.#fill(buffer, this.reply.take())
+    this.#replyGaps = this.reply.take()
+    const missing = yield* this.#fill(buffer, this.#replyGaps)
     if (isNeeded) yield* this.#insistOn(buffer, missing)
+    this.#replyGaps = []
     return isNeeded || missing.length === 0
+  }
+
+  /** If a value is a gap of the entry's reply, returns the distance from its start to the end of that reply. */
+  tailOf(value: NamedValue): number | undefined {
+    const gap = this.#replyGaps.find((each) => each === value)
+    return gap && this.reply.out!.length - gap.at
   }
 
   /** Runs a job. If it needs a value that a restore lacks, it ends there, and the result is that of `onLost`. */
@@ -137,6 +149,7 @@ export class JobValues {
 
   #noteUse(value: NamedValue): void {
     if (this.#isQuery) return
+    this.uses++
     this.#used.push(value)
     if (this.#used.length > 2 * VALUES.maxUsed) this.#used = this.#used.slice(VALUES.maxUsed)
   }
@@ -165,7 +178,7 @@ export class JobValues {
     this.isWaiting = true
     // Entries wait behind this job, so a query does not wait for other replicas.
     const load = (): void => loader.load(into, cold, then, () => !this.#isQuery)
-    loader.preload(this.#isQuery ? [] : this.upcoming(), load)
+    loader.preload(this.#isQuery ? [] : this.upcoming(), load, () => false)
     yield* this.#pause()
     return missing
   }

@@ -76,6 +76,12 @@ export interface NeededValue extends NamedValue {
   readonly operand?: Uint8Array | undefined
 }
 
+/** @internal A value that begins `tail` bytes before the end of the reply to the entry `index`. */
+export interface PlaceInReply {
+  readonly index: Index
+  readonly tail: number
+}
+
 /** @internal Some of the values that an operation reads. */
 export interface ValueBatch {
   readonly values: readonly NamedValue[]
@@ -94,8 +100,11 @@ export type ValueCursor = Uint8Array | undefined
 export interface ValueTable {
   /** The stream of the changes whose topics are the keys. */
   readonly stream: number
-  /** Predicts the values that an operation reads, or returns undefined for none. The state may change between batches. */
-  neededBy(buffer: Uint8Array, start: number, end: number): Iterable<ValueBatch> | undefined
+  /**
+   * Predicts the values that an operation reads, or returns undefined for none. The state may change between batches.
+   * With `isNext`, no entry precedes the operation, so the values of the branches that it does not reach are left out.
+   */
+  neededBy(buffer: Uint8Array, start: number, end: number, isNext?: boolean): Iterable<ValueBatch> | undefined
   /** Moves the next large values from memory to the value files. */
   move(after: ValueCursor): ValueCursor
   /** Adds the next values whose addresses are in [from, to) to `found`. */

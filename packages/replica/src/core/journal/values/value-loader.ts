@@ -103,16 +103,20 @@ export class ValueLoader {
     })
   }
 
-  /** Adds the values that are intact on the local disk to `ahead`. `then` may be called at once. */
-  preload(values: readonly NamedValue[], then: () => void): void {
-    if (values.length === 0) return then()
+  /** Like `load`, but adds the values to `ahead`. */
+  preload(
+    values: readonly NamedValue[],
+    then: (missing: readonly NamedValue[]) => void,
+    mayAsk?: (value: NamedValue) => boolean,
+  ): void {
+    if (values.length === 0) return then(values)
     const { into, gaps, views } = bufferFor(values)
     const keep = (notFound: readonly NamedGap[]): void => {
       const missing = new Set(notFound)
       for (const [i, gap] of gaps.entries()) if (!missing.has(gap)) this.ahead.set(gap.address, views[i]!)
-      then()
+      then(notFound)
     }
-    this.load(into, gaps, keep, () => false)
+    this.load(into, gaps, keep, mayAsk)
   }
 
   /** Asks for a few values at a time, so that a large read does not keep others from the peers. */

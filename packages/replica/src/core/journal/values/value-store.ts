@@ -1,6 +1,6 @@
 // The large values of a replica (PROTOCOL 7 V1 to V3). Each is appended once to the value files, and the state, the
 // journal and the snapshots refer to it by its address, which never changes. `loader` reads them.
-import { assert, type BytesPort, type Millis } from '@coppice/protocol'
+import { assert, type BytesPort, type Millis, type NodeId } from '@coppice/protocol'
 import { VALUES } from '../../tuning.js'
 import { joinCrcs } from './checksum.js'
 import { MIN_PACKED_VALUE_BYTES, type Gap, type ValueRef } from './packing.js'
@@ -30,9 +30,11 @@ export class ValueStore {
   atSnapshot = { storedBytes: 0, releasedBytes: 0 }
   /** The free disk space, without any space that the store could give up. */
   freeDiskBytes = Infinity
-  /** The addresses of the state's damaged values that no other server could supply. */
-  readonly lost = new Set<number>()
-  /** The same for the values of the journal's blocks that readers have needed. */
+  /** The state's damaged values that no other server could supply, by address. */
+  readonly lost = new Map<number, NamedValue>()
+  /** The servers that may have such values, but run a release that cannot send them. */
+  olderPeers: readonly NodeId[] = []
+  /** The addresses of the lost values of the journal's blocks that readers have needed. */
   readonly lostInHistory = new Set<number>()
   /** The requests that the host has yet to receive, and the listener for new ones. */
   readonly requests: Parameters<SendRequest>[] = []

@@ -47,11 +47,12 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'fetchSnapshot':
       s.time.shareTimeline(from.id)
       parts.timing.onCopy()
+      if (m.minIndex !== undefined) parts.snapshots.requestFrom(m.minIndex)
       return m.snapshotId === BLOCK_SNAPSHOT_ID
         ? onFetchBlock(s, parts.copyPace, parts.valueSource, from.id, m)
         : parts.source.onFetchSnapshot(from, m)
     case 'fetchRefused':
-      parts.blocks.onRefused(from.id, m.token)
+      parts.blocks.onRefused(from, m.token)
       return parts.fetch.onRefused(from, m)
     case 'logLeft':
       return parts.fetch.onLogLeft(m.token, m.bytes)

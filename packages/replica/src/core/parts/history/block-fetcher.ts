@@ -2,24 +2,29 @@
 // so any server of the group may supply one, whatever its role, its epoch and the block's position in its files. A
 // damaged value (V3) is fetched in the same way.
 import { assert, backoffMs, CHUNK_BYTES } from '@coppice/protocol'
-import type { Millis, NodeId, SnapshotChunkMessage } from '@coppice/protocol'
+import type { Millis, NodeId, Sender, SnapshotChunkMessage } from '@coppice/protocol'
 import type { Block } from '../../journal/mark.js'
 import type { Gap } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
+import type { NamedValue, PlaceInReply } from '../../journal/values/ports.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
+import { ValueSource, type SourceNeeds } from '../values/value-source.js'
 
-type Needs = Pick<Services, 'bytes' | 'options' | 'random' | 'recovered' | 'role' | 'scheduler' | 'step'>
+type Needs = SourceNeeds & Pick<Services, 'options' | 'random' | 'role' | 'scheduler' | 'step'>
 
 /** A block travels like a snapshot of this name. A release that cannot send blocks answers that it has none. */
 export const BLOCK_SNAPSHOT_ID = 'journal-block'
+
+/** The first wire version whose replicas send single values. */
+const VALUES_PROTOCOL = 12
 
 /** Receives the verified bytes of a block, or undefined if no server supplies it. */
 type OnBlock = (bytes: Uint8Array | undefined) => void
 
 /** A block, or the value that `key` has had since the entry `firstIndex`. */
-type Wanted = Block | (Pick<Block, 'firstIndex' | 'length' | 'crc'> & { readonly key: string })
+type Wanted =
+  Block | (Pick<Block, 'firstIndex' | 'length' | 'crc'> & { readonly key: string; readonly reply?: PlaceInReply })
 
 /** Work that a failover may depend on waits only for `responsive` servers, because the silent one may be dead. */
 export type WaitsFor = 'allMembers' | 'responsive'
@@ -49,6 +54,9 @@ interface Request {
 
 export class BlockFetcher implements Task {
   readonly #s: Needs
+  readonly #local: ValueSource
+  /** The servers whose last refusal came from a release that sends only whole blocks. */
+  readonly #older = new Set<NodeId>()
   /** In the order of arrival. The first few of each `waitsFor` are in flight. */
   #requests: Request[] = []
   #token = 0
@@ -57,15 +65,23 @@ export class BlockFetcher implements Task {
 
   constructor(s: Needs) {
     this.#s = s
+    this.#local = new ValueSource(s)
   }
 
   /** Calls `then` after it has returned. Unless a reader waits for the block, silent servers are asked for ever. */
-  fetch(block: Wanted, isNeeded: boolean, then: OnBlock, waitsFor: WaitsFor = 'allMembers'): void {
+  fetch(
+    block: Wanted,
+    isNeeded: boolean,
+    then: OnBlock,
+    waitsFor: WaitsFor = 'allMembers',
+    unasked: readonly NodeId[] = [],
+  ): void {
     const { now } = this.#s.step
     let request = this.#requests.find((each) => each.block === block)
     if (request === undefined) {
       const times = { askedAt: now, silences: 0, retryAt: now, neededSince: Infinity }
-      request = { block, waitsFor, waiters: [], refusers: new Set(), senders: [], bytes: undefined, token: 0, ...times }
+      const refusers = new Set(unasked)
+      request = { block, waitsFor, waiters: [], refusers, senders: [], bytes: undefined, token: 0, ...times }
       this.#requests.push(request)
     }
     request.waiters.push(then)
@@ -73,22 +89,35 @@ export class BlockFetcher implements Task {
     this.#s.scheduler.activate(this)
   }
 
+  /** If no server sends the value, it may still be in a block of the history: here, or at a server of an older release. */
+  fetchValue(value: NamedValue, waitsFor: WaitsFor, then: OnBlock, reply?: PlaceInReply): void {
+    const { bytes, recovered, role } = this.#s
+    const { key, version, length, crc } = value
+    const searchHistory = (): void => {
+      const servers = role.configuration?.servers.map(({ id }) => id) ?? []
+      const older = servers.filter((id) => this.#older.has(id))
+      const newer = servers.filter((id) => !this.#older.has(id))
+      recovered.changes.values!.olderPeers = older
+      // A copy of the block makes this a request of its own.
+      const fetchBlock = (block: Block, onBlock: OnBlock): void =>
+        this.fetch({ ...block }, true, onBlock, waitsFor, newer)
+      this.#local.search(value, then, older.length > 0 ? fetchBlock : undefined)
+    }
+    const wanted = { key: bytes.latin1(key, 0, key.length), firstIndex: version, length, crc, ...(reply && { reply }) }
+    this.fetch(wanted, true, (copy) => (copy === undefined ? searchHistory() : then(copy)), waitsFor)
+  }
+
   fetchValues(values: readonly NamedValue[], waitsFor: WaitsFor, then: (copies: Copies) => void): void {
     const copies: (Uint8Array | undefined)[] = []
     let unanswered = values.length
     if (unanswered === 0) return then(copies)
-    for (const [i, { key, version, length, crc }] of values.entries()) {
+    for (const [i, value] of values.entries()) {
       const onCopy: OnBlock = (copy) => {
         copies[i] = copy
         unanswered--
         if (unanswered === 0) then(copies)
       }
-      this.fetch(
-        { key: this.#s.bytes.latin1(key, 0, key.length), firstIndex: version, length, crc },
-        true,
-        onCopy,
-        waitsFor,
-      )
+      this.fetchValue(value, waitsFor, onCopy)
     }
   }
 
@@ -111,7 +140,7 @@ export class BlockFetcher implements Task {
     const { block, senders } = request
     const { now } = this.#s.step
     const at = senders.length * CHUNK_BYTES
-    if (m.bytes.length !== Math.min(CHUNK_BYTES, block.length - at)) return this.onRefused(from, m.token)
+    if (m.bytes.length !== Math.min(CHUNK_BYTES, block.length - at)) return this.#passOver(from, m.token)
     const bytes = (request.bytes ??= new Uint8Array(block.length))
     bytes.set(m.bytes, at)
     senders.push(from)
@@ -127,7 +156,13 @@ export class BlockFetcher implements Task {
     this.#ask(request)
   }
 
-  onRefused(from: NodeId, token: number): void {
+  onRefused({ id, version }: Sender, token: number): void {
+    if (version < VALUES_PROTOCOL) this.#older.add(id)
+    else this.#older.delete(id)
+    this.#passOver(id, token)
+  }
+
+  #passOver(from: NodeId, token: number): void {
     const request = this.#inFlight.find((each) => each.token === token)
     if (request === undefined || request.refusers.has(from)) return
     request.refusers.add(from)
@@ -205,12 +240,7 @@ export class BlockFetcher implements Task {
       token: request.token,
       snapshotId: BLOCK_SNAPSHOT_ID,
       chunk: request.senders.length,
-      block: {
-        firstIndex: block.firstIndex,
-        length: block.length,
-        crc: block.crc,
-        ...('key' in block && { key: block.key }),
-      },
+      block: 'key' in block ? block : { firstIndex: block.firstIndex, length: block.length, crc: block.crc },
     })
   }
 

@@ -38,7 +38,7 @@ export function onFetchBlock(
   else {
     const key = new Uint8Array(name.key.length)
     s.bytes.writeLatin1(key, name.key, 0)
-    values.find({ ...name, key, version: name.firstIndex }, (value) => answer(value?.subarray(from)))
+    values.find({ ...name, key, version: name.firstIndex }, (value) => answer(value?.subarray(from)), name.reply)
   }
 }
 

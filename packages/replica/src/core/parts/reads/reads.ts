@@ -513,7 +513,8 @@ export class Reads implements Task {
     const values = s.recovered.changes.values!
     const lost = damaged.find(({ address }) => values.lost.has(address) || values.lostInHistory.has(address))
     if (lost === undefined) return this.#refuseSome(connection, readId, [0], 'retry')
-    s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', lostValueRefusal(lost, s.bytes)))
+    const problem = lostValueRefusal(lost, s.bytes, values.olderPeers)
+    s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', problem))
   }
 
   /**

@@ -4,6 +4,7 @@ import { backoffMs, type Millis } from '@coppice/protocol'
 import { covering, rangeOf, type AddressRange } from '../../journal/scrub-ports.js'
 import { bytesIn, type ValueRef } from '../../journal/values/packing.js'
 import type { NamedValue, ValueCursor } from '../../journal/values/ports.js'
+import { upgradeAdvice } from '../../journal/values/value-errors.js'
 import type { ValueStore } from '../../journal/values/value-store.js'
 import type { Services } from '../../services/services.js'
 import { SCRUB, VALUES } from '../../tuning.js'
@@ -15,7 +16,7 @@ import { betweenEntries, Routine, waitFor, type Steps } from './routine.js'
 type Needs = CheckNeeds & Pick<Services, 'options'>
 
 /** The keys of a status fit into the limit of one message. */
-const MAX_KEY_CHARS = 1_800
+const MAX_KEY_CHARS = 1_500
 
 /** One walk through all keys, which verifies the values in a range. */
 interface Walk {
@@ -34,8 +35,6 @@ export class ValueRepair {
   #next: Walk | undefined
   /** The addresses of the values that could not be read. */
   readonly #suspected = new Set<number>()
-  /** The values in `values.lost`, by address. */
-  readonly #lost = new Map<number, NamedValue>()
   #endedAt: Millis = -Infinity
 
   constructor(s: Needs, fetcher: BlockFetcher, snapshots: Snapshots, onSleep: () => void, onNewDamage: () => void) {
@@ -48,7 +47,6 @@ export class ValueRepair {
     if (values === undefined) return
     values.suspect = (value) => this.#suspect(value)
     values.onLostReleased = (value) => {
-      this.#lost.delete(value.address)
       this.#remember(value)
       this.verify(rangeOf(value))
     }
@@ -73,25 +71,30 @@ export class ValueRepair {
   }
 
   describeLoss(mayNameKeys: boolean): string | undefined {
-    const { size } = this.#lost
+    const size = this.#s.recovered.changes.values?.lost.size ?? 0
     if (size === 0) return undefined
     const loss = `${size === 1 ? 'a damaged value' : `${size} damaged values`} that no other server could supply`
-    if (!mayNameKeys) return loss
+    const advice = upgradeAdvice(this.#values.olderPeers)
+    return `${loss}${mayNameKeys ? `, for ${this.#lostKeys()}` : ''}${advice === undefined ? '' : `; ${advice}`}`
+  }
+
+  #lostKeys(): string {
+    const { size } = this.#values.lost
     const names: string[] = []
     let chars = 0
-    for (const { key } of this.#lost.values()) {
+    for (const { key } of this.#values.lost.values()) {
       const name = quoted(this.#s.bytes.utf8(key, 0, key.length))
       chars += name.length + 2
       if (chars > MAX_KEY_CHARS && names.length > 0) break
       names.push(name.length > MAX_KEY_CHARS ? `${name.slice(0, MAX_KEY_CHARS)}…` : name)
     }
     const more = names.length < size ? ` and ${size - names.length} more` : ''
-    return `${loss}, for the ${size === 1 ? 'key' : 'keys'} ${names.join(', ')}${more}`
+    return `the ${size === 1 ? 'key' : 'keys'} ${names.join(', ')}${more}`
   }
 
   #suspect(value: ValueRef): void {
     const { address } = value
-    const isNew = !this.#suspected.has(address) && !this.#lost.has(address)
+    const isNew = !this.#suspected.has(address) && !this.#values.lost.has(address)
     this.#remember(value)
     this.verify({ from: address - VALUES.verifiedBytes, to: address + VALUES.verifiedBytes }, isNew)
     if (isNew) this.#onNewDamage()
@@ -119,7 +122,7 @@ export class ValueRepair {
       // The committed snapshot may also name a damaged value that the state no longer has.
       if (count > 0 || walk.hasNewDamage) this.#snapshots.replace()
       // A server that has a lost value may return.
-      for (const value of this.#lost.values()) this.verify(rangeOf(value), false)
+      for (const value of this.#values.lost.values()) this.verify(rangeOf(value), false)
       this.#save(this.#next?.range)
       yield* this.routine.sleepUntil(this.#nextAt(backoffMs(retries, VALUES.lostRetryMs, SCRUB.maxRetryMs)))
     }
@@ -144,7 +147,7 @@ export class ValueRepair {
       cursor = rules.journalUser!.values!.list(cursor, from, to, found)
       const damaged = new Set(yield* damagedAmong(values, found))
       counts.scrubbedBytes += bytesIn(found)
-      for (const value of found) if (!damaged.has(value)) this.#forget(value)
+      for (const value of found) if (!damaged.has(value)) values.lost.delete(value.address)
       if (damaged.size > 0) yield* this.#replace([...damaged])
       if (cursor !== undefined) yield* this.routine.sleepUntil(step.now + 1)
     } while (cursor !== undefined)
@@ -166,22 +169,16 @@ export class ValueRepair {
       // A value that has been overwritten meanwhile needs no repair.
       if (table.find(key, version) === undefined) continue
       if (copy !== undefined) {
-        this.#forget(value)
+        lost.delete(address)
         this.#snapshots.discard('it names a damaged value')
         table.rewrite(key, copy)
         counts.repairs.value++
       } else if (!lost.has(address)) {
-        lost.add(address)
-        this.#lost.set(address, value)
+        lost.set(address, value)
         step.event('valueLost', { version })
       }
     }
     if (writer.pendingBytes > VALUES.maxPendingBytes) yield* waitFor((then) => writer.sync(then))
-  }
-
-  #forget({ address }: ValueRef): void {
-    this.#lost.delete(address)
-    this.#values.lost.delete(address)
   }
 
   #save(damaged: AddressRange | undefined): void {

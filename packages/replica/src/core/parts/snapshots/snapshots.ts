@@ -1,5 +1,6 @@
 // Snapshots (PROTOCOL 5, 7): the state at one index, written piece by piece while entries continue to be applied. A
 // snapshot is usable once its index is committed in the same epoch, so it never contains entries that may be discarded.
+import { SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
 import type { Index, Lineage, Millis } from '@coppice/protocol'
 import { CapturePace } from './capture-pace.js'
 import type { DiskWrite, SnapshotHeader } from '../../io.js'
@@ -51,6 +52,7 @@ interface Running {
   readonly bytesWritten: number
   readonly image: StateImage
   readonly valueTotals: typeof NO_VALUES
+  readonly valueUses: number
   /** The marks at `index`, if the journal has a disk, and whether what they name is still being written. */
   marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'>
   awaitsJournal: boolean
@@ -84,12 +86,14 @@ export class Snapshots implements Task {
   #isOutdated = false
   /** Whether the commit of such a replacement is being written. */
   #isStoringReplacement = false
-  /** A backup waits for a snapshot at this index or a later one. It is 0 if none does. */
+  /** A backup or a replica waits for a snapshot at this index or a later one. It is 0 if none does. */
   #wantedIndex: Index = 0
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
   #fitsToFreeSpace = false
+  /** `JobValues.uses` at the committed snapshot. */
+  #valueUses = 0
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
@@ -144,6 +148,12 @@ export class Snapshots implements Task {
   /** Takes a snapshot of all entries so far at full speed, as soon as no other replica copies the present one. */
   request(): void {
     this.#wantedIndex = this.#s.log.nextIndex
+  }
+
+  /** Like `request`, for a replica that cannot apply the entries below `index` (V3). */
+  requestFrom(index: Index): void {
+    const { log } = this.#s
+    if (log.snapshotIndex < index && index <= log.nextIndex) this.#wantedIndex = Math.max(this.#wantedIndex, index)
   }
 
   /** Whether a snapshot can be taken now. */
@@ -208,10 +218,20 @@ export class Snapshots implements Task {
     return isWorthEarlySnapshot(this.#s.options, this.#stateBytes, this.#replay)
   }
 
+  /**
+   * V3: nothing scrubs a stopped store, and a replay waits for the values that its entries read. A snapshot that is
+   * quick to write therefore replaces such entries.
+   */
+  get #isWorthFinal(): boolean {
+    const { recovered, state } = this.#s
+    const readsValues = (recovered.changes.values?.job.uses ?? 0) > (this.#running?.valueUses ?? this.#valueUses)
+    return this.#isWorthEarly || (readsValues && (state.machineSize?.bytes ?? 0) <= SNAPSHOT_EVERY_BYTES)
+  }
+
   /** Whether a stop should send `stop` first, because a snapshot would shorten the restart. */
   get wantsFinal(): boolean {
     if (this.#s.role.reloading || !this.#isSmallEnough) return false
-    return this.#running !== undefined || (this.#mayBegin && this.#isWorthEarly)
+    return this.#running !== undefined || (this.#mayBegin && this.#isWorthFinal)
   }
 
   get #isSmallEnough(): boolean {
@@ -223,7 +243,7 @@ export class Snapshots implements Task {
    * afterwards whether its last entries were committed.
    */
   beginFinal(): void {
-    if (!this.#mayBegin || !this.#isSmallEnough || !this.#isWorthEarly) return
+    if (!this.#mayBegin || !this.#isSmallEnough || !this.#isWorthFinal) return
     this.discard('the server stops, and takes a newer snapshot')
     this.#isFinalDue = true
     this.startIfDue()
@@ -393,6 +413,7 @@ export class Snapshots implements Task {
     const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }
     const { values } = s.recovered.changes
     if (values !== undefined) [values.atSnapshot, values.incoming] = [run.valueTotals, undefined]
+    this.#valueUses = run.valueUses
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
     // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
     const { sealed, configuration, meta } = s.role
@@ -473,6 +494,7 @@ export class Snapshots implements Task {
       bytesWritten: s.log.bytesWritten,
       image,
       valueTotals: journal.values?.totals ?? NO_VALUES,
+      valueUses: journal.values?.job.uses ?? 0,
       marks: {},
       awaitsJournal: journal.id !== undefined,
       // This is the version at `index`, because creating the image has applied all pending entries.

@@ -1,32 +1,34 @@
 // Supplies another replica with any version of a value that this one still holds (PROTOCOL 7 V3): in its state, among the
-// values of its latest entries, or in its journal. It waits for no entry, which may itself be waiting for the requester.
-import { CHANGE_HEADER_BYTES, changeTopicEnd, DecodeError, readU53 } from '@coppice/protocol'
+// values of its latest entries, in a stored reply, or in its journal. It waits for no entry, which may itself be waiting
+// for the requester.
+import { readU32 } from '@coppice/protocol'
 import { mayMatch, probeOf } from '../../journal/filter.js'
 import type { Block } from '../../journal/mark.js'
-import { scanRecords, UNDO } from '../../journal/record.js'
+import { isSameKey, placesOf } from '../../journal/values/block-values.js'
 import { gapAt, unpackBlock, type Gap, type ValueRef } from '../../journal/values/packing.js'
-import type { NamedValue } from '../../journal/values/ports.js'
+import type { NamedValue, PlaceInReply } from '../../journal/values/ports.js'
 import type { Services } from '../../services/services.js'
 
-type Needs = Pick<Services, 'bytes' | 'due' | 'log' | 'recovered' | 'rules' | 'state'>
+export type SourceNeeds = Pick<Services, 'bytes' | 'due' | 'log' | 'recovered' | 'rules' | 'state'>
 type Wanted = Omit<NamedValue, 'address'>
 type OnValue = (bytes: Uint8Array | undefined) => void
+type FetchBlock = (block: Block, then: OnValue) => void
 /** A copy that has not been verified. */
 type Candidate = ValueRef | Uint8Array
 
 export class ValueSource {
-  readonly #s: Needs
+  readonly #s: SourceNeeds
   /** The waiters of each running search of the journal. A requester repeats its question during a long one. */
   readonly #searches = new Map<string, OnValue[]>()
   /** The position of the block that had the last value. The next one is often there too. */
   #foundAt = -1
 
-  constructor(s: Needs) {
+  constructor(s: SourceNeeds) {
     this.#s = s
   }
 
   /** Calls `then` with the verified value or undefined, or not at all if the requester should ask again. */
-  find(wanted: Wanted, then: OnValue): void {
+  find(wanted: Wanted, then: OnValue, reply?: PlaceInReply): void {
     const { due, log, recovered, rules, state } = this.#s
     const { key, version } = wanted
     const { index, values } = recovered.changes
@@ -35,10 +37,25 @@ export class ValueSource {
     const current = table.find(key, version)
     const isPending = current === undefined && due.any && version >= index && version < log.nextIndex
     if (isPending && state.rebuildAfter === undefined) return
-    const known = current ?? values?.job.usedOf(version).findLast((each) => isEqual(each.key, key))
-    this.#read(wanted, known, (bytes) =>
-      bytes === undefined ? this.#search(wanted, table.stream, current !== undefined, then) : then(bytes),
+    const known = current ?? values?.job.usedOf(version).findLast((each) => isSameKey(each.key, key))
+    this.#read(wanted, (reply && this.#inReply(reply, wanted.length)) ?? known, (bytes) =>
+      bytes === undefined ? this.#searchOnce(wanted, then) : then(bytes),
     )
+  }
+
+  /** A member that could not complete a reply which others store would have another state than they. */
+  #inReply({ index, tail }: PlaceInReply, length: number): Uint8Array | undefined {
+    for (const { segments } of this.#s.recovered.table.sessions()) {
+      const segment = segments.find((each) => index >= each.index && index < each.index + each.step * each.count)
+      if (segment === undefined) continue
+      let [start, end] = [0, 0]
+      for (let i = segment.index; i <= index; i++) {
+        start = end + 5
+        end = start + readU32(segment.bytes, start - 4)
+      }
+      return tail > end - start ? undefined : segment.bytes.subarray(end - tail, end - tail + length)
+    }
+    return undefined
   }
 
   #read({ length, crc }: Wanted, candidate: Candidate | undefined, then: OnValue): void {
@@ -60,15 +77,29 @@ export class ValueSource {
     })
   }
 
-  /** The journal has a value in the change that wrote it, and in the undo part of the change that replaced it. */
-  #search(wanted: Wanted, stream: number, isCurrent: boolean, then: OnValue): void {
+  #searchOnce(wanted: Wanted, then: OnValue): void {
     const { key, version, length } = wanted
     const name = `${version} ${length} ${wanted.crc} ${key.join()}`
     const running = this.#searches.get(name)
     if (running !== undefined) return void running.push(then)
     const waiters = [then]
     this.#searches.set(name, waiters)
-    const probe = probeOf(stream, key, true)
+    this.search(wanted, (bytes) => {
+      this.#searches.delete(name)
+      for (const each of waiters) each(bytes)
+    })
+  }
+
+  /**
+   * The journal has a value in the change that wrote it, and in the undo part of the change that replaced it. If the
+   * local copy of such a block lacks the value, `fetchBlock` supplies another.
+   */
+  search(wanted: Wanted, then: OnValue, fetchBlock?: FetchBlock): void {
+    if (this.#s.state.stateless) return then(undefined)
+    const { key, version, length } = wanted
+    const table = this.#s.rules.journalUser!.values!
+    const isCurrent = table.find(key, version) !== undefined
+    const probe = probeOf(table.stream, key, true)
     const blocks = this.#s.recovered.changes.blocks.filter(
       (block) =>
         block.lastIndex >= version &&
@@ -77,20 +108,21 @@ export class ValueSource {
     )
     const rankOf = ({ at, firstIndex }: Block): number => (at === this.#foundAt ? 2 : Number(firstIndex <= version))
     blocks.sort((a, b) => rankOf(a) - rankOf(b))
-    this.#searchIn(blocks, wanted, (bytes) => {
-      this.#searches.delete(name)
-      for (const each of waiters) each(bytes)
-    })
+    this.#searchIn(blocks, wanted, then, fetchBlock)
   }
 
   /** Visits the blocks from the last to the first, and reads none of their other values. */
-  #searchIn(blocks: Block[], wanted: Wanted, then: OnValue): void {
+  #searchIn(blocks: Block[], wanted: Wanted, then: OnValue, fetchBlock: FetchBlock | undefined): void {
     const { changes: journal, journalIo } = this.#s.recovered
-    const check = (block: Block, candidate: Candidate | undefined): void =>
+    const check = (block: Block, candidate: Candidate | undefined, isLocal = true): void =>
       this.#read(wanted, candidate, (bytes) => {
-        if (bytes === undefined) return this.#searchIn(blocks, wanted, then)
-        this.#foundAt = block.at
-        then(bytes)
+        if (bytes !== undefined) {
+          this.#foundAt = block.at
+          // The buffer of a block is reused.
+          then(new Uint8Array(bytes))
+        } else if (isLocal && candidate !== undefined && fetchBlock !== undefined)
+          fetchBlock(block, (copy) => check(block, copy && this.#candidateIn(copy, [], wanted), false))
+        else this.#searchIn(blocks, wanted, then, fetchBlock)
       })
     while (blocks.length > 0) {
       const block = blocks.pop()!
@@ -98,40 +130,21 @@ export class ValueSource {
       if (at < journal.start) continue
       if (loaded === undefined)
         return journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) =>
-          check(block, bytes && candidateOnDisk(bytes, wanted)),
+          check(block, bytes && this.#candidateIn(bytes, unpackBlock(bytes), wanted)),
         )
-      const candidate = candidateIn(loaded.subarray(0, length), stored?.holes ?? [], wanted)
+      const candidate = this.#candidateIn(loaded.subarray(0, length), stored?.holes ?? [], wanted)
       if (candidate !== undefined) return check(block, candidate)
     }
     then(undefined)
   }
-}
 
-/** The block has not been verified. It may be damaged, or not have been copied yet. */
-function candidateOnDisk(block: Uint8Array, wanted: Wanted): Candidate | undefined {
-  try {
-    return candidateIn(block, unpackBlock(block), wanted)
-  } catch (error) {
-    if (error instanceof DecodeError) return undefined
-    throw error
+  /** Prefers a copy in the block's bytes to one of its `holes`, which are in the value files. */
+  #candidateIn(block: Uint8Array, holes: readonly Gap[], wanted: Wanted): Candidate | undefined {
+    const places = placesOf(block, wanted)
+    const copies = places.map((at) => block.subarray(at, at + wanted.length))
+    return (
+      copies.find((copy) => this.#s.bytes.crc32(copy, 0, copy.length) === wanted.crc) ??
+      holes.findLast(({ at, crc }) => places.includes(at) && crc === wanted.crc)
+    )
   }
-}
-
-/** `holes` are the values that the block's bytes lack. */
-function candidateIn(block: Uint8Array, holes: readonly Gap[], wanted: Wanted): Candidate | undefined {
-  const { key, version, length } = wanted
-  let at = -1
-  scanRecords(block, 0, block.length, (b, start, end, index, undoAt) => {
-    const topicEnd = changeTopicEnd(b, start)
-    const writes = index === version && end - topicEnd === length
-    const replaces = start - undoAt > length && readU53(b, undoAt + UNDO.version) === version
-    if ((writes || replaces) && isEqual(b.subarray(start + CHANGE_HEADER_BYTES, topicEnd), key))
-      at = (writes ? end : start) - length
-    return true
-  })
-  return at < 0 ? undefined : (holes.find((hole) => hole.at === at) ?? block.subarray(at, at + length))
-}
-
-function isEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, i) => byte === b[i])
 }

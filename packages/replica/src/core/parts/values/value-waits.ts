@@ -7,7 +7,7 @@ import type { BlockFetcher } from '../history/block-fetcher.js'
 import type { LoadAhead } from '../writes/load-ahead.js'
 import { UpcomingValues } from './upcoming-values.js'
 
-type Needs = Pick<Services, 'bytes' | 'due' | 'recovered' | 'rules' | 'step'>
+type Needs = Pick<Services, 'due' | 'recovered' | 'rules' | 'step'>
 
 export class ValueWaits {
   readonly #s: Needs
@@ -22,9 +22,11 @@ export class ValueWaits {
     if (values === undefined) return
     const upcoming = new UpcomingValues(s)
     values.job.upcoming = () => upcoming.take()
-    values.loader.connect(({ key, version, length, crc }, then) =>
-      fetcher.fetch({ key: s.bytes.latin1(key, 0, key.length), firstIndex: version, length, crc }, true, then),
-    )
+    values.loader.connect((value, then) => {
+      const tail = values.job.tailOf(value)
+      const reply = tail === undefined ? undefined : { index: s.recovered.changes.index, tail }
+      fetcher.fetchValue(value, 'allMembers', then, reply)
+    })
     // The replay of the log may have stopped at a damaged value.
     values.job.retry()
   }

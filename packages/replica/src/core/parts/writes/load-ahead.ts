@@ -4,7 +4,6 @@ import { ownOps, readU32, type ConnectionId, type RequestId, type RequestsMessag
 import { bytesIn } from '../../journal/values/packing.js'
 import type { NamedValue, ValueBatch } from '../../journal/values/ports.js'
 import { lostValueRefusal } from '../../journal/values/value-errors.js'
-import { bufferFor } from '../../journal/values/value-loader.js'
 import type { Services } from '../../services/services.js'
 import type { ClerkSession } from '../../state/clerk-session.js'
 import { refusalOf, type Permit } from '../../state/tokens/permit.js'
@@ -23,8 +22,8 @@ interface Load {
   to: RequestId
   isDone: boolean
   bytes: number
-  /** The refusals of the requests that need a lost value. */
-  readonly problems: Map<RequestId, string>
+  /** For each request that may need lost values, those values. */
+  readonly missing: Map<RequestId, NamedValue[]>
 }
 
 export class LoadAhead {
@@ -53,8 +52,17 @@ export class LoadAhead {
     return load?.isDone === false && firstRequestId >= load.from && firstRequestId < load.to
   }
 
-  problemsOf(session: ClerkSession): ReadonlyMap<RequestId, string> | undefined {
-    return this.#loads.get(session)?.problems
+  /** Returns the refusal of the request `id`, which would be the next entry, if it reaches a lost value. */
+  problemOf(session: ClerkSession, m: RequestsMessage, id: RequestId, permit: Permit): string | undefined {
+    const missing = this.#loads.get(session)?.missing.get(id)
+    if (missing === undefined) return undefined
+    const { bytes, due, recovered, rules } = this.#s
+    const isSettled = due.settle()
+    // A value that has been overwritten meanwhile is no longer needed.
+    const lost = missing.filter(({ key, version }) => rules.journalUser!.values!.find(key, version) !== undefined)
+    const batches = this.#batchesOf({ ...m, count: id + 1 - m.firstRequestId }, id, permit, true)
+    const reached = isSettled ? firstAmong(lost, batches) : lost[0]
+    return reached && lostValueRefusal(reached, bytes, recovered.changes.values!.olderPeers)
   }
 
   /** Returns the id of the first request that may not be admitted yet, and starts to load its values. */
@@ -68,11 +76,15 @@ export class LoadAhead {
     if (session.token !== 0 && permit.token !== 0 && session.token !== permit.token) return end
     const next = Math.max(m.firstRequestId, session.maxApplied + 1)
     const load = this.#loads.get(session)
-    if (load !== undefined && next >= load.from && next < load.to) return Math.min(end, load.isDone ? load.to : next)
+    if (load !== undefined && next >= load.from && next < load.to) {
+      // `problemOf` judges only the first of the requests that are admitted together.
+      const doubtful = [...load.missing.keys()].find((id) => id > next)
+      return Math.min(end, load.isDone ? (doubtful ?? load.to) : next)
+    }
     this.#loads.delete(session)
     const from = this.#firstCold(this.#batchesOf(m, next, permit))
     if (from === undefined) return end
-    const begun = { from, to: end, isDone: false, bytes: 0, problems: new Map() }
+    const begun = { from, to: end, isDone: false, bytes: 0, missing: new Map() }
     this.#loads.set(session, begun)
     this.#unfinished++
     this.#continue(session, begun, this.#batchesOf({ ...m, ops: ownOps(m.ops) }, from, permit))
@@ -98,7 +110,7 @@ export class LoadAhead {
     return undefined
   }
 
-  *#batchesOf(m: RequestsMessage, from: RequestId, { allowed }: Permit): Generator<Batch, void> {
+  *#batchesOf(m: RequestsMessage, from: RequestId, { allowed }: Permit, isNext = false): Generator<Batch, void> {
     const { rules } = this.#s
     const table = rules.journalUser!.values!
     const { buffer } = m.ops
@@ -106,7 +118,7 @@ export class LoadAhead {
     for (let id = m.firstRequestId; id < m.firstRequestId + m.count; id++) {
       const start = end + 4
       end = start + readU32(buffer, end)
-      const batches = id < from ? undefined : table.neededBy(buffer, start, end)
+      const batches = id < from ? undefined : table.neededBy(buffer, start, end, isNext)
       if (batches === undefined) continue
       // A caller learns nothing about the keys that it may not use.
       if (allowed !== undefined && refusalOf(rules, 'operation', buffer, start, end, allowed) !== undefined) continue
@@ -130,24 +142,19 @@ export class LoadAhead {
 
   #read(load: Load, batches: readonly Batch[], then: () => void): void {
     if (this.#readingBytes >= VALUES.maxAheadBytes) return void this.#queued.push(() => this.#read(load, batches, then))
-    const { bytes, recovered, role, rules } = this.#s
-    const { loader } = recovered.changes.values!
-    const { into, gaps, views } = bufferFor(batches.flatMap(({ values }) => values))
-    const ids = batches.flatMap(({ id, values }) => values.map(() => id))
-    this.#readingBytes += into.length
+    const all = batches.flatMap(({ values }) => values)
+    const bytes = bytesIn(all)
+    this.#readingBytes += bytes
     const onLoaded = (notFound: readonly NamedValue[]): void => {
-      const missing = new Set(notFound)
-      for (const [i, gap] of gaps.entries()) {
-        if (!missing.has(gap)) loader.ahead.set(gap.address, views[i]!)
-        // A value that has been overwritten meanwhile is no longer needed.
-        else if (role.leading && rules.journalUser!.values!.find(gap.key, gap.version) !== undefined)
-          load.problems.set(ids[i]!, lostValueRefusal(gap, bytes))
+      for (const { id, values } of notFound.length > 0 ? batches : []) {
+        const missing = among(notFound, values)
+        if (missing.length > 0) load.missing.set(id, [...(load.missing.get(id) ?? []), ...missing])
       }
-      this.#readingBytes -= into.length
+      this.#readingBytes -= bytes
       for (const read of this.#queued.splice(0)) read()
       then()
     }
-    loader.load(into, gaps, onLoaded)
+    this.#s.recovered.changes.values!.loader.preload(all, onLoaded)
   }
 }
 
@@ -162,4 +169,20 @@ function take(load: Load, batches: Iterator<Batch, void>): Batch[] {
     if (load.bytes >= VALUES.maxAheadBytes / 4) load.to = next.value.id + 1
   }
   return taken
+}
+
+function among(lost: readonly NamedValue[], values: readonly NamedValue[]): NamedValue[] {
+  const addresses = new Set(values.map(({ address }) => address))
+  return lost.filter(({ address }) => addresses.has(address))
+}
+
+/** Returns the first lost value of these batches. A range that is too long to examine at once counts as having one. */
+function firstAmong(lost: readonly NamedValue[], batches: Iterable<Batch>): NamedValue | undefined {
+  let scans = 0
+  for (const { values, isScan } of batches) {
+    const [found] = among(lost, values)
+    if (isScan) scans++
+    if (found !== undefined || scans > VALUES.maxScansAtOnce) return found ?? lost[0]
+  }
+  return undefined
 }

@@ -65,7 +65,7 @@ export class Operations {
     this.#olderClients.delete(connection)
   }
 
-  /** Admits the requests [from, to) of a message, up to the first that must be rejected, as those in `lost` must. */
+  /** Admits the requests [from, to) of a message, up to the first that must be rejected. `lost` rejects `from`. */
   admit(
     connection: ConnectionId,
     session: ClerkSession,
@@ -73,7 +73,7 @@ export class Operations {
     from: RequestId,
     to: RequestId,
     { allowed }: Permit,
-    lost: ReadonlyMap<RequestId, string> | undefined,
+    lost: string | undefined,
   ): void {
     const s = this.#s
     const { buffer } = m.ops
@@ -109,7 +109,7 @@ export class Operations {
         // An operation that exceeds the record size gets its own record.
         if (next - runStart > remaining && id > runFirst) break
         problem = s.rules.validateOperation(buffer, at + 4, next) // R5: what fails validation never enters the log
-        problem ??= lost?.get(id)
+        problem ??= lost
         if (isOlder) problem ??= s.state.legacyRejection(buffer, at + 4, next)
         if (problem !== undefined) break
         if (allowed !== undefined) refusal = refusalOf(s.rules, 'operation', buffer, at + 4, next, allowed)

@@ -186,7 +186,8 @@ export class Primary {
       if (session.unsupported?.id === knownTo)
         return this.#operations.refuseSome(connection, m, knownTo, 1, end, 'unsupported', session.unsupported.problem)
       if (isBeforeBarrier(s, session, m)) return s.step.reply(connection, waitMessage(s, session, knownTo, end))
-      this.#operations.admit(connection, session, m, knownTo, newTo, permit, this.ahead.problemsOf(session))
+      const lost = this.ahead.problemOf(session, m, knownTo, permit)
+      this.#operations.admit(connection, session, m, knownTo, newTo, permit, lost)
     }
     if (newTo < end) s.step.reply(connection, refusedMessage(s, 'requests', m.clerkId, newTo, end - newTo, 'window'))
   }
