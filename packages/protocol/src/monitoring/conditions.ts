@@ -15,6 +15,7 @@ export type ConditionCode =
   | 'no-space' // disk or memory is nearly full
   | 'disk-refuses' // the disk has free blocks, but no inodes or quota are left
   | 'values-lost' // a replica has damaged values that no other server could supply
+  | 'entry-waits' // a replica cannot apply a log entry, because it needs such a value
   | 'store-damaged' // a replica's log or snapshot is damaged, and has not been replaced yet
   | 'rebuilding' // a replica is loading its state
   | 'copying' // a replica is copying the state or the history from another; the message has the progress

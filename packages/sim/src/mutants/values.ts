@@ -98,6 +98,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'Math.max(last.length, address + length - last.address)',
     'last.length',
   ]),
+  mutant('V3', 'the blocks of older peers are not searched', 'values-are-intact-only-at-older-members', [
+    'parts/history/block-fetcher',
+    'older.length > 0',
+    'false',
+  ]),
   mutant('V3', 'a backup reads the values of each entry alone', 'values-of-a-burst-are-cold', [
     'journal/values/job-values',
     'this.upcoming()',

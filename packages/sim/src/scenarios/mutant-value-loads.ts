@@ -55,6 +55,12 @@ function takeAll({ clerk }: Scripted, isOnce = true): Promise<Uint8Array> {
   return clerk.submit(isOnce ? encodeOnce({ key: ascii('once'), keepMs: 1_000_000 }, txn) : txn, { timeoutMs: 10_000 })
 }
 
+/** Answers a request as a server without a copy would. */
+function refuse(s: Script, from: string, to: string, { group, token }: { group: string; token: number }): true {
+  s.c.network.send(s.replica(to), from, { kind: 'fetchRefused', group, token, reason: 'noSnapshot' })
+  return true
+}
+
 async function expectEqualMembers(s: Script, client: Scripted, mayRebuild = false): Promise<void> {
   const isCaughtUp = (): boolean => s.running(1) && s.members.filter(({ view }) => view?.settle()).length === 3
   await client.puts('filler', 1)
@@ -189,16 +195,7 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
       await writeUntilSnapshot(client, backup)
       await takeAll(client)
       await client.puts('filler', 1)
-      s.lose((from, to, m) => {
-        if (m.kind !== 'fetchSnapshot' || m.block?.key === undefined) return false
-        s.c.network.send(s.replica(to), from, {
-          kind: 'fetchRefused',
-          group: m.group,
-          token: m.token,
-          reason: 'noSnapshot',
-        })
-        return true
-      })
+      s.lose((from, to, m) => m.kind === 'fetchSnapshot' && m.block?.key !== undefined && refuse(s, from, to, m))
       backup.crash()
       damage(s, backup, 'a')
       backup.start()
@@ -221,6 +218,27 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
       await client.puts('filler', 1)
     },
     { ...PLAN, wanted: 1 },
+  ),
+  // The backups speak the wire version of 0.6.0, and so send only whole blocks. At first they have none.
+  scripted(
+    'values-are-intact-only-at-older-members',
+    async (s) => {
+      const client = await writeColdValues(s)
+      const [primary, ...backups] = s.members as [ReplicaHost, ...ReplicaHost[]]
+      const { speaks } = primary
+      for (const backup of backups) backup.speaks = 11
+      const heal = s.lose(
+        (from, to, m) => m.kind === 'fetchSnapshot' && m.block?.key === undefined && refuse(s, from, to, m),
+      )
+      damage(s, primary, 'a')
+      const refusal = await takeAll(client).then(String, (error: Error) => error.message)
+      check(/: upgrade r\d, r\d/.test(refusal), 'I10', () => `the operation ends with: ${refusal}`)
+      heal()
+      check(await s.until(() => s.c.events.has('valuesRepaired'), 25_000), 'I10', () => 'the value stays lost')
+      await takeAll(client)
+      for (const backup of backups) backup.speaks = speaks
+    },
+    PLAN,
   ),
   // One read for each entry would take a backup 12 s.
   scripted(

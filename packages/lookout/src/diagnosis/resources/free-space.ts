@@ -11,6 +11,7 @@ const AS_NOW = 'This estimate assumes the growth rate of the last hours'
 
 export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
   return seen.flatMap(({ id, freeDiskBytes, memory, fullIn, conditions }) => [
+    ...waitingEntry(id, conditions),
     ...lostValues(conditions),
     ...damagedStore(conditions),
     ...(refusingDisk(conditions) ??
@@ -30,10 +31,18 @@ function refusingDisk(conditions: ServerSummary['conditions']): Finding[] | unde
   return refusal && [{ name: 'disk', cause: refusal.message, effect: SHORT, next }]
 }
 
+function waitingEntry(id: string, conditions: ServerSummary['conditions']): Finding[] {
+  const wait = findCondition({ conditions }, 'entry-waits')
+  const effect = 'It serves nothing until it has the value, or the state of a member that has applied the entry'
+  const next =
+    'Start any stopped server that may have a copy. If all members wait, stop the servers and use "coppice recover", which keeps the rest'
+  return wait === undefined ? [] : [{ name: 'disk', cause: `${id} ${wait.message}`, effect, next }]
+}
+
 function lostValues(conditions: ServerSummary['conditions']): Finding[] {
   const loss = findCondition({ conditions }, 'values-lost')
   const effect = 'Reads of these keys fail there. Other keys are not affected'
-  const next = 'Check the disk, and start any stopped server that may have a copy. Otherwise put or delete each key'
+  const next = 'Check the disk, and start or upgrade any server that may have a copy. Otherwise put or delete each key'
   return loss === undefined ? [] : [{ name: 'disk', cause: loss.message, effect, next }]
 }
 

@@ -100,7 +100,7 @@ function phaseOf(s: Needs, mayNameKeys: boolean): StatusCondition | undefined {
   const stuckOn = s.recovered.changes.values?.job.stuckOn
   if (stuckOn !== undefined) {
     const reason = mayNameKeys ? lostValueMessage(stuckOn, s.bytes) : 'a value is lost'
-    return { code: 'rebuilding', message: `cannot apply its log, because ${reason}` }
+    return { code: 'entry-waits', message: `cannot apply its log, because ${reason}` }
   }
   if (s.role.leaving) return { code: 'leaving', message: 'waits until the group continues without it' }
   if (s.role.sealed) return { code: 'sealed', message: `sealed for epoch ${s.role.meta.sealedFor}` }
