@@ -26,3 +26,9 @@ test('verify fails at its timeout while a member is repairing', async () => {
   const admin = { scrub: async () => ({ state: 'repairing' }) } as unknown as AdminClient
   await expect(scrubStore(admin, 'r1', 'r1:1', 0)).rejects.toThrow('r1 is still repairing')
 })
+
+test('verify outlasts its timeout while a member makes progress', async () => {
+  let progress = 0
+  const scrub = async () => ({ state: progress < 5 ? 'reading' : 'done', progress: progress++ })
+  expect(await scrubStore({ scrub } as unknown as AdminClient, 'r1', 'r1:1', 300)).toMatchObject({ checked: true })
+})

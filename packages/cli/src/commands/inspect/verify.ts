@@ -38,7 +38,6 @@ export function addVerify(program: Command): void {
     .action(async (_flags, command: Command) => {
       const settings = settingsFor(command)
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
-      const until = performance.now() + (settings.timeoutMs ?? Infinity)
       const { members, stores } = await withAdmin(settings, timeoutMs, async (admin) => {
         const hashed = await membersAtOneIndex(admin, timeoutMs)
         const { state } = await admin.getGroup()
@@ -46,7 +45,7 @@ export function addVerify(program: Command): void {
         const ids = areEqual(hashed) ? state.members : []
         return {
           members: hashed,
-          stores: await Promise.all(ids.map((id) => scrubStore(admin, id, addressOf(state, id), until))),
+          stores: await Promise.all(ids.map((id) => scrubStore(admin, id, addressOf(state, id), timeoutMs))),
         }
       })
       const isSame = areEqual(members)
@@ -71,13 +70,13 @@ function areEqual(members: readonly Member[]): boolean {
   return members.every(({ hash }) => hash === members[0]!.hash)
 }
 
-/** A large store takes long, so without `--timeout` the command waits for as long as the member makes progress. */
-export async function scrubStore(admin: AdminClient, id: string, address: string, until: number): Promise<Store> {
+/** A large store takes long, so the timeout limits only the time in which the member makes no progress. */
+export async function scrubStore(admin: AdminClient, id: string, address: string, timeoutMs: number): Promise<Store> {
   const first = await admin.scrub(address, 0)
   let report = first
   let progressedAt = performance.now()
   while (report !== undefined && report.state !== 'done') {
-    if (performance.now() > (until === Infinity ? progressedAt + DEFAULT_TIMEOUT_MS : until))
+    if (performance.now() > progressedAt + timeoutMs)
       throw new ExitError(EXIT.error, `${id} is still ${report.state} its files: raise --timeout`)
     await pause()
     const { since, progress } = report
