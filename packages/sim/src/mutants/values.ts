@@ -103,6 +103,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'older.length > 0',
     'false',
   ]),
+  mutant('V3', 'each lost value waits for a spare that is down', 'values-are-lost-while-a-spare-is-down', [
+    'parts/history/block-fetcher',
+    'this.#silent.has(id)',
+    'false',
+  ]),
   mutant('V3', 'a backup reads the values of each entry alone', 'values-of-a-burst-are-cold', [
     'journal/values/job-values',
     'this.upcoming()',

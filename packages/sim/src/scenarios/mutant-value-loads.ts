@@ -1,5 +1,5 @@
 // Directed scenarios about entries that need a value which is cold, damaged or lost (V3).
-import { encodeDelete, encodeOnce } from '@coppice/vkv/core'
+import { encodeCondPut, encodeDelete, encodeOnce } from '@coppice/vkv/core'
 import { encodeTxn, EXISTS, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -239,6 +239,23 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
       for (const backup of backups) backup.speaks = speaks
     },
     PLAN,
+  ),
+  scripted(
+    'values-are-lost-while-a-spare-is-down',
+    async (s) => {
+      const client = await writeColdValues(s)
+      s.c.replicas.find((replica) => !s.members.includes(replica))!.crash()
+      for (const key of ['a', 'b']) {
+        for (const member of s.members) damage(s, member, key)
+        // Only the first loss waits for the spare to restart.
+        const refusal = await client.clerk
+          .submit(encodeCondPut(ascii(key), undefined, ascii('x')), { timeoutMs: key === 'a' ? 15_000 : 5_000 })
+          .then(String, (error: Error) => error.message)
+        check(refusal.includes('put or delete'), 'I10', () => `the operation ends with: ${refusal}`)
+      }
+      for (const key of KEYS) await client.puts(key, 1)
+    },
+    { ...PLAN, spares: 1 },
   ),
   // One read for each entry would take a backup 12 s.
   scripted(

@@ -27,15 +27,15 @@ export function withHistory(
     const end = storedEnd(mark)
     const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), nodeBytes)
     const journal = files.hold(mark.id, offer.start, end)
-    // One silent member must not make the backup wait for every block.
+    // A silent server or a large loss must not make the backup wait for every block.
     let mayAsk = true
     let lacksHistory = false
     const fillFromPeers = async (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
-      if (host === undefined) return
+      if (host === undefined || !mayAsk || lacksHistory) return
       const { crc32 } = nodeBytes
       const damaged = gaps.filter(({ at, length, crc }) => crc32(bytes, at, at + length) !== crc)
       const isRestIntact = crcWithGaps(crc32, bytes, bytes.length, damaged) === block.crc
-      if (mayAsk) mayAsk = await host.load(bytes, isRestIntact ? namesOf(bytes, damaged) : block)
+      mayAsk = await host.load(bytes, isRestIntact ? namesOf(bytes, damaged) : block)
     }
     return {
       ...held,

@@ -57,6 +57,8 @@ export class BlockFetcher implements Task {
   readonly #local: ValueSource
   /** The servers whose last refusal came from a release that sends only whole blocks. */
   readonly #older = new Set<NodeId>()
+  /** The spares that have not answered since a request waited for them in vain. */
+  readonly #silent = new Set<NodeId>()
   /** In the order of arrival. The first few of each `waitsFor` are in flight. */
   #requests: Request[] = []
   #token = 0
@@ -135,6 +137,7 @@ export class BlockFetcher implements Task {
   }
 
   onChunk(from: NodeId, m: SnapshotChunkMessage): void {
+    this.#silent.delete(from)
     const request = this.#inFlight.find(({ token }) => token === m.token)
     if (request === undefined) return
     const { block, senders } = request
@@ -159,6 +162,7 @@ export class BlockFetcher implements Task {
   onRefused({ id, version }: Sender, token: number): void {
     if (version < VALUES_PROTOCOL) this.#older.add(id)
     else this.#older.delete(id)
+    this.#silent.delete(id)
     this.#passOver(id, token)
   }
 
@@ -190,8 +194,10 @@ export class BlockFetcher implements Task {
   settle(): void {
     const { now } = this.#s.step
     for (const request of this.#inFlight) {
-      if (now >= this.#deadlineOf(request)) this.#end(request, undefined)
-      else if (now >= request.retryAt) {
+      if (now >= this.#deadlineOf(request)) {
+        if (request.waitsFor === 'allMembers') for (const id of this.#unanswered(request)) this.#silent.add(id)
+        this.#end(request, undefined)
+      } else if (now >= request.retryAt) {
         if (request.token !== 0) request.silences++
         this.#ask(request)
       }
@@ -206,11 +212,19 @@ export class BlockFetcher implements Task {
   }
 
   /** No block is given up while a member is silent, because this replica may be the one that is cut off. */
-  #deadlineOf({ neededSince, refusers, waitsFor }: Request): Millis {
+  #deadlineOf(request: Request): Millis {
+    const { block, neededSince, refusers, waitsFor } = request
     const { options, role } = this.#s
     if (waitsFor === 'responsive') return neededSince + HISTORY.responsiveMs + 2 * this.#last.ms
     if (role.configuration?.members.every((id) => id === options.id || refusers.has(id)) !== true) return Infinity
-    return neededSince + HISTORY.patienceMs + 2 * this.#last.ms
+    // Unlike a block, a value is asked for again later, so a spare that stays down need not delay each one.
+    const isInVain = 'key' in block && this.#unanswered(request).every((id) => this.#silent.has(id))
+    return neededSince + (isInVain ? HISTORY.responsiveMs : HISTORY.patienceMs) + 2 * this.#last.ms
+  }
+
+  #unanswered({ refusers }: Request): NodeId[] {
+    const { options, role } = this.#s
+    return role.configuration!.servers.map(({ id }) => id).filter((id) => id !== options.id && !refusers.has(id))
   }
 
   #ask(request: Request): void {
