@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { b64, grpcClient } from '../../oracles/etcd/clients.mjs'
 import { etcdctlAt } from '../../oracles/etcd/etcdctl.mjs'
 import { freeAddress } from '../../kit/index.mjs'
-import { isInstalled, run, startEtcd, stop } from '../../kit/servers.mjs'
+import { isInstalled, run, startCoppice, startEtcd, stop } from '../../kit/servers.mjs'
 import { Dev } from '../../kit/dev.mjs'
 
 const dev = new Dev()
@@ -27,6 +27,15 @@ test('a replica reports the etcd version that its operator has set', async () =>
     etcdcluster: '3.4.0',
   })
   expect(await client.call('status', {})).toMatchObject({ version: '3.4.40' })
+})
+
+test('etcdctl check datascale passes, and scrapers get the memory only once', async ({ skip }) => {
+  skip(!isInstalled('etcdctl'), 'etcdctl is not installed')
+  const { addresses, close } = await startCoppice()
+  onTestFinished(close)
+  expect(await etcdctlAt(addresses)(['check', 'datascale', '--auto-compact', '--auto-defrag'])).toContain('PASS')
+  const scraped = await (await fetch(`http://${addresses[0]}/metrics`)).text()
+  expect(scraped.match(/^process_resident_memory_bytes./gm)).toEqual(['process_resident_memory_bytes{'])
 })
 
 test("import of etcd's snapshot prints commands that work, and names the users and roles that it leaves", async ({

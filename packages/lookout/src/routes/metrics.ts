@@ -4,6 +4,8 @@ import type { Metric } from '../metrics/metric.js'
 import { labelledMetricsOf } from '../metrics/server-metrics.js'
 import type { Route } from '../http/route.js'
 
+const MEMORY = 'process_resident_memory_bytes'
+
 export function metricsRoute(
   stats: () => ServerStats,
   additionalGroups: () => readonly ServerStats[],
@@ -11,14 +13,24 @@ export function metricsRoute(
 ): Route {
   return {
     for: 'readers',
-    answer: async ({ response, url }) => {
+    answer: async ({ request, response, url }) => {
       // Import the metrics library on demand, so that a server that is never scraped does not load it.
       const { CONTENT_TYPE, expositionOf } = await import('../metrics/exposition.js')
       const others = url.searchParams.has('group') ? [] : additionalGroups()
       // The alerts of other systems aggregate over servers, which a label with the server's name would prevent.
       const unlabelled = { metrics: (await foreign?.()) ?? [], labels: {} }
-      const text = await expositionOf([...labelledMetricsOf(stats(), others), unlabelled])
+      const labelled = labelledMetricsOf(stats(), others)
+      const forEtcdctl = mayBeEtcdctl(request.headers) ? labelled[0]!.metrics.filter(({ name }) => name === MEMORY) : []
+      const text = await expositionOf([{ metrics: forEtcdctl, labels: {} }, ...labelled, unlabelled])
       response.writeHead(200, { 'content-type': CONTENT_TYPE, 'cache-control': 'no-store' }).end(text)
     },
   }
+}
+
+/**
+ * `etcdctl check datascale` reads the first sample of MEMORY, and cannot parse labels. It sends Go's default headers,
+ * whereas scrapers name themselves and the formats that they accept. They must not count the memory twice.
+ */
+function mayBeEtcdctl(headers: { 'user-agent'?: string | undefined; accept?: string | undefined }): boolean {
+  return headers['user-agent']?.startsWith('Go-http-client/') === true && headers.accept === undefined
 }
