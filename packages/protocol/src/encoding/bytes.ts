@@ -67,7 +67,8 @@ export class Writer {
     const at = this.length
     const need = at + more
     if (need > this.buffer.length) {
-      const bigger = new Uint8Array(Math.max(need, this.buffer.length * 2))
+      // The few bytes that follow a large value must not cause another copy of it.
+      const bigger = new Uint8Array(Math.max(need + 64, this.buffer.length * 2))
       bigger.set(this.buffer.subarray(0, at))
       this.buffer = bigger
     }

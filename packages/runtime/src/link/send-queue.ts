@@ -7,6 +7,9 @@ import { FIRST_TRANSPORT_KIND, FRAMING } from './framing.js'
 import { monotonicMs } from '../timers.js'
 import { afterTurn } from '../time/turn.js'
 
+/** The rest of a large message goes out in the same turn only up to this size, because other connections wait meanwhile. */
+const EAGER_BYTES = 2 * 1024 * 1024
+
 export class SendQueue implements Waiting {
   readonly #channel: Channel
   readonly #scheduler: FrameScheduler
@@ -71,6 +74,10 @@ export class SendQueue implements Waiting {
   readonly #onTurnEnd = (): void => {
     this.#uncork()
     if (this.#ended) return
+    // Node reports a completed write only after the rest of this turn, which may apply the very record that is being sent.
+    // Replies to clients can wait for that.
+    const { waitingBytes } = this.#scheduler
+    if (waitingBytes > 0 && waitingBytes <= EAGER_BYTES && this.budget === undefined) this.#scheduler.pump()
     if (this.queuedBytes > MAX_SEND_QUEUE_BYTES) this.giveUp()
     else this.budget?.note(this)
   }
