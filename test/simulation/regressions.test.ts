@@ -65,7 +65,7 @@ test.each([
   [616, 'a primary on a thin link waits for a stalling backup', [THIN_PRIMARY, /sick backup .*stalls/, HANDOVER]],
   [746, 'a stalling primary has a backup on a thin link', [/sick primary .*stalls/, THIN_BACKUP]],
   [779, 'a backup waits for its machine while another is sick', [THIN_BACKUP, /machineBlocks backup/, /attemptBegun/]],
-  [1_316, 'a backup joins a lossy primary', [LOSSY_PRIMARY, JOIN, /attemptBegun .*loses packets/]],
+  [1_359, 'a backup joins a lossy primary', [LOSSY_PRIMARY, JOIN, /attemptBegun .*loses packets/]],
   [1_486, 'a primary loses packets after a backup has joined', [JOIN, LOSSY_PRIMARY]],
   [1_759, 'the primary and a backup both have thin links', [THIN_PRIMARY, THIN_BACKUP, HANDOVER]],
   [2_015, 'a primary on a thin link pauses', [THIN_PRIMARY, /machineBlocks primary/]],

@@ -132,7 +132,7 @@ assert(BATCH.worthyCommands <= BATCH.max && BATCH.max <= WINDOW.max, 'a full bat
 /** Records on their way to the backups (PROTOCOL 5 R1–R3). */
 export const REPLICATION = {
   /**
-   * While this many records are uncommitted, the next record stays open and keeps collecting operations. This spreads
+   * Between near members, the next record keeps collecting operations while this many are uncommitted. This spreads
    * the cost of a record over more operations.
    */
   recordsInFlight: 2,
@@ -141,6 +141,8 @@ export const REPLICATION = {
    * earlier would cost three disk writes and five wake-ups for very little work.
    */
   worthyEntries: 24,
+  /** Bounds the records that pile up for a far backup that has stopped. */
+  farRecordsInFlight: 512,
   /** A record of this size is sent without waiting. */
   fullRecordBytes: 128 * 1024,
   /** If a backup makes no progress for this many milliseconds, its missing records are retransmitted. */
@@ -170,6 +172,16 @@ export const REPLICATION = {
    * those ranges.
    */
   maxReportedRanges: 64,
+} as const
+
+/** The estimate of the network's part in a commit (PROTOCOL 5 R12). */
+export const DISTANCE = {
+  /** From this part on, waiting for a commit costs more than larger records save. */
+  farPart: 1 / 4,
+  /** The weight of one record in the moving average. */
+  weight: 1 / 8,
+  /** The fastest commit is remembered for one to two such periods, so that the estimate follows a change of the route. */
+  periodMs: 500,
 } as const
 
 /** Long work (PROTOCOL 5 R10). */

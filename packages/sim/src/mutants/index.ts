@@ -23,6 +23,7 @@ import { LOCK_MUTANTS } from './locks.js'
 import { REPLICA_MUTANTS } from './replica.js'
 import { RESTART_MUTANTS } from './restarts.js'
 import { RESTORE_MUTANTS } from './restores.js'
+import { ROUND_TRIP_MUTANTS } from './round-trips.js'
 import { QUIESCENCE_MUTANTS } from './quiescence.js'
 import { SLICE_MUTANTS } from './slices.js'
 import { TIMEOUT_MUTANTS } from './timeouts.js'
@@ -68,6 +69,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PROBATION_MUTANTS,
   ...REACHABILITY_MUTANTS,
   ...SHORT_LEASE_MUTANTS,
+  ...ROUND_TRIP_MUTANTS,
   ...THIN_LINK_MUTANTS,
   ...OVERLOAD_MUTANTS,
   ...QUIET_MUTANTS,

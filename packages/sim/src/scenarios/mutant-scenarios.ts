@@ -16,6 +16,7 @@ import { READ_SCENARIOS } from './mutant-reads.js'
 import { REPLICATION_SCENARIOS } from './mutant-replication.js'
 import { RESTART_SCENARIOS } from './mutant-restarts.js'
 import { RESTORE_SCENARIOS } from './mutant-restores.js'
+import { ROUND_TRIP_SCENARIOS } from './mutant-round-trips.js'
 import { QUIESCENCE_SCENARIOS } from './mutant-quiescence.js'
 import { SLICE_SCENARIOS } from './mutant-slices.js'
 import { PAUSE_SCENARIOS } from './mutant-pauses.js'
@@ -47,6 +48,7 @@ import { EVIDENCE_SCENARIOS } from './mutant-evidence.js'
 /** @internal The scenarios that are needed to catch the mutants. */
 export const MUTANT_SCENARIOS: readonly Scenario[] = [
   ...REPLICATION_SCENARIOS,
+  ...ROUND_TRIP_SCENARIOS,
   ...READ_SCENARIOS,
   ...LEASE_SCENARIOS,
   ...EPOCH_SCENARIOS,

@@ -30,6 +30,8 @@ export class DiskQueue {
   durableMeta: ReplicaMeta
   /** The durations of recent writes in the log's lane. */
   readonly recent = new Recent()
+  /** The duration of the last of those writes. */
+  lastMs: Millis = 0
   /** The size of all log records that this core has begun to write. */
   recordBytes = 0
   readonly #s: Needs
@@ -98,6 +100,7 @@ export class DiskQueue {
     )
     if (lane === this.#log) {
       const tookMs = now - first.begunAt
+      this.lastMs = tookMs
       this.#took.add(tookMs)
       this.recent.add(now, tookMs)
     }

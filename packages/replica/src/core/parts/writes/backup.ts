@@ -120,10 +120,11 @@ export class Backup {
       s.time.clock.receive(m.epoch, m.time.elapsedMs, s.step.now, s.role.params.drift)
       s.time.trueTime.receive(m.time.earliestMs, s.step.now, s.role.params.drift)
     }
+    const isRepeated = m.commitIndex <= s.role.commitIndex
     this.#follow(m.commitIndex, m.nextIndex)
     // Send an acknowledgement if the primary has entries that this backup lacks, or if the primary may not know how far
-    // this backup's log is durable.
-    if (m.nextIndex > s.log.nextIndex || m.commitIndex < s.disk.durableIndex) this.#ackDue = true
+    // this backup's log is durable. While the commit index advances, the later acknowledgements are merely under way.
+    if (m.nextIndex > s.log.nextIndex || (isRepeated && m.commitIndex < s.disk.durableIndex)) this.#ackDue = true
   }
 
   get wantsFlush(): boolean {

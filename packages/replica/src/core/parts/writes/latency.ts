@@ -42,7 +42,7 @@ export class Latency {
     this.#waitsFor(id).add(this.#s.step.now, tookMs)
   }
 
-  readonly onCommitted = ({ firstIndex, end, bytes, openedAt, closedAt }: TailRecord): void => {
+  onCommitted({ firstIndex, end, bytes, openedAt, closedAt }: TailRecord): void {
     const { counts } = this.#s
     const { now } = this.#s.step
     counts.writes.add(now - openedAt, end - firstIndex)
@@ -73,6 +73,14 @@ export class Latency {
   get oldestMs(): Millis {
     const { oldest } = this.#tail
     return oldest === undefined ? 0 : this.#s.step.now - oldest.closedAt
+  }
+
+  /** The time that nearly every record waits for each backup. It is known only while writes are steady. */
+  get backupWaits(): { id: NodeId; ms: Millis }[] {
+    return this.#backups().flatMap(({ id }) => {
+      const typical = this.waits.get(id)?.typical(this.#s.step.now)
+      return typical === undefined ? [] : [{ id, ms: typical.lowMs }]
+    })
   }
 
   /** How many entries each backup lacks on its disk. */

@@ -16,6 +16,7 @@ import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { Supervision } from '../../state/supervision.js'
 import { REPLICATION } from '../../tuning.js'
+import { Distance } from './distance.js'
 import { Latency } from './latency.js'
 
 type Needs = Pick<
@@ -49,6 +50,7 @@ export class Replication implements Task {
   readonly latency: Latency
   readonly #s: Needs
   readonly #open: OpenRecord
+  #distance = new Distance()
   #backups: Backup[] = []
   /** The end of the records that have been closed and sent. */
   #closedTo: Index = 0
@@ -72,6 +74,7 @@ export class Replication implements Task {
     const s = this.#s
     this.stop()
     this.latency.begin()
+    this.#distance = new Distance()
     this.#closedTo = s.log.nextIndex
     const backup = (id: NodeId): Backup => {
       const rest = {
@@ -99,11 +102,7 @@ export class Replication implements Task {
     return this.#mayClose || this.#owesCommit
   }
 
-  /**
-   * Called at the end of an event loop turn. Closes and sends the open record, unless enough records are already in
-   * flight. If no append is about to carry the new commit index to the backups, the commit index is sent in a separate
-   * message (C1).
-   */
+  /** Called at the end of an event loop turn. Sends the open record and the commit index, if they are due. */
   flush(): void {
     const s = this.#s
     if (!s.role.leading || s.role.sealed) return
@@ -112,18 +111,22 @@ export class Replication implements Task {
     for (const b of this.#backups) if (b.sentCommit < s.role.commitIndex) this.#sendCommit(b)
   }
 
+  /** R12: the open record collects operations while disks or processors are busy, but never waits for the network. */
   get #mayClose(): boolean {
     if (this.#open.entries === 0) return false
+    const { count } = this.tail
     const inFlight = this.#open.entries < REPLICATION.worthyEntries ? 1 : REPLICATION.recordsInFlight
-    return this.tail.count < inFlight || this.#open.length >= REPLICATION.fullRecordBytes
+    if (count < inFlight || this.#open.length >= REPLICATION.fullRecordBytes) return true
+    const isDiskIdle = this.#s.disk.durableIndex >= this.#open.firstIndex
+    return this.#distance.isFar && isDiskIdle && count < REPLICATION.farRecordsInFlight
   }
 
   /**
-   * Whether the commit index must be sent in a separate message, because no record is open or in flight. In any other
-   * case, either an append carries the commit index, or this check runs again when the records in flight are committed.
+   * C1: whether the commit index must be sent in a separate message, because reads and watches at the backups wait for
+   * it. Between near members, a record that is open or in flight is about to bring an append or another commit.
    */
   get #owesCommit(): boolean {
-    if (this.tail.count > 0 || this.#open.entries > 0) return false
+    if (!this.#distance.isFar && (this.tail.count > 0 || this.#open.entries > 0)) return false
     for (const b of this.#backups) if (b.sentCommit < this.#s.role.commitIndex) return true
     return false
   }
@@ -266,8 +269,14 @@ export class Replication implements Task {
     while (this.#chains.length > 0 && this.#chains[0]!.to <= least) this.#chains.shift()
     if (this.#chains.length > 0) least = Math.min(least, this.#chains[0]!.from) // R8: a chain commits as a whole
     s.role.commitUpTo(least)
-    this.tail.trim(Math.max(durable, s.role.commitIndex), this.latency.onCommitted)
+    this.tail.trim(Math.max(durable, s.role.commitIndex), this.#onCommitted)
     this.#fillWindow()
+  }
+
+  readonly #onCommitted = (record: TailRecord): void => {
+    const { disk, step } = this.#s
+    this.#distance.onCommitted(step.now, step.now - record.closedAt, disk.lastMs)
+    this.latency.onCommitted(record)
   }
 
   get isActive(): boolean {

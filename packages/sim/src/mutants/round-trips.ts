@@ -1,0 +1,48 @@
+// Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1).
+import { mutant, type MutantDefinition } from './mutant.js'
+
+const WRITES = 'replica/dist/core/parts/writes'
+const REPLICATION = `${WRITES}/replication.js`
+
+export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
+  mutant(
+    'a record waits for the network',
+    'R12',
+    'puts-cross-zones-in-one-round-trip',
+    REPLICATION,
+    '&& isDiskIdle',
+    '&& false',
+  ),
+  mutant(
+    'a record does not wait for the disk',
+    'R12',
+    'puts-share-records-while-the-disk-is-busy',
+    REPLICATION,
+    '&& isDiskIdle',
+    '',
+  ),
+  mutant(
+    'near members count as far',
+    'R12',
+    'puts-share-records-between-near-members',
+    `${WRITES}/distance.js`,
+    'DISTANCE.farPart',
+    '0',
+  ),
+  mutant(
+    'the commit index waits for the next append',
+    'C1',
+    'puts-cross-regions-in-one-round-trip',
+    REPLICATION,
+    '!this.#distance.isFar &&',
+    '',
+  ),
+  mutant(
+    'a backup answers every commit message',
+    'C1',
+    'puts-cross-regions-in-one-round-trip',
+    `${WRITES}/backup.js`,
+    'isRepeated &&',
+    '',
+  ),
+]

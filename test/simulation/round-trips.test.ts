@@ -1,0 +1,16 @@
+// The round trips, messages and disk writes of a put, in virtual time.
+import { MUTANT_SCENARIOS } from '@coppice/sim'
+import { test } from 'vitest'
+import { runCleanScenario } from './clean-run.js'
+
+test.each([
+  'puts-cross-zones-in-one-round-trip',
+  'puts-cross-regions-in-one-round-trip',
+  'puts-share-records-while-the-disk-is-busy',
+  'puts-share-records-between-near-members',
+])('a put stays within its costs in the scenario %s', async (scenario) => {
+  await runCleanScenario(
+    MUTANT_SCENARIOS.find(({ name }) => name === scenario)!,
+    1,
+  )
+})
