@@ -195,6 +195,22 @@ test.each([
   expect(found[0]!.next).toContain(next)
 })
 
+test('a far member is only a hint, and only if distance makes it much slower than the other backup', () => {
+  const found = (nearMs: number, farMs: number, diskMs = 2, state: Partial<ConfigState> = {}) => {
+    const backupWaits = [
+      { id: 'r2', ms: farMs },
+      { id: 'r3', ms: nearMs },
+    ]
+    const all = findingsOf(cluster({ r1: replica({ backupWaits }), r2: replica({ diskMs }) }, state), 'server')
+    return all.filter(({ name }) => name === 'far-member')
+  }
+  expect(found(3, 62)).toMatchObject([{ isHint: true, isAdvice: true, commands: ['coppice reconfigure --to r1,r3'] }])
+  expect(found(1, 8)).toEqual([])
+  expect(found(30, 62)).toEqual([])
+  expect(found(3, 62, 60)).toEqual([])
+  expect(found(3, 62, 2, { servers: STATE.servers.map((each) => ({ ...each, zone: 'east' })) })).toEqual([])
+})
+
 test('a refused client gets that finding and no other', () => {
   const found = findingsOf({ state: undefined, refusal: 'this token is over', servers: [] }, 'server')
   expect(found).toHaveLength(1)

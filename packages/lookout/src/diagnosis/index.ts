@@ -11,6 +11,7 @@ import { configRedundancyFindings } from './availability/config-servers.js'
 import { mergedAcrossGroups, describeFinding, type Finding } from './finding.js'
 import { acceptsWrites } from './view/group-health.js'
 import { hostedGroupFindings } from './deployment/hosted-groups.js'
+import { farMemberFindings } from './network/far-member.js'
 import { linkFindings } from './network/links.js'
 import { loadFindings } from './resources/load.js'
 import type { InspectedCluster } from './view/inspection.js'
@@ -80,6 +81,7 @@ export function findingsOf(looked: InspectedCluster, by: StartedBy): Finding[] {
     ...found,
     ...noteFindings(looked, isCovered),
     ...perGroup.flatMap((each) => writerFindings(each, context)),
+    ...perGroup.flatMap((each) => farMemberFindings(each, context)),
     ...securityFindings(looked),
   ]
 }

@@ -72,6 +72,8 @@ export interface ReplicaVitals {
   readonly limits?: readonly LimitUse[] | undefined
   /** The last renewal of an etcd lease that was refused because its caller had no identity. */
   readonly refusedRenewal?: { readonly from: string; readonly agoMs: number } | undefined
+  /** At a primary with steady writes, the time that nearly every write waits for each backup. Since 0.8.0. */
+  readonly backupWaits?: readonly { readonly id: NodeId; readonly ms: number }[] | undefined
   /** Writes by the zone of their client, since this replica became the primary. */
   readonly writes: readonly { readonly zone: string; readonly operations: number }[]
 }

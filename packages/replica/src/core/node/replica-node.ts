@@ -118,9 +118,14 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
   }
 
   /** Statistics for monitoring, which are computed on demand. */
-  get counted(): { watches: { count: number; mostOfOne: number }; writes: ZoneWrites[] } {
+  get counted(): {
+    watches: { count: number; mostOfOne: number }
+    writes: ZoneWrites[]
+    backupWaits: { id: string; ms: Millis }[]
+  } {
     const { watchers: count, mostOfOne } = this.#parts.watches
-    return { watches: { count, mostOfOne }, writes: this.#parts.writes.counted }
+    const { backupWaits } = this.#parts.replication.latency
+    return { watches: { count, mostOfOne }, writes: this.#parts.writes.counted, backupWaits }
   }
 
   get wakeAt(): Millis {

@@ -624,12 +624,12 @@ export class ReplicaHost implements LivingServer {
   }
 
   #vitals(): ReplicaVitals {
-    const { watches = { count: 0, mostOfOne: 0 }, writes = [] } = this.#core?.counted ?? {}
+    const counted = this.#core?.counted ?? { watches: { count: 0, mostOfOne: 0 }, writes: [] }
     const diskMs = this.#machine.diskMs
     const formats = { format: this.#core?.format, holdVersion: this.#options.holdVersion }
     const stored = this.store.journal?.values?.isInUse() === true && { storeFormat: `store/${VALUES_STORE_FORMAT}` }
     const ofCallers = { limits: this.#core?.stats.limits, refusedRenewal: this.#access.refusedRenewal }
-    return { watches, writes, ...ofCallers, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
+    return { ...counted, ...ofCallers, ...formats, ...stored, ...(diskMs === undefined ? {} : { diskMs }) }
   }
 
   #health(sleptMs: number, lateMs: number): ReplicaInput {

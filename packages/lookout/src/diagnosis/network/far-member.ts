@@ -1,0 +1,35 @@
+// Finds a group of three whose writes all wait for one member in a distant zone. That host could merely vote.
+import type { Finding } from '../finding.js'
+import { commandOf, run, type Context } from '../remedies.js'
+import type { InspectedCluster } from '../view/inspection.js'
+
+/** A copy of the data is worth giving up only if writes become this many times faster, and by at least MIN_GAIN_MS. */
+const FACTOR = 4
+const MIN_GAIN_MS = 10
+
+export function farMemberFindings({ state, servers }: InspectedCluster, context: Context): Finding[] {
+  if (state?.members.length !== 3 || state.wanted !== 3 || !context.hasQuorum) return []
+  const vitalsOf = (server: string) => servers.find(({ id }) => id === server)?.vitals?.replica
+  const zoneOf = (server: string) => state.servers.find(({ id }) => id === server)?.zone
+  const primary = state.members[0]!
+  const [near, far] = (vitalsOf(primary)?.backupWaits ?? []).toSorted((a, b) => a.ms - b.ms)
+  if (near === undefined || far === undefined || vitalsOf(near.id) === undefined) return []
+  // Without a zone of its own, the member counts as slow, which another finding reports.
+  if ([undefined, zoneOf(primary), zoneOf(near.id)].includes(zoneOf(far.id))) return []
+  const distanceMs = far.ms - (vitalsOf(far.id)?.diskMs ?? 0)
+  if (distanceMs < Math.max(FACTOR * near.ms, near.ms + MIN_GAIN_MS)) return []
+  return [
+    {
+      name: 'far-member',
+      cause: `${far.id} in ${zoneOf(far.id)} takes ${far.ms} ms to acknowledge a write, and ${near.id} only ${near.ms} ms`,
+      effect: `Every write of group ${state.group} waits for ${far.id}. Without it, the group would keep two copies of its data, and after the loss of a member it would pause until ${far.id} has copied the state`,
+      groups: [state.group],
+      ...run(
+        'To keep the data on the near hosts only',
+        commandOf(context, `reconfigure --to ${primary},${near.id}`, state.group),
+      ),
+      isAdvice: true,
+      isHint: true,
+    },
+  ]
+}
