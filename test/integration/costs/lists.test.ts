@@ -58,7 +58,8 @@ test.each<[string, number, Partial<etcd.RangeRequest>]>([
 test('a list fails before its response begins if one of its values is lost', async () => {
   const { m, revisions, list } = started()
   const { keys } = m.machine
-  m.journal.values!.lost.add(keys.referenceOf(keys.find(bytes('k9'), 0, 2))!.address)
+  const value = keys.namedValueOf(keys.find(bytes('k9'), 0, 2))!
+  m.journal.values!.lost.set(value.address, value)
   await expect(list({ revision: revisions[2]! })).rejects.toMatchObject({ value: { key: bytes('k9') } })
   expect(await list({ revision: revisions[2]!, keysOnly: true })).toHaveLength(KEYS)
 })

@@ -164,7 +164,8 @@ test('a lone replica reports a value that it has lost, keeps running, and recove
   await cluster.stop()
   cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '0'] })
   ;[r1, db] = [cluster.replicas[0]!, await cluster.connect()]
-  const keys = upTo(60)
+  // The newest values have another copy in the history that is in memory.
+  const keys = upTo(240)
   model.current.clear()
   await model.write(db, keys)
   damage(r1)
