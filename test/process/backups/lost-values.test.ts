@@ -49,7 +49,7 @@ function damage({ dataDir }: ServerProcess, key: string, folder = 'values'): voi
 /** Writes enough for a snapshot of an idle replica, and waits for one that has all earlier writes. */
 async function age(...replicas: ServerProcess[]): Promise<void> {
   const before = replicas.map((each) => countOf(each, 'snapshotCommitted'))
-  await filler.write(db, upTo(80))
+  await filler.write(db, upTo(74))
   await until('the snapshots', () => replicas.every((each, i) => countOf(each, 'snapshotCommitted') > before[i]!))
 }
 
