@@ -33,11 +33,20 @@ async function opened(channel: Channel) {
 async function started() {
   const ca = await TestCa.create()
   const accepted: ReturnType<typeof observed>[] = []
-  const server = secureTransport(await ca.credentials('test/replica/r1'))
+  const accepting = await ca.credentials('test/replica/r1')
+  const server = secureTransport(accepting)
   const listener = await server.listen('127.0.0.1:0', (channel, from) => accepted.push(observed(channel, from)))
   onTestFinished(() => listener.close())
   const credentials = await ca.credentials('test/replica/r2')
-  return { ca, accepted, listener, address: listener.address, credentials, dials: secureTransport(credentials) }
+  return {
+    ca,
+    accepting,
+    accepted,
+    listener,
+    address: listener.address,
+    credentials,
+    dials: secureTransport(credentials),
+  }
 }
 
 test('all channels to a server share a connection, and only those that ask for it present the certificate', async () => {
@@ -93,6 +102,44 @@ test('every waiting channel learns that the server is not trusted', async () => 
   const ends = [1, 2].map(() => observed(dials.dialForCallers!(plain.address)))
   const refused = { isRefused: true, reason: expect.stringContaining('does not use TLS') }
   await expect.poll(() => ends, PATIENCE).toMatchObject([refused, refused])
+})
+
+test.each([
+  ['stays open', 'both ends have', [0, 1]],
+  ['closes', 'only the dialing end has', [0]],
+  ['closes', 'only the accepting end has', [1]],
+])('a tunnel %s when its CA is dropped and %s a certificate of the new one', async (outcome, _, renewing) => {
+  const { ca, accepting, accepted, address, credentials, dials } = await started()
+  const listener = await dials.listen('127.0.0.1:0', () => undefined)
+  onTestFinished(() => listener.close())
+  const end = await opened(dials.dialForCallers!(address))
+  await expect.poll(() => accepted.length, PATIENCE).toBe(1)
+  const exchange = async (byte: number) => {
+    const both = [end, accepted[0]!]
+    for (const { channel } of both) channel.send(Uint8Array.of(byte))
+    await until('an outcome', () => both.every(({ frames, reason }) => frames.includes(byte) || reason !== undefined))
+    return end.reason === undefined ? 'stays open' : 'closes'
+  }
+  const next = await TestCa.create('next')
+  const servers = [credentials, accepting]
+  for (const [i, server] of servers.entries()) {
+    const issued = await (renewing.includes(i) ? next : ca).issue(`test/replica/${server.name.id}`)
+    server.replace({ ...issued, roots: `${ca.pem}\n${next.pem}\n` })
+  }
+  expect(await exchange(1)).toBe('stays open')
+  for (const i of renewing) servers[i]!.replace({ roots: next.pem })
+  expect(await exchange(2)).toBe(outcome)
+})
+
+test.each([
+  ['r2', 'its key has not signed for this connection'],
+  ['r3', 'it does not name the server of this connection'],
+])('a renewed certificate of %s without a signature closes the tunnel of r2', async (id, reason) => {
+  const { ca, address, credentials } = await started()
+  const end = await opened(dialTunnel(credentials, address, () => undefined))
+  const { chain } = await ca.issue(`test/replica/${id}`)
+  end.channel.send(Buffer.concat([Buffer.from(`AAAA\n${chain}`), Buffer.of(0, 0, 0, 0, 9)]))
+  await expect.poll(() => end.reason, PATIENCE).toContain(reason)
 })
 
 test('a client certificate opens no tunnel', async () => {

@@ -1,10 +1,10 @@
 // Closes the open connections of a server that its trust no longer covers (PROTOCOL 10). TLS checks a certificate only
 // in the handshake, but a connection can last for months.
-import type { Socket, TLSSocket } from '../process/node-types.js'
+import type { Socket, TLSSocket, X509Certificate } from '../process/node-types.js'
 import { clearTimeout, setTimeout, wallMs, type Timer } from '../time/timers.js'
 import type { Credentials } from './credentials.js'
 import { certificateFrom, proofOf } from './proof.js'
-import { issuerOf, type TrustedCas } from './user-cas.js'
+import { issuerOf, issuerOfChain, type TrustedCas } from './user-cas.js'
 
 /** A longer timer would miss a change of the wall clock, in ms. */
 const RECHECK_MS = 3_600_000
@@ -26,6 +26,8 @@ export class OpenConnections {
   readonly #certified = new Set<TLSSocket>()
   /** The connections without a certificate on which a user has relied on a password. */
   readonly #withPassword = new Set<TLSSocket>()
+  /** The newest chain whose key the server at the other end has proved to hold since the handshake. */
+  readonly #renewed = new WeakMap<TLSSocket, readonly X509Certificate[]>()
 
   static of(credentials: Credentials): OpenConnections {
     const connections = byCredentials.get(credentials) ?? new OpenConnections()
@@ -49,6 +51,10 @@ export class OpenConnections {
     closeAt(socket, endMs)
   }
 
+  addRenewed(socket: TLSSocket, chain: readonly X509Certificate[]): void {
+    this.#renewed.set(socket, chain)
+  }
+
   addWithPassword(socket: TLSSocket): void {
     keepWhileOpen(this.#withPassword, socket)
   }
@@ -56,6 +62,8 @@ export class OpenConnections {
   /** Closes the connections whose certificate is from none of these CAs, or no longer from the same list. */
   closeUntrusted(cas: TrustedCas): void {
     for (const socket of this.#certified) {
+      const renewed = this.#renewed.get(socket)
+      if (renewed !== undefined && issuerOfChain(renewed, cas) === 'cluster') continue
       const { name, isForCaller } = proofOf(socket) ?? {}
       const issuer = name === undefined && isForCaller !== true ? 'users' : 'cluster'
       if (issuerOf(certificateFrom(socket)!, cas) !== issuer) socket.destroy()

@@ -5,6 +5,7 @@ import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
 import { setTimeout } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
+import type { Recertification } from '../tls/recertification.js'
 import { Tunnel } from './tunnel.js'
 
 /** A server that has declined a tunnel is asked again after this many ms. An upgrade takes about as long. */
@@ -16,6 +17,8 @@ interface TunnelDials {
   /** If the server accepts no tunnel, `onDeclined` is called, and the channel then closes. */
   tunnel(address: string, onDeclined: () => void): Channel
   direct(address: string, asServer: boolean): Channel
+  /** `socket` is a result of `tunnel` that has opened. */
+  recertificationOf(socket: Channel): Recertification
 }
 
 /** Connects a new channel according to the present state of its address. */
@@ -73,7 +76,7 @@ export class TunnelDialer {
     })
     socket.owner = {
       onOpen: () => {
-        const tunnel = new Tunnel(socket, { onEnded: forget })
+        const tunnel = new Tunnel(socket, { recertification: this.#dials.recertificationOf(socket), onEnded: forget })
         settle((channel) => channel.connect(tunnel.open(channel.asServer), true), true)
       },
       onFrame: () => undefined,

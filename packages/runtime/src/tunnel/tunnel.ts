@@ -11,6 +11,7 @@ import { joined } from '../process/concat-bytes.js'
 import { nodeText, uninitialized } from '../process/node-bytes.js'
 import { clearTimeout, monotonicMs, setTimeout, type Timer } from '../time/timers.js'
 import { afterTurn } from '../time/turn.js'
+import type { Recertification } from '../tls/recertification.js'
 import { BulkWindow } from './bulk-window.js'
 import { TunnelChannel, type ChannelCarrier } from './tunnel-channel.js'
 
@@ -31,6 +32,8 @@ const Kind = {
   /** The other end answers with ECHO, which shows that it has read all earlier frames. */
   PROBE: 7,
   ECHO: 8,
+  /** The body shows the sender's renewed certificate. */
+  CERTIFICATE: 9,
 } as const
 
 const TRAILER_BYTES = 5
@@ -48,6 +51,8 @@ const CLOSE_TIMEOUT_MS = 1_000
 interface TunnelOwner {
   /** Receives the channels that the other end opens. Only the accepting end has it. */
   readonly onChannel?: (channel: Channel) => void
+  /** Keeps the tunnel open through a rotation of the CA, at whose end all its callers would otherwise reconnect at once. */
+  readonly recertification?: Recertification
   /** Called once, before the channels are closed. */
   readonly onEnded: () => void
 }
@@ -60,6 +65,7 @@ export class Tunnel implements ChannelCarrier {
   /** The channels that may have something to send, in the order of their turns. */
   readonly #ready = new Set<TunnelChannel>()
   readonly #bulk = new BulkWindow()
+  readonly #unsubscribe: (() => void) | undefined
   /** The channel whose announced frame is arriving. */
   #arriving: TunnelChannel | undefined
   #lastId = 0
@@ -90,6 +96,9 @@ export class Tunnel implements ChannelCarrier {
         this.#end(code, this.#failure || reason)
       },
     }
+    this.#unsubscribe = owner.recertification?.onRenewal((statement) =>
+      this.#write(Kind.CERTIFICATE, 0, nodeText.encode(statement)),
+    )
     joinHeartbeat(this)
   }
 
@@ -166,6 +175,8 @@ export class Tunnel implements ChannelCarrier {
         return channel && this.#remove(channel, readU32(body, 0), nodeText.decode(body.subarray(4)))
       case Kind.CREDIT:
         return channel?.onCredit(readU32(body, 0))
+      case Kind.CERTIFICATE:
+        return this.#owner.recertification?.accept(nodeText.decode(body))
       case Kind.PROBE:
         return this.#write(Kind.ECHO, 0)
       case Kind.ECHO:
@@ -247,6 +258,7 @@ export class Tunnel implements ChannelCarrier {
     if (this.#hasEnded) return
     this.#hasEnded = true
     leaveHeartbeat(this)
+    this.#unsubscribe?.()
     this.#owner.onEnded()
     for (const channel of this.#channels.values()) this.#remove(channel, code, reason)
   }

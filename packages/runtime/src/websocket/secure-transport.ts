@@ -23,6 +23,8 @@ import {
   secureDial,
   secureDialForCallers,
 } from './secure-dial.js'
+import type { WsChannel } from './ws-channel.js'
+import { Recertification } from '../tls/recertification.js'
 import { Relay } from './relay.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import { Tunnel } from '../tunnel/tunnel.js'
@@ -35,7 +37,10 @@ const TLS_HANDSHAKE = 0x16
 export function secureTransport(credentials: Credentials, options: ListenOptions = {}): Transport {
   const dial = secureDial({ credentials })
   const dialForCaller = secureDialForCallers(credentials)
+  const recertificationOf = (channel: Channel, isDialed: boolean): Recertification =>
+    new Recertification(credentials, (channel as WsChannel).socket as TLSSocket, isDialed)
   const dialer = new TunnelDialer({
+    recertificationOf: (channel) => recertificationOf(channel, true),
     tunnel: (address, onDeclined) => dialTunnel(credentials, address, onDeclined),
     direct: (address, asServer) => (asServer ? dial(address) : dialForCaller(address)),
   })
@@ -56,6 +61,7 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
         channel.admit?.()
         const tunnel: Tunnel = new Tunnel(channel, {
           onChannel: (carried) => onChannel(carried, from),
+          recertification: recertificationOf(channel, false),
           onEnded: () => tunnels.delete(tunnel),
         })
         tunnels.add(tunnel)

@@ -60,6 +60,11 @@ export class WsChannel implements Channel {
     ws.on('close', (code, reason) => this.owner.onClose(code, reason.toString()))
   }
 
+  /** Undefined until the channel is open. */
+  get socket(): Socket | undefined {
+    return this.#socket
+  }
+
   get secure(): boolean {
     return this.#socket !== undefined && proofOf(this.#socket) !== undefined
   }
