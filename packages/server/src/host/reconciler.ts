@@ -158,7 +158,7 @@ export class HostReconciler {
       if (certificates !== undefined) await work(certificates, voters)
       return true
     } catch (error) {
-      this.#logOnce(`cannot ${what}: ${messageOf(error)}`)
+      this.#logOnce(`cannot ${what}: ${(error as Error).message}`)
       return false
     }
   }
