@@ -314,21 +314,6 @@ export const LISTED = [
       older.value.result?.input?.at?.getUTCHours() === 14 &&
       isParsedOnce({ ...step, input: { ...step.input, at: INSTANT } }, newer),
   },
-  {
-    name: 'parses that keep local times',
-    kind: 'inputs',
-    isIn: only('0.7.0'),
-    reason:
-      'If a schema changes or rejects its own output, the client tries up to 12 forms of the input, to find one that carries its results.',
-    matches: ({ step: { library, schema, older: own = schema, input }, older, newer }) => {
-      const parsed = parseOnce(library, own, input)
-      return (
-        newer?.calls <= 5 * older?.calls &&
-        parsed !== undefined &&
-        !isDeepStrictEqual(parseOnce(library, own, parsed.value), parsed)
-      )
-    },
-  },
 ]
 
 /** Returns the entry that explains a difference between these versions, or undefined. */

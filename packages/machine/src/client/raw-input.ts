@@ -11,46 +11,68 @@ import { isRecord } from '../core/run/marked-input.js'
 /** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
 const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
 
-/** Returns data from which the schema produces `parsed`, if it finds any. */
+/** Times and ids, which a replica could not produce again, have at least this many characters. */
+const MIN_GENERATED_LENGTH = 8
+
+/**
+ * Returns data from which the schema produces `parsed`, if it finds any. `isRejected` means that the schema does not take
+ * back `parsed`. It then often consumes fields, and the caller's input is the last resort, which is thus not verified.
+ */
 export function rawFormOf(
   schema: InputSchema,
   input: unknown,
   parsed: unknown,
+  isRejected = false,
 ): { readonly input: unknown } | undefined {
   const wanted = unlessThrown(() => [copyOf(parsed, '', dataOf)])
   if (wanted === undefined) return undefined
+  const isRight = (candidate: unknown): boolean => {
+    const result = parseInput(schema, copyOf(candidate))
+    return 'value' in result && isSame([copyOf(result.value, '', dataOf)], wanted)
+  }
   const tried: unknown[] = []
-  for (const candidate of candidatesFor(input, parsed, leavesOf(wanted, new Set()))) {
+  for (const candidate of candidatesFor(input, parsed, leavesOf(wanted, new Set()), isRejected)) {
     if (tried.some((each) => isSame(each, candidate))) continue
     tried.push(candidate)
-    const isRight = unlessThrown(() => {
-      const result = parseInput(schema, copyOf(candidate))
-      return 'value' in result && isSame([copyOf(result.value, '', dataOf)], wanted)
-    })
-    if (isRight === true) return { input: copyOf(candidate) }
+    const isLastResort = isRejected && unlessThrown(() => isSame(candidate, input)) === true
+    if (isLastResort || unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
   }
   return undefined
 }
 
 /** Yields the forms to try, the best first. */
-function* candidatesFor(input: unknown, parsed: unknown, results: ReadonlySet<unknown>): Generator<unknown> {
+function* candidatesFor(
+  input: unknown,
+  parsed: unknown,
+  results: ReadonlySet<unknown>,
+  isRejected: boolean,
+): Generator<unknown> {
   // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
   const isData = unlessThrown(() => [copyOf(parsed)]) !== undefined
   // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
-  for (const source of isData ? [withFieldsOf(parsed, input), input] : [input]) {
+  const sources = isData ? [withFieldsOf(parsed, input), input] : [input]
+  for (const source of isRejected ? sources.reverse() : sources) {
     const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
     if (copies === undefined) continue
     const [plain] = copies
     const completed = copyOf(plain)
     if (isData) {
-      addMissing(completed, parsed)
-      yield mapLeaves(completed, parsed, (leaf, result) =>
-        typeof leaf === typeof result ? result : inUtc(leaf, results),
-      )
+      const given = leavesOf(plain, new Set())
+      const mayBeGenerated = (result: unknown): boolean =>
+        [...leavesOf(result, new Set())].some(
+          (leaf) => !given.has(leaf) && String(leaf ?? '').length >= MIN_GENERATED_LENGTH,
+        )
+      // Each form costs a parse, and a schema that rejects its result would reject most constant parts of it too.
+      const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
+      addMissing(completed, parsed, isWanted)
       // A schema typically generates a value for an empty field.
-      yield mapLeaves(completed, parsed, (leaf, result) =>
-        leaf === '' || leaf === null ? (result ?? leaf) : inUtc(leaf, results),
-      )
+      const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
+      const replaces = (leaf: unknown, result: unknown): boolean =>
+        fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
+      for (const takesResult of [replaces, fillsEmpty])
+        yield mapLeaves(completed, parsed, (leaf, result) =>
+          takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, results),
+        )
     }
     for (const form of [completed, plain]) yield mapLeaves(form, parsed, (leaf) => inUtc(leaf, results))
     yield* [completed, plain]

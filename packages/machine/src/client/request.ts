@@ -6,7 +6,7 @@ import { copyOf } from '../core/data/copy.js'
 import { isAtom } from '../core/data/data.js'
 import { parseInput, type AnyCommand, type AnyQuery, type InputSchema } from '../core/definition.js'
 import { erasedPaths, missingPaths, parsable, treatmentOf, type Path } from '../core/run/defaults.js'
-import { graft, resolveMarks, type MarkedInput } from '../core/run/marked-input.js'
+import { graft, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
 import { isSame, rawFormOf, unlessThrown } from './raw-input.js'
 
@@ -26,7 +26,7 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   if (schema === undefined || (isAtom(input) && Object.is(input, value))) return parsed
   const treatment = unlessThrown(() => treatmentOf(schema, value)) ?? { rejected: [[]] }
   if ('rejected' in treatment) {
-    const raw = rawFormOf(schema, input, value)
+    const raw = rawFormOf(schema, input, value, true)
     const whole: Request = [RAW_INPUT + name, raw === undefined ? input : raw.input]
     const marked = raw && unlessThrown(() => withUnparsedParts(schema, value, raw.input, treatment.rejected))
     return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
@@ -54,16 +54,12 @@ function withUnparsedParts(
     ),
   )
   const unparsed = [...new Map(properties.map((path) => [JSON.stringify(path), path])).values()]
-  const input = unparsed.reduce<unknown>((target, path) => graft(target, raw, path, true), copyOf(parsed))
+  const input = graft(copyOf(parsed), raw, unparsed, 'target')
   if (input === raw) return undefined
-  const markedWith = (absent: readonly Path[]): MarkedInput =>
-    absent.length === 0 ? [input, absent, unparsed] : [input, absent, unparsed, copyOf(raw)]
-  const marked = markedWith(erasedPaths(raw, parsed))
-  const resolve = ([, absent]: MarkedInput): unknown => resolveMarks(schema, [parsable(input), absent, unparsed])
-  const received = resolve(marked)
-  if (isSame(received, parsed)) return marked
-  const completed = markedWith([...marked[1], ...missingPaths(received, parsed)])
-  return isSame(resolve(completed), parsed) ? completed : undefined
+  const result = parseInput(schema, parsable(input))
+  if ('problem' in result || !isSame(graft(parsable(input), result.value, unparsed, 'source'), parsed)) return undefined
+  const absent = [...erasedPaths(raw, parsed), ...missingPaths(result.value, parsed)]
+  return absent.length === 0 ? [input, absent, unparsed] : [input, absent, unparsed, copyOf(raw)]
 }
 
 /** Whether a request has had no effect, and its fallback may succeed. A schema may refuse one form and accept another. */

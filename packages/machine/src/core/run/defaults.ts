@@ -49,7 +49,7 @@ export function addDefaults(schema: InputSchema, input: unknown, parsed: unknown
     const container = partAt(input, path.slice(0, -1))
     keysByContainer.set(container, (keysByContainer.get(container) ?? new Set()).add(path.at(-1)))
   }
-  fill(defaultsFor(schema, input, parsed).filter(({ container, key }) => !keysByContainer.get(container)?.has(key)))
+  fill(defaultsFor(schema, input, parsed, ({ container, key }) => !keysByContainer.get(container)?.has(key)))
 }
 
 export const partAt = (input: unknown, path: Path): unknown =>
@@ -66,9 +66,9 @@ export function treatmentOf(
   return { added: isKept ? [] : missingPaths(result.value, input) }
 }
 
-/** Adds to `input`, in place, all entries that only `parsed` has. */
-export function addMissing(input: unknown, parsed: unknown): void {
-  fill(findGaps(input, parsed, []))
+/** Adds to `input`, in place, the entries that only `parsed` has, if their values are wanted. */
+export function addMissing(input: unknown, parsed: unknown, isWanted = (_: unknown): boolean => true): void {
+  fill(findGaps(input, parsed, []).filter(({ supplier, key }) => isWanted(entryOf(supplier, key))))
 }
 
 /** Returns the paths at which `parsed` has an undefined entry, and `input` a value. */
@@ -88,8 +88,9 @@ function undefinedPaths(full: unknown, parsed: unknown, withMissing: boolean, pa
   return found
 }
 
-function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown): Gap[] {
-  const gaps = findGaps(input, parsed, [])
+function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown, isOpen?: (gap: Gap) => boolean): Gap[] {
+  const all = findGaps(input, parsed, [])
+  const gaps = isOpen === undefined ? all : all.filter(isOpen)
   if (gaps.length === 0) return gaps
   // A default fills its gap for good. A transformation that appends elements or renames keys opens more in every parse.
   const recurring = findGaps(parsed, parse(schema, parseCopy(schema, input)), [])

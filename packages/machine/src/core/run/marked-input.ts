@@ -43,18 +43,21 @@ export function resolveMarks(schema: InputSchema | undefined, [input, absent, un
   const result = parseInput(schema, parsable(input))
   // An upgrade may have changed the schema since the call was validated.
   if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
-  addDefaults(schema, input, result.value, absent)
-  return unparsed.reduce<unknown>((target, path) => graft(target, result.value, path), input)
+  const converted = graft(input, result.value, unparsed, 'source')
+  addDefaults(schema, converted, result.value, absent)
+  return converted
 }
 
 /**
- * Replaces the part of `target` at `path` with that of `source`, in place, and returns the result. If either lacks that
- * property, the object around it is replaced. With `mayOmit`, a property that `source` lacks is undefined instead.
+ * Replaces the parts of `target` at `paths` with those of `source`, in place, and returns the result. `parsed` names the one
+ * that is a schema's output. If that lacks a property, as it does after a rename, the object around it is replaced.
  */
-export function graft(target: unknown, source: unknown, path: Path, mayOmit = false): unknown {
-  const [name] = path
-  if (typeof name !== 'string' || !isRecord(target) || !isRecord(source) || target === source) return source
-  if (!Object.hasOwn(target, name) || !(mayOmit || Object.hasOwn(source, name))) return source
-  putOwn(target, name, graft(target[name], source[name], path.slice(1), mayOmit))
-  return target
+export function graft(target: unknown, source: unknown, paths: readonly Path[], parsed: 'target' | 'source'): unknown {
+  const replace = (to: unknown, from: unknown, [name, ...rest]: Path): unknown => {
+    if (typeof name !== 'string' || !isRecord(to) || !isRecord(from) || to === from) return from
+    if (!Object.hasOwn(parsed === 'target' ? to : from, name)) return from
+    putOwn(to, name, replace(partAt(to, [name]), partAt(from, [name]), rest))
+    return to
+  }
+  return paths.reduce((result, path) => replace(result, source, path), target)
 }
