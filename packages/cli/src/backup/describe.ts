@@ -34,10 +34,16 @@ export function warningsOf(heads: readonly BackupHead[], manifest: BackupManifes
       ({ group, from }) =>
         `group ${group}: there was no primary, so the file has everything on the disk of ${from}, possibly including writes that were never acknowledged`,
     )
+  const old = heads
+    .filter(({ hasOldValues }) => hasOldValues)
+    .map(
+      ({ group, from }) =>
+        `group ${group}: ${from} could not take a snapshot, so the file may hold compacted or purged values`,
+    )
   const omitted = manifest?.omitted.map(({ group, reason }) => `group ${group} is not in the file: ${reason}`) ?? []
   const lacksKey = manifest !== undefined && manifest.ca.length > 0 && manifest.authority === undefined
   const key =
     "The file does not have the key of the cluster's CA, so a restore creates a new CA and the URL of every application will change. " +
     'To include the key, take the backup on a host that runs a config server, with --encrypt-to (or --plaintext-ca-key).'
-  return [...uncommitted, ...omitted, ...(lacksKey && heads[0]!.group === 'main' ? [key] : [])]
+  return [...uncommitted, ...old, ...omitted, ...(lacksKey && heads[0]!.group === 'main' ? [key] : [])]
 }

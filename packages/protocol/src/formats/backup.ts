@@ -35,6 +35,8 @@ export const backupHeadSchema = z.object({
   lineage,
   /** The approximate size of the log after the snapshot, for showing progress. Since release 0.7.0. */
   logBytes: index.optional(),
+  /** Set if compacted or purged values could not be left out. Since release 0.8.0. */
+  hasOldValues: z.boolean().optional(),
   /** Dates the key history. Since release 0.8.0. */
   timeline: timelineSchema.optional(),
   /** The snapshot that precedes the log, or null if the log starts at genesis (the first entry of a new group). */

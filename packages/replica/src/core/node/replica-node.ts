@@ -37,6 +37,8 @@ export interface ReplicaEnd {
   /** The indexes below which the key history has been purged and compacted, or undefined if the group keeps none. */
   readonly history: { readonly purgedBelow: Index; readonly compactedBelow: Index } | undefined
   readonly canSnapshot: boolean
+  /** Whether another replica copies from this one, which postpones snapshots. */
+  readonly isShipping: boolean
 }
 
 /**
@@ -84,6 +86,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         compactedBelow: journalUser.compactedBelow?.() ?? 0,
       },
       canSnapshot: this.#parts.snapshots.isPossible,
+      isShipping: this.#s.step.now < this.#s.retention.shippingUntil,
     }
   }
 

@@ -34,7 +34,10 @@ export async function backupOf(
 ): Promise<AsyncIterable<Uint8Array>> {
   if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
   const snapshotIndex = (): number => (store.durableSnapshot?.journal === undefined ? 0 : store.durableSnapshot.index)
-  const historyFrom = await cutHistory({ ...replica, end: () => wholeEnd(endNow()), snapshotIndex }, history)
+  const { from: historyFrom, hasOldValues } = await cutHistory(
+    { ...replica, end: () => wholeEnd(endNow()), snapshotIndex },
+    history,
+  )
   const wanted = wholeEnd(endNow()).nextIndex
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
   for (;;) {
@@ -45,7 +48,7 @@ export async function backupOf(
       const takenAt = new Date(wallMs()).toISOString()
       return takeBackup(
         store.hold(historyFrom),
-        { takenAt, index, committed, version, logBytes, ...headerFields() },
+        { takenAt, index, committed, version, logBytes, hasOldValues, ...headerFields() },
         mayLackValues,
         () => {
           replica.warn(

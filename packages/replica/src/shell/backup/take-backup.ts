@@ -9,7 +9,7 @@ import { BLOCK_END, BLOCK_HEAD, BLOCK_LOG, BLOCK_LOST, BLOCK_SNAPSHOT, encodeBlo
 /** The fields of the backup header that the store cannot supply. */
 export type BackupPoint = Pick<
   BackupHead,
-  'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust' | 'timeline'
+  'takenAt' | 'index' | 'committed' | 'version' | 'logBytes' | 'clientTrust' | 'timeline' | 'hasOldValues'
 >
 
 /**

@@ -156,9 +156,9 @@ export class Snapshots implements Task {
     if (log.snapshotIndex < index && index <= log.nextIndex) this.#wantedIndex = Math.max(this.#wantedIndex, index)
   }
 
-  /** Whether a snapshot can be taken now. */
+  /** Whether a snapshot can be taken once no other replica copies from this one. */
   get isPossible(): boolean {
-    return this.#mayBegin && !this.#shipping
+    return this.#mayBegin
   }
 
   /** Whether a backup waits for a snapshot, or the present one still names history that has been purged. */

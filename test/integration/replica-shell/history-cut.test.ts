@@ -1,0 +1,36 @@
+// What a backup does if it cannot leave out old values at once.
+import { expect, test, vi } from 'vitest'
+import { cutHistory, type SnapshotSource } from '../../../packages/replica/src/shell/backup/history-cut.js'
+
+const clock = vi.hoisted(() => ({ ms: 0 }))
+vi.mock('@coppice/runtime', () => ({
+  monotonicMs: () => clock.ms,
+  setTimeout(then: () => void, ms: number) {
+    clock.ms += ms
+    then()
+  },
+}))
+
+/** A replica whose snapshot covers the compaction only after a minute. */
+function replica(state: object): SnapshotSource {
+  const readyAt = clock.ms + 60_000
+  const healthy = { history: { purgedBelow: 0, compactedBelow: 8 }, nextIndex: 10, commitIndex: 10, canSnapshot: true }
+  return {
+    end: () => ({ ...healthy, ...state }) as never,
+    snapshotIndex: () => (clock.ms < readyAt ? 5 : 10),
+    requestSnapshot: () => undefined,
+    warn: () => undefined,
+  }
+}
+
+test('an etcd snapshot waits for the end of a transfer', async () => {
+  expect(await cutHistory(replica({ isShipping: true }), 'uncompacted')).toEqual({ from: 8 })
+})
+
+test.each([{ canSnapshot: false }, { commitIndex: 9 }])(
+  'with %o, a backup says that it has old values',
+  async (state) => {
+    expect(await cutHistory(replica(state), 'uncompacted')).toEqual({ from: 5, hasOldValues: true })
+    await expect(cutHistory(replica(state), 'none')).rejects.toThrow('cannot be left out')
+  },
+)
