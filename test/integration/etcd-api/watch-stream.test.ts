@@ -29,7 +29,7 @@ async function served(
   const caller = new AbortController()
   const gateway = {
     header: (_: Store, revision: number) => ({ revision }),
-    access: { isRolledBack: () => false, countWatchers: (change: number) => (counts.watchers += change) },
+    access: { isUndone: () => false, countWatchers: (change: number) => (counts.watchers += change) },
   }
   const call = { gateway, protocol: 'json', signal: caller.signal }
   const stream = new WatchStream(call as never, store, async (bytes) => {

@@ -1,7 +1,7 @@
 // The past after outages and restores: which point a time selects, what a client that resumes is told, and how an
 // overwritten secret is removed.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Db } from '@coppice/vkv'
@@ -121,6 +121,21 @@ test('if the point of a timestamp is not certain, undo refuses and lists version
   expect(undo).toMatchObject({ code: 4, err: expect.stringMatching(/^\d+ .* put orders\/1$/m) })
   expect(await db.kv.get('orders/1')).toBe('later')
   expect((await coppice('kv', 'ls', '--at', paid.at)).err).toContain('warning: that time lies between versions')
+  const warned = new Promise((resolve) => process.once('warning', resolve))
+  await db.kv.indexAgo(Date.now() - Date.parse(paid.at))
+  expect(await warned).toMatchObject({ message: expect.stringContaining('may be too early') })
+})
+
+test('undo selects among undated writes by log time, with a warning, if no restore has followed them', async () => {
+  const { version } = await db.kv.put('undated', 'good')
+  await pause(1_000)
+  const at = new Date().toISOString()
+  await pause(500)
+  await db.kv.put('undated', 'bad')
+  await restartAll(() => undefined)
+  await restartAll(() => remove('timeline', 'r1', 'r2'))
+  const undo = await coppice('kv', 'undo', 'undated', '--to', at, '--yes')
+  expect(undo).toMatchObject({ code: 0, err: expect.stringContaining(`warning: version ${version} is selected`) })
 })
 
 test.skipIf(etcdctl === undefined)(
@@ -174,9 +189,33 @@ test('a backup with --no-history restores only the current values', async () => 
   expect(await valuesOf('key')).toEqual(['next'])
 })
 
-test('after reset-cluster-id, a watch of either API that is ahead of the cluster is told to list again', async () => {
-  await restartAll(() => succeed('reset-cluster-id', '--as', 'again', ...cluster.processes.map((each) => each.dataDir)))
+test('after reset-cluster-id, versions are new, and a client of either API that resumes is told to list again', async () => {
+  const copy = (...ids: string[]): void => {
+    for (const id of ids)
+      cpSync(cluster.byId(id).dataDir, join(dir, id), { recursive: true, filter: (path) => !statSync(path).isSocket() })
+  }
+  const saved = await db.kv.put('orders/1', 'saved')
+  // The two replicas have different logs.
+  const primary = await cluster.primary()
+  await cluster.replicas.find((each) => each !== primary)!.kill()
+  await expect(db.kv.put('unshared', '', { timeout: 500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await restartAll(() => copy(...cluster.processes.map(({ id }) => id)))
+  const lost = await db.kv.put('orders/1', 'lost')
+  await restartAll(() => {
+    for (const { id, dataDir } of cluster.processes) {
+      rmSync(dataDir, { recursive: true })
+      cpSync(join(dir, id), dataDir, { recursive: true })
+    }
+    return succeed('reset-cluster-id', '--as', 'again', ...cluster.processes.map((each) => each.dataDir))
+  })
+  await cluster.whole()
+  await Promise.all(Array.from({ length: 100 }, () => db.kv.put('passing', '')))
   const { version } = await db.kv.put('orders/1', 'again')
-  expect([await resumed(version), await resumed(version + 100)]).toEqual(['events', 'compact_revision'])
-  await expect(db.kv.watch('', { from: version + 100 }).ready).rejects.toMatchObject({ code: 'COMPACTED' })
+  for (const from of [lost.version + 1, version + 2 ** 32]) {
+    expect(await resumed(from)).toBe('compact_revision')
+    await expect(db.kv.watch('', { from }).ready).rejects.toMatchObject({ code: 'COMPACTED' })
+  }
+  expect(await resumed(version)).toBe('events')
+  expect(await db.kv.get('orders/1', { at: saved.version })).toBe('saved')
+  await succeed('verify')
 })

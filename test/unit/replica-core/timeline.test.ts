@@ -1,7 +1,7 @@
 // The timeline bounds the time that log time has not counted, whichever epochs a replica knows.
 import type { Lineage, TimelineSpan } from '@coppice/protocol'
 import { expect, test } from 'vitest'
-import { restoredTimeline, Timeline } from '../../../packages/replica/src/core/services/time/timeline.js'
+import { restoredTimeline, Timeline, withSkip } from '../../../packages/replica/src/core/services/time/timeline.js'
 import fc from '../seeded-fast-check.js'
 
 const lineageOf = (...starts: number[]): Lineage => [[0, 0], ...starts.map((start, i) => [i + 1, start] as const)]
@@ -60,4 +60,11 @@ test('a restore keeps the spans of its backup, and marks the indexes that it ski
   const timeline = timelineOf(restoredTimeline(backup, 100), lineageOf(100), 5_000)
   expect([9, 19].map(timeline.uncounted())).toEqual([{ leastMs: 4_000, mostMs: Infinity }, exactly(4_000)])
   expect([19, 20, 98, 99].map((index) => timeline.isSkipped(index))).toEqual([false, true, true, false])
+})
+
+test('after a rollback, only the skip of the log that was continued counts, even after many epochs', () => {
+  const epochs = Array.from({ length: 300 }, (_, i) => ({ epoch: i + 1, from: i + 1, originMs: 0 }))
+  const timeline = timelineOf(withSkip(withSkip(epochs, 400, 1_400), 405, 1_405), lineageOf(1, 1_400), 0)
+  expect(timeline.restoredIndex).toBe(1_399)
+  expect([399, 400, 1_402].map((index) => timeline.isSkipped(index))).toEqual([false, true, false])
 })

@@ -59,6 +59,8 @@ function localTimeOf(ms: Millis): string {
 interface Bounds {
   readonly earliest: Index
   readonly latest: Index
+  /** The latest one unless an older release has had an outage. */
+  readonly latestLikely: Index
 }
 
 /** Returns the index of a moment for a read. Warns if it is not certain. */
@@ -68,13 +70,19 @@ export async function indexOf(db: Db, moment: Moment): Promise<Index> {
   return bounds.earliest
 }
 
-/** Returns the index of a moment for a change. If it is not certain, throws an error that lists versions of `prefix`. */
+/** Returns the index of a moment for a change of `prefix`. If it is likely to be wrong, throws an error that lists versions. */
 export async function certainIndexOf(db: Db, moment: Moment, prefix: string): Promise<Index> {
   const bounds = await boundsOf(db, moment)
   if (bounds.earliest === bounds.latest) return bounds.earliest
+  if (bounds.earliest === bounds.latestLikely) {
+    warn(
+      `version ${bounds.earliest} is selected, which may be too early if all replicas were down at once before version ${bounds.latest}; releases before 0.8.0 did not record such outages`,
+    )
+    return bounds.earliest
+  }
+  const versions = await versionsWithin(db, bounds, prefix)
   const advice =
     'Give a version instead, which selects the state right after that write; "coppice kv history KEY" shows the values.'
-  const versions = await versionsWithin(db, bounds, prefix)
   throw new ExitError(EXIT.conditionNotMet, `nothing was changed: ${doubtOf(bounds)}. ${advice}\n${versions}`)
 }
 
@@ -84,7 +92,7 @@ function doubtOf({ earliest, latest }: Bounds): string {
 
 /** A timestamp is converted to an age by this host's clock. */
 async function boundsOf(db: Db, moment: Moment): Promise<Bounds> {
-  if ('index' in moment) return { earliest: moment.index, latest: moment.index }
+  if ('index' in moment) return { earliest: moment.index, latest: moment.index, latestLikely: moment.index }
   const unixMs = 'agoMs' in moment ? Date.now() - moment.agoMs : moment.unixMs
   const { indexesAgo } = await import('@coppice/vkv/internal')
   for (let tries = 1; ; tries++) {

@@ -197,9 +197,7 @@ export class WatchStream {
     const id = watchId === 0n ? this.#nextId++ : watchId
     // Only a compaction is final. What this replica's history lacks, that of another member may have.
     const compacted = startRevision > 0 && startRevision <= floor ? (await status()).compacted : -Infinity
-    // A client that is ahead of a cluster that was rolled back has seen writes that are lost.
-    const isAhead = startRevision > revision + 1 && this.#call.gateway.access.isRolledBack()
-    const isLost = isAhead && startRevision > (await status()).revision + 1
+    const isLost = startRevision > revision + 1 && this.#call.gateway.access.isUndone(startRevision - revision)
     if (startRevision < compacted || isLost) {
       const compactRevision = isLost ? revision : Math.max(floor, compacted)
       this.#responses.queue(revision, { watchId: id, created: true })

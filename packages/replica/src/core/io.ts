@@ -86,6 +86,8 @@ export interface ReplicaMeta {
   readonly restored?: { readonly cluster: ClusterId; readonly index: Index }
   /** Set if the cluster was started from older copies of its directories, so that clients may have seen later indexes. */
   readonly isRolledBack?: true
+  /** The epoch of the copy, until the log has skipped those indexes (storage/rollback.ts). */
+  readonly rolledBackIn?: Epoch
 }
 
 /** @internal A snapshot of all entries below `index`; usable once committed to disk. */

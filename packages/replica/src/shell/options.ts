@@ -131,8 +131,8 @@ export interface GroupAccess {
   ) => void
   /** Returns the newest epoch that this replica knows. It is cheap enough for every response. */
   readonly epoch: () => Epoch
-  /** Whether the cluster was started from older copies of its data directories. */
-  readonly isRolledBack: () => boolean
+  /** Whether a client that is this far ahead has seen writes that a return to older data directories has undone. */
+  readonly isUndone: (entriesAhead: number) => boolean
   /** Returns the replica's statistics, or undefined while it is loading. */
   readonly stats: () => ReplicaStats | undefined
   /** Estimates how long ago a log entry was committed, for display only. */

@@ -152,7 +152,11 @@ export const MAJORITY_MUTANTS: readonly MutantDefinition[] = [
     name: 'a tail is dropped without a copy',
     rule: 'M10',
     edits: [
-      { file: 'replica/dist/core/parts/epochs/divergence.js', find: 'sharedEnd >= log.nextIndex', replace: 'true' },
+      {
+        file: 'replica/dist/core/parts/epochs/divergence.js',
+        find: 'Math.max(sharedEnd, log.base) >= log.nextIndex',
+        replace: 'true',
+      },
     ],
     scenario: 'group-lacks-a-write-of-unknown-outcome',
     seeds: 1,

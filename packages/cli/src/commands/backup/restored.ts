@@ -1,6 +1,6 @@
 // coppice reset-cluster-id: gives restored copies of data directories a new cluster id. The restored cluster will reuse
-// the indexes, epochs and client ids that were issued after the copies were taken. A client or server that has seen the
-// newer data must therefore not mistake the restored cluster for the original.
+// the epochs that were issued after the copies were taken, and a custom state machine also the indexes and client ids. A
+// client or server that has seen the newer data must therefore not mistake the restored cluster for the original.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import type { StoredCluster } from '@coppice/runtime/server'
@@ -55,7 +55,14 @@ function serversIn(directory: string): string[] {
 async function renameAll(directories: readonly string[], to: string): Promise<void> {
   const stores: StoredCluster[] = []
   try {
-    for (const directory of directories) stores.push(await openStore(directory))
+    const { groupDirectory, groupsIn, openReplicaCluster } = await import('@coppice/replica/server')
+    for (const directory of directories) {
+      stores.push(await openStore(directory))
+      for (const group of groupsIn(directory)) {
+        const store = await openReplicaCluster(groupDirectory(directory, group))
+        if (store !== undefined) stores.push(store)
+      }
+    }
     // An interrupted earlier run may already have given some of the directories the new id.
     const old = new Set(stores.map(({ clusterId }) => clusterId).filter((id) => id !== '' && id !== to))
     if (old.size > 1)

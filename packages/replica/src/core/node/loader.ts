@@ -59,6 +59,12 @@ export class ReplicaLoader {
     return (this.#journalIo ??= new JournalIo(this.#stored.changes, changeLogBytes, this.#bytes))
   }
 
+  /** The state as of the last record that was added. */
+  get stored(): StoredState {
+    this.#stored.begin()
+    return this.#stored
+  }
+
   get values(): ValueStore | undefined {
     return this.#stored.changes.values
   }

@@ -71,10 +71,10 @@ export class EpochState {
   readonly #onTransition: () => void
   #role: Role = SPARE
 
-  constructor(meta: ReplicaMeta, log: Log, onTransition: () => void) {
+  constructor(meta: ReplicaMeta, log: Log, onTransition: () => void, commitIndex = log.snapshotIndex) {
     this.meta = meta
     this.log = log
-    this.commitIndex = log.snapshotIndex
+    this.commitIndex = commitIndex
     this.#onTransition = onTransition
     this.#change({})
   }
@@ -92,6 +92,11 @@ export class EpochState {
     state.running = this.activated && !this.sealed && !this.reloading
     state.draining = drain !== undefined && meta.epoch < drain.epoch
     this.#onTransition()
+  }
+
+  /** Whether the log ends with indexes that were skipped after a rollback, and that no epoch has adopted yet. */
+  get hasUncommittedSkip(): boolean {
+    return this.commitIndex < this.log.snapshotIndex
   }
 
   /** The epoch in which the entry at `index` was proposed. */

@@ -1,5 +1,6 @@
 // The lower layer of a replica's core. Each service owns one piece of state, and knows none of the parts above it
 // (parts.ts). A part names the services that it uses in its type `Needs`, and cannot reach the others.
+import { GENESIS_NEXT } from '@coppice/protocol'
 import type { BytesPort, Millis } from '@coppice/protocol'
 import { Access } from './access.js'
 import type { TokenTable } from '../state/tokens/token-table.js'
@@ -12,6 +13,7 @@ import { Lifecycle } from './lifecycle.js'
 import type { KeptTime, ReplicaMeta, ReplicaOptions, UnfinishedSnapshot } from '../io.js'
 import type { JournalIo } from '../journal/journal-io.js'
 import type { Journal } from '../journal/journal.js'
+import { SKIPPED } from '../storage/rollback.js'
 import { knownCommit } from '../storage/log/known-commit.js'
 import type { Log } from '../storage/log/log.js'
 import { ReplicaTime } from './time/replica-time.js'
@@ -95,8 +97,12 @@ export function createServices(
   const random = seededRandom(options.seed)
   const scheduler = new Scheduler()
   const activity = new Activity(options)
-  const role = new EpochState(recovered.meta, log, () => scheduler.review())
-  role.commitUpTo(knownCommit(recovered.meta.lineage, log.nextIndex, options.storedCommitIndex, recovered.time?.commit))
+  const endsWithSkip = recovered.snapshotId.startsWith(SKIPPED) && log.nextIndex === log.snapshotIndex
+  const role = new EpochState(recovered.meta, log, () => scheduler.review(), endsWithSkip ? GENESIS_NEXT : undefined)
+  if (!endsWithSkip)
+    role.commitUpTo(
+      knownCommit(recovered.meta.lineage, log.nextIndex, options.storedCommitIndex, recovered.time?.commit),
+    )
   const step = new Step(role, now)
   const disk = new DiskQueue({ role, step }, log.nextIndex, counts.fsyncs)
   const due = new DueEntries(applier, options.sliceWork)

@@ -68,10 +68,10 @@ export function restoredSnapshot(
   index: Index,
   bytes: BytesPort,
   marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'> = {},
+  { snapshotId, lineage } = { snapshotId: `restored.${index}`, lineage: GENESIS_LINEAGE },
 ): { readonly writes: Iterable<DiskWrite>; giveBack(chunk: Uint8Array): void } {
   const { log, versions } = state
   const image = new StateImage(state, index, log.elapsedMs, bytes, index)
-  const snapshotId = `restored.${index}`
   function* writes(): Generator<DiskWrite, void, void> {
     let chunks = 0
     for (let chunk = image.next(); chunk !== undefined; chunk = image.next())
@@ -80,7 +80,7 @@ export function restoredSnapshot(
     const header = {
       snapshotId,
       index,
-      lineage: GENESIS_LINEAGE,
+      lineage,
       chunks,
       totalBytes,
       digest: versions.current,

@@ -36,7 +36,7 @@ export class CallersAccess {
       | 'audit'
       | 'isCutOff'
       | 'epoch'
-      | 'isRolledBack'
+      | 'isUndone'
       | 'stats'
       | 'entryAge'
       | 'isMemberInContact'

@@ -12,6 +12,7 @@ import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
 import type { JournalStorage, RecoverySink, ReplicaStorage, ScrubHost, ValueHost } from '../store/storage.js'
 import { damaged } from '../store/store-metadata.js'
+import { skipIndexes, type SkipHost } from './skip-indexes.js'
 
 /** Progress of a long recovery is logged this often. */
 const PROGRESS_EVERY_MS = 2_000
@@ -23,8 +24,7 @@ export interface CoreLoader<Core> extends Pick<ReplicaLoader, 'addSnapshotChunk'
   finish(...args: Parameters<ReplicaLoader['finish']>): Core | Promise<Core>
 }
 
-export interface Loading {
-  readonly store: ReplicaStorage
+export interface Loading extends SkipHost {
   readonly options: ReplicaOptions
   readonly machine: MakeMachine
   /** Set if the core runs in a thread of its own. */
@@ -70,6 +70,7 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
   const saved = await store.journal?.scrub?.attach(loading.scrubHost)
   const options = {
     ...loading.options,
+    timeline: loading.timeline?.spans,
     ...(saved && { scrub: { progress: saved, wallOffsetMs: wallMs() - systemClock.now() } }),
     ...(disk && { values: { disk, cacheBytes: loading.valueHost.cacheBytes } }),
     storedCommitIndex: store.commitIndex,
@@ -85,11 +86,22 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
     reportedAt = monotonicMs()
     logger.debug('loading', { ...progress })
   })
+  const { epoch, rolledBackIn } = store.meta
+  if (epoch > 0 && epoch === rolledBackIn && loader instanceof ReplicaLoader && machine?.journalUser !== undefined) {
+    const problem = await skipIndexes(loader, loading, () => flushJournal(loader, store))
+    if (problem !== undefined) logger.warn(`this replica may reuse versions, because ${problem}; restart all clients`)
+    return loadCore(loading)
+  }
   const finished = refusing(store.path, () => loader.finish(systemClock.now(), store.unfinished, loading.time()))
   const core = await Promise.resolve(finished).catch((error: Error) => {
     throw loading.given() ? error : refusalOf(store.path, error)
   })
   return { core, cost: { ...cost, loadMs: Math.round(monotonicMs() - begun) } }
+}
+
+async function flushJournal({ journalIo }: ReplicaLoader, store: ReplicaStorage): Promise<void> {
+  for (let effects = journalIo.take(); effects.length > 0; effects = journalIo.take())
+    for (const result of effects.map((effect) => executeJournal(store.journal!, effect))) journalIo.onDone(await result)
 }
 
 interface Cost {

@@ -59,6 +59,7 @@ import { whyNotReady } from './readiness.js'
 import { StallMeter } from '../monitor/stall-meter.js'
 import { VALUES_STORE_FORMAT } from '../store/store-metadata.js'
 import { TimeFile, TimeKeeper } from '../store/time-notes.js'
+import { MAX_FUTURE_ENTRIES } from '../../core/storage/rollback.js'
 import { TimelineFile } from '../store/timeline-file.js'
 import type { LogSlice, ReplicaStorage, SnapshotPiece } from '../store/storage.js'
 
@@ -171,7 +172,7 @@ export class ReplicaHost implements LivingServer {
     const isCutOff = (): boolean => isCutOffBy(this.#wire.links)
     const state = {
       epoch: () => this.#core?.activeEpoch ?? store.meta.epoch,
-      isRolledBack: () => store.meta.isRolledBack === true,
+      isUndone: (entriesAhead: number) => store.meta.isRolledBack === true && entriesAhead > MAX_FUTURE_ENTRIES,
       stats: () => this.#core?.stats,
       entryAge: (index: number) => this.#lookout.entryAge(index),
     }
@@ -556,6 +557,7 @@ export class ReplicaHost implements LivingServer {
       thread: this.#thread,
       rebuilt,
       time: () => this.#times.time,
+      timeline: this.#timeline,
       freeDiskBytes: () => this.#machine.diskBytes,
       scrubHost: {
         onDamaged: (damage) => {
@@ -598,7 +600,6 @@ export class ReplicaHost implements LivingServer {
       // The heartbeats of a process's first group prove liveness for all its groups.
       ...(this.#options.sharedHost === undefined ? { idleAfterMs: IDLE_AFTER_MS } : { restAfterMs: REST_AFTER_MS }),
       holdVersion: this.#options.holdVersion,
-      timeline: this.#timeline?.spans,
       counts: this.#counts,
       maxFeeds: Math.floor(watchMemory.limitBytes / FEED_BYTES),
       configServers: [...configServers, ...newer],

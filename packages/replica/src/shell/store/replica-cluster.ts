@@ -23,7 +23,9 @@ export async function openReplicaCluster(dir: string): Promise<StoredCluster | u
       read: (lmdb) => needMark(tablesOf(lmdb, path), 'meta').clusterId,
       write: (lmdb, clusterId) => {
         const tables = tablesOf(lmdb, path)
-        putMark(tables, 'meta', { ...needMark(tables, 'meta'), clusterId, isRolledBack: true })
+        const meta = needMark(tables, 'meta')
+        if (meta.clusterId !== clusterId)
+          putMark(tables, 'meta', { ...meta, clusterId, isRolledBack: true, rolledBackIn: meta.epoch })
       },
     },
   )

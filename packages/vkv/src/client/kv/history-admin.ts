@@ -1,27 +1,19 @@
 // The calls about the key history that only the coppice command makes.
 import { DecodeError, type Index, type Millis } from '@coppice/protocol'
-import { encodeIndexAgo, encodePastOfKey, QUERY_GET_AT } from '../../core/wire/past-queries.js'
+import { encodePastOfKey, QUERY_GET_AT } from '../../core/wire/past-queries.js'
 import { decodePastStatus } from '../../core/wire/past-replies.js'
 import { encodePurgeHistory } from '../../core/wire/purge-history.js'
 import { Budget } from '../calls/budget.js'
 import type { Db } from '../db.js'
 import { invalid } from '../values/codecs.js'
-import { askPast } from './ask-past.js'
+import { boundsAgo, type IndexBounds } from './past.js'
 import { submitOperation } from './write-call.js'
 
 type Connection = Pick<Db, 'clerk' | 'ports'>
 
-/**
- * Returns bounds on the entry that was the newest `ms` ago. They differ if log time has paused for an unknown time.
- * @internal
- */
-export async function indexesAgo(
-  { clerk, ports }: Connection,
-  ms: Millis,
-): Promise<{ earliest: Index; latest: Index }> {
-  const { r } = await askPast(clerk, encodeIndexAgo(ms), new Budget(clerk, ports, {}), {}, `${ms / 1_000} s ago`)
-  const earliest = r.u53()
-  return { earliest, latest: r.at < r.end ? r.u53() : earliest }
+/** @internal Returns bounds on the entry that was the newest `ms` ago. */
+export function indexesAgo({ clerk, ports }: Connection, ms: Millis): Promise<IndexBounds> {
+  return boundsAgo(clerk, ms, new Budget(clerk, ports, {}), {})
 }
 
 /**

@@ -129,9 +129,39 @@ export async function* versionsOf<K, V>(
   }
 }
 
-/** Returns the index of the newest entry as of `ms` ago. */
+/** @internal Bounds on the entry that was the newest at some time. They differ if log time has paused for an unknown time. */
+export interface IndexBounds {
+  readonly earliest: Index
+  readonly latest: Index
+  /** The latest one if the group had no outage that its members have not recorded, as releases before 0.8.0 do not. */
+  readonly latestLikely: Index
+}
+
+export async function boundsAgo(
+  clerk: ClerkLike,
+  ms: Millis,
+  budget: Budget,
+  options: ReadOptions,
+): Promise<IndexBounds> {
+  const { r } = await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)
+  const earliest = r.u53()
+  const next = (): Index => (r.at < r.end ? r.u53() : earliest)
+  return { earliest, latest: next(), latestLikely: next() }
+}
+
+/** The upper bound of each clerk's last warning, so that polling does not repeat it. */
+const warnedOf = new WeakMap<ClerkLike, Index>()
+
+/** Returns the index of the newest entry as of `ms` ago, and warns if it may be a later one. */
 export async function indexAgo(clerk: ClerkLike, ms: Millis, budget: Budget, options: ReadOptions): Promise<Index> {
-  return (await askPast(clerk, encodeIndexAgo(ms), budget, options, `${ms / 1_000} s ago`)).r.u53()
+  const { earliest, latest } = await boundsAgo(clerk, ms, budget, options)
+  if (earliest < latest && warnedOf.get(clerk) !== latest) {
+    warnedOf.set(clerk, latest)
+    clerk.diagnostics?.warn(
+      `indexAgo: the cluster cannot date the entries ${earliest} to ${latest} exactly, so the result may be too early`,
+    )
+  }
+  return earliest
 }
 
 function atIndex(at: Index): string {

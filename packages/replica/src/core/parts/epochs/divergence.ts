@@ -14,7 +14,7 @@ export function reportFork({ role, step }: Needs, from: Index | undefined): void
 
 /** Returns the write that drops the log from `from` on. The group is known to have the entries below `sharedEnd`. */
 export function truncation({ log, step }: Needs, from: Index, sharedEnd: Index): DiskWrite {
-  if (sharedEnd >= log.nextIndex) return { kind: 'cutSuffix', from }
+  if (Math.max(sharedEnd, log.base) >= log.nextIndex) return { kind: 'cutSuffix', from }
   step.event('tailSetAside', { from: sharedEnd, to: log.nextIndex })
   return { kind: 'cutSuffix', from, setAsideFrom: sharedEnd }
 }

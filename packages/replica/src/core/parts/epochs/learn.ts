@@ -90,6 +90,7 @@ export class Learning {
 
   #bringLog(source: NodeId): void {
     const s = this.#s
+    if (s.role.hasUncommittedSkip) return this.#bringSnapshot(source)
     this.#running = true
     this.#source = source
     const begunAt = s.step.now
@@ -136,7 +137,7 @@ export class Learning {
       lineage: undefined,
       name: this.#name,
       rebuild: true,
-      minIndex: rebuildAfter && Math.max(rebuildAfter + 1, commitIndex),
+      minIndex: this.#s.role.hasUncommittedSkip ? commitIndex : rebuildAfter && Math.max(rebuildAfter + 1, commitIndex),
       done: () => {},
       failed: (reason, detail) => {
         this.#running = false

@@ -211,7 +211,10 @@ export class Reporter implements Task {
     const meta = s.disk.durableMeta // Only durable metadata is reported.
     const entered = meta.epoch > 0 && meta.epoch === s.role.meta.epoch
     const hasEntries =
-      entered && s.log.nextIndex > meta.start && epochAt(s.role.meta.lineage, meta.start) === meta.epoch
+      entered &&
+      !s.role.hasUncommittedSkip &&
+      s.log.nextIndex > meta.start &&
+      epochAt(s.role.meta.lineage, meta.start) === meta.epoch
     const lastCommitted = s.role.commitIndex - 1
     this.#wentWithoutLease = !this.#lease.isNeeded
     const asks =

@@ -20,6 +20,7 @@ import type { Ping, PingOutcome } from '../reads/ping.js'
 import type { Reporter } from '../health/report.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
+import { MAX_FUTURE_ENTRIES } from '../../storage/rollback.js'
 import { CatchUpBatches } from './catch-up-batches.js'
 import { CatchUp } from './catch-up.js'
 import { WatchLeaseGuard } from './lease-guard.js'
@@ -125,8 +126,9 @@ export class Watches implements Task {
     if (this.#open.size === 0) this.#fineAt = this.#progressAt = s.step.now
     const watch = new Watch(connection, m, view, s.bytes)
     if (!this.#open.add(watch)) return this.#refuse(connection, m.watchId, 'overloaded')
+    const futureEntries = s.rules.journalUser === undefined ? 0 : MAX_FUTURE_ENTRIES
     // A member has every committed entry, so this client has seen writes that the rollback has undone.
-    if (s.role.meta.isRolledBack === true && m.from > s.log.nextIndex)
+    if (s.role.meta.isRolledBack === true && m.from > s.log.nextIndex + futureEntries)
       return this.#end(watch, 'compacted', s.log.nextIndex)
     s.scheduler.activate(this)
     if (m.from > 0 && !s.access.asks(connection)) this.#beginAt(watch, m.from)

@@ -40,6 +40,13 @@ export class ReplicaTime {
         return told?.epoch === epoch ? { epoch, from: start, originMs: told.at - told.elapsedMs } : undefined
       },
     })
+    // Releases before 0.8.0 keep no timeline, but their saved log time dates their last epoch.
+    const { time: kept, meta } = s.recovered
+    if (kept?.epoch === meta.epoch && meta.epoch > 0)
+      this.#timeline.learn(
+        [{ epoch: meta.epoch, from: meta.start, originMs: s.step.now - kept.agoMs - kept.elapsedMs }],
+        0,
+      )
     s.recovered.changes.chronology = this.#timeline
   }
 

@@ -7,6 +7,8 @@ import type { Chronology, Uncounted } from '../../journal/chronology.js'
 /** Offsets that differ by less are taken as equal, because messages and clock readings are delayed. */
 export const TIMELINE_TOLERANCE_MS = 500
 
+type EndedSpan = TimelineSpan & { readonly to: Index }
+
 export interface TimelineSource {
   lineage(): Lineage
   /** The wall clock minus the core's clock, or undefined until the driver has reported it. */
@@ -23,6 +25,8 @@ export class Timeline implements Chronology {
   readonly #saved: readonly TimelineSpan[]
   /** The spans that this core has learned, by its own clock, so that setting the wall clock does not falsify them. */
   #learned: TimelineSpan[] = []
+  /** The skipped ranges of the log with this lineage. Every etcd read asks for them. */
+  #skips: { readonly lineage: Lineage; readonly spans: readonly EndedSpan[] } | undefined
 
   constructor(saved: readonly TimelineSpan[], source: TimelineSource) {
     this.#saved = saved
@@ -43,16 +47,24 @@ export class Timeline implements Chronology {
     const known = new Set([...this.#saved, ...this.#learned].map(idOf))
     const unknown = spans.filter((span) => !known.has(idOf(span)))
     this.#learned = merged(this.#learned, shifted(unknown, -aheadMs))
+    this.#skips = undefined
   }
 
   get restoredIndex(): Index {
-    return (this.#source.lineage()[1]?.[1] ?? GENESIS_NEXT) - 1
+    return Math.max(firstIndexOf(this.#source.lineage()) - 1, this.#skipped.at(-1)?.to ?? 0)
   }
 
   isSkipped(index: Index): boolean {
-    const skips = ({ from, to = 0, originMs }: TimelineSpan): boolean =>
-      originMs === undefined && from <= index && index < to
-    return index < this.restoredIndex && (this.#saved.some(skips) || this.#learned.some(skips))
+    return this.#skipped.some(({ from, to }) => from <= index && index < to)
+  }
+
+  get #skipped(): readonly EndedSpan[] {
+    const lineage = this.#source.lineage()
+    if (this.#skips?.lineage !== lineage) {
+      const all = withEnds(merged(this.#saved, this.#learned), lineage)
+      this.#skips = { lineage, spans: all.filter(({ originMs }) => originMs === undefined) }
+    }
+    return this.#skips.spans
   }
 
   uncounted(): (index: Index) => Uncounted {
@@ -85,13 +97,24 @@ export function restoredTimeline(
 ): TimelineSpan[] {
   const { timeline = [], lineage, index } = backup
   const kept = withEnds(timeline, lineage).map((span) => ({ ...span, epoch: 0, to: Math.min(span.to, index) }))
-  return merged(kept, [{ epoch: 0, from: index, to: start - 1 }])
+  return withSkip(kept, index, start)
 }
 
+/** Adds that a log which ended at `end` continues at `start`. */
+export function withSkip(spans: readonly TimelineSpan[], end: Index, start: Index): TimelineSpan[] {
+  return merged(spans, [{ epoch: 0, from: end, to: start - 1 }])
+}
+
+const firstIndexOf = (lineage: Lineage): Index => lineage[1]?.[1] ?? GENESIS_NEXT
+
 /** Returns the spans that belong to this log, each with its end. */
-function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): (TimelineSpan & { to: Index })[] {
+function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): EndedSpan[] {
   const ends = new Map(lineage.map(([epoch, from], i) => [idOf({ epoch, from }), lineage[i + 1]?.[1] ?? Infinity]))
+  // After a rollback each replica skips from the end of its own log, but the next epoch continues only one of those logs.
+  const isContinued = (to: Index): boolean =>
+    to < firstIndexOf(lineage) || lineage.some(([, start]) => start === to + 1)
   return spans
+    .filter(({ to }) => to === undefined || lineage.length < 2 || isContinued(to))
     .map((span) => ({ ...span, to: span.to ?? ends.get(idOf(span)) ?? 0 }))
     .filter(({ from, to }) => from < to)
 }
@@ -99,13 +122,13 @@ function withEnds(spans: readonly TimelineSpan[], lineage: Lineage): (TimelineSp
 /** A span of `newer` replaces the same span of `older`. */
 function merged(older: readonly TimelineSpan[], newer: readonly TimelineSpan[]): TimelineSpan[] {
   const byId = new Map([...older, ...newer].map((span) => [idOf(span), span]))
-  return [...byId.values()].sort((a, b) => a.epoch - b.epoch || a.from - b.from).slice(-MAX_TIMELINE_SPANS)
+  return [...byId.values()].sort((a, b) => a.from - b.from || a.epoch - b.epoch).slice(-MAX_TIMELINE_SPANS)
 }
 
 function shifted(spans: readonly TimelineSpan[], byMs: Millis): TimelineSpan[] {
   return spans.map((span) => (span.originMs === undefined ? span : { ...span, originMs: span.originMs + byMs }))
 }
 
-function idOf({ epoch, from }: TimelineSpan): string {
-  return `${epoch} ${from}`
+function idOf({ epoch, from, to }: TimelineSpan): string {
+  return `${epoch} ${from} ${to}`
 }

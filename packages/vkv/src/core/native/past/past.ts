@@ -1,6 +1,6 @@
 // Answers point-in-time queries, other than those of the etcd API (PROTOCOL 9). While the search of the journal is
 // incomplete, the reply tells the client to ask again, so that searching does not delay other requests.
-import { readU53, type Index, type Writer } from '@coppice/protocol'
+import { readU53, type Index, type Millis, type Writer } from '@coppice/protocol'
 import type { LogPosition } from '@coppice/replica'
 import { KeyState } from '../../store/history/key-state.js'
 import { keyAfter } from '../../store/history/range-search.js'
@@ -49,16 +49,20 @@ function writeResult(
     return writeVersions(store, searches, keyOf(), at || Infinity, now, out) ? newest : undefined
   if (kind === QUERY_INDEX_AGO) {
     const uncounted = store.history.uncounted()
-    const search = (bound: 'leastMs' | 'mostMs'): Index | 'gone' | undefined =>
-      searches.beginQuery(now).newestChange((index, time) => now - time + uncounted(index)[bound] >= at)
-    const earliest = search('leastMs')
-    if (earliest === 'gone') return gone
-    const latest = search('mostMs')
-    if (earliest === undefined || latest === undefined) return undefined
-    if (latest === 'gone') return gone
-    out.u53(earliest)
-    out.u53(latest)
-    return latest
+    const { restoredIndex = 0 } = store.history.journal.chronology ?? {}
+    const least = (index: Index): Millis => uncounted(index).leastMs
+    const most = (index: Index): Millis => uncounted(index).mostMs
+    // Log time misses only a small part of an ordinary outage, but all the time before a restore.
+    const likely = (index: Index): Millis =>
+      most(index) === Infinity && index > restoredIndex ? least(index) : most(index)
+    const bounds: Index[] = []
+    for (const pausedMs of [least, most, likely]) {
+      const found = searches.beginQuery(now).newestChange((index, time) => now - time + pausedMs(index) >= at)
+      if (typeof found !== 'number') return found && gone
+      bounds.push(found)
+    }
+    for (const bound of bounds) out.u53(bound)
+    return Math.max(...bounds)
   }
   if (at > newest) return { status: PAST_AHEAD, index: newest }
   if (at < gone.index) return gone

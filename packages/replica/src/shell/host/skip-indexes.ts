@@ -1,0 +1,60 @@
+// Writes the snapshot with which a replica's log continues after `coppice reset-cluster-id` (core/storage/rollback.ts).
+import { nodeBytes, nodeText, randomSeed } from '@coppice/runtime'
+import type { SnapshotHeader } from '../../core/io.js'
+import { encodeSummaries } from '../../core/journal/summary.js'
+import { withSkip } from '../../core/services/time/timeline.js'
+import { restoredSnapshot } from '../../core/storage/restored.js'
+import { indexAfterRollback, SKIPPED } from '../../core/storage/rollback.js'
+import type { ReplicaLoader } from '../../index.js'
+import type { ReplicaStorage } from '../store/storage.js'
+import type { TimelineFile } from '../store/timeline-file.js'
+
+/** No core waits for these writes. */
+const NO_TOKEN = 0
+const MAX_QUEUED_CHUNKS = 32
+
+export interface SkipHost {
+  readonly store: ReplicaStorage
+  readonly freeDiskBytes: () => number
+  readonly timeline: TimelineFile | undefined
+}
+
+/**
+ * Returns why the indexes cannot be skipped, or undefined once they are. In both cases the state must be loaded again.
+ * `flush` executes the requests of the journal until there are none.
+ */
+export async function skipIndexes(
+  { stored: state, journalIo }: ReplicaLoader,
+  { store, freeDiskBytes, timeline }: SkipHost,
+  flush: () => Promise<void>,
+): Promise<string | undefined> {
+  const { changes: journal, log, machine } = state
+  const { rolledBackIn: _, ...meta } = store.meta
+  const name = nodeText.encode(meta.clusterId)
+  const index = indexAfterRollback(log.nextIndex, nodeBytes.crc32(name, 0, name.length) >>> 0)
+  const giveUp = (reason: string): string => {
+    store.write(NO_TOKEN, [{ kind: 'meta', meta }])
+    return reason
+  }
+  if (freeDiskBytes() < 2 * (machine.size?.bytes ?? 0)) return giveUp('the disk has no space for a snapshot')
+  if (state.unapplied.length > 0) return giveUp('a value is damaged')
+  machine.journalUser!.onRestored?.(index - 1)
+  journal.floor = index
+  let marks: Pick<SnapshotHeader, 'journal' | 'summaries' | 'values'> | undefined
+  journalIo.mark(log.elapsedMs, (found) => {
+    marks = found && { ...found, summaries: encodeSummaries(journal.blocks) }
+  })
+  await flush()
+  if (marks === undefined) return giveUp('a value is damaged')
+  timeline?.keep(withSkip(timeline.spans, log.nextIndex, index))
+  await timeline?.written
+  const identity = { snapshotId: `${SKIPPED}${index}.${randomSeed().toString(36)}`, lineage: meta.lineage }
+  for (const write of restoredSnapshot(state, index, nodeBytes, marks, identity).writes) {
+    if (write.kind !== 'snapshotChunk' || write.chunk % MAX_QUEUED_CHUNKS === 0) await store.drained()
+    store.write(
+      NO_TOKEN,
+      write.kind === 'snapshotChunk' ? [write] : [write, { kind: 'cutSuffix', from: 0 }, { kind: 'meta', meta }],
+    )
+  }
+  return undefined
+}
