@@ -11,6 +11,20 @@ function mutant(name: string, scenario: string, file: string, find: string, repl
 
 export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
   mutant('a snapshot does not wait for its journal', CRASHES, 'parts/snapshots/snapshots', ' || run.awaitsJournal', ''),
+  mutant(
+    'a purge leaves old values readable',
+    'history-is-purged',
+    'journal/journal',
+    'Math.max(this.undoFloor, keptFrom)',
+    'this.undoFloor',
+  ),
+  mutant(
+    'no snapshot follows a purge',
+    'history-is-purged',
+    'parts/snapshots/snapshots',
+    'log.snapshotIndex <= purged.at',
+    'false',
+  ),
   mutant('the journal is never synced', CRASHES, 'journal/journal-io', "{ op: 'sync', id }", "{ op: 'keep', id }"),
   mutant(
     'a restart forgets the open block',

@@ -1,5 +1,6 @@
 // Directed scenarios about the journal: crashes while it is being written, transfers, and a damaged disk.
 import { Db } from '@coppice/vkv/core'
+import { purgeHistory } from '@coppice/vkv/internal'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { scripted, type Script } from './mutant-kit.js'
@@ -79,6 +80,31 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
       s.w.watches.watch('', false, undefined, 1)
     },
     PLAN,
+  ),
+  // One member misses a purge, and another restarts right after it.
+  scripted(
+    'history-is-purged',
+    async (s) => {
+      await writeUntilCompacted(s)
+      const [primary, restarted, away] = s.members as [ReplicaHost, ReplicaHost, ReplicaHost]
+      const oldest = primary.view!.nextIndex - 1
+      away.crash()
+      const client = s.client('operator')
+      await client.puts('x', 3)
+      await purgeHistory(new Db(client.clerk, { text: s.c.text }), oldest)
+      restarted.crash()
+      await s.sleep(50)
+      for (const host of [restarted, away]) host.start()
+      await client.puts('x', 2)
+      const hasPurged = ({ view, store }: ReplicaHost): boolean =>
+        view !== undefined && Math.min(view.journal.floor, view.journal.undoFloor, store.snapshot?.index ?? 0) > oldest
+      const isDone = (): boolean => s.members.length === 3 && s.members.every(hasPurged)
+      check(await s.until(isDone, 20_000), 'journal', () => 'a member or its snapshot keeps purged history')
+      const keepsRest = s.members.every(({ view }) => view!.journal.undoFloor === oldest + 1)
+      check(keepsRest, 'journal', () => 'a purge has dropped newer history')
+    },
+    // Only a plan with a newer feature switches versions.
+    { ...PLAN, counts: true },
   ),
   scripted('journal-arrives-with-a-snapshot', moveToSpare, { ...PLAN, spares: 1 }),
   // Like an older program, the spare has no journal files, so it receives the history within the snapshot.
