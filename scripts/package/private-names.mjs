@@ -5,6 +5,12 @@ import { join } from 'node:path'
 /** The objects of these modules stay within the clerk, the link or the view that has created them. */
 const PRIVATE =
   /^(clerk\/dist\/client\/(routing\/|writes\/|reads\/|calls\/|(clerk|watches)\.js)|runtime\/dist\/link\/|vkv\/dist\/client\/compat\/typed\/)/
+/** Members of further objects that stay within the bundle. The servers' code has its own instances of the parsed operations. */
+const LISTED = [
+  '(key|value|once|inner|known|expected|next)(Start|End)|(guards|comparisons|success|failure)At',
+  'hasExpected|hasNext|bindsKeys|parseOther|parseKnownAs|anyValue|knownAs|keepMs',
+  'unfilled|onTaken|allRevoked|enteredAt|firstUnder|wasBlocked|noteListing|stopListening|differences',
+]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/
 
@@ -22,5 +28,10 @@ export function privateNames(packages) {
     if (!isPrivate || !file.endsWith('.d.ts')) continue
     for (const [, name] of code.matchAll(/^ +(?:readonly |get )?([a-z]\w{4,})\??[(:]/gm)) declared.add(name)
   }
-  return new RegExp(`^(${[...declared].filter((name) => !others.has(name)).join('|')})$`)
+  return new RegExp(
+    `^(${[...declared]
+      .filter((name) => !others.has(name))
+      .concat(LISTED)
+      .join('|')})$`,
+  )
 }

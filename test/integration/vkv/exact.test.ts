@@ -225,14 +225,15 @@ test('codecs convert given fields and defaults', async () => {
   expect(await world.run(view.get('k'))).toEqual({ ttl: 2_000, size: 3n, wait: 5_000 })
 })
 
-test('a repeated transaction with an idempotency key must give its generated fields', async () => {
+test('a repeated transaction with an idempotency key may omit its generated fields', async () => {
   const { world, kv } = setUp()
+  world.driven.machine.use('vkv/11')
   const view = kv.typed(z.object({ id: z.number().default(Math.random), tries: z.number().default(0) }), EXACT)
   const write = (key: string, value: { id?: number }) =>
     world.run(view.putMany([{ key, value }], { idempotencyKey: key }))
   expect(await write('given', { id: 1 })).toEqual(await write('given', { id: 1 }))
-  await write('omitted', {})
-  await expect(write('omitted', {})).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+  expect(await write('omitted', {})).toEqual(await write('omitted', {}))
+  await expect(write('omitted', { id: 2 })).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
 })
 
 test('a value of exact that is no boolean is rejected', () => {

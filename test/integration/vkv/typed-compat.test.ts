@@ -3,11 +3,13 @@ import * as v from 'valibot'
 import { afterEach, expect, test, vi } from 'vitest'
 import * as z from 'zod'
 import * as z3 from 'zod/v3'
+import { CoppiceError } from '@coppice/protocol'
 import { Db, type Kv, type StandardSchema } from '@coppice/vkv/core'
 import { World } from '../../unit/vkv/memory-clerk.js'
 
 function setUp() {
   const world = new World(1)
+  world.driven.machine.use('vkv/11')
   const db = new Db(world.client(), world.ports)
   return { world, db, kv: db.kv }
 }
@@ -25,6 +27,7 @@ test.each<[string, StandardSchema<unknown>, object?]>([
   ['an id', z.object({ id })],
   ['a time in milliseconds', z.object({ at: z.number().default(() => Date.now()) })],
   ['an expiry in seconds', z3.object({ at: z3.number().default(() => Math.floor(Date.now() / 1_000) + 86_400) })],
+  ['a year', z.object({ year: z.number().default(() => new Date().getFullYear()) })],
   ['a date', v.object({ at: v.optional(v.date(), () => new Date()) })],
   ['a day', z.object({ day: z.string().default(() => new Date().toDateString()) })],
   ['an id made of the time', z.object({ id: z.string().default(() => Date.now().toString(36)) })],
@@ -60,10 +63,13 @@ test('a constant default is not stored, and a compared value may omit a generate
 test.each<[string, unknown, unknown]>([
   ['a day', new Date(Date.now() - 90 * 86_400_000).toISOString().slice(0, 10), '2020-01-01'],
   ['a year', new Date().getFullYear() + 1, 80],
+  ['today', new Date().toISOString().slice(0, 10), '2020-01-01'],
+  ['the start of the process', Date.now() - 1_001, 80],
 ])('a compared value that omits a constant like %s matches only that constant', async (_, constant, other) => {
   const { world, kv } = setUp()
   const view = kv.typed<object>(z.object({ field: z.unknown().default(constant) }))
   await world.run(view.put('k', {}))
+  expect(await world.run(kv.json().get('k'))).toEqual({})
   const matches = async () => (await world.run(view.condPut('k', {}, { field: other }))).ok
   expect([await matches(), await matches()]).toEqual([true, false])
 })
@@ -81,6 +87,54 @@ test.each<[string, () => unknown]>([
   expect(await world.run(view.condPut('k', {}, {}))).toMatchObject({ ok: true })
 })
 
+test('a constant date is not stored beside generated times, and Date stays what it was', async () => {
+  const { world, kv } = setUp()
+  const original = Date
+  const since = z.string().default(new Date().toISOString().slice(0, 10))
+  const day = z.string().default(() => new Date().toISOString().slice(0, 10))
+  await world.run(kv.typed(z.object({ since, day, at: z.number().default(Date.now) })).put('k', {}))
+  expect(await world.run(kv.json().get('k'))).toEqual({ day: expect.any(String), at: expect.any(Number) })
+  expect(Date).toBe(original)
+})
+
+const once = { idempotencyKey: 'once' }
+
+test.each<[string, (view: Kv<string, object>, value: object) => Promise<unknown>]>([
+  ['put', (view, value) => view.put('k', value, once)],
+  ['putMany', (view, value) => view.putMany([{ key: 'k', value }], once)],
+  ['txn', (view, value) => view.txn().put('k', value, { ttl: '1h' }).commit(once)],
+  ['condPut', (view, value) => view.condPut('k', undefined, value, once)],
+])('a %s with an idempotency key stores a generated default, and can be repeated', async (_, write) => {
+  for (const exact of [false, true]) {
+    const { world, kv } = setUp()
+    const jobs = kv.typed<object>(job, { exact })
+    const writeAndRead = async () => [await world.run(write(jobs, { name: 'a' })), await world.run(jobs.get('k'))]
+    expect(await writeAndRead()).toEqual(await writeAndRead())
+    await expect(world.run(write(jobs, { name: 'b' }))).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+  }
+})
+
+test.each([
+  ['has older members', { unsupported: true }, 'not yet', 6],
+  ['has an older primary', {}, 'idempotency key has unknown flags 2', 2],
+  ['is held', {}, 'this operation needs the data format vkv/11', 2],
+])(
+  'a group that %s gets the keyed put of an older client, and is asked only once',
+  async (_, fields, message, tries) => {
+    const { world } = setUp()
+    const clerk = world.client()
+    const submit = clerk.submit.bind(clerk)
+    const refusal = new CoppiceError(message, { code: 'INVALID_ARGUMENT', outcome: 'not-applied', ...fields })
+    const spy = vi
+      .spyOn(clerk, 'submit')
+      .mockImplementation((...call) => (call[0][1] === 2 ? Promise.reject(refusal) : submit(...call)))
+    const { kv } = new Db(clerk, world.ports)
+    for (const key of 'ab') await world.run(kv.typed(job).put(key, { name: 'a' }, { idempotencyKey: key }))
+    expect(await world.run(kv.json().get('a'))).toEqual({ name: 'a' })
+    expect(spy).toHaveBeenCalledTimes(tries + 1)
+  },
+)
+
 test('a put with an idempotency key is the operation of a client that stores no defaults', async () => {
   const { world, kv } = setUp()
   const put = (view: Kv<string, object>, name: string, ttl: number) =>
@@ -90,15 +144,6 @@ test('a put with an idempotency key is the operation of a client that stores no 
   expect([await put(jobs, 'a', 60_000), await put(kv.json(), 'a', 60_000)]).toEqual([first, first])
   await expect(put(jobs, 'a', 90_000)).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
   await expect(put(jobs, 'b', 60_000)).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
-})
-
-test('with exact, a repeated put with an idempotency key keeps its first id', async () => {
-  const { world, kv } = setUp()
-  const jobs = kv.typed(job, { exact: true })
-  const put = (name: string) => world.run(jobs.put('k', { name }, { idempotencyKey: 'once' }))
-  const [first, entry] = [await put('a'), await world.run(jobs.getEntry('k'))]
-  expect([await put('a'), await world.run(jobs.getEntry('k'))]).toEqual([first, entry])
-  await expect(put('b')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
 })
 
 test.each<[string, (view: Kv<string, object>, options: { idempotencyKey: string }) => Promise<unknown>]>([
@@ -130,6 +175,23 @@ test.each<[string, (view: Kv<string, object>, db: Db) => Promise<object | undefi
       const mirror = await view.mirror()
       const value = mirror.get('api')
       mirror.close()
+      return value
+    },
+  ],
+  [
+    'a cache that is closed afterwards',
+    async (view, db) => {
+      const cache = db.cached({ of: view })
+      const value = await cache.get('api')
+      await cache.close()
+      return value
+    },
+  ],
+  [
+    'a get before large events of a watch',
+    async (view) => {
+      const value = await view.get('api')
+      for await (const event of view.watch('large', { from: 1 })) if (event.type === 'put') break
       return value
     },
   ],

@@ -121,6 +121,15 @@ const OPERATIONS: readonly Case[] = [
     make: (n) => encodeOnce({ key: bytes('mine'), keepMs: 9 }, encodePut(n('a'), value)),
   },
   {
+    of: 'put that is known as a conditional one',
+    needs: ['read', 'write'],
+    make: (n) =>
+      encodeOnce(
+        { key: bytes('mine'), keepMs: 9, knownAs: encodePut(n('b'), value, { ifVersion: 1 }) },
+        encodePut(n('a'), value),
+      ),
+  },
+  {
     of: 'update under an idempotency key',
     needs: ['read', 'write'],
     make: (n) => encodeOnce({ key: bytes('mine'), keepMs: 9, anyValue: true }, encodePut(n('a'), value)),
@@ -416,4 +425,12 @@ test('a denial shows a name as text or as bytes', () => {
   expect(of(new Uint8Array([255, 1]))).toBe(`get %ff%01: ${token}`)
   expect(of(bytes(`x${'ö'.repeat(400)}`))).toBe(`get "x${'ö'.repeat(31)}"…: ${token}`)
   expect(of(bytes('x'.repeat(900)))).toBe(`get "${'x'.repeat(64)}"…: ${token}`)
+})
+
+test('a put is invalid if it is known as nothing, as a truncated put or as another kind of operation', () => {
+  const put = encodePut(inside('a'), value)
+  for (const knownAs of [bytes(''), put.subarray(0, 2), encodeDelete(inside('a'))]) {
+    const operation = encodeOnce({ key: owner, keepMs: 9, knownAs }, put)
+    expect(machine.validateOperation(operation, 0, operation.length)).toMatch(/empty|truncated|another kind/)
+  }
 })

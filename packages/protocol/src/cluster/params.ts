@@ -96,13 +96,14 @@ export function paramsProblem(p: Params): string | undefined {
 }
 
 /** Timing of the config service's own election (P5); the same on every config server. */
-export const electionSchema = z.strictObject({
-  heartbeatMs: z.number().positive(),
-  /** The config leader steps down if no quorum has confirmed its leadership for this many ms. */
-  stepDownMs: z.number().positive(),
-  /** The shortest election timeout, in ms. Each timeout is chosen at random between this value and twice this value. */
-  timeoutMs: z.number().positive(),
-})
+export const electionSchema = /* @__PURE__ */ (() =>
+  z.strictObject({
+    heartbeatMs: z.number().positive(),
+    /** The config leader steps down if no quorum has confirmed its leadership for this many ms. */
+    stepDownMs: z.number().positive(),
+    /** The shortest election timeout, in ms. Each timeout is chosen at random between this value and twice this value. */
+    timeoutMs: z.number().positive(),
+  }))()
 /** Timing of the config service's own election (P5); the same on every config server. */
 export type ElectionParams = z.infer<typeof electionSchema>
 /** @internal The default timing of the config service's leader election. */

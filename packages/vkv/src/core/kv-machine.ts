@@ -32,7 +32,7 @@ import { decidingValues } from './native/needed-values.js'
 import { prefetchKeys } from './native/prefetch.js'
 import { Repeats } from './native/repeats.js'
 import { valuesNeededBy } from './needed-values.js'
-import { NAMES, OPERATIONS } from './operation-table.js'
+import { denialOfOperation, NAMES, OPERATIONS } from './operation-table.js'
 import { answerQuery, denialOfQuery, problemOfQuery } from './queries.js'
 import type { CacheLeases } from './store/cache-leases.js'
 import { BYTES_PER_TICK, endDue, ENDS_PER_TICK } from './store/expiry.js'
@@ -293,11 +293,7 @@ export class KvMachine extends FormerMethods implements StateMachine {
     end: number,
     allowed: Allowed,
   ): NotAllowed | undefined {
-    if (what === 'operation') {
-      const op = this.#op
-      const message = op.parse(buffer, start, end)
-      return message === undefined ? OPERATIONS[op.kind]!.denial(op, buffer, allowed) : { why: 'scope', message }
-    }
+    if (what === 'operation') return denialOfOperation(this.#op, buffer, start, end, allowed)
     return denialOfQuery(buffer, start, end, allowed)
   }
 

@@ -220,3 +220,19 @@ function* replyWhenEnded(ending: Job<number>, out: Writer): Job {
   const keys = yield* ending
   out.u8(keys < 0 ? 0 : 1)
 }
+
+/** Returns why a caller may not submit b[start, end), which is parsed into `op`. */
+export function denialOfOperation(
+  op: ParsedOperation,
+  b: Uint8Array,
+  start: number,
+  end: number,
+  allowed: Allowed,
+): NotAllowed | undefined {
+  const message = op.parse(b, start, end)
+  if (message !== undefined) return { why: 'scope', message }
+  const denial = OPERATIONS[op.kind]!.denial(op, b, allowed)
+  // The caller can get the stored reply of the operation as which this one is known.
+  const isKnownAsOther = op.onceEnd > 0 && op.knownStart < op.innerStart
+  return denial ?? (isKnownAsOther ? denialOfOperation(op, b, op.knownStart, op.knownEnd, allowed) : undefined)
+}

@@ -14,6 +14,7 @@ import {
 } from '../../core/wire/cache-operations.js'
 import type { Found } from '../../core/wire/replies.js'
 import { aborted, Budget, type Options } from '../calls/budget.js'
+import type { Holder } from '../compat/typed/recent-reads.js'
 import { CacheHolder } from './cache-holder.js'
 import { invalid } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
@@ -77,6 +78,7 @@ export class Cache<V = string> {
   /** The entries by their stored key, least recently used first. */
   readonly #entries = new Map<string, Cached>()
   readonly #flights = new Map<string, Flight>()
+  readonly #storedForm: Holder = (key) => this.#entries.get(this.#ports.text.decode(key))?.found
 
   constructor(clerk: ClerkLike, ports: KvPorts, kv: Kv<string, V>, options: CacheOptions<V> = {}) {
     checkOptions(options, KNOWN.cached, 'cached')
@@ -175,12 +177,12 @@ export class Cache<V = string> {
       const mayLack = reply.status === LEASE_NEVER || (reply.status === LEASE_UNKNOWN && reply.found === undefined)
       if (mayLack) return await this.#kv.get(key, budget.rest('cached read'))
       const { found } = reply
-      const value = found && this.#kv.view.read(keyBytes, found)
+      const value = found && this.#kv.view.decode(keyBytes, found.value)
       const known = first && reply.index > flight.revokedAt && this.#holder.id === holder
       if (reply.status === LEASE_GRANTED && known) {
         const until = reply.restMs === NO_END ? Infinity : this.#holder.endOf(sentAt, reply.restMs)
         this.#remember(name, { index: reply.index, found, text: typeof value === 'string' ? value : undefined, until })
-      }
+      } else if (found !== undefined) this.#kv.view.recentReads?.streamed.add(keyBytes, found)
       return value
     } finally {
       if (first) this.#flights.delete(name)
@@ -195,8 +197,8 @@ export class Cache<V = string> {
     // that the entry counts as expired.
     const latest = latestOf(this.#clerk.clock)
     if (!this.#holder.valid(latest)) return undefined
+    if (latest >= cached.until) return void this.#drop(name, cached)
     this.#entries.delete(name)
-    if (latest >= cached.until) return undefined
     this.#entries.set(name, cached)
     this.#holder.used(latest)
     return cached
@@ -204,16 +206,25 @@ export class Cache<V = string> {
 
   #valueOf(name: string, { text, found }: Cached): V | undefined {
     if (text !== undefined) return text as V
-    return found && this.#kv.view.read(this.#ports.text.encode(name), found)
+    return found && this.#kv.view.decode(this.#ports.text.encode(name), found.value)
+  }
+
+  /** The program may still write back the value of a dropped entry. */
+  #drop(name: string, { found }: Cached): void {
+    const { recentReads } = this.#kv.view
+    this.#entries.delete(name)
+    if (found !== undefined) recentReads?.streamed.add(this.#ports.text.encode(name), found)
+    if (this.#entries.size === 0) recentReads?.holders.delete(this.#storedForm)
   }
 
   #remember(name: string, cached: Cached): void {
+    this.#kv.view.recentReads?.holders.add(this.#storedForm)
     this.#entries.delete(name)
     this.#entries.set(name, cached)
     if (this.#entries.size <= this.#max) return
     const [oldest] = this.#entries
     if (oldest === undefined) return
-    this.#entries.delete(oldest[0])
+    this.#drop(...oldest)
     this.#holder.forget(this.#ports.text.encode(oldest[0]), oldest[1].index, true)
   }
 
@@ -227,7 +238,7 @@ export class Cache<V = string> {
     if (flight !== undefined) flight.revokedAt = HIGHEST_INDEX
     const cached = this.#entries.get(name)
     if (cached === undefined) return
-    this.#entries.delete(name)
+    this.#drop(name, cached)
     // Give back only the lease that this cache knows of. The store may grant a newer lease on the key before this
     // request arrives, and that lease must stay in force.
     this.#holder.forget(this.#ports.text.encode(name), cached.index, true)
@@ -238,11 +249,11 @@ export class Cache<V = string> {
     const flight = this.#flights.get(name)
     if (flight !== undefined) flight.revokedAt = Math.max(flight.revokedAt, index)
     const cached = this.#entries.get(name)
-    if (cached !== undefined && cached.index <= index) this.#entries.delete(name)
+    if (cached !== undefined && cached.index <= index) this.#drop(name, cached)
   }
 
   #allRevoked(index: Index): void {
     for (const flight of this.#flights.values()) flight.revokedAt = Math.max(flight.revokedAt, index)
-    for (const [name, cached] of this.#entries) if (cached.index <= index) this.#entries.delete(name)
+    for (const [name, cached] of this.#entries) if (cached.index <= index) this.#drop(name, cached)
   }
 }

@@ -5,7 +5,10 @@ import { CoppiceError, copyOf, type Index } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
 import type { Budget } from '../calls/budget.js'
+import { defaultsIn } from '../values/filled-defaults.js'
+import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
+import { keyedWrite } from './keyed-write.js'
 import type { PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
 import { lifetimeOf, NO_VERSION, underKey } from './write-options.js'
@@ -42,8 +45,19 @@ export async function exchange<K, V>(
 ): Promise<Exchanged> {
   const { key, exact } = wanted
   const lifetime = lifetimeOf(options)
-  const first = encodeCondPut(key, wanted.from, wanted.to, writing.guards, lifetime)
-  const to = wanted.to && writtenOf(first, wanted.to)
+  const first = keyedWrite(
+    (form) => encodeCondPut(key, wanted.from, wanted.to && form(wanted.to), writing.guards, lifetime),
+    options,
+    writing.text,
+  )
+  const defaults = wanted.to && defaultsIn(wanted.to)
+  const to = defaults === undefined ? wanted.to && writtenOf(first, wanted.to) : wanted.to
+  const isWanted = (value: Uint8Array | undefined): boolean => {
+    if (value === undefined || to === undefined) return value === to
+    return defaults === undefined
+      ? sameBytes(value, to)
+      : !differsOutside(view.decode(key, value), view.decode(key, to), defaults.paths)
+  }
   // Copy the expected bytes if they will be needed later, because a codec can reuse its output buffer at its next call.
   const from = view.isWeighed && wanted.from !== undefined ? copyOf(wanted.from) : wanted.from
   const submit = (operation: Uint8Array): Promise<Written> => submitWrite(writing, operation, budget, 'condPut')
@@ -56,12 +70,12 @@ export async function exchange<K, V>(
   }
   let reply: Written
   try {
-    reply = await submit(underKey(first, options, writing.text))
+    reply = await submit(first)
   } catch (error) {
     const isReused = error instanceof CoppiceError && error.code === 'IDEMPOTENCY_CONFLICT'
     if (!isReused || from === undefined || exact) throw error
     const done = await swap(NO_VERSION)
-    if (done.kind === 'ok' && isValue(done.before, to)) return { reply: done, written: to }
+    if (done.kind === 'ok' && isWanted(done.before?.value)) return { reply: done, written: to }
     throw error
   }
   while (reply.kind === 'mismatch' && reply.current !== undefined && from !== undefined && !exact) {
@@ -69,9 +83,4 @@ export async function exchange<K, V>(
     reply = await swap(reply.current.version)
   }
   return { reply, written: to }
-}
-
-function isValue(before: { readonly value: Uint8Array | undefined } | undefined, to: Uint8Array | undefined): boolean {
-  const value = before?.value
-  return value === undefined || to === undefined ? value === to : sameBytes(value, to)
 }

@@ -198,8 +198,8 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  * - An undefined field is stored as `null` if the schema reads `null` as undefined and would otherwise fill in a
  *   default.
  * - **A generated default is stored, and a constant one is not.** A default counts as generated if two parses differ
- *   in it, or if it has a time or a year from one year ago to three years ahead. Under an `idempotencyKey`, only
- *   `update` stores it, because the store recognizes any other repetition by its bytes.
+ *   in it, or if it is a time for which the schema reads `Date`. Under an `idempotencyKey`, only `update` stores it
+ *   until every member runs 0.8.0 or later.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`
@@ -228,8 +228,8 @@ export interface TypedOptions {
    * `put`, `putMany` and `register` let you omit fields that have defaults. A field that is `undefined` counts as
    * given.
    *
-   * Under an `idempotencyKey`, give generated fields to a transaction or `putMany` yourself, or a repetition fails with
-   * IDEMPOTENCY_CONFLICT. A `put` that omits fields is remembered with its value, which needs the scope `read`.
+   * Until every member runs 0.8.0 or later, give generated fields yourself under an `idempotencyKey`, or a repetition
+   * fails with IDEMPOTENCY_CONFLICT.
    */
   readonly exact?: boolean | undefined
   /** Added to every key, and hidden from results. */

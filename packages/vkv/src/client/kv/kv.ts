@@ -56,7 +56,7 @@ import { changedIn, countOf, rangeOf, spanOf, type Range } from './range.js'
 import { Txn, type TxnPart } from './txn.js'
 import { normalizingCodec } from '../compat/typed/normalizing-codec.js'
 import { exactCodec } from '../values/exact-codec.js'
-import { unfilled } from '../values/filled-defaults.js'
+import { defaultsIn } from '../values/filled-defaults.js'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
@@ -421,15 +421,17 @@ export class Kv<K = string, V = string, W = never> {
     checkOptions(options, KNOWN.update, 'condPut')
     const bytes = this.#view.key(key)
     const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
-    const encoded = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
-    const to = options.idempotencyKey === undefined ? encoded : encoded && unfilled(encoded)
+    const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
     const { reply, written } = await this.#call('condPut', key, () =>
       exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
     )
     if (reply.kind === 'mismatch') return mismatch(this.#view, bytes, reply.current)
-    const value = written === undefined ? undefined : this.#view.decode(bytes, written, 'applied')
     const { version } = reply
+    let value = written === undefined ? undefined : this.#view.decode(bytes, written, 'applied')
+    // A repetition has filled in other defaults than those that are stored. The write has succeeded even if this read fails.
+    if (options.idempotencyKey !== undefined && to !== undefined && defaultsIn(to) !== undefined)
+      value = await this.get(key, { at: version, signal: options.signal, timeout: options.timeout }).catch(() => value)
     return { ok: true, key: this.#view.userKey(bytes), value, version, next: version + 1 }
   }
 

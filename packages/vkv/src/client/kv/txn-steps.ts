@@ -41,17 +41,6 @@ export class StepList {
   /** The positions in `steps` by the `byteName` of the written key. */
   readonly #written = new Map<string, number>()
 
-  /** The puts whose values have generated defaults, each with its value without them. */
-  #unfilled: Map<Step, Uint8Array> | undefined
-
-  /** @internal The steps for a commit with an idempotency key, whose repetition must have the same bytes. */
-  get repeatableSteps(): Step[] {
-    return this.steps.map((step) => {
-      const value = this.#unfilled?.get(step)
-      return value === undefined ? step : { ...step, value }
-    })
-  }
-
   get writes(): boolean {
     return this.#written.size > 0
   }
@@ -72,14 +61,9 @@ export class StepList {
       ),
     )
     const encoded = view.value(bytes, value, 'value', replaced)
-    // Copy the value, because the caller can change its bytes before the commit.
-    const put = { key: bytes, value: copyOf(encoded) }
+    // Copy the value, because the caller can change its bytes before the commit. One with defaults is not the caller's.
+    const put = { key: bytes, value: defaultsIn(encoded) === undefined ? copyOf(encoded) : encoded }
     const step = stepOf(put, lifetimeOf(options))
-    const unfilled = defaultsIn(encoded)?.unfilled
-    if (unfilled !== undefined) {
-      this.#unfilled ??= new Map()
-      this.#unfilled.set(step, unfilled)
-    }
     this.#write(step, writtenOf(view, bytes))
   }
 

@@ -27,12 +27,13 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { checkIndex } from './past.js'
 import { spanOf } from './range.js'
 import { unchanged, type UnchangedRange } from './unchanged.js'
+import { keyedWrite, type ValueForm } from './keyed-write.js'
 import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
 import type { View } from '../values/view.js'
 import { judge, type Equivalence } from './semantic-comparison.js'
-import { refusal, underKey } from './write-options.js'
+import { refusal } from './write-options.js'
 
 /** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
 export interface Condition<V> {
@@ -228,11 +229,13 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
     // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
     const ranges = Array.isArray(counted) ? counted : await counted
-    const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) =>
-      this.#submit(this.#encode(comparisons, success, failure, budget.tried), options, budget)
+    const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => {
+      const encode = (form: ValueForm): Uint8Array =>
+        this.#encode(comparisons, inForm(success, form), inForm(failure, form), budget.tried)
+      return submitOperation(this.#clerk, keyedWrite(encode, options, this.#ports.text), budget, 'txn', decodeTxnReply)
+    }
     const all = [...this.#comparisons, ...ranges]
-    const stepsOf = (list: StepList) => (options.idempotencyKey === undefined ? list.steps : list.repeatableSteps)
-    const [steps, other] = [stepsOf(this.#success), stepsOf(this.#failure)]
+    const [steps, other] = [this.#success.steps, this.#failure.steps]
     if (!this.#mustJudge(options)) {
       const reply = await submit(all, steps, other)
       const isOpen = reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined && !this.#failure.writes
@@ -296,11 +299,6 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       default:
         throw refusal(reply, 'txn', budget.tried)
     }
-  }
-
-  #submit(steps: Uint8Array, options: OnceOptions, budget: Budget): Promise<Exclude<TxnReply, { kind: 'blocked' }>> {
-    const operation = underKey(steps, options, this.#ports.text)
-    return submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
   }
 
   #encode(
@@ -376,4 +374,10 @@ function tooLarge(message: string, tried: Tried): CoppiceError {
 function checkedVersion(name: string, given: unknown): Index {
   if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given
   throw invalid(`txn: ${name} must be a version (an integer of at least 0), not ${String(given)}`)
+}
+
+function inForm(steps: readonly Step[], form: ValueForm): Step[] {
+  return steps.map((step) =>
+    'value' in step && form(step.value) !== step.value ? { ...step, value: form(step.value) } : step,
+  )
 }

@@ -143,7 +143,8 @@ export class Watch<K, V> implements AsyncIterableIterator<WatchEvent<K, V>, unde
     const key = this.#view.userKey(topic)
     switch (change.kind) {
       case CHANGE_PUT:
-        return { type: 'put', key, value: this.#view.read(topic, { value: change.payload, version }), version, next }
+        this.#view.recentReads?.streamed.add(topic, { value: change.payload, version })
+        return { type: 'put', key, value: this.#view.decode(topic, change.payload), version, next }
       case CHANGE_DELETE:
         return { type: 'delete', key, version, next }
       case CHANGE_EXPIRE:

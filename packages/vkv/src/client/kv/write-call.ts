@@ -9,6 +9,7 @@ import { WRITE_BLOCKED } from '../../core/wire/replies.js'
 import { encodeRevokeLeases, MAX_REVOKED_KEYS } from '../../core/wire/revoke-leases.js'
 import { eachWrittenKey } from '../../core/wire/written-keys.js'
 import type { Budget } from '../calls/budget.js'
+import { fallbacks } from './keyed-write.js'
 
 /** The backoff after a blocked attempt. Live caches return their leases within a round trip. */
 const FIRST_BLOCKED_MS = 2
@@ -18,6 +19,8 @@ const MAX_BLOCKED_MS = 50
  * second which operations its members support.
  */
 const UNSUPPORTED_MS = 200
+/** The waits before an operation gives way to its fallback. A group that can support it switches within a round trip. */
+const SWITCH_WAITS_MS = [10, 40, 150, 300]
 /** When this many writes are queued after a blocked write, the cache leases on their keys are revoked in advance. */
 const MIN_BACKLOG = 16
 
@@ -78,12 +81,17 @@ export class WriteCall {
     continues?: (reply: Uint8Array) => boolean,
   ): Promise<Accepted<Reply>> {
     const isUnfinished = (reply: Uint8Array): boolean => reply[0] === WRITE_BLOCKED || continues?.(reply) === true
-    for (;;) {
+    for (let refusals = 0; ;) {
+      if (fallsBackIn.get(this.#clerk) === this.#epoch) operation = fallbacks.get(operation) ?? operation
+      const isRefused = fallbacks.has(operation) ? lacksSupport : undefined
       let bytes: Uint8Array
       try {
-        bytes = await this.#slot.submit(operation, this.#budget.next(this.#what), isUnfinished)
+        bytes = await this.#slot.submit(operation, this.#budget.next(this.#what), isUnfinished, isRefused)
       } catch (error) {
-        await this.#awaitSupport(error)
+        if (!(error instanceof CoppiceError && isRefused?.(error) === true)) await this.#awaitSupport(error)
+        else if (error.unsupported === true && refusals < SWITCH_WAITS_MS.length)
+          await this.#budget.pause(SWITCH_WAITS_MS[refusals++]!, this.#what)
+        else fallsBackIn.set(this.#clerk, this.#epoch)
         continue
       }
       const reply = decode(bytes)
@@ -92,6 +100,10 @@ export class WriteCall {
       await this.#budget.pause(Math.min(this.#blockedMs, (reply as Blocked).waitMs + 1), this.#what)
       this.#blockedMs = Math.min(2 * this.#blockedMs, MAX_BLOCKED_MS)
     }
+  }
+
+  get #epoch(): number {
+    return this.#clerk.configuration?.epoch ?? 0
   }
 
   end(): void {
@@ -127,6 +139,13 @@ export class WriteCall {
     clerk.submit(encodeRevokeLeases(keysOf(backlog)), { ordered: false }).then(done, done)
   }
 }
+
+/** The epoch in which a clerk's group has last needed a fallback. An upgrade of its members begins a new epoch. */
+const fallsBackIn = new WeakMap<ClerkLike, number>()
+
+/** Released servers give their refusal no code of its own. */
+const lacksSupport = ({ unsupported, message }: CoppiceError): boolean =>
+  unsupported === true || /unknown flags|needs the data format/.test(message)
 
 /** The clerks that are currently revoking cache leases in advance for their queued writes. */
 const revoking = new WeakSet<ClerkLike>()

@@ -4,9 +4,8 @@ import { encodeDelete, encodePut } from '../../core/wire/operations.js'
 import type { Found } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
-import { defaultsIn, unfilled } from '../values/filled-defaults.js'
-import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
+import { keyedWrite } from './keyed-write.js'
 import type {
   Conditional,
   ConditionalDelete,
@@ -18,7 +17,7 @@ import type {
   WrittenEntry,
 } from './kv-types.js'
 import { submitWrite, writtenOf, type Writing } from './submit-write.js'
-import { lifetimeOf, refusal, underKey } from './write-options.js'
+import { lifetimeOf, underKey } from './write-options.js'
 
 /** Writes one key. With a condition, the result reports whether the condition held. */
 export async function putOne<K, V>(
@@ -32,19 +31,14 @@ export async function putOne<K, V>(
   const ifVersion = ifVersionOf(options)
   const bytes = view.key(key)
   const replaced = view.replaced(bytes, (version) => version === ifVersion)
-  const filled = view.value(bytes, value, 'value', replaced)
-  const isKeyed = options.idempotencyKey !== undefined
-  const encoded = isKeyed ? unfilled(filled) : filled
-  // With `exact`, a repetition may fill in other defaults. It is therefore sent like an update, and compared here.
-  const defaults = isKeyed ? defaultsIn(encoded) : undefined
-  const put = encodePut(bytes, encoded, { ifVersion, guards: writing.guards }, lifetimeOf(options))
-  const operation = underKey(put, options, writing.text, defaults !== undefined)
+  const encoded = view.value(bytes, value, 'value', replaced)
+  const conditions = { ifVersion, guards: writing.guards }
+  const operation = keyedWrite(
+    (form) => encodePut(bytes, form(encoded), conditions, lifetimeOf(options)),
+    options,
+    writing.text,
+  )
   const reply = await submitWrite(writing, operation, budget, 'put')
-  if (defaults !== undefined && reply.kind === 'ok' && reply.before !== undefined) {
-    const earlier = reply.before.value && view.decode(bytes, reply.before.value)
-    if (differsOutside(earlier, view.decode(bytes, encoded), defaults.paths))
-      throw refusal({ kind: 'reused' }, 'put', budget.tried)
-  }
   if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
   const written = {
     key: view.userKey(bytes),

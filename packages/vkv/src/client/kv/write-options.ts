@@ -59,7 +59,13 @@ function isSessionId(id: unknown): id is Index {
  * Attaches the idempotency key of the options to the operation, if there is such a key. `anyValue` is set for an
  * update, whose retries may write a different value. Throws INVALID_ARGUMENT.
  */
-export function underKey(operation: Uint8Array, options: OnceOptions, text: TextPort, anyValue = false): Uint8Array {
+export function underKey(
+  operation: Uint8Array,
+  options: OnceOptions,
+  text: TextPort,
+  anyValue = false,
+  knownAs?: Uint8Array,
+): Uint8Array {
   const { idempotencyKey } = options
   if (idempotencyKey === undefined) return operation
   const key =
@@ -69,7 +75,7 @@ export function underKey(operation: Uint8Array, options: OnceOptions, text: Text
   }
   const { idempotencyTtl } = options
   const keepMs = idempotencyTtl === undefined ? DEFAULT_KEEP_MS : ttlMsOf(idempotencyTtl, 'idempotencyTtl')
-  const once: Once = { key, keepMs, anyValue }
+  const once: Once = { key, keepMs, anyValue, knownAs }
   return encodeOnce(once, operation)
 }
 

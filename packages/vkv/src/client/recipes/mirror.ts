@@ -8,11 +8,11 @@ import { CHANGE_PUT, STREAM_KEYS } from '../../core/wire/changes.js'
 import { plainAbort } from '../calls/abort.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
-import type { RecentReads, StoredForm } from '../compat/typed/recent-reads.js'
+import { MirrorReads } from '../compat/typed/mirror-reads.js'
 import { checkIndex } from '../kv/past.js'
 import { rangeOf } from '../kv/range.js'
 import type { KvPorts } from '../ports.js'
-import { checkFunction, invalid, textBytes, type Comparing } from '../values/codecs.js'
+import { checkFunction, invalid, textBytes } from '../values/codecs.js'
 import { InvalidValueError } from '../values/invalid-value.js'
 import { isObject } from '../values/value-paths.js'
 import type { View } from '../values/view.js'
@@ -52,9 +52,8 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   readonly #values = new Map<string, V>()
   /** The version of every stored key, valid or not. A reload reports only the keys whose version differs. */
   readonly #versions = new Map<string, Index>()
-  /** Set if the codec checks writes against earlier reads. Only then does `#storedForms` have the bytes of `#values`. */
-  readonly #recentReads: RecentReads | undefined
-  readonly #storedForms = new Map<string, StoredForm & { isRead: boolean }>()
+  /** Set if the codec checks writes against earlier reads. */
+  readonly #reads: MirrorReads<V> | undefined
   readonly #invalid = new Map<string, InvalidValueError>()
   readonly #changeListeners = new Set<(changes: readonly MirrorChange<V>[]) => void>()
   readonly #connectionListeners = new Set<(connected: boolean) => void>()
@@ -79,7 +78,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#ports = ports
     this.#view = view
     this.#prefix = prefix
-    this.#recentReads = (view.values as Comparing).recentReads?.()
+    this.#reads = view.recentReads && new MirrorReads(view.recentReads, view.prefix, ports.text)
     this.#onInvalid =
       options.onInvalid ??
       (({ key }) => clerk.diagnostics?.warn(`mirror: the invalid value of key ${JSON.stringify(key)} is ignored`))
@@ -131,8 +130,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     return this.#values.size
   }
   get(key: string): V | undefined {
-    this.#noteRead(key)
-    return this.#values.get(key)
+    return (this.#reads ?? this.#values).get(key)
   }
   has(key: string): boolean {
     return this.#values.has(key)
@@ -141,41 +139,18 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     return this.#values.keys()
   }
   values(): ReturnType<ReadonlyMap<string, V>['values']> {
-    return this.#recentReads === undefined ? this.#values.values() : this.#reading(([, value]) => value)
+    this.#reads?.noteListing()
+    return this.#values.values()
   }
   entries(): ReturnType<ReadonlyMap<string, V>['entries']> {
-    return this.#recentReads === undefined ? this.#values.entries() : this.#reading((entry) => entry)
+    this.#reads?.noteListing()
+    return this.#values.entries()
   }
   [Symbol.iterator](): ReturnType<ReadonlyMap<string, V>['entries']> {
     return this.entries()
   }
   forEach(visit: (value: V, key: string, mirror: Mirror<V>) => void, thisArg?: unknown): void {
     for (const [key, value] of this) visit.call(thisArg, value, key, this)
-  }
-
-  *#reading<T>(pick: (entry: [string, V]) => T): Generator<T, undefined> {
-    for (const entry of this.#values) {
-      this.#noteRead(entry[0])
-      yield pick(entry)
-    }
-  }
-
-  /** A value counts as read when the program takes it, which may be long after it has arrived. */
-  #noteRead(key: string): void {
-    if (this.#recentReads === undefined) return
-    const stored = this.#storedForms.get(key)
-    if (stored === undefined || stored.isRead) return
-    stored.isRead = true
-    if (this.#closing.signal.aborted || this.#error !== undefined)
-      this.#recentReads.add(this.#view.bound(key), stored.version, stored.value)
-    else this.#recentReads.pin(this.#view.bound(key), stored)
-  }
-
-  #unpin(key: string): void {
-    const stored = this.#storedForms.get(key)
-    if (stored?.isRead !== true) return
-    stored.isRead = false
-    this.#recentReads?.unpin(this.#view.bound(key), stored)
   }
 
   /**
@@ -243,7 +218,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
     this.#changeListeners.clear()
     this.#connectionListeners.clear()
     this.#closing.abort(undefined)
-    for (const key of this.#storedForms.keys()) this.#unpin(key)
+    this.#reads?.close()
   }
 
   [Symbol.dispose](): void {
@@ -329,10 +304,9 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
       if (stored?.version === this.#versions.get(key)) continue
       const previous = this.#values.get(key)
       this.#invalid.delete(key)
-      this.#unpin(key)
       if (stored === undefined) {
         this.#versions.delete(key)
-        this.#storedForms.delete(key)
+        this.#reads?.delete(key)
         if (this.#values.delete(key)) changes.push({ key, value: undefined, previous })
         continue
       }
@@ -341,9 +315,9 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
         const bytes = copyOf(stored.value)
         const value = this.#view.values.decode(bytes)
         this.#values.set(key, value)
-        if (this.#recentReads !== undefined)
-          this.#storedForms.set(key, { value: bytes, version: stored.version, isRead: false })
-        if (this.#changeListeners.size > 0) this.#noteRead(key)
+        this.#reads?.set(key, value, bytes, stored.version)
+        // A listener reads the value.
+        if (this.#changeListeners.size > 0) this.#reads?.get(key)
         changes.push({ key, value, previous })
       } catch (cause) {
         const error = new InvalidValueError('the stored value', this.#view.prefix + key, cause)
@@ -377,7 +351,7 @@ export class Mirror<V> implements ReadonlyMap<string, V> {
   #fail(error: Error): void {
     if (this.#closing.signal.aborted) return
     this.#error = error
-    for (const key of this.#storedForms.keys()) this.#unpin(key)
+    this.#reads?.close()
     this.#connected = false
     notify(this.#connectionListeners, false)
   }

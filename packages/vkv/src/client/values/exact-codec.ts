@@ -40,7 +40,11 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     checkGivenFields(value, second)
     const unstable = differenceOf(whole, second)
     if (unstable !== undefined) throw new ValueProblem(UNSTORABLE, unstable, undefined)
-    return noteDefaults(text.encode(completed), { paths: differencesOf(value, whole) })
+    return noteDefaults(text.encode(completed), {
+      paths: differencesOf(value, whole),
+      unfilled: text.encode(json),
+      isExact: true,
+    })
   }
 
   return {

@@ -4,8 +4,10 @@ import type { ValuePath } from './invalid-value.js'
 
 export interface FilledDefaults {
   readonly paths: readonly ValuePath[]
-  /** The encoding without these fields, which clients before 0.8.0 store. Undefined for a view with `exact`. */
-  readonly unfilled?: Uint8Array
+  /** The encoding without these fields. */
+  readonly unfilled: Uint8Array
+  /** Whether the view has `exact`, and thus never stores `unfilled`. */
+  readonly isExact: boolean
 }
 
 const byEncoding = new WeakMap<Uint8Array, FilledDefaults>()
@@ -18,5 +20,8 @@ export function noteDefaults(encoded: Uint8Array, defaults: FilledDefaults): Uin
 
 export const defaultsIn = (encoded: Uint8Array): FilledDefaults | undefined => byEncoding.get(encoded)
 
-/** Returns the encoding without generated defaults, if the view has one. */
-export const unfilled = (encoded: Uint8Array): Uint8Array => defaultsIn(encoded)?.unfilled ?? encoded
+/** Returns the encoding by which a value is compared, which has no generated defaults unless the view has `exact`. */
+export function comparable(encoded: Uint8Array): Uint8Array {
+  const defaults = defaultsIn(encoded)
+  return defaults?.isExact === false ? defaults.unfilled : encoded
+}

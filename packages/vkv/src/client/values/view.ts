@@ -13,7 +13,8 @@ import {
   type Codec,
   type Comparing,
 } from './codecs.js'
-import { unfilled } from './filled-defaults.js'
+import type { RecentReads } from '../compat/typed/recent-reads.js'
+import { comparable } from './filled-defaults.js'
 import { InvalidValueError } from './invalid-value.js'
 import type { KeyLike, KvEntry } from '../kv/kv-types.js'
 
@@ -87,7 +88,7 @@ export class View<K, V> {
 
   /** Like `value`, for a value that is only compared and thus replaces nothing. */
   compared(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
-    return unfilled(this.#encode(key, value, what))
+    return comparable(this.#encode(key, value, what))
   }
 
   #encode(
@@ -105,6 +106,11 @@ export class View<K, V> {
     }
     checkValue(key, bytes, what, this.text)
     return bytes
+  }
+
+  /** @internal Set if the codec checks writes against earlier reads. */
+  get recentReads(): RecentReads | undefined {
+    return (this.values as Comparing).recentReads?.()
   }
 
   /** Returns the stored value from the key's last read, if the codec has kept it and a write requires its version. */
@@ -166,10 +172,10 @@ export class View<K, V> {
   }
 
   /** Like `decode`, and lets the codec keep the stored form for a later write. */
-  read(key: Uint8Array, { value, version }: Found, outcome?: Outcome): V {
-    const decoded = this.decode(key, value, outcome)
+  read(key: Uint8Array, found: Found, outcome?: Outcome): V {
+    const decoded = this.decode(key, found.value, outcome)
     const codec = this.values as Comparing
-    codec.recentReads?.()?.add(key, version, value)
+    codec.recentReads?.()?.fetched.add(key, found)
     return decoded
   }
 

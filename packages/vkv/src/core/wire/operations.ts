@@ -26,6 +26,7 @@ import {
   SINCE_ETCD,
   SINCE_FIRST,
   SINCE_INCREMENTS,
+  SINCE_KNOWN_AS,
   SINCE_PERMITS,
   SINCE_PURGE,
   SINCE_STICKY_SESSIONS,
@@ -192,9 +193,11 @@ export class ParsedWrite {
    * operation even if it writes a different value.
    */
   anyValue = false
-  /** The range of the operation without its idempotency header. */
+  /** The start of the operation without its idempotency header. */
   innerStart = 0
-  innerEnd = 0
+  /** The range of the operation by which a repetition is recognized. */
+  knownStart = 0
+  knownEnd = 0
   /** The fields of a transaction. */
   readonly txn = new ParsedTxn()
 
@@ -206,6 +209,7 @@ export class ParsedWrite {
     if (b[start] === OP_ONCE) {
       const inner = parseOnce(this, b, start, end)
       if (typeof inner === 'string') return inner
+      if (this.knownStart < inner) return this.parseKnownAs(b, end)
       start = inner
     }
     this.kind = b[start]!
@@ -227,6 +231,11 @@ export class ParsedWrite {
       default:
         return this.parseOther(b, start, end)
     }
+  }
+
+  /** Parses the operation that runs, if it is known as another one. */
+  protected parseKnownAs(b: Uint8Array, end: number): string | undefined {
+    return this.parse(b, this.innerStart, end)
   }
 
   protected parseOther(_b: Uint8Array, _start: number, _end: number): string | undefined {
@@ -323,6 +332,16 @@ export class ParsedOperation extends ParsedWrite {
   readonly deleteRange = new ParsedDeleteRange()
   /** The decoded request of an etcd operation. */
   etcd: EtcdRequest = { kind: OP_ETCD_ENABLE }
+
+  /** The other operation must be valid too. */
+  protected override parseKnownAs(b: Uint8Array, end: number): string | undefined {
+    const { onceStart, onceEnd } = this
+    const problem = this.parse(b, this.knownStart, this.knownEnd) ?? super.parseKnownAs(b, end)
+    this.onceStart = onceStart
+    this.onceEnd = onceEnd
+    this.since = SINCE_KNOWN_AS
+    return problem
+  }
 
   protected override parseOther(b: Uint8Array, start: number, end: number): string | undefined {
     switch (this.kind) {

@@ -35,6 +35,8 @@ export const SINCE_SMALL_TICKS = 11
 export const SINCE_UNLIMITED_LEASES = 11
 /** An operation drops the history before an index. */
 export const SINCE_PURGE = 11
+/** A write with an idempotency key can name the operation by which its repetitions are recognized. */
+export const SINCE_KNOWN_AS = 11
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 11

@@ -1,21 +1,15 @@
 // Stores the defaults that a schema generates, such as ids and times, so that all reads of a version agree. Constant
 // defaults are not stored, and keep following the schema. No library tells the two apart, so a default counts as generated
-// if two parses differ in it, or if it looks like the present time, which two parses would rarely show.
+// if two parses differ in it, or if it comes from the clock.
 import { jsonText, withBigints } from '../../values/codecs.js'
 import type { ValuePath } from '../../values/invalid-value.js'
 import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
-import { hasPart, isObject, partAt } from '../../values/value-paths.js'
+import { hasPart, partAt } from '../../values/value-paths.js'
+import { looksLikeReading, mayBeTime, readsClock } from './clock-readings.js'
 import { groupsOf, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
 import { outputOf, partsAt, partsOf } from './schema-parts.js'
-
-const HOUR_MS = 3_600_000
-/** The range of generated times, which includes the start of a year and an expiry. */
-const PAST_MS = 366 * 86_400_000
-const FUTURE_MS = 3 * PAST_MS
-/** A transform may add an object with cycles. */
-const MAX_DEPTH = 4
 
 /** A value is stored as `json`, which parses as `read` and differs from the value at the paths `differences`. */
 interface Trip {
@@ -35,9 +29,23 @@ export function withGeneratedDefaults(
     (path) => path.length > 0 && isBlank(partAt(value, path)) && !isBlank(partAt(read, path)),
   )
   if (added.length === 0) return undefined
+  const groups = groupsOf(added)
   const again = parseData(parse, JSON.parse(json))
   const varies = (path: ValuePath): boolean => differs(partAt(read, path), partAt(again, path))
-  const paths = added.filter((path) => varies(path) || hasPresentTime(partAt(read, path)))
+  const isTime = (path: ValuePath): boolean => {
+    const part = partAt(read, path)
+    if (!mayBeTime(part)) return false
+    const declared = defaultAt(schema, path)
+    if (declared !== undefined) return readsClock(declared)
+    // The field comes from a transform or an opaque schema, which may have read the clock for another field.
+    const isOnlyCandidate = groups.every(
+      ([other]) => other === path || !(varies(other!) || mayBeTime(partAt(read, other!))),
+    )
+    return (
+      (isOnlyCandidate || looksLikeReading(part)) && readsClock(() => partAt(parseData(parse, JSON.parse(json)), path))
+    )
+  }
+  const paths = groups.flatMap((group) => (group.every(varies) || isTime(group[0]!) ? group : group.filter(varies)))
   if (paths.length === 0) return undefined
 
   const { transforms } = partsOf(schema)
@@ -71,38 +79,22 @@ export function withGeneratedDefaults(
   const data: unknown = JSON.parse(stored)
   const omitted = new Map(inputs.filter((path) => !hasPart(data, path)).map((path) => [JSON.stringify(path), path]))
   for (const group of groupsOf([...omitted.values()])) {
-    const generate = generatorAt(schema, group[0]!)
-    if (generate !== undefined) store(group, generate, () => true)
+    const generate = defaultAt(schema, group[0]!)
+    if (generate !== undefined && isGenerated(generate)) store(group, generate, () => true)
   }
   return stored === json ? undefined : { json: stored, paths }
 }
 
-/**
- * Whether a part has a time that is within two days of the present, or not a whole hour. Any other date may be a
- * constant, such as the version of an API.
- */
-function hasClockReading(part: unknown, depth = 0): boolean {
-  if (isObject(part) && !(part instanceof Date))
-    return depth < MAX_DEPTH && Object.values(part).some((each) => hasClockReading(each, depth + 1))
-  const text = String(part)
-  const numbers = (text.match(/\d{10,}/g) ?? []).flatMap((digits) => [Number(digits), 1_000 * Number(digits)])
-  const date = typeof part === 'number' ? NaN : Date.parse(text)
-  return [...numbers, date, Number.parseInt(text, 36)].some(
-    (ms) => isNear(ms) && (Math.abs(ms - Date.now()) < 48 * HOUR_MS || ms % HOUR_MS !== 0),
-  )
+/** Returns a function that draws the declared default of an input, before any transform. */
+function defaultAt(schema: object, path: ValuePath): (() => unknown) | undefined {
+  return partsAt(schema, path)
+    .map((part) => () => outputOf(part as Schema<unknown>, undefined)?.value)
+    .findLast((each) => !isBlank(each()))
 }
 
-/** Returns those of the paths whose defaults are certainly generated, given two parses of one value. */
-export const certainlyGenerated = (paths: readonly ValuePath[], read: unknown, again: unknown): ValuePath[] =>
-  paths.filter((path) => differs(partAt(read, path), partAt(again, path)) || hasClockReading(partAt(read, path)))
-
-/** Returns a function that draws the default of an input before any transform, if that default is generated. */
-function generatorAt(schema: object, path: ValuePath): (() => unknown) | undefined {
-  const generate = partsAt(schema, path)
-    .map((part) => () => outputOf(part as Schema<unknown>, undefined)?.value)
-    .findLast((each) => each() !== undefined)
-  const sample = generate?.()
-  return differs(sample, generate?.()) || hasPresentTime(sample) ? generate : undefined
+function isGenerated(draw: () => unknown): boolean {
+  const sample = draw()
+  return differs(sample, draw()) || (mayBeTime(sample) && readsClock(draw))
 }
 
 /** A part that cannot be compared, such as one with cycles, could not be stored either. */
@@ -114,20 +106,4 @@ function differs(one: unknown, other: unknown): boolean {
   }
 }
 
-const isNear = (ms: number): boolean => ms > Date.now() - PAST_MS && ms < Date.now() + FUTURE_MS
-
 const isBlank = (part: unknown): boolean => part === undefined || part === null || part === ''
-
-/** Whether a part is or contains a date, a Unix time or the number of a year near the present. */
-function hasPresentTime(part: unknown, depth = 0): boolean {
-  if (part instanceof Date) return isNear(part.getTime())
-  if (typeof part === 'number') return isNear(part) || isNear(part * 1_000) || (part > 2_000 && isNear(Date.UTC(part)))
-  if (isObject(part)) return depth < MAX_DEPTH && Object.values(part).some((each) => hasPresentTime(each, depth + 1))
-  if (typeof part !== 'string' && typeof part !== 'bigint') return false
-  // Short ids often begin with the time in base 36.
-  const text = String(part)
-  return (
-    text.includes(Date.now().toString(36).slice(0, -3)) ||
-    (text.match(/\d+/g) ?? []).some((digits) => hasPresentTime(Number(digits)))
-  )
-}

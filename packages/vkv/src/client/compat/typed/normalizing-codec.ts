@@ -11,7 +11,7 @@ import { inputOf, parseData, parserOf, unlessRejected, type Schema, type Standar
 import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
-import { certainlyGenerated, withGeneratedDefaults } from './generated-defaults.js'
+import { withGeneratedDefaults } from './generated-defaults.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -179,7 +179,9 @@ export function normalizingCodec<T>(
     else if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
     const unfilled = text.encode(trip.json)
     const filled = withGeneratedDefaults(schema, parse, value, trip)
-    return filled === undefined ? unfilled : noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled })
+    return filled === undefined
+      ? unfilled
+      : noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled, isExact: false })
   }
 
   /** A compared value that omits a generated default matches whatever was generated. */
@@ -189,7 +191,7 @@ export function normalizingCodec<T>(
     const json = text.decode(given)
     const data: unknown = JSON.parse(json)
     const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
-    return filled !== undefined && !differsOutside(current, read, certainlyGenerated(filled.paths, read, decode(given)))
+    return filled !== undefined && !differsOutside(current, read, filled.paths)
   }
 
   return {

@@ -15,15 +15,22 @@ export function withParts(data: unknown, paths: readonly ValuePath[], make: (pat
     const part = make(path)
     if (path.length === 0) return part
     const parent = partAt(data, path.slice(0, -1))
-    const property = { value: part, enumerable: true, writable: true, configurable: true }
-    if (isObject(parent)) Object.defineProperty(parent, path.at(-1)!, property)
+    const name = path.at(-1)!
+    if (!isObject(parent)) continue
+    // An assignment is much faster, but would not create a field such as `__proto__`.
+    if (name in Object.prototype)
+      Object.defineProperty(parent, name, { value: part, enumerable: true, writable: true, configurable: true })
+    else parent[name] = part
   }
   return data
 }
 
 /** Returns a text that is equal for paths that differ only in array indexes. */
-export const patternOf = (path: ValuePath): string =>
-  JSON.stringify(path.map((step) => (typeof step === 'number' ? 0 : step)))
+export function patternOf(path: ValuePath): string {
+  let pattern = ''
+  for (const step of path) pattern += typeof step === 'number' ? '#' : `${step.length}:${step}`
+  return pattern
+}
 
 /** Returns `path`, at which `data` lies, and the paths of all parts within the data. */
 export const pathsIn = (data: unknown, path: ValuePath): ValuePath[] => [

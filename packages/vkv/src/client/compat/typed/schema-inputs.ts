@@ -62,18 +62,24 @@ function observed(value: unknown, path: ValuePath, paths: ValuePath[]): unknown 
   const isField = (name: string | symbol): name is string =>
     typeof name === 'string' &&
     (Array.isArray(value) ? /^\d+$/.test(name) : !(name in Object.prototype) && !NO_FIELDS.has(name))
+  let lastName: string | undefined
+  // Libraries typically test for a field and then read it.
+  const note = (name: string): void => {
+    if (name !== lastName) paths.push(pathTo(name))
+    lastName = name
+  }
   return new Proxy(value, {
     ownKeys: () => {
       enumerated = new Set(Object.keys(value))
       return Reflect.ownKeys(value)
     },
     has: (_, name) => {
-      if (isField(name)) paths.push(pathTo(name))
+      if (isField(name)) note(name)
       return name in value
     },
     get: (_, name) => {
       if (!isField(name)) return Reflect.get(value, name)
-      if (!enumerated.delete(name)) paths.push(pathTo(name))
+      if (!enumerated.delete(name)) note(name)
       return observed(value[name], pathTo(name), paths)
     },
   })

@@ -103,8 +103,8 @@ export class IdempotencyTable {
   #describe(op: ParsedOperation, b: Uint8Array): void {
     // For an update, the fingerprint covers only the key and not the value, because a retry may compute a different
     // value. The first attempt that succeeds wins.
-    const start = op.anyValue ? op.keyStart : op.innerStart
-    const end = op.anyValue ? op.keyEnd : op.innerEnd
+    const start = op.anyValue ? op.keyStart : op.knownStart
+    const end = op.anyValue ? op.keyEnd : op.knownEnd
     const w = this.#record
     w.reset()
     w.u53(0)
