@@ -104,7 +104,7 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
       check(keepsRest, 'journal', () => 'a purge has dropped newer history')
     },
     // Only a plan with a newer feature switches versions.
-    { ...PLAN, counts: true },
+    { ...PLAN, sliceWork: 10_000 },
   ),
   scripted('journal-arrives-with-a-snapshot', moveToSpare, { ...PLAN, spares: 1 }),
   // Like an older program, the spare has no journal files, so it receives the history within the snapshot.

@@ -67,7 +67,7 @@ export function treatmentOf(
 }
 
 /** Adds to `input`, in place, the entries that only `parsed` has, if their values are wanted. */
-export function addMissing(input: unknown, parsed: unknown, isWanted = (_: unknown): boolean => true): void {
+export function addMissing(input: unknown, parsed: unknown, isWanted: (value: unknown) => boolean): void {
   fill(findGaps(input, parsed, []).filter(({ supplier, key }) => isWanted(entryOf(supplier, key))))
 }
 
