@@ -208,7 +208,6 @@ test('after reset-cluster-id, versions are new, and a client of either API that 
     }
     return succeed('reset-cluster-id', '--as', 'again', ...cluster.processes.map((each) => each.dataDir))
   })
-  await cluster.whole()
   await Promise.all(Array.from({ length: 100 }, () => db.kv.put('passing', '')))
   const { version } = await db.kv.put('orders/1', 'again')
   for (const from of [lost.version + 1, version + 2 ** 32]) {
