@@ -609,7 +609,7 @@ export const SCRUB = {
   /** A pass takes about this long at most, and the next begins after a rest. */
   passMs: 24 * 3_600_000,
   restMs: 3_600_000,
-  /** It reads in bursts, so that an idle server seldom wakes up. */
+  /** The scrub reads in bursts, so that an idle server seldom wakes up. */
   burstEveryMs: 60_000,
   minBurstBytes: 2 * MiB,
   /** The first burst comes soon after a start, so that a server which restarts often makes progress. */

@@ -37,7 +37,7 @@ export class TunnelChannel implements Channel {
   /** The received bytes that have not been credited to the other end. */
   #owedBytes = 0
   #isBlocked = false
-  /** The close that follows the queued frames. */
+  /** The request to close the channel, which is sent after the queued frames. */
   #closing: { readonly code: number; readonly reason: string } | undefined
   #isClosed = false
 

@@ -43,7 +43,7 @@ const BULK_FROM_BYTES = 16 * 1024
 /** Channels wait, and take turns, while the socket has buffered this much. */
 const SOCKET_WINDOW_BYTES = 256 * 1024
 const PING_MS = 1_000
-/** The silence after which an end gives the other up, in ms. A client and a server have the same timeouts on a link. */
+/** The silence after which an end closes the tunnel, in ms. A client and a server have the same timeouts on a link. */
 const SILENCE_MS = { dialed: 3_000, accepted: 30_000 }
 /** The socket is destroyed unless the other end confirms a close within this many ms. */
 const CLOSE_TIMEOUT_MS = 1_000
@@ -162,7 +162,7 @@ export class Tunnel implements ChannelCarrier {
   }
 
   #receive(kind: number, id: number, body: Uint8Array): void {
-    // The channel is missing if the frame has crossed this end's close.
+    // The channel is missing if this end has closed it while the frame was in flight.
     const channel = this.#channels.get(id)
     this.#arriving = kind === Kind.ANNOUNCE ? channel : undefined
     switch (kind) {

@@ -1,4 +1,4 @@
-// Does for the certificates of a host's servers what those servers cannot do themselves.
+// Maintains the certificates of those servers of a host that cannot do so themselves.
 import { join } from 'node:path'
 import { Credentials, type Channel, type Listener } from '@coppice/runtime'
 import { note } from '../base/note.js'

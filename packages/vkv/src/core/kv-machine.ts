@@ -113,7 +113,7 @@ export class KvMachine extends FormerMethods implements StateMachine {
   #import: HistoryImport | undefined
   #lastIndex: Index = 0
   readonly #wanted: WantedVersions
-  /** The expirations of the latest ticks in a row that their size has ended. It is not part of the state. */
+  /** The number of expirations in the latest consecutive ticks that reached their size limit. It is not replicated. */
   #continuedEnds = 0
 
   /**

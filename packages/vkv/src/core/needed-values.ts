@@ -7,7 +7,7 @@ import { batchesOf } from './store/stored-value.js'
 import { OP_ETCD_TXN } from './wire/etcd/requests.js'
 import { ParsedOperation } from './wire/operations.js'
 
-/** No result refers to it, so all stores can share it. */
+/** No result refers to this object, so all stores can share it. */
 const op = new ParsedOperation()
 
 /** See `ValueTable.neededBy`. */

@@ -53,7 +53,7 @@ export class Probation {
     return this.#termById.get(id)?.until ?? -Infinity
   }
 
-  /** Records that a member was removed for a fault of any kind. The first one may have been a reboot, and is free. */
+  /** Records that a member was removed for a fault of any kind. The first one may have been a reboot, and has no penalty. */
   addFailure(now: Millis, id: NodeId): void {
     const { firstMs, longestMs } = DISPLACING_PROBATION
     const times = timesInARow(now, this.#failuresById.get(id), longestMs)

@@ -214,7 +214,7 @@ export class Journal implements ChangeSink {
     assert(this.#reserved > 0 && at > 0, 'a previous value belongs to an open undo part')
     const { loader } = this.values!
     if (this.id === undefined) {
-      // A damaged previous value costs only the history.
+      // If the previous value is damaged, only the key history is lost.
       if (!loader.copy(value, this.opened, at)) this.undoFloor = this.index + 1
       return
     }

@@ -37,7 +37,7 @@ export interface JournalStorage {
   start(): Promise<Position>
   /** Without it, all values stay in memory. */
   readonly values?: ValueStorage
-  /** Without it, the store is not scrubbed. */
+  /** Executes the requests of the scrub. A store that lacks this field is not scrubbed. */
   readonly scrub?: ScrubStorage
 }
 

@@ -76,7 +76,7 @@ export class HeldLock {
   #failed = false
   #ttlMs: Millis
   #value: Uint8Array
-  /** Whether the program will release the lock even after a suspension. Otherwise it may take the lock for lost. */
+  /** Whether the program will release the lock even after a suspension. Otherwise it may assume that the lock is lost. */
   #isKept = false
   /** Set while the lock has resumed, and the program has not used it since. */
   #cancelUnused: (() => void) | undefined

@@ -7,7 +7,7 @@ export const MAX_GRACE_MS = 60_000
 export const OUTAGE_FROM_MS = 3_000
 /** Short trouble keeps a holder this long past its own deadline, which lets a client move to another server. */
 const SHORT_GRACE_MS = 2_000
-/** A stall earns its own length, and this much for the renewals that have waited. */
+/** The grace after a stall is the stall's length, plus this much for the renewals that have waited. */
 const AFTER_STALL_MS = 500
 /** A series of late renewals earns its own length and this much, up to the short grace. */
 const AFTER_LATE_MS = 800
@@ -30,7 +30,7 @@ export const NO_TROUBLE = {
   shortAt: 0,
   /** The TTLs of etcd leases count from here: the last failure or stop of a primary. */
   failoverAt: 0,
-  /** The beginning and the end of the last stall that has earned more than the short grace. */
+  /** The beginning and the end of the last stall whose grace exceeds the short grace. */
   stallFrom: 0,
   stallTo: 0,
   /** The first and the last of the latest series of late renewals. */
@@ -74,7 +74,7 @@ export function withLateRenewal(times: TroubleTimes, now: Millis): TroubleTimes 
 
 /** The time until which trouble keeps a holder with its own `deadline`, before the bound of rule G3 is applied. */
 export function keptUntil(times: TroubleTimes, deadline: Millis, ttlMs: Millis, isLease: boolean): Millis {
-  // Nothing earns more than a new TTL, so trouble before the last renewal has no effect.
+  // No grace exceeds a new TTL, so trouble before the last renewal has no effect.
   const after = (at: Millis, limit = Infinity): Millis => (at === 0 ? 0 : Math.min(at + ttlMs + 1, limit))
   return Math.max(
     after(times.restartAt),

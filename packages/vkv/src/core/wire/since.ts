@@ -27,7 +27,7 @@ export const SINCE_LEASE_GRACE = 9
 export const SINCE_OWN_LIFETIMES = 10
 /** The cluster's own trouble postpones the expiry of sessions, etcd leases and locks. */
 export const SINCE_GRACE = 10
-/** Short trouble earns a short grace instead of a whole TTL. */
+/** After short trouble, holders get a short grace instead of a whole TTL. */
 export const SINCE_SHORT_GRACE = 11
 /** A tick expires no more keys than fit into one watch message. */
 export const SINCE_SMALL_TICKS = 11

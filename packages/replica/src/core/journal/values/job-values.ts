@@ -183,7 +183,7 @@ export class JobValues {
     return missing
   }
 
-  /** An entry has no other result than that of the other members, so it waits for as long as a value is missing. */
+  /** An entry must have the same result on every member, so it waits for as long as a value is missing. */
   *#insistOn(into: Uint8Array, gaps: readonly NamedGap[]): Waiting<void> {
     for (let missing = gaps; missing.length > 0; missing = yield* this.#fill(into, missing)) {
       if (this.#isQuery || !this.mayWait) throw new DamagedValueError(missing[0]!)

@@ -1,4 +1,4 @@
-// The ways in which a read of a large value fails (PROTOCOL 7 V3).
+// The errors with which a read of a large value fails (PROTOCOL 7 V3).
 import type { BytesPort, NodeId } from '@coppice/protocol'
 import type { ValueRef } from './packing.js'
 import type { NamedValue } from './ports.js'

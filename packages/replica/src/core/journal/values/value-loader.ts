@@ -70,7 +70,7 @@ export class ValueLoader {
     return true
   }
 
-  /** Copies a value if that takes no waiting. Otherwise the caller must use `load`. */
+  /** Copies a value if it is available at once. Otherwise the caller must use `load`. */
   copy(value: ValueRef, into: Uint8Array, at: number): boolean {
     if (this.fromMemory(value, into, at)) {
       this.counts.hits++

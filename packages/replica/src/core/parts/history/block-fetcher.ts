@@ -59,7 +59,7 @@ export class BlockFetcher implements Task {
   readonly #older = new Set<NodeId>()
   /** The spares that have not answered since a request waited for them in vain. */
   readonly #silent = new Set<NodeId>()
-  /** In the order of arrival. The first few of each `waitsFor` are in flight. */
+  /** The requests in their order of arrival. The first few of each `waitsFor` are in flight. */
   #requests: Request[] = []
   #token = 0
   /** The server that sent the last chunk, and how long that took. A slow link must not be taken for silence. */

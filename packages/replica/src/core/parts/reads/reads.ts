@@ -463,7 +463,7 @@ export class Reads implements Task {
     return true
   }
 
-  /** Fills the gaps that take no waiting, and returns the others. */
+  /** Fills the gaps whose values are available at once, and returns the others. */
   #fillQuickly(into: Uint8Array, gaps: readonly NamedGap[]): NamedGap[] {
     const { loader } = this.#s.recovered.changes.values!
     return gaps.filter((gap) => {

@@ -21,7 +21,7 @@ const MAX_KEY_CHARS = 1_500
 /** One walk through all keys, which verifies the values in a range. */
 interface Walk {
   readonly range: AddressRange
-  /** False if only values that an earlier walk has dealt with have caused it. */
+  /** Whether the walk was caused by damage that no earlier walk has handled. */
   readonly hasNewDamage: boolean
 }
 

@@ -63,7 +63,7 @@ export function withGeneratedDefaults(
       const output = parseData(parse, JSON.parse(next))
       if (accepts(output) && !differsOutside(read, output, paths)) stored = next
     } catch {
-      // JSON cannot hold a part, or the schema does not take it back. The write stays valid without it.
+      // JSON cannot hold a part, or the schema rejects it as input. The write stays valid without that part.
     }
   }
 
