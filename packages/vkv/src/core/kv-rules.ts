@@ -1,0 +1,98 @@
+// What a replica asks about a request to vKV before it accepts it (PROTOCOL 5 R5): whether it is well-formed, which version
+// it needs, and who may send it. No answer depends on the keys.
+import type { BytesPort } from '@coppice/protocol'
+import type { Allowed, NotAllowed } from '@coppice/replica'
+import { watchDenial } from './access/query-denial.js'
+import { FormerMethods } from './native/compat/former-methods.js'
+import { MergeRegistry, type Mergeable } from './native/merges/registry.js'
+import { denialOfOperation, NAMES, OPERATIONS } from './operation-table.js'
+import { denialOfQuery, problemOfQuery } from './queries.js'
+import { OP_ETCD_KEEP_ALIVE } from './wire/etcd/requests.js'
+import { OP_ONCE } from './wire/idempotency.js'
+import { OP_MERGE } from './wire/merge-operations.js'
+import { ParsedOperation } from './wire/operations.js'
+import { OP_OPEN_STICKY_SESSION } from './wire/session-operations.js'
+import { SINCE_FIRST, SINCE_OWN_LIFETIMES, SINCE_SHORT_GRACE, SINCE_USERS } from './wire/since.js'
+
+/** @internal */
+export abstract class KvRules extends FormerMethods {
+  /** The versions of the state machine, and the one that the group runs. */
+  protected readonly registry: MergeRegistry
+  protected readonly op = new ParsedOperation()
+
+  constructor(bytes: BytesPort, own: readonly Mergeable[]) {
+    super()
+    this.registry = new MergeRegistry(own, bytes)
+  }
+
+  validateOperation(buffer: Uint8Array, start: number, end: number): string | undefined {
+    const problem = this.op.parse(buffer, start, end)
+    if (problem !== undefined) return problem
+    if (this.op.kind === OP_MERGE) return this.registry.problemOf(this.op.merge, buffer)
+    const { kind, since } = this.op
+    return since === SINCE_FIRST ? undefined : this.registry.problemSince(since, NAMES.operations[kind]!)
+  }
+
+  needsNewer(buffer: Uint8Array, start: number, end: number): boolean {
+    if (this.op.parse(buffer, start, end) !== undefined) return false
+    const { kind, since } = this.op
+    return !this.registry.has(since) || (kind === OP_MERGE && this.registry.needsNewer(this.op.merge, buffer))
+  }
+
+  versionsFor(buffer: Uint8Array, start: number, end: number): readonly string[] {
+    this.op.parse(buffer, start, end)
+    const { kind, since } = this.op
+    if (kind === OP_MERGE) return this.registry.versionsForMerge(this.op.merge, buffer)
+    const wanted = kind === OP_OPEN_STICKY_SESSION ? [since, SINCE_OWN_LIFETIMES, SINCE_SHORT_GRACE] : [since]
+    return wanted.map((each) => this.registry.versionWith(each))
+  }
+
+  allowedWhenFull(buffer: Uint8Array, start: number, end: number): boolean {
+    const op = this.op
+    return op.parse(buffer, start, end) === undefined && OPERATIONS[op.kind]!.allowedWhenFull?.(op, buffer) === true
+  }
+
+  readsTime(buffer: Uint8Array, start: number): boolean {
+    return buffer[start] === OP_ONCE || OPERATIONS[buffer[start]!]?.readsTime?.(buffer, start) === true
+  }
+
+  /** @internal */
+  isRenewal(buffer: Uint8Array, start: number, end: number): boolean {
+    return start < end && OPERATIONS[buffer[start]!]?.isRenewal === true
+  }
+
+  /** @internal An etcd client may renew at the last moment, which only its gateway can tell. */
+  mayDelay(buffer: Uint8Array, start: number, end: number): boolean {
+    return OPERATIONS[buffer[start]!]?.isRenewal === true && start < end && buffer[start] !== OP_ETCD_KEEP_ALIVE
+  }
+
+  validateQuery(buffer: Uint8Array, start: number, end: number): string | undefined {
+    return problemOfQuery(buffer, start, end)
+  }
+
+  denialOf(
+    what: 'operation' | 'query',
+    buffer: Uint8Array,
+    start: number,
+    end: number,
+    allowed: Allowed,
+  ): NotAllowed | undefined {
+    if (what === 'operation') return denialOfOperation(this.op, buffer, start, end, allowed)
+    return denialOfQuery(buffer, start, end, allowed)
+  }
+
+  denialOfWatch(
+    stream: number,
+    exact: boolean,
+    topic: Uint8Array,
+    allowed: Allowed,
+    view?: Uint8Array,
+  ): NotAllowed | undefined {
+    return watchDenial(stream, exact, topic, allowed, view)
+  }
+
+  /** @internal */
+  versionWithUsers(): string {
+    return this.registry.versionWith(SINCE_USERS)
+  }
+}

@@ -1,0 +1,248 @@
+// The state of vKV as a whole (PROTOCOL 7): its version, its size, its hash, and how it is saved and loaded with its history.
+import type { BytesPort, Index, Millis } from '@coppice/protocol'
+import type { Journal, JournalUser, MachineSize, StateCapture, StateHashing, StateLoader } from '@coppice/replica'
+import { eventViews } from './etcd/events.js'
+import { KvRules } from './kv-rules.js'
+import { Merges } from './native/merges/apply-merge.js'
+import type { Mergeable } from './native/merges/registry.js'
+import { valuesNeededBy } from './needed-values.js'
+import type { CacheLeases } from './store/cache-leases.js'
+import { captureHistory, HistoryImport } from './store/history/portable-history.js'
+import { KeyStore } from './store/key-store.js'
+import { largeValuesOf } from './store/large-values.js'
+import type { Lifetimes } from './store/lifetimes/lifetimes.js'
+import type { SessionTable } from './store/lifetimes/session-table.js'
+import type { MergeTable } from './store/merge-table.js'
+import {
+  ETCD_FORMAT,
+  FIRST_FORMAT,
+  MERGING_FORMAT,
+  TableCapture,
+  TableLoader,
+  type MachineMarks,
+} from './table/capture.js'
+import { TableHash } from './table/table-hash.js'
+import type { Table } from './table/table.js'
+import {
+  SINCE_ETCD,
+  SINCE_GRACE,
+  SINCE_LEASE_GRACE,
+  SINCE_OWN_LIFETIMES,
+  SINCE_SHORT_GRACE,
+  SINCE_UNLIMITED_LEASES,
+} from './wire/since.js'
+
+/** @internal */
+export abstract class KvState extends KvRules {
+  protected readonly bytes: BytesPort
+  protected store: KeyStore
+  protected merges: Merges
+  protected lastIndex: Index = 0
+  #digest: string
+  readonly #historyBytes: number | undefined
+  /** The replica's journal. Without one, the store keeps its history in memory. */
+  #journal: Journal | undefined
+  /** The history within the snapshot that was loaded last, from its first piece until it is in the journal. */
+  #import: HistoryImport | undefined
+
+  /**
+   * `own` lists custom types and rules for mergeable values, and must be the same on all servers of a group.
+   * `historyBytes` is the size of the previous values of keys that are kept; 0 disables the history.
+   */
+  constructor(bytes: BytesPort, own: readonly Mergeable[] = [], historyBytes?: number) {
+    super(bytes, own)
+    this.bytes = bytes
+    this.#digest = this.versions[0]!
+    this.#historyBytes = historyBytes
+    this.store = new KeyStore(bytes, 0, historyBytes, undefined)
+    this.merges = new Merges(this.store, this.registry, bytes)
+  }
+
+  /** @internal */
+  readonly journalUser: JournalUser = {
+    attach: (journal) => {
+      const { history, keys } = this.store
+      history.attach((this.#journal = journal))
+      // A state that has keys is about to be replaced.
+      if (journal.values !== undefined && keys.count === 0) keys.storeValuesIn(journal.values)
+    },
+    viewOf: eventViews(
+      () => this.store.etcd.offset,
+      () => this.store.history.journal,
+    ),
+    values: largeValuesOf(
+      () => this.store,
+      (...operation) => valuesNeededBy(this.store, ...operation),
+    ),
+    compactedBelow: () => {
+      const { compacted, offset } = this.store.etcd
+      return compacted > offset ? compacted - offset + 1 : 0
+    },
+    // A loaded store derives etcd's revision from the last delete. The revision thus exceeds all that clients have seen.
+    onRestored: (index) => this.store.keys.setDeletedFloor(index),
+    importHistory: (changes) => {
+      const history = this.#import
+      this.#import = undefined
+      return history?.appendTo(this.store.history.journal, changes)
+    },
+  }
+
+  get digest(): string {
+    return this.#digest
+  }
+  get versions(): readonly string[] {
+    return this.registry.versions
+  }
+
+  use(version: string, index = this.lastIndex): void {
+    this.registry.use(version)
+    this.#digest = version
+    this.#useRules()
+    if (this.registry.has(SINCE_GRACE)) {
+      this.store.vkv9Grace.disableAt(index)
+      this.store.grace.enableAt(index, this.elapsedMs, this.store.locks.table.count > 0)
+    } else if (this.registry.has(SINCE_LEASE_GRACE)) this.store.vkv9Grace.enableAt(index, this.elapsedMs)
+  }
+
+  /** @internal */
+  get keys(): Table {
+    return this.store.keys
+  }
+  /** @internal */
+  get locks(): Table {
+    return this.store.locks.table
+  }
+  /** @internal */
+  get lifetimes(): Lifetimes {
+    return this.store.lifetimes
+  }
+  /** @internal */
+  get sessions(): SessionTable {
+    return this.store.sessions
+  }
+  /** @internal */
+  get caches(): CacheLeases {
+    return this.store.caches
+  }
+  /** @internal */
+  get history(): MergeTable {
+    return this.store.merges
+  }
+  /** The log time in ms. */
+  get elapsedMs(): Millis {
+    return this.store.elapsedMs
+  }
+
+  get size(): MachineSize {
+    let bytes = 0
+    let spareBytes = 0
+    for (const table of this.store.tables) {
+      bytes += table.usedBytes
+      spareBytes += table.spareBytes
+    }
+    return { bytes: bytes + this.store.history.ownBytes, spareBytes }
+  }
+
+  /** The numbers of keys, locks that are held or awaited, sessions, and idempotency keys. */
+  get counts(): { readonly keys: number; readonly locks: number; readonly sessions: number; readonly once: number } {
+    const { keys, locks, sessions, once } = this.store
+    const inUse = locks.table.count - locks.abandoned.count
+    return { keys: keys.count, locks: inUse, sessions: sessions.table.count, once: once.table.count }
+  }
+
+  /** @internal */
+  get limitsInUse(): KeyStore['limitsInUse'] {
+    return this.store.limitsInUse
+  }
+
+  /**
+   * The tables that snapshots and hashes include. The set of tables depends on the state machine version that the group
+   * runs, not on this server's release, because members may run different releases.
+   */
+  get #tables(): readonly Table[] {
+    if (this.registry.has(SINCE_ETCD)) return this.store.tables
+    return this.registry.merges ? this.store.mergingTables : this.store.firstTables
+  }
+
+  get #format(): number {
+    if (this.registry.has(SINCE_ETCD)) return ETCD_FORMAT
+    return this.registry.merges ? MERGING_FORMAT : FIRST_FORMAT
+  }
+
+  getState(): StateCapture {
+    const { once, elapsedMs } = this.store
+    const marks = { lastIndex: this.lastIndex, elapsedMs, onceBytes: once.bytes }
+    return new TableCapture(this.#tables, marks, this.#format)
+  }
+
+  getHistory(): StateCapture {
+    return captureHistory(this.store.history.journal)
+  }
+
+  addHistory(piece: Uint8Array): void {
+    // From vkv/7 on, load the history even if it is disabled, because the snapshot may come from a group whose etcd
+    // watches need it.
+    if (this.#historyBytes === 0 && !this.registry.has(SINCE_ETCD)) return
+    this.#import ??= new HistoryImport(this.store)
+    this.#import.add(piece)
+  }
+
+  /** @internal */
+  limitHistoryGrowth(bytes: number): void {
+    this.store.history.limitGrowth(bytes)
+  }
+
+  setState(): StateLoader {
+    // The old state is dropped immediately, so that two states are never in memory together.
+    const store = new KeyStore(this.bytes, this.store.elapsedMs, this.#historyBytes, this.#journal)
+    this.#import = undefined
+    this.store = store
+    this.#useRules()
+    store.grace.isEnabled = this.registry.has(SINCE_GRACE)
+    store.vkv9Grace.isEnabled = this.registry.has(SINCE_LEASE_GRACE) && !store.grace.isEnabled
+    this.merges = new Merges(store, this.registry, this.bytes)
+    const loaded = (marks: MachineMarks, lastChange: Index): void => {
+      this.lastIndex = marks.lastIndex
+      store.elapsedMs = marks.elapsedMs
+      store.once.bytes = marks.onceBytes
+      store.expiries.loaded()
+      store.locks.loaded()
+      store.etcd.lastChange = lastChange
+      store.etcd.readSettings()
+      store.grace.loaded()
+      store.vkv9Grace.loaded()
+      this.#resumeHistory()
+    }
+    return new TableLoader(this.#tables, loaded, this.#format)
+  }
+
+  /** Determines how far back the history of a loaded state reaches. */
+  #resumeHistory(): void {
+    const { history } = this.store
+    history.resize()
+    history.sideKeys.loaded()
+    if (history.keptBytes === 0) this.#import = undefined
+    if (this.#import !== undefined) history.beginAfter(this.#import.oldest)
+    // The journal has continued from its mark, or it is empty. No key has changed since the last operation.
+    else if (history.keptBytes === 0 || this.#journal === undefined || history.oldest > this.lastIndex)
+      history.beginAfter(this.lastIndex)
+    if (this.#journal !== undefined) return
+    for (const steps = this.journalUser.importHistory([]); steps?.next().done === false;);
+  }
+
+  hashing(): StateHashing {
+    return new TableHash(this.#tables, this.lastIndex, this.bytes)
+  }
+
+  hash(): string {
+    const hashing = this.hashing()
+    while (hashing.next());
+    return hashing.value
+  }
+
+  #useRules(): void {
+    this.store.ttlUnbinds = this.registry.has(SINCE_OWN_LIFETIMES)
+    this.store.locks.knowsPlain = this.registry.has(SINCE_SHORT_GRACE)
+    this.store.limitsLeases = !this.registry.has(SINCE_UNLIMITED_LEASES)
+  }
+}
