@@ -50,7 +50,7 @@ test.each<[string, number, Partial<etcd.RangeRequest>]>([
   for (const round of [0, 2]) {
     reads.mockClear()
     const kvs = (await list({ ...range, revision: revisions[round]! })).filter(({ value }) => value.length > 0)
-    expect(kvs.map(({ value }) => text(value))).toEqual(kvs.map(({ key }) => valueOf(text(key), round)))
+    expect(kvs.map(({ value }) => text(value))).toEqual(kvs.map(({ key }) => valueOf(text(key)!, round)))
     expect([kvs.length, reads.mock.calls.length]).toEqual([values, values])
   }
 })

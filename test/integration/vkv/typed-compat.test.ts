@@ -232,3 +232,26 @@ test.each(['list', 'record'])('an update of a %s parses JSON in proportion to it
   }
   expect(await parsedLength(400)).toBeLessThan(5 * (await parsedLength(100)))
 })
+
+test.each([
+  [{ value: { name: 'a' } }, true],
+  [{ value: { name: 'other' } }, false],
+  [{ valueNot: { name: 'a' } }, false],
+])(
+  'a keyed transaction whose condition %j omits a generated default gives %s, also when repeated',
+  async (condition, ok) => {
+    const { world, kv } = setUp()
+    const jobs = kv.typed<object>(job)
+    await world.run(jobs.put('k', { name: 'a' }))
+    const txn = () =>
+      jobs
+        .txn()
+        .if('k', condition)
+        .put('k', { name: 'then' })
+        .else((t) => t.put('k', { name: 'else' }))
+    const first = await world.run(txn().commit(once))
+    expect(first.ok).toBe(ok)
+    expect(await world.run(txn().commit(once))).toEqual(first)
+    expect(await world.run(jobs.get('k'))).toMatchObject({ name: ok ? 'then' : 'else' })
+  },
+)

@@ -18,6 +18,7 @@ import {
 } from '../../core/wire/txn-operations.js'
 import type { Budget } from '../calls/budget.js'
 import { byteName } from '../values/byte-name.js'
+import { defaultsIn, noteDefaults } from '../values/filled-defaults.js'
 import { readMany } from './read-many.js'
 
 /** Returns whether the stored bytes, which differ from the expected bytes, nevertheless decode to an equal value. */
@@ -31,6 +32,13 @@ export interface Judgement {
    * long as these comparisons hold.
    */
   readonly asJudged: readonly Comparison[]
+  /** The given comparisons. Where a value matches apart from its generated defaults, it has the stored ones. */
+  readonly completed: readonly Comparison[]
+}
+
+/** Whether the store cannot match a compared value, because it lacks the generated defaults of the stored one. */
+export function omitsDefaults(comparison: Comparison): comparison is Extract<Comparison, { value: Uint8Array }> {
+  return 'value' in comparison && defaultsIn(comparison.value)?.isExact === false
 }
 
 /**
@@ -53,6 +61,11 @@ export async function judge(
       (comparison, i) => !holds(comparison, found.get(byteName(comparison.key)), equivalences[i]),
     ),
     asJudged: [...keys].map(([name, key]) => ({ key, relation: VERSION_EQUAL, version: versionOf(name) })),
+    completed: comparisons.map((each, i) => {
+      const stored = found.get(byteName(each.key))?.value
+      if (stored === undefined || !omitsDefaults(each) || !equivalences[i]!(stored)) return each
+      return { ...each, value: noteDefaults(stored.subarray(), { paths: [], unfilled: each.value, isExact: true }) }
+    }),
   }
 }
 

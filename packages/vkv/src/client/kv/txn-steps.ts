@@ -1,12 +1,12 @@
 // The steps of one branch of a transaction, and the decoding of their results.
-import { copyOf, type Index } from '@coppice/protocol'
+import { type Index } from '@coppice/protocol'
 import { STEP_DELETE, STEP_GET, STEP_PUT, STEP_PUT_KEEPING, STEP_PUT_LASTING } from '../../core/wire/step-cursor.js'
 import type { Lifetime } from '../../core/wire/operations.js'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { VERSION_EQUAL, type Comparison, type Step } from '../../core/wire/txn-operations.js'
 import type { StepResult } from '../../core/wire/txn-reply.js'
 import { byteName } from '../values/byte-name.js'
-import { defaultsIn } from '../values/filled-defaults.js'
+import { ownEncoding } from '../values/filled-defaults.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { KeyLike, KvEntry, LifetimeOptions } from './kv-types.js'
 import type { View } from '../values/view.js'
@@ -61,8 +61,7 @@ export class StepList {
       ),
     )
     const encoded = view.value(bytes, value, 'value', replaced)
-    // Copy the value, because the caller can change its bytes before the commit. One with defaults is not the caller's.
-    const put = { key: bytes, value: defaultsIn(encoded) === undefined ? copyOf(encoded) : encoded }
+    const put = { key: bytes, value: ownEncoding(encoded) }
     const step = stepOf(put, lifetimeOf(options))
     this.#write(step, writtenOf(view, bytes))
   }

@@ -1,6 +1,6 @@
 // Builds transactions: conditions, the steps to apply if all hold, and the steps to apply otherwise, in one operation
 // of the log.
-import { CoppiceError, copyOf, MAX_STORED_REPLY_BYTES, type Index } from '@coppice/protocol'
+import { CoppiceError, MAX_STORED_REPLY_BYTES, type Index } from '@coppice/protocol'
 import { observed, type ClerkLike } from '@coppice/clerk/core'
 import { MAX_GUARDS, type Guard } from '../../core/wire/operation-parts.js'
 import { decodeTxnReply, type StepResult, type TxnReply } from '../../core/wire/txn-reply.js'
@@ -31,8 +31,9 @@ import { keyedWrite, type ValueForm } from './keyed-write.js'
 import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
+import { ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
-import { judge, type Equivalence } from './semantic-comparison.js'
+import { judge, omitsDefaults, type Equivalence } from './semantic-comparison.js'
 import { refusal } from './write-options.js'
 
 /** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
@@ -231,10 +232,12 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const ranges = Array.isArray(counted) ? counted : await counted
     const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => {
       const encode = (form: ValueForm): Uint8Array =>
-        this.#encode(comparisons, inForm(success, form), inForm(failure, form), budget.tried)
+        this.#encode(inForm(comparisons, form), inForm(success, form), inForm(failure, form), budget.tried)
       return submitOperation(this.#clerk, keyedWrite(encode, options, this.#ports.text), budget, 'txn', decodeTxnReply)
     }
-    const all = [...this.#comparisons, ...ranges]
+    const judged = () => judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
+    const needsDefaults = options.idempotencyKey !== undefined && this.#comparisons.some(omitsDefaults)
+    const all = [...(needsDefaults ? (await judged()).completed : this.#comparisons), ...ranges]
     const [steps, other] = [this.#success.steps, this.#failure.steps]
     if (!this.#mustJudge(options)) {
       const reply = await submit(all, steps, other)
@@ -242,7 +245,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
       if (!isOpen) return this.#answer(reply, all, budget)
     }
     for (;;) {
-      const { failed, asJudged } = await judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
+      const { failed, asJudged } = await judged()
       if (failed >= 0) {
         const reply = await submit(asJudged, other, [])
         if (reply.kind === 'failure') continue
@@ -263,7 +266,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   /**
    * Whether the client must evaluate the conditions itself. That is necessary if the store could take the wrong branch,
    * because the store compares bytes and so treats two encodings of one value as different. A transaction with an
-   * idempotency key is always sent unchanged, because the store recognizes a repetition by the transaction's steps.
+   * idempotency key keeps its form, because the store recognizes a repetition by the transaction's steps.
    */
   #mustJudge({ idempotencyKey }: OnceOptions): boolean {
     if (idempotencyKey !== undefined) return false
@@ -338,11 +341,10 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
         return { key, relation: VERSION_RELATIONS[name], version: checkedVersion(name, given) }
       case 'value':
       case 'valueNot':
-        // Copy the value, because the caller can change its bytes before the commit.
         return {
           key,
           relation: VALUE_RELATIONS[name],
-          value: copyOf(this.#view.compared(key, given as V, 'compared value')),
+          value: ownEncoding(this.#view.compared(key, given as V, 'compared value')),
         }
       default:
         // A condition that is misspelt must not be dropped.
@@ -376,7 +378,7 @@ function checkedVersion(name: string, given: unknown): Index {
   throw invalid(`txn: ${name} must be a version (an integer of at least 0), not ${String(given)}`)
 }
 
-function inForm(steps: readonly Step[], form: ValueForm): Step[] {
+function inForm<Part extends Step | Comparison>(steps: readonly Part[], form: ValueForm): Part[] {
   return steps.map((step) =>
     'value' in step && form(step.value) !== step.value ? { ...step, value: form(step.value) } : step,
   )

@@ -1,5 +1,6 @@
 // Records which fields of an encoded value a schema has filled in. They may differ each time that the same value is
 // written, whereas the store recognizes a repetition under an idempotency key by its bytes.
+import { copyOf } from '@coppice/protocol'
 import type { ValuePath } from './invalid-value.js'
 
 export interface FilledDefaults {
@@ -23,5 +24,8 @@ export const defaultsIn = (encoded: Uint8Array): FilledDefaults | undefined => b
 /** Returns the encoding by which a value is compared, which has no generated defaults unless the view has `exact`. */
 export function comparable(encoded: Uint8Array): Uint8Array {
   const defaults = defaultsIn(encoded)
-  return defaults?.isExact === false ? defaults.unfilled : encoded
+  return defaults?.isExact === false ? noteDefaults(defaults.unfilled, defaults) : encoded
 }
+
+/** Copies an encoding, because the caller can change its bytes later. One with defaults is not the caller's. */
+export const ownEncoding = (encoded: Uint8Array): Uint8Array => (byEncoding.has(encoded) ? encoded : copyOf(encoded))
