@@ -30,6 +30,7 @@ function replica(stream = 0) {
     bytes: testBytes,
     scheduler: { activate: () => undefined },
     recovered: { changes },
+    rules: {},
     access: { callers: { anyAsked: false }, asks: () => false, permitOf: () => FREE },
     reply: (connection: number, message: ReplicaToClient) => {
       if (message.kind !== 'changes') return
