@@ -26,6 +26,8 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 const ADDED = [
   // What earlier releases can read.
   'isTooOldFor readsValueFiles',
+  // The pages of a list, in the internal entry for the gateway.
+  'isFiltered isSortedInPages KVS_FIELD ListForm protobufBytes writeProtobuf',
   // A constant of the log's format.
   'RUN_SHORT_TROUBLE',
   // The etcd API tells this error from overload.

@@ -126,9 +126,11 @@ export class Replication implements Task {
    * it. Between near members, a record that is open or in flight is about to bring an append or another commit.
    */
   get #owesCommit(): boolean {
-    if (!this.#distance.isFar && (this.tail.count > 0 || this.#open.entries > 0)) return false
-    for (const b of this.#backups) if (b.sentCommit < this.#s.role.commitIndex) return true
-    return false
+    let isUnsent = false
+    for (const b of this.#backups) isUnsent ||= b.sentCommit < this.#s.role.commitIndex
+    if (!isUnsent) return false
+    const mayWait = !this.#distance.isFar && (this.tail.count > 0 || this.#open.entries > 0)
+    return !mayWait
   }
 
   /** Whether every member has the whole log and knows that it is committed. */
