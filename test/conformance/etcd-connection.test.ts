@@ -256,9 +256,9 @@ test('a watch catches up on large values in several responses, each of which a c
     expect(events.map(({ kv }: Json) => [atob(kv.key), kv.mod_revision])).toEqual([[`large/${i}`, header.revision]])
 })
 
-// Kubernetes tries RangeStream whatever the version, and lists in pages only after this status.
-test('RangeStream fails as unimplemented', async () => {
-  expect((await open(dial(), 'KV/RangeStream', encodeFrame(pb.Empty, {})).outcome()).status).toMatch(/^12 /)
+// Kubernetes tries a new method whatever the version, and falls back only after this status.
+test('an unknown method fails as unimplemented', async () => {
+  expect((await open(dial(), 'KV/Unknown', encodeFrame(pb.Empty, {})).outcome()).status).toMatch(/^12 /)
 })
 
 test('Hash returns the hash of the current keys over both protocols', async () => {
