@@ -50,7 +50,6 @@ import { OpenCalls } from './calls/open-calls.js'
 import { Readiness } from './calls/readiness.js'
 import { Reads } from './reads/reads.js'
 import { Times } from './reads/times.js'
-import { withCurrentReason } from './routing/refusal.js'
 import { Routing } from './routing/routing.js'
 import { TIMINGS } from './routing/timings.js'
 import { Observable } from './observable.js'
@@ -393,7 +392,7 @@ export class Clerk implements ClerkLike {
         for (const session of this.#sessions) session.onRegistered(member, message)
         return
       case 'refused':
-        return this.#onRefused(member, withCurrentReason(message, member.link!.version))
+        return this.#onRefused(member, message)
       case 'timeAnswer':
         return this.#times.onAnswer(message)
       case 'denied':

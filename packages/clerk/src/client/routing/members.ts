@@ -10,6 +10,7 @@ import type {
   Random,
   ReplicaToClient,
 } from '@coppice/protocol'
+import { withCurrentReason } from './refusal.js'
 import { TIMINGS } from './timings.js'
 
 /**
@@ -163,7 +164,8 @@ export class Members {
     link.onMessage = (message) => {
       if (member.link !== link) return
       member.lastContactAt = this.#ports.clock.now()
-      this.#ports.onMessage(member, message)
+      // A refusal can make the clerk drop this link, and with it the version.
+      this.#ports.onMessage(member, message.kind === 'refused' ? withCurrentReason(message, link.version) : message)
     }
     link.onClose = (reason, refusal) => {
       if (member.link !== link) return
