@@ -1,6 +1,6 @@
 // npm run bench -- scoreboard: five benchmarks on this build, the last release and etcd. It marks each row that etcd wins
 // or that got worse by more than 5 %, and writes the tables of docs/performance.md and README.md after each part.
-// It needs Linux, root, etcd, etcdctl, cc, ip and ss. It exits with 1 if a part fails, after it has run the others.
+// The scoreboard needs Linux, root, etcd, etcdctl, cc, ip and ss. If a part fails, it runs the others and exits with 1.
 //
 //   --size full        about 45 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
 //   --parts zones,reads,large,fleet,peers   the other parts keep their results; none only writes the pages again

@@ -5,6 +5,7 @@ export {
   compareKeys,
   isFiltered,
   isSortedInPages,
+  limitOf,
   mayWrite,
   plainRange,
   someStep,

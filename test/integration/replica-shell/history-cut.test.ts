@@ -1,4 +1,4 @@
-// What a backup does if it cannot leave out old values at once.
+// Tests a backup that cannot leave out old values at once.
 import { expect, test, vi } from 'vitest'
 import { cutHistory, type SnapshotSource } from '../../../packages/replica/src/shell/backup/history-cut.js'
 

@@ -1,4 +1,4 @@
-// What a small message of one caller waits for while others send much through the same tunnel.
+// Tests the delay of one caller's small message while others send much through the same tunnel.
 import { setImmediate } from 'node:timers/promises'
 import type { Channel } from '@coppice/runtime'
 import { expect, onTestFinished, test } from 'vitest'

@@ -1,4 +1,4 @@
-// Which trouble the primary logs as a storm (PROTOCOL 6, rule G1).
+// Tests which trouble the primary logs as a storm (PROTOCOL 6, rule G1).
 import { expect, test } from 'vitest'
 import { Trouble } from '../../../packages/replica/src/core/parts/writes/trouble.js'
 

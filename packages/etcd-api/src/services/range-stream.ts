@@ -1,6 +1,6 @@
 // RangeStream of etcd 3.7: the result of a Range in several messages. Only the last one has the header, `more` and
 // `count`, so the merged messages equal the response of Range.
-import { comparatorOf, isFiltered, ListForm, type RangeRequest, type StepResult } from '@coppice/vkv/etcd'
+import { comparatorOf, isFiltered, limitOf, ListForm, type RangeRequest, type StepResult } from '@coppice/vkv/etcd'
 import { Code, CompactedRevision, EtcdError } from '../errors.js'
 import { encodeFrameInParts } from '../grpc/frames.js'
 import * as pb from '../schema/kv.js'
@@ -30,7 +30,7 @@ async function streamRange(call: Call, store: Store, range: RangeRequest, write:
   const step = counted.result.results[0] as StepResult
   const { count } = counted.largeResults.get(step) ?? step
   const revision = range.revision > 0 ? range.revision : counted.revision
-  let left = range.countOnly ? 0 : Math.min(count, range.limit > 0 ? range.limit : Infinity)
+  let left = range.countOnly ? 0 : Math.min(count, limitOf(range))
   const summary = { header: call.gateway.header(store, counted.revision), more: left > 0 && left < count, count }
   const send = async (keys: Uint8Array): Promise<void> => {
     const rangeResponse = { kvs: listOf(keys.length, () => [keys]), ...(left === 0 ? summary : {}) }

@@ -1,14 +1,15 @@
 // Passes a query straight to this process's replica, without a clerk and its link. The replica applies the same rules
 // as for any client: its lease, the caller's token and the commit index. Whatever it refuses is left to the clerk.
 import type { DirectCalls } from '@coppice/clerk/core'
-import { copyRange, writeU32, type Ops } from '@coppice/protocol'
+import { copyRange, within, writeU32, type Ops } from '@coppice/protocol'
 import type { GroupAccess } from '@coppice/replica/server'
-import { clearTimeout, monotonicMs, setTimeout } from '@coppice/runtime'
+import { monotonicMs } from '@coppice/runtime'
+import { holdingTimers } from '@coppice/runtime/internal/helpers'
 import type { CallerCredentials, Visit } from '@coppice/runtime/server'
 
 /** A query without an immediate answer is executed twice, so the next ones are left to the clerk for this many ms. */
 const PAUSE_MS = 20
-/** If an answer takes longer, in ms, the clerk may find a faster replica. It then gets all queries for a while. */
+/** If an answer takes longer, in ms, the clerk may find a faster replica. `readWaiting` then pauses. */
 const SLOW = { answerMs: 1_000, pauseMs: 10_000 }
 /** An answer follows its position in the request and its length. */
 const ANSWER_HEAD_BYTES = 8
@@ -53,13 +54,10 @@ export class LocalReads {
     if (monotonicMs() < this.#slowUntil) return undefined
     let settle!: (answer?: Ops) => void
     const answered = new Promise<Ops | undefined>((resolve) => (settle = resolve))
-    const timer = setTimeout(() => {
-      this.#slowUntil = monotonicMs() + SLOW.pauseMs
-      settle()
-    }, SLOW.answerMs)
     const id = this.#send(asOps(query, query.length), settle)
-    const answer = await answered
-    clearTimeout(timer)
+    const answer = await within(holdingTimers, SLOW.answerMs, answered, (): undefined => {
+      this.#slowUntil = monotonicMs() + SLOW.pauseMs
+    })
     this.#asking.delete(id)
     return answer?.buffer.subarray(answer.start, answer.end)
   }

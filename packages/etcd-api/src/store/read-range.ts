@@ -2,7 +2,7 @@
 // reads no values. A second one produces the keys while the client reads, so memory does not grow with the range.
 import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
-import { comparatorOf, isFiltered, ListForm, plainRange, protobufBytes } from '@coppice/vkv/etcd'
+import { comparatorOf, isFiltered, limitOf, ListForm, plainRange, protobufBytes } from '@coppice/vkv/etcd'
 import { QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
 import { KeyValue as KeyValueMessage } from '../schema/kv.js'
 import { PagedList } from '../schema/paged-list.js'
@@ -66,7 +66,7 @@ async function countKeys(read: Read, { key, rangeEnd, revision }: RangeRequest):
 /** Returns the size of the result, and where the range continues after it. */
 async function measure(read: Read, range: RangeRequest, budget: ResponseBudget) {
   const total = { keys: 0, bytes: 0, next: undefined as Uint8Array | undefined }
-  for await (const page of readPages(read, range, ListForm.SIZE, range.limit > 0 ? range.limit : Infinity)) {
+  for await (const page of readPages(read, range, ListForm.SIZE, limitOf(range))) {
     const bytes = page.protobuf?.length ?? sizeOf(page.kvs)
     budget.produce(bytes)
     total.keys += keysIn(page)

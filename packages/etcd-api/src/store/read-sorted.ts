@@ -1,5 +1,5 @@
-// Reads a large range in another order than that of its keys. Only a sort by value reads values that it does not return.
-import { comparatorOf, isSortedInPages, ListForm, plainRange, SortTarget } from '@coppice/vkv/etcd'
+// Reads a large range in another order than that of its keys.
+import { comparatorOf, isSortedInPages, limitOf, ListForm, plainRange, SortTarget } from '@coppice/vkv/etcd'
 import type { KeyValue, RangeRequest } from '@coppice/vkv/etcd'
 import { readPage, readPages, type Page, type Read } from './pages.js'
 import { sortPages } from './sort-pages.js'
@@ -15,7 +15,7 @@ export async function readSorted(
   count: number,
   hold: (bytes: number) => void,
 ): Promise<{ kvs: KeyValue[]; more: boolean }> {
-  const limit = range.limit > 0 ? range.limit : Infinity
+  const limit = limitOf(range)
   const keysOnly = range.sortTarget !== SortTarget.VALUE && (range.keysOnly || limit * COST_OF_GET < count)
   // One key beyond the limit shows whether there are more.
   const search = { ...range, keysOnly, limit: limit + 1, form: ListForm.PLAIN }

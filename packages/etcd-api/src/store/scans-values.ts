@@ -1,6 +1,6 @@
 // Recognizes the writes that may read many values. The primary holds such a write until it has loaded them, and with it the
 // later writes of its session (PROTOCOL 7 V3).
-import { CompareTarget, SortTarget } from '@coppice/vkv/etcd'
+import { CompareTarget, limitOf, SortTarget } from '@coppice/vkv/etcd'
 import type { RequestOp, TxnRequest } from '@coppice/vkv/etcd'
 
 const FEW_VALUES = 16
@@ -28,7 +28,7 @@ function mostValuesOfStep({
   if (range === undefined) return requestTxn === undefined ? 0 : mostValuesOf(requestTxn)
   if (range.sortTarget === SortTarget.VALUE) return mostKeysUpTo(range.rangeEnd)
   if (range.keysOnly || range.countOnly) return 0
-  return Math.min(mostKeysUpTo(range.rangeEnd), range.limit > 0 ? range.limit : Infinity)
+  return Math.min(mostKeysUpTo(range.rangeEnd), limitOf(range))
 }
 
 function mostKeysUpTo(rangeEnd: Uint8Array): number {

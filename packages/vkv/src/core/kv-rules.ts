@@ -1,4 +1,4 @@
-// What a replica asks about a request to vKV before it accepts it (PROTOCOL 5 R5): whether it is well-formed, which version
+// Checks a request to vKV before a replica accepts it (PROTOCOL 5 R5): whether it is well-formed, which version
 // it needs, and who may send it. No answer depends on the keys.
 import type { BytesPort } from '@coppice/protocol'
 import type { Allowed, NotAllowed } from '@coppice/replica'

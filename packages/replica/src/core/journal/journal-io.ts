@@ -59,7 +59,7 @@ export class JournalIo {
   #quietSince: Millis | undefined
   /** The blocks that are needed, in the order of their first request, each with its waiters. */
   readonly #waiting = new Map<Block, (() => void)[]>()
-  /** Those of them that are needed with their values. */
+  /** The blocks in `#waiting` that are needed with their values. */
   readonly #neededWhole = new Set<Block>()
   readonly #reading = new Set<Block>()
   #readsInFlight = 0

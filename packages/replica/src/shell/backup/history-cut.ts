@@ -10,7 +10,7 @@ export type BackupHistory = 'all' | 'uncompacted' | 'none'
 
 /** How long a backup waits for a group that commits nothing, or for disk space. This outlasts a failover. */
 const TROUBLE_MS = 5_000
-/** How long it waits while a transfer pins the snapshot. etcdctl could show no warning, and has no deadline. */
+/** How long a backup waits while a transfer pins the snapshot. etcdctl could show no warning, and has no deadline. */
 const TRANSFER_MS = { all: 1.5 * TRANSFER.pinMs, none: 1.5 * TRANSFER.pinMs, uncompacted: 600_000 }
 const POLL_MS = 20
 

@@ -3,8 +3,8 @@
 // to a value is involved, and a crash at any moment loses nothing.
 import { assert } from '@coppice/protocol'
 import { bytesIn } from '../../core/journal/values/packing.js'
-import { Sweep, type KeptRun } from '../../core/journal/values/sweep.js'
-import { encodeIndex, type Run, type ValueFile } from './value-file.js'
+import { Sweep, type KeptRun, type Run } from '../../core/journal/values/sweep.js'
+import { encodeIndex, type ValueFile } from './value-file.js'
 import type { ValueFiles } from './value-files.js'
 
 /** A file is copied in pieces of this size. */

@@ -11,6 +11,7 @@ import { syncDirectory } from '@coppice/runtime/server'
 import { correctBit } from '../../core/journal/values/checksum.js'
 import { bytesIn } from '../../core/journal/values/packing.js'
 import { writeAll } from '../store/write-all.js'
+import type { Run } from '../../core/journal/values/sweep.js'
 
 /** All calls that the value files make. Tests replace them to cut the power. */
 export const NODE_FILES = { mkdir, open, readdir, readSync, rename, rm, syncDirectory }
@@ -19,12 +20,6 @@ export type FileSystem = typeof NODE_FILES
 const NAME = /^(\d{16})(?:-(\d{16}))?\.values$/
 const HEAD_BYTES = 8
 const RUN_BYTES = 12
-
-/** Adjacent bytes with adjacent addresses. */
-export interface Run {
-  readonly address: number
-  length: number
-}
 
 export function nameOf(from: number, to?: number): string {
   const digits = (address: number): string => String(address).padStart(16, '0')

@@ -1,5 +1,5 @@
-// The direct path of the most frequent etcd read: one key that is unchanged since the revision that is read. It needs no view and no job, and its
-// result is always that of the general path.
+// The direct path of the most frequent etcd read: one key that is unchanged since the revision that is read.
+// The path needs no view and no job, and its result is always that of the general path.
 import type { Writer } from '@coppice/protocol'
 import type { KeyStore } from '../store/key-store.js'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'

@@ -5,7 +5,7 @@ import { keyAfter } from '../store/history/range-search.js'
 import type { KeyStore } from '../store/key-store.js'
 import { StoredKeyValue } from '../store/stored-value.js'
 import { COPIED_BYTES_SHIFT, countWork } from '../table/work.js'
-import { ListForm, type KeyMeta, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import { limitOf, ListForm, type KeyMeta, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
 import { beginProtobuf, endProtobuf, KVS_FIELD, protobufBytes } from '../wire/etcd/protobuf.js'
 import { beginKeyValue, KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
 import { metaOf, type VisitKey, type VisitRecord } from './views.js'
@@ -31,7 +31,7 @@ export class KeyList {
     this.#store = store
     this.#range = range
     this.#form = range.form ?? ListForm.PLAIN
-    this.#limit = range.limit > 0 ? range.limit : Infinity
+    this.#limit = limitOf(range)
     this.#maxBytes = this.#form === ListForm.SIZE ? Infinity : maxBytes
     this.#out = out
     out.u8(this.#form === ListForm.PLAIN ? 0 : this.#form)

@@ -8,9 +8,11 @@ import {
   comparatorOf,
   compareKeys,
   CompareTarget,
+  limitOf,
   plainRange,
   someStep,
   SortTarget,
+  spanContains,
   spanOf,
 } from '../wire/etcd/model.js'
 import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
@@ -77,10 +79,8 @@ class Prediction {
   /** The entries before the transaction may let a comparison reach more of its range than it does now. */
   *#lostIn(compare: Compare): Batches {
     if (compare.target !== CompareTarget.VALUE || !isOrdering(compare)) return
-    const { start, end } = spanOf(compare)
-    const lost = [...this.#store.keys.values!.lost.values()].filter(
-      ({ key }) => compareKeys(key, start) >= 0 && (end.length === 0 || compareKeys(key, end) < 0),
-    )
+    const span = spanOf(compare)
+    const lost = [...this.#store.keys.values!.lost.values()].filter(({ key }) => spanContains(span, key))
     if (lost.length > 0) for (const values of batchesOf(lost)) yield { values, isScan: false }
   }
 
@@ -182,7 +182,7 @@ class Prediction {
 
   /** Yields each part of a range's result, in key order. */
   *#scan(range: RangeRequest): Generator<Found> {
-    let keysLeft = range.limit > 0 ? range.limit : Infinity
+    let keysLeft = limitOf(range)
     for (const part of currentParts(this.#store, spanOf(range))) {
       const found: Found = { stored: [], bytes: 0 }
       part.scan((kv) => {

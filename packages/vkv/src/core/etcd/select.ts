@@ -2,7 +2,14 @@
 import type { Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { comparatorOf, metaComparatorOf, SortTarget, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import {
+  comparatorOf,
+  limitOf,
+  metaComparatorOf,
+  SortTarget,
+  type KeyValue,
+  type RangeRequest,
+} from '../wire/etcd/model.js'
 import { KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
 import { KeyList, passesFilters } from './key-list.js'
 import { sortSlowly } from './sort-by-value.js'
@@ -51,7 +58,7 @@ function* sort(
 ): Job<KeyValue[] | undefined> {
   const comparator = comparatorOf(range)!
   const compareMeta = metaComparatorOf(range)
-  const limit = range.limit > 0 ? range.limit : Infinity
+  const limit = limitOf(range)
   const kvs: KeyValue[] = []
   /** No key that sorts after this one is needed. */
   let last: KeyValue | undefined

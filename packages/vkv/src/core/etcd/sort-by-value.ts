@@ -3,7 +3,7 @@ import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { countWork, FIND_WORK } from '../table/work.js'
-import { spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
+import { limitOf, spanOf, type KeyValue, type RangeRequest } from '../wire/etcd/model.js'
 import { MAX_QUERY_READS } from './comparisons.js'
 import { currentParts } from './parts.js'
 import { loadValue } from '../store/stored-value.js'
@@ -25,10 +25,7 @@ export function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<bo
     if (stored > MAX_QUERY_READS && !range.keysOnly) return true
     yield
   }
-  return (
-    stored > MAX_QUERY_READS &&
-    Math.min(count, range.limit > 0 ? range.limit : Infinity) * largest <= MAX_ETCD_READ_BYTES
-  )
+  return stored > MAX_QUERY_READS && Math.min(count, limitOf(range)) * largest <= MAX_ETCD_READ_BYTES
 }
 
 /** A stable merge sort that can be paused after each comparison, and holds two values. */

@@ -9,7 +9,7 @@ const LENGTHS = 2 ** 25
 const SMALL_PART = 1 / 8
 
 /** Consecutive addresses. */
-interface Run {
+export interface Run {
   readonly address: number
   length: number
 }

@@ -108,9 +108,14 @@ export class ValueStore {
     if (this.lost.delete(address)) this.onLostReleased(value)
   }
 
+  /** Whether the value is lost, be it a current value or one in the history. */
+  isLost(address: number): boolean {
+    return this.lost.has(address) || this.lostInHistory.has(address)
+  }
+
   /** Fails a query that does not read this value itself, but promises it to a later one. */
   throwIfLost(value: NamedValue | undefined): void {
-    if (value === undefined || !(this.lost.has(value.address) || this.lostInHistory.has(value.address))) return
+    if (value === undefined || !this.isLost(value.address)) return
     this.suspect(value)
     throw new DamagedValueError(value)
   }

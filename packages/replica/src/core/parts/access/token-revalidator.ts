@@ -1,6 +1,6 @@
 // Ends a caller's waiting reads and watches when the caller's token becomes invalid (PROTOCOL 10). The replica does
 // this in the same step in which it receives the token change, and therefore before it acknowledges the change.
-// It also tells the caller, because an idle one would not notice.
+// The replica also tells the caller, because an idle one would not notice.
 import type { ConnectionId, Millis } from '@coppice/protocol'
 import type { Reads } from '../reads/reads.js'
 import type { Task } from '../../services/scheduler.js'

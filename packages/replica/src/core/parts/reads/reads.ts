@@ -511,7 +511,7 @@ export class Reads implements Task {
   #refuseDamaged(connection: ConnectionId, readId: number, damaged: readonly NamedValue[]): void {
     const s = this.#s
     const values = s.recovered.changes.values!
-    const lost = damaged.find(({ address }) => values.lost.has(address) || values.lostInHistory.has(address))
+    const lost = damaged.find(({ address }) => values.isLost(address))
     if (lost === undefined) return this.#refuseSome(connection, readId, [0], 'retry')
     const problem = lostValueRefusal(lost, s.bytes, values.olderPeers)
     s.step.reply(connection, refusedMessage(s, 'reads', 0, readId, 1, 'invalid', problem))

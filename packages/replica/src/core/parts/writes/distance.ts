@@ -6,7 +6,7 @@ import { DISTANCE } from '../../tuning.js'
 export class Distance {
   /** Whether the network takes a substantial part of a commit. */
   isFar = false
-  /** That part, as a moving average between 0 and 1. */
+  /** The network's part of a commit's duration, as a moving average between 0 and 1. */
   #networkPart = 0
   /** The fastest commit of the current period, and that of the last period that had commits. */
   #fastestMs: Millis = Infinity

@@ -19,7 +19,7 @@ export type Holder = (key: Uint8Array) => StoredForm | undefined
 export class RecentReads {
   /** The entries that calls have returned. */
   readonly fetched = new NewestForms()
-  /** Those of watches, and those that a holder has dropped. They arrive at any rate, and must not displace the others. */
+  /** The entries that watches delivered or a holder dropped. They arrive at any rate, and must not displace `fetched`. */
   readonly streamed = new NewestForms()
   /** Only a write asks the holders, so that their reads cost nothing. */
   readonly holders = new Set<Holder>()

@@ -137,6 +137,11 @@ export function isFiltered(range: RangeRequest): boolean {
   return (range.minModRevision || range.maxModRevision || range.minCreateRevision || range.maxCreateRevision) !== 0
 }
 
+/** The most keys that a range returns. A limit that is not positive means no limit. */
+export function limitOf({ limit }: RangeRequest): number {
+  return limit > 0 ? limit : Infinity
+}
+
 /** Returns the comparator for a request's sort order, or undefined if ascending key order is wanted. */
 export function comparatorOf(range: RangeRequest): ((a: KeyValue, b: KeyValue) => number) | undefined {
   const sign = range.sortOrder === SORT_DESCEND ? -1 : 1
