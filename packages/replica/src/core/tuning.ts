@@ -349,9 +349,6 @@ export const TROUBLE = {
   probeEveryMs: 250,
   /** Marks those probes. Other probes carry their time. */
   probeRound: 1,
-  /** This many holders cannot reconnect within a short grace. After a new epoch, they may be doing so for this long. */
-  fleetHolders: 2_000,
-  reconnectMs: 60_000,
   /** Trouble that lasts is reported and logged at this interval. */
   tellEveryMs: 500,
   eventEveryMs: 10_000,

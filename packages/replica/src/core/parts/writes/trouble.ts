@@ -31,7 +31,6 @@ export class Trouble implements Task {
   readonly #unanswered = new Map<NodeId, Millis>()
   /** Since when entries have waited behind one that reads values from a slow disk. */
   #readingSince: Millis = Infinity
-  #epochAt: Millis = -Infinity
   #probedAt: Millis = -Infinity
   #committedAt: Millis = -Infinity
   /** When this replica last logged or reported trouble. */
@@ -47,7 +46,6 @@ export class Trouble implements Task {
   /** Called when this replica has become the primary. The last time that it knew of a primary was `heardAt`. */
   begin(heardAt: Millis): void {
     const pending = this.#pending
-    this.#epochAt = this.#s.step.now
     this.#unanswered.clear()
     this.#toldAt = -Infinity
     if (pending !== undefined && pending.seenAt < heardAt - TROUBLE.stallMs) this.#pending = undefined
@@ -178,20 +176,11 @@ export class Trouble implements Task {
     if (this.stalledMs >= TROUBLE.stallMs) this.#note('stall', this.stalledMs)
   }
 
-  /** Overloaded servers do not see the waits of clients that have yet to reach them, so they may not report a storm. */
-  #delaysFleet(cause: TroubleCause, harm: Harm): boolean {
-    const { state, step } = this.#s
-    const isReconnecting =
-      (state.holders ?? 0) >= TROUBLE.fleetHolders && step.now < this.#epochAt + TROUBLE.reconnectMs
-    return isReconnecting && (harm === 'failover' || cause === 'stall' || cause === 'backlog')
-  }
-
-  #note(cause: TroubleCause, stalledMs: Millis, seen: Harm = 'delay'): void {
+  #note(cause: TroubleCause, stalledMs: Millis, harm: Harm = 'delay'): void {
     const { due, state, time } = this.#s
     this.#cause = cause
     // Trouble does not concern the holders that begin after it.
     if (state.holders === undefined || (state.holders === 0 && !due.any)) return
-    const harm = this.#delaysFleet(cause, seen) ? 'storm' : seen
     const earlier = this.#pending ?? { stalledMs, harm }
     this.#pending = {
       stalledMs: Math.max(stalledMs, earlier.stalledMs),
