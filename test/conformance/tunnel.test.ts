@@ -5,7 +5,8 @@ import type { Channel } from '@coppice/runtime'
 import { plainTransport, secureTransport } from '@coppice/runtime/server'
 import { expect, onTestFinished, test } from 'vitest'
 import { CHANNEL_WINDOW_BYTES } from '../../packages/runtime/src/tunnel/tunnel-channel.js'
-import { dialTunnel } from '../../packages/runtime/src/websocket/secure-dial.js'
+import { dialTunnel, secureDialForCallers } from '../../packages/runtime/src/websocket/secure-dial.js'
+import { dialWs } from '../../packages/runtime/src/websocket/ws-channel.js'
 import { until } from '../kit/index.mjs'
 import { TestCa } from './tls-kit.js'
 
@@ -158,4 +159,33 @@ test.each([
   const end = await opened(dialTunnel(credentials, address, () => undefined))
   for (let i = 0; i < 2; i++) end.channel.send(Uint8Array.from(bytes))
   await expect.poll(() => end.reason, PATIENCE).toBe(`bad frame: ${reason}`)
+})
+
+test("a gateway's input does not take turns with that of single clients, with or without TLS", async () => {
+  const { accepted, address, credentials, dials } = await started()
+  const plain = plainTransport()
+  const listener = await plain.listen('127.0.0.1:0', (channel) => accepted.push(observed(channel)))
+  onTestFinished(() => listener.close())
+  /** Sends two frames in one write. The first uses up the clients' time of its turn. */
+  const isPaced = async (dialed: Channel): Promise<boolean> => {
+    await opened(dialed)
+    const end = await until('the accepted channel', () => accepted.pop(), PATIENCE.timeout)
+    let hasYielded = false
+    return new Promise((resolve) => {
+      end.channel.owner.onFrame = (frame) => {
+        if (frame.at(-1) === 2) return resolve(hasYielded)
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+        queueMicrotask(() => (hasYielded = true))
+      }
+      dialed.cork()
+      for (const number of [1, 2]) dialed.send(Uint8Array.of(number))
+      dialed.uncork()
+    })
+  }
+  expect({
+    gateway: await isPaced(plain.dialForCallers!(listener.address)),
+    tunnel: await isPaced(dials.dialForCallers!(address)),
+    client: await isPaced(dialWs(listener.address)),
+    withoutCertificate: await isPaced(secureDialForCallers(credentials)(address, '/?server')),
+  }).toEqual({ gateway: false, tunnel: false, client: true, withoutCertificate: true })
 })

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net'
 import { parseHostPort, textOfHostPort } from '@coppice/protocol'
 import { WebSocketServer } from './ws.js'
 import { plainConnect } from '../http/client.js'
-import type { Channel, Listener, OnRefused, Transport } from '../link/channel.js'
+import type { Channel, Dial, Listener, OnRefused, Transport } from '../link/channel.js'
 import { connectionOf, isGrpc, type OnRequest } from '../http/request.js'
 import { Http2Session } from '../http2/session.js'
 import { onAccepted } from '../time/paced-reads.js'
@@ -39,6 +39,9 @@ const PROGRESS_BYTES = 1_024
 const KEEP_ALIVE_MS = 120_000
 
 const GRPC_OVER_HTTP1 = 'gRPC needs HTTP/2, but this call arrived over HTTP/1.1; check the configuration of the proxy'
+
+/** A server without a certificate dials this path, so that its input does not take turns with that of clients. */
+const SERVER_PATH = '/?server'
 
 const SOCKETS = { ...SOCKET_LIMITS, clientTracking: false, WebSocket: CoppiceSocket } as const
 
@@ -182,7 +185,11 @@ export async function listenOn(
     const refusal = refusalOf(request, socket)
     if (refusal !== undefined) return turnAway(socket, 403, refusal)
     if (relay.takeUpgrade(request, head, (status, reason) => turnAway(socket, status, reason))) return
-    upgrader.handleUpgrade(request, socket, head, (ws) => onChannel(new WsChannel(ws, socket), nameOf(socket)))
+    upgrader.handleUpgrade(request, socket, head, (ws) => {
+      const channel = new WsChannel(ws, socket)
+      if (channel.hasServerCertificate || (request.url === SERVER_PATH && !needsToken())) channel.prioritize()
+      onChannel(channel, nameOf(socket))
+    })
   })
   await bound(server, host, port)
   const { address: ip, port: boundPort } = server.address() as AddressInfo
@@ -275,9 +282,10 @@ function explainedError(error: NodeJS.ErrnoException, host: string, port: number
 
 /** @internal WebSockets over TCP, without TLS. */
 export function plainTransport(options: ListenOptions = {}): Transport {
+  const dial: Dial = (address, path = SERVER_PATH) => dialWs(address, path)
   return {
-    dial: dialWs,
-    dialForCallers: dialWs,
+    dial,
+    dialForCallers: dial,
     connect: plainConnect,
     knock: probePort,
     prefetch: prefetchAddress,

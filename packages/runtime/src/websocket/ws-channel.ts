@@ -74,14 +74,14 @@ export class WsChannel implements Channel {
   }
 
   get isFromServer(): boolean {
-    return this.#hasServerCertificate || (this.#socket !== undefined && proofOf(this.#socket)?.isForCaller === true)
+    return this.hasServerCertificate || (this.#socket !== undefined && proofOf(this.#socket)?.isForCaller === true)
   }
 
   get isTunnel(): boolean {
-    return this.#hasServerCertificate && (this.#socket as TLSSocket).alpnProtocol === TUNNEL
+    return this.hasServerCertificate && (this.#socket as TLSSocket).alpnProtocol === TUNNEL
   }
 
-  get #hasServerCertificate(): boolean {
+  get hasServerCertificate(): boolean {
     return this.peer !== undefined && this.peer.role !== 'client'
   }
 
