@@ -1,10 +1,11 @@
-// Keep-alives of clients that begin a call for each one.
+// Keep-alives of clients that begin a call for each one, and the connections that carry them to the primary.
 import { once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { connect } from 'node:http2'
 import { startEmbedded } from '@coppice/embedded'
 import { Renewer } from '@coppice/protocol'
 import { afterAll, expect, test, vi } from 'vitest'
+import { Connections } from '../../packages/etcd-api/src/store/connections.js'
 
 const cluster = await startEmbedded({ listen: true })
 const db = await cluster.connect()
@@ -41,4 +42,23 @@ test.each([
   await keepAlive(id)
   expect(slackMs.mock.results.at(-1)!.value).toBeGreaterThan(0)
   slackMs.mockRestore()
+})
+
+test('with many leases, gateways without callers connect to the members and follow a new epoch', async () => {
+  const use = vi.spyOn(Connections.prototype, 'use')
+  const epochs = () =>
+    Promise.all(
+      [...new Set(use.mock.contexts as Connections[])].map((connections) =>
+        connections.use('', async ({ clerk }) => clerk.configuration!.epoch),
+      ),
+    )
+  const grant = () => json('/lease/grant', { TTL: 600 })
+  await grant()
+  const [epoch, ...others] = await epochs()
+  expect(others).toEqual([])
+  await Promise.all(Array.from({ length: 500 }, grant))
+  await expect.poll(epochs, { timeout: 30_000 }).toEqual([epoch, epoch, epoch])
+  await cluster.handover(members[1]!)
+  await expect.poll(async () => Math.min(...(await epochs())), { timeout: 30_000 }).toBeGreaterThan(epoch!)
+  use.mockRestore()
 })

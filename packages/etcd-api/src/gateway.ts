@@ -1,5 +1,4 @@
-// The gRPC and JSON servers. This module is loaded on the first etcd request, so a replica that receives no etcd
-// requests never loads it.
+// The gRPC and JSON servers. This module is loaded on demand, so a group that receives no etcd requests never loads it.
 import type { Call as HttpCall, Metric } from '@coppice/lookout'
 import type { GroupAccess, ReadAs } from '@coppice/replica/server'
 import type { Http2Connection } from '@coppice/runtime/server'
@@ -14,6 +13,8 @@ export interface Servers {
   /** Serves one JSON request. `path` is the request's path without the version prefix, such as /kv/range. */
   json(path: string, call: HttpCall): Promise<void>
   grpc(connection: Http2Connection): void
+  /** Keeps the connections to the other members open for a while, even without callers. */
+  stayConnected(): void
   metrics(): Promise<Metric[]>
   /** Turns clients away gracefully. Resolves when the accepted calls have been answered. */
   drain(requestTime?: (ms: number) => number): Promise<void>
@@ -32,6 +33,7 @@ export function createServers(access: GroupAccess, readLocal: ReadAs, version: s
       sendError(call.response, unsupported(path))
     },
     grpc: (connection) => grpc.accept(connection),
+    stayConnected: () => void gateway.connections.stayConnected(),
     metrics: async () => [...(await serverMetrics(gateway)), ...(gateway.calls?.metrics ?? [])],
     drain: async (requestTime) => void (await Promise.all([grpc.drain(requestTime), json.drain()])),
   }

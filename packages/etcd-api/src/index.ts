@@ -20,6 +20,9 @@ export interface EtcdApiOptions {
 /** The URL prefixes of the JSON API. A client picks the prefix that matches the etcd version that it expects. */
 const PREFIXES = ['/v3', '/v3beta', '/v3alpha']
 
+/** The holders of this many leases can fill a server's accept queue for longer than a gateway waits to connect. */
+const FLEET_LEASES = 500
+
 const noLocalReads: ReadAs = async () => ({ status: 503, words: 'this server cannot hash its own copy of the keys' })
 
 /**
@@ -40,6 +43,9 @@ export function etcdRoutes(
       createServers(access, readLocal, etcdVersion, etcdMetrics),
     ))
   access.beforeStop(async (requestTime) => (await loading)?.drain(requestTime))
+  access.followLeaseCount((leases) => {
+    if (leases >= FLEET_LEASES) void servers().then((loaded) => loaded.stayConnected())
+  })
   if (etcdMetrics) access.exportMetrics(async () => (await servers()).metrics())
   const routes = new Map<string, Route>()
   for (const path of [...JSON_PATHS, ...UNSUPPORTED_PATHS]) {

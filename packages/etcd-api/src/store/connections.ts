@@ -21,6 +21,7 @@ const CROWDED = { connections: 256, idleTimeoutMs: 15_000 }
  */
 const UPGRADE_TIMEOUT_MS = 10_000
 const UPGRADE_POLL_MS = 50
+const REFRESH_MS = 1_000
 
 interface Connection {
   readonly connecting: Promise<Store>
@@ -41,6 +42,7 @@ export class Connections {
   readonly #tokens: Tokens
   readonly #byToken = new Map<string, Connection>()
   readonly #closing = new AbortController()
+  #refreshAt = 0
 
   constructor(access: GroupAccess, tokens: Tokens) {
     this.#tokens = tokens
@@ -66,6 +68,22 @@ export class Connections {
   /** Like `use`, with the rights of this server. The gateway must have authorized its caller itself. */
   useAsServer<T>(work: (store: Store) => Promise<T>): Promise<T> {
     return this.use(SERVER, (store) => whenReady(store, work))
+  }
+
+  /**
+   * Keeps this server connected to all members. A connection that is dialed only after a failover waits in the new
+   * primary's accept queue, behind all clients that reconnect. Callers share this connection, or its tunnels.
+   */
+  async stayConnected(): Promise<void> {
+    if (monotonicMs() < this.#refreshAt || this.#closing.signal.aborted) return
+    this.#refreshAt = Infinity
+    const refreshed = this.use(SERVER, async (store) => {
+      // A clerk learns of new members only from a reply.
+      if ((store.clerk.configuration?.epoch ?? 0) < this.#access.epoch()) await store.status()
+    })
+    // No caller waits for this attempt, and the next one follows a failure too.
+    await Promise.allSettled([refreshed])
+    this.#refreshAt = monotonicMs() + REFRESH_MS
   }
 
   /** Whether the group has served this token, and has not refused it since. */

@@ -121,6 +121,8 @@ export interface GroupAccess {
   readonly countCertificate: (certificate: ClientCertificate) => () => void
   /** @internal Records a renewal of an etcd lease that was refused because its caller has no identity. */
   readonly noteRefusedRenewal: (from: string) => void
+  /** @internal Calls `listener` with the number of etcd leases at each health check of this replica. */
+  readonly followLeaseCount: (listener: (leases: number) => void) => void
   /** Records a call in the audit log. `from` is the caller's address. */
   readonly audit: (
     who: CallerCredentials,

@@ -125,6 +125,11 @@ export class KvMachine extends KvState implements StateMachine {
   }
 
   /** @internal */
+  get etcdLeases(): number {
+    return this.store.etcd.leaseCount
+  }
+
+  /** @internal */
   get postponedHolders(): number {
     return this.store.grace.postponed
   }

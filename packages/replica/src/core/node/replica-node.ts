@@ -100,6 +100,11 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
     return this.stats
   }
 
+  /** @internal */
+  get etcdLeases(): number {
+    return this.#s.state.etcdLeases
+  }
+
   /** Returns the rights of the user whose token has this hash, for the dashboard. */
   rightsOfUser(hash: string): Asker | undefined {
     const { users } = this.#s.state.tokens

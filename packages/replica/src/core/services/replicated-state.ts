@@ -109,6 +109,10 @@ export class ReplicatedState {
     return this.stateless ? undefined : this.#machine.holders
   }
 
+  get etcdLeases(): number {
+    return this.stateless ? 0 : (this.#machine.etcdLeases ?? 0)
+  }
+
   /** Whether ticks may record short trouble, as of the last applied entry. */
   get knowsShortTrouble(): boolean {
     return this.#machine.knowsShortTrouble === true

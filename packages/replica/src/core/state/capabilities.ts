@@ -87,6 +87,8 @@ export interface TimeCapability {
    * @internal
    */
   readonly holders?: number | undefined
+  /** @internal The number of leases of the etcd API. */
+  readonly etcdLeases?: number
   /**
    * Counts the holders that trouble has kept past their own deadlines.
    * @internal

@@ -13,6 +13,7 @@ export class CallersAccess {
   watchers = 0
   readonly certificates = new ClientCertificates(monotonicMs)
   metrics = async (): Promise<Metric[]> => []
+  onLeaseCount: (leases: number) => void = () => undefined
   readonly #beforeStop: Parameters<GroupAccess['beforeStop']>[0][] = []
   readonly #atEnd: (() => Promise<void>)[] = []
   #refusedRenewal: { readonly from: string; readonly at: number } | undefined
@@ -56,6 +57,7 @@ export class CallersAccess {
       noteRefusedRenewal: (from) => {
         this.#refusedRenewal = { from, at: monotonicMs() }
       },
+      followLeaseCount: (listener) => void (this.onLeaseCount = listener),
       exportMetrics: (collect) => void (this.metrics = collect),
       beforeStop: (run) => void this.#beforeStop.push(run),
       atEnd: (run) => void this.#atEnd.push(run),

@@ -635,6 +635,7 @@ export class ReplicaHost implements LivingServer {
 
   #health(sleptMs: number, lateMs: number): ReplicaInput {
     this.#lookout.beat()
+    this.#access.onLeaseCount(this.#core?.etcdLeases ?? 0)
     // All groups of a process stall together, so only the first one logs it.
     if (sleptMs > 0 && this.#own !== undefined) this.#event('loopStalled', { sleptMs: Math.round(sleptMs) })
     const wallAfter = systemClock.now()
