@@ -1,20 +1,15 @@
 // coppice lock: runs a command while holding a lock.
-import { setTimeout as sleep } from 'node:timers/promises'
-import { CoppiceError, type ErrorCode } from '@coppice/protocol'
 import { ExitError, EXIT } from '@coppice/server/internal/base'
 import type { Db, Lock } from '@coppice/vkv'
 import type { Command } from 'commander'
 import { settingsFor, withDb } from '../../base/context.js'
 import { interruptible } from '../../base/interruption.js'
 import { delayOption, durationOption } from '../../base/options.js'
-import { noteAside } from '../../hold/note-aside.js'
 import { runUnder, type Ended } from '../../hold/run-under.js'
 
 const DEFAULT_TIMEOUT_MS = 10_000
 const DEFAULT_TTL_MS = 10_000
 const DEFAULT_GRACE_MS = 10_000
-const RECONNECT_MS = 100
-const UNREACHABLE: readonly ErrorCode[] = ['UNAVAILABLE', 'TIMEOUT', 'OVERLOADED']
 
 /** Adds --grace to a command that runs a child command under a lock or a leadership. */
 export function graceOption(command: Command): Command {
@@ -27,8 +22,7 @@ export function graceOption(command: Command): Command {
 }
 
 /** The help paragraph about the child command, shared by `lock` and `elect`. */
-export const UNDER_HELP = `If the cluster cannot be reached at the start, coppice keeps trying; give --timeout to exit with code 5 instead.
-The lock or leadership is held until the command and all its descendants have exited.
+export const UNDER_HELP = `The lock or leadership is held until the command and all its descendants have exited.
 Signals are forwarded to all of them; after SIGTERM, SIGINT or SIGQUIT they have --grace to exit. If coppice itself
 dies, even by kill -9, a guard process stops the command. A process that leaves the command's session (a daemon, setsid)
 is not tracked, so keep it in the foreground. After a host wakes from sleep, the command may run for a moment without
@@ -68,46 +62,21 @@ Examples:
     )
     .action(async (name: string, argv: string[], _flags, command: Command) => {
       const flags = command.opts<LockFlags>()
-      await asHolder(command, (db, signal, wait) => holding(db, name, argv, { ...flags, wait }, signal), flags.wait)
+      await asHolder(command, (db, signal) => holding(db, name, argv, flags, signal))
     })
 }
 
 /**
  * Runs a command that waits for a lock or a leadership. `signal` is aborted when this process receives a termination
- * signal. `leftMs` is what failed attempts to connect have left of `waitMs`.
+ * signal.
  */
-export function asHolder(
-  command: Command,
-  work: (db: Db, signal: AbortSignal, leftMs: number) => Promise<void>,
-  waitMs = Infinity,
-): Promise<void> {
+export function asHolder(command: Command, work: (db: Db, signal: AbortSignal) => Promise<void>): Promise<void> {
   // SIGUSR1 is meant for the child command, and is ignored while none runs. Node would otherwise open its inspector.
   process.on('SIGUSR1', () => undefined)
   // Read the settings before the signal handlers are installed. Reading a token from stdin blocks, and a signal must
   // still be able to end the process meanwhile.
   const settings = settingsFor(command)
-  // Without --wait, a given --timeout is the user's deadline for finding the cluster.
-  const mayRetry = waitMs !== Infinity || settings.timeoutMs === undefined
-  const until = performance.now() + waitMs
-  return interruptible(async (signal) => {
-    let leftMs = waitMs
-    let isConnected = false
-    const onConnected = (db: Db): Promise<void> => {
-      isConnected = true
-      return work(db, signal, leftMs)
-    }
-    for (let attempt = 0; ; attempt++) {
-      try {
-        return await withDb(settings, DEFAULT_TIMEOUT_MS, onConnected, signal)
-      } catch (error) {
-        leftMs = until - performance.now()
-        const isOutage = !isConnected && error instanceof CoppiceError && UNREACHABLE.includes(error.code)
-        if (!isOutage || !mayRetry || leftMs <= 0) throw error
-        if (attempt === 0) noteAside(`still waiting for the cluster: ${error.message}`)
-        await sleep(RECONNECT_MS)
-      }
-    }
-  })
+  return interruptible((signal) => withDb(settings, DEFAULT_TIMEOUT_MS, (db) => work(db, signal), signal))
 }
 
 async function holding(
@@ -119,7 +88,7 @@ async function holding(
 ): Promise<void> {
   const what = `the lock ${name}`
   for (;;) {
-    const lock = await db.lock(name, { ttl, signal, wait })
+    const lock = await db.lock(name, { ttl, signal, wait: wait ?? Infinity })
     const env = { COPPICE_LOCK_TOKEN: String(lock.token) }
     const ended = signal.aborted ? undefined : await runUnder(lock, argv, { what, ttlMs: ttl, graceMs: grace, env })
     await giveBack(lock, ended)
