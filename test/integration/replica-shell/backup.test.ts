@@ -83,6 +83,20 @@ test('a backup has the chunks of its snapshot and the log after it', async () =>
   expect(found).toEqual([...chunks.map((bytes, i) => [i, [...bytes]]), ...records])
 })
 
+test('a backup can hold a snapshot that is not committed, even if that is then dropped', async () => {
+  const t = await filled()
+  const chunk = new Uint8Array(9).fill(1)
+  await t.write(chunkOf('postponed', 0, chunk))
+  const held = t.store.hold(0, headerOf('postponed', RECORDS, [chunk]))
+  await t.write({ kind: 'snapshotDrop', snapshotId: 'postponed' })
+  const found: unknown[] = []
+  await readBackup(takeBackup(held, point), () => ({
+    snapshotChunk: (_header, _chunk, bytes) => void found.push([...bytes]),
+    record: (record) => void found.push(record[12]),
+  }))
+  expect(found).toEqual([[...chunk], RECORDS])
+})
+
 test('a backup file that is truncated or changed anywhere is rejected', async () => {
   const whole = await backup()
   for (let at = 1; at < whole.length; at += 5) {

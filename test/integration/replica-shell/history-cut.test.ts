@@ -23,8 +23,10 @@ function replica(state: object): SnapshotSource {
   }
 }
 
-test('an etcd snapshot waits for the end of a transfer', async () => {
-  expect(await cutHistory(replica({ isShipping: true }), 'uncompacted')).toEqual({ from: 8 })
+test('during a transfer, a backup takes the postponed snapshot if that is new enough', async () => {
+  const postponed = { index: 9 }
+  expect(await cutHistory(replica({ postponedSnapshot: postponed }), 'uncompacted')).toEqual({ from: 8, postponed })
+  expect(await cutHistory(replica({ postponedSnapshot: postponed }), 'none')).toEqual({ from: 10 })
 })
 
 test.each([{ canSnapshot: false }, { commitIndex: 9 }])(
@@ -34,3 +36,7 @@ test.each([{ canSnapshot: false }, { commitIndex: 9 }])(
     await expect(cutHistory(replica(state), 'none')).rejects.toThrow('cannot be left out')
   },
 )
+
+test('a replica in memory does not wait for a snapshot, which would hold the history anyway', async () => {
+  expect(await cutHistory({ ...replica({}), isInMemory: true }, 'uncompacted')).toMatchObject({ hasOldValues: true })
+})

@@ -175,6 +175,23 @@ describe('transfer', () => {
     expect(captured(200 * MiB)).toEqual(['transfer ended', 'snapshotCommit'])
   })
 
+  it('each backup gets a complete snapshot during a copy, and the copied one stays', () => {
+    const { shared, snapshots, writes, kinds, captureAll } = ofPieces(4)
+    shared.shippingUntil = 1_000
+    for (const index of [10, 20]) {
+      shared.log.nextIndex = shared.commitIndex = index
+      snapshots.requestForBackup(index)
+      captureAll()
+      expect(snapshots.postponed).toBeUndefined()
+      for (const w of writes.splice(0)) w.durable()
+      expect(snapshots.postponed).toMatchObject({ index })
+    }
+    expect(kinds).not.toContain('snapshotCommit')
+    shared.now = 1_000
+    snapshots.tick()
+    expect([kinds.at(-1), snapshots.postponed]).toEqual(['snapshotCommit', undefined])
+  })
+
   it('a new snapshot does not wait for a copy once the log is too long', () => {
     expect(captured(1_024 * MiB)).toEqual(['snapshotCommit'])
   })

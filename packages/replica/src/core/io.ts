@@ -240,8 +240,8 @@ export type ReplicaInput =
    * `wantsFinalSnapshot` is true.
    */
   | { readonly kind: 'stop' }
-  /** A backup needs a snapshot of all entries so far, so that it can leave out the log. */
-  | { readonly kind: 'snapshotWanted' }
+  /** A backup needs a snapshot of the entries below `index`, so that it can leave them out. */
+  | { readonly kind: 'snapshotWanted'; readonly index: Index }
   /**
    * The driver is idle, so the core can serialize one more piece of a snapshot or hash one more slice of the state. The
    * driver sends this input when `wantsCapture` is true, at most once per event loop turn.

@@ -6,7 +6,7 @@ import type { BytesPort, Core, Index, Millis, ReplicaStats, ZoneWrites } from '@
 import { onClientMessage } from './dispatch/clients.js'
 import { onHealth, onProgress } from './dispatch/health.js'
 import { onServerMessage } from './dispatch/servers.js'
-import type { ReplicaEffect, ReplicaInput, ReplicaOptions } from '../io.js'
+import type { ReplicaEffect, ReplicaInput, ReplicaOptions, SnapshotHeader } from '../io.js'
 import { createParts, type Parts } from '../parts/parts.js'
 import type { CommitTotals } from '../services/commit-waits.js'
 import { createServices, type Recovered, type Services } from '../services/services.js'
@@ -37,8 +37,8 @@ export interface ReplicaEnd {
   /** The indexes below which the key history has been purged and compacted, or undefined if the group keeps none. */
   readonly history: { readonly purgedBelow: Index; readonly compactedBelow: Index } | undefined
   readonly canSnapshot: boolean
-  /** Whether another replica copies from this one, which postpones snapshots. */
-  readonly isShipping: boolean
+  /** A snapshot that is complete on disk, but whose commit waits until another replica has copied the present one. */
+  readonly postponedSnapshot: SnapshotHeader | undefined
 }
 
 /**
@@ -86,7 +86,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
         compactedBelow: journalUser.compactedBelow?.() ?? 0,
       },
       canSnapshot: this.#parts.snapshots.isPossible,
-      isShipping: this.#s.step.now < this.#s.retention.shippingUntil,
+      postponedSnapshot: this.#parts.snapshots.postponed,
     }
   }
 
@@ -253,7 +253,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'stop':
         return parts.snapshots.stop()
       case 'snapshotWanted':
-        return parts.snapshots.request()
+        return parts.snapshots.requestForBackup(input.index)
       case 'capture':
         if (!this.wantsCapture) return
         parts.snapshots.capture()

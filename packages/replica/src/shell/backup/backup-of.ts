@@ -34,32 +34,32 @@ export async function backupOf(
 ): Promise<AsyncIterable<Uint8Array>> {
   if (store.hold === undefined) throw new Error(`${store.path} cannot be backed up`)
   const snapshotIndex = (): number => (store.durableSnapshot?.journal === undefined ? 0 : store.durableSnapshot.index)
-  const { from: historyFrom, hasOldValues } = await cutHistory(
-    { ...replica, end: () => wholeEnd(endNow()), snapshotIndex },
-    history,
-  )
-  const wanted = wholeEnd(endNow()).nextIndex
+  const end = (): ReplicaEnd => wholeEnd(endNow())
+  const wanted = end().nextIndex
+  const isCommitted = (): boolean => Math.min(end().commitIndex, end().durableIndex) >= wanted
   const until = monotonicMs() + COMMIT_TIMEOUT_MS
-  for (;;) {
-    const { commitIndex, durableIndex, version, logBytes } = wholeEnd(endNow())
-    const committed = commitIndex >= wanted && durableIndex >= wanted
-    if (committed || monotonicMs() >= until) {
-      const index = committed ? Math.min(commitIndex, durableIndex) : durableIndex
-      const takenAt = new Date(wallMs()).toISOString()
-      return takeBackup(
-        store.hold(historyFrom),
-        { takenAt, index, committed, version, logBytes, hasOldValues, ...headerFields() },
-        mayLackValues,
-        () => {
-          replica.warn(
-            'a backup lacks the older key history, because a block is damaged, and no server has supplied it',
-          )
-          onHistoryLost?.()
-        },
-      )
-    }
-    await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
+  while (!isCommitted() && monotonicMs() < until) await new Promise<void>((resolve) => setTimeout(resolve, POLL_MS))
+
+  const source = { ...replica, end, snapshotIndex, isInMemory: store.journal === undefined }
+  const { from, postponed, hasOldValues } = await cutHistory(source, history)
+  const { commitIndex, durableIndex, version, logBytes } = end()
+  const committed = isCommitted()
+  const held = store.hold(from, postponed)
+  const index = Math.max(committed ? Math.min(commitIndex, durableIndex) : durableIndex, held.snapshot?.index ?? 0)
+  const takenAt = new Date(wallMs()).toISOString()
+  const point = {
+    takenAt,
+    index,
+    committed,
+    version,
+    ...(postponed === undefined && { logBytes }),
+    hasOldValues,
+    ...headerFields(),
   }
+  return takeBackup(held, point, mayLackValues, () => {
+    replica.warn('a backup lacks the older key history, because a block is damaged, and no server has supplied it')
+    onHistoryLost?.()
+  })
 }
 
 function wholeEnd(end: ReplicaEnd | undefined): ReplicaEnd {

@@ -153,7 +153,7 @@ export class ReplicaHost implements LivingServer {
     const running = {
       endNow: () => (this.life.ended ? undefined : this.#core?.end),
       headerFields: () => ({ clientTrust: transport.clientTrust?.current, timeline: this.#timeline?.spans }),
-      requestSnapshot: () => this.#driver?.input({ kind: 'snapshotWanted' }),
+      requestSnapshot: (index: number) => this.#driver?.input({ kind: 'snapshotWanted', index }),
       warn: (message: string) => this.logger.warn(message),
     }
     const shared = {

@@ -19,7 +19,7 @@ import { setAside } from './set-aside.js'
 import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
 import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
-import { headerOf, storedBytesOf, StoreImage, type StoreView } from './store-image.js'
+import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './store-image.js'
 import { damaged, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { StoreScrub } from './store-scrub.js'
 import type { StoreTables } from './store-tables.js'
@@ -222,18 +222,18 @@ export class DiskStore implements ReplicaStorage {
     return headerOf(this.#durable)
   }
 
-  hold(historyFrom: Index = 0): HeldStore {
-    return this.journal.portable(this.#holdStored(), historyFrom)
+  hold(historyFrom: Index = 0, postponed?: HeldStore['snapshot']): HeldStore {
+    return this.journal.portable(this.#holdStored(postponed && viewWith(this.#durable, postponed)), historyFrom)
   }
 
-  #holdStored(): HeldStore {
-    const { meta, manifest } = this.#durable
+  #holdStored(view = this.#durable): HeldStore {
+    const { meta, manifest } = view
     const { snapshot } = manifest
     this.#holds++
     let held = true
     return {
       meta,
-      snapshot: headerOf(this.#durable),
+      snapshot: headerOf(view),
       readSnapshot: async (chunk) => {
         if (this.#lmdb.replacing !== undefined) await this.#lmdb.replacing
         return this.#reading(() => this.#chunkOf(snapshot!, chunk))

@@ -156,9 +156,9 @@ export interface ReplicaStorage {
   readonly durableSnapshot?: SnapshotHeader | undefined
   /**
    * Pins the currently durable data, for a backup file, without the snapshot's history below `historyFrom`. Without this
-   * method, the store cannot be backed up.
+   * method, the store cannot be backed up. `postponed` is a complete snapshot to use instead of the committed one.
    */
-  hold?(historyFrom?: Index): HeldStore
+  hold?(historyFrom?: Index, postponed?: SnapshotHeader): HeldStore
   /**
    * Resolves when every write queued so far is durable. Rejects if the store has failed, because the writes may then
    * never become durable.

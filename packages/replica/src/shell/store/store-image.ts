@@ -35,6 +35,13 @@ export function headerOf({ manifest, journal, summaries }: StoreView): SnapshotH
     : { ...manifest.snapshot.header, ...(journal && { journal }), ...(summaries && { summaries }) }
 }
 
+/** Returns the view as if a complete snapshot had been committed. */
+export function viewWith({ meta, manifest }: StoreView, { journal, summaries, ...header }: SnapshotHeader): StoreView {
+  const slot = manifest.unfinished.find(({ snapshotId }) => snapshotId === header.snapshotId)?.slot
+  if (slot === undefined) throw new Error(`the snapshot ${header.snapshotId} has been discarded; try again`)
+  return { meta, manifest: { ...manifest, snapshot: { slot, header } }, journal, summaries }
+}
+
 /** Returns about the size that the committed snapshot has in lmdb. */
 export function storedBytesOf({ manifest }: StoreView): number {
   const { totalBytes = 0, values } = manifest.snapshot?.header ?? {}

@@ -65,6 +65,8 @@ interface Running {
   weight: number
   /** The number of chunks that are being written. */
   inFlight: number
+  /** Set once the snapshot is complete on disk, and all its entries are committed. */
+  header?: SnapshotHeader
 }
 
 type SnapshotChunk = Extract<DiskWrite, { kind: 'snapshotChunk' }>
@@ -86,8 +88,10 @@ export class Snapshots implements Task {
   #isOutdated = false
   /** Whether the commit of such a replacement is being written. */
   #isStoringReplacement = false
-  /** A backup or a replica waits for a snapshot at this index or a later one. It is 0 if none does. */
+  /** A replica waits for a snapshot at this index or a later one. It is 0 if none does. */
   #wantedIndex: Index = 0
+  /** The same for a backup, which can also use a snapshot whose commit is postponed. */
+  #backupIndex: Index = 0
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
@@ -145,24 +149,30 @@ export class Snapshots implements Task {
     return this.#s.space.fitsSnapshot || this.#fitsToFreeSpace
   }
 
-  /** Takes a snapshot of all entries so far at full speed, as soon as no other replica copies the present one. */
-  request(): void {
-    this.#wantedIndex = this.#s.log.nextIndex
+  /** Takes a snapshot of at least the entries below `index` at full speed, even while another replica copies from this one. */
+  requestForBackup(index: Index): void {
+    this.#backupIndex = Math.max(this.#backupIndex, Math.min(index, this.#s.log.nextIndex))
+    this.maybeCommit()
   }
 
-  /** Like `request`, for a replica that cannot apply the entries below `index` (V3). */
+  /** A complete snapshot for a backup. It is not committed while another replica copies the present one. */
+  get postponed(): SnapshotHeader | undefined {
+    return this.#backupIndex > 0 ? this.#running?.header : undefined
+  }
+
+  /** V3: takes a snapshot for a replica that cannot apply the entries below `index`, once no other one copies. */
   requestFrom(index: Index): void {
     const { log } = this.#s
     if (log.snapshotIndex < index && index <= log.nextIndex) this.#wantedIndex = Math.max(this.#wantedIndex, index)
   }
 
-  /** Whether a snapshot can be taken once no other replica copies from this one. */
   get isPossible(): boolean {
     return this.#mayBegin
   }
 
-  /** Whether a backup waits for a snapshot, or the present one still names history that has been purged. */
+  /** Whether a backup or a replica waits for a snapshot, or the present one still names history that has been purged. */
   get #isWanted(): boolean {
+    if (this.#backupIndex > 0) return true
     const { log, recovered } = this.#s
     const { purged } = recovered.changes
     return (this.#wantedIndex > 0 || (purged !== undefined && log.snapshotIndex <= purged.at)) && !this.#shipping
@@ -172,7 +182,7 @@ export class Snapshots implements Task {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
     const { log, options, recovered, supervision } = this.#s
-    if ((this.#wantedIndex > 0 || recovered.changes.purged !== undefined) && this.#isWanted) return this.#mayBegin
+    if (this.#isWanted) return this.#mayBegin
     const { quiescent } = this.#s.activity
     // This runs after every step, so a store without value files takes the shortest way.
     const grownBytes = recovered.changes.values?.isInUse === true ? this.#grownBytes : log.bytesSinceSnapshot
@@ -399,18 +409,23 @@ export class Snapshots implements Task {
     if (run === undefined || !run.captured || run.inFlight > 0 || run.awaitsJournal) return
     if (s.role.reloading) return // The log that this snapshot belongs to was truncated or replaced.
     if (s.role.commitIndex < run.index) return // usable only once all its entries are committed
+    const { snapshotId, index, lineage, chunks, version } = run
+    const { totalBytes } = run.image
+    run.header ??= { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }
+    const { header } = run
     // If another replica has started to copy from this one, do not commit the new snapshot until that transfer ends.
     // The condition is checked again whenever the commit index advances.
-    if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) return
+    if (this.#shipping && !this.#isRequired && s.log.bytesSinceSnapshot < this.#dueBytes) {
+      if (index < this.#backupIndex) this.discard('a backup needs a newer snapshot')
+      return
+    }
     this.#running = undefined
     this.#isStoringReplacement ||= this.#isOutdated
     this.#isOutdated = false
     const { damagedPart } = this
     this.damagedPart = undefined
     if (run.index >= this.#wantedIndex) this.#wantedIndex = 0
-    const { snapshotId, index, lineage, chunks, version } = run
-    const { totalBytes } = run.image
-    const header = { snapshotId, index, lineage, chunks, totalBytes, digest: version, ...run.marks }
+    if (run.index >= this.#backupIndex) this.#backupIndex = 0
     const { values } = s.recovered.changes
     if (values !== undefined) [values.atSnapshot, values.incoming] = [run.valueTotals, undefined]
     this.#valueUses = run.valueUses
