@@ -148,6 +148,17 @@ test('input that is sent unparsed keeps a default that the client has drawn', ()
   expect(received(schema, schema, () => ({ keepDays: null }))).toEqual([expected, expected])
 })
 
+test('a short generated default reaches the command beside defaults that are converted', () => {
+  const pin = z.number().default(() => 1_000 + Math.floor(Math.random() * 9_000))
+  const tags = z
+    .string()
+    .default('uncategorized')
+    .transform((text) => [text])
+  const schema = z.array(z.object({ pin, tags, cents: cents.prefault(5) }))
+  const expected = [{ pin: expect.any(Number), tags: ['uncategorized'], cents: 500 }]
+  expect(received(schema, schema, () => [{}])).toEqual([expected, expected])
+})
+
 test('input that is sent unparsed leaves out the fields that the schema ignores', () => {
   const socket: Record<string, unknown> = {}
   socket['self'] = socket

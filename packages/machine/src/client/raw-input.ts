@@ -5,33 +5,39 @@ import { isObject, isPlain, putOwn } from '../core/data/data.js'
 import { isDate } from '../core/data/dates.js'
 import { differenceIn } from '../core/data/difference.js'
 import { parseInput, type InputSchema } from '../core/definition.js'
-import { addMissing } from '../core/run/defaults.js'
+import { addMissing, type Path } from '../core/run/defaults.js'
 import { isRecord } from '../core/run/marked-input.js'
 
 /** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
 const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
 
-/** Times and ids, which a replica could not produce again, have at least this many characters. */
-const MIN_GENERATED_LENGTH = 8
-
 /**
- * Returns data from which the schema produces `parsed`, if it finds any. `isRejected` means that the schema does not take
+ * Returns data from which the schema produces `parsed`, if it finds any. `rejected` has the paths at which it does not take
  * back `parsed`. It then often consumes fields, and the caller's input is the last resort, which is thus not verified.
  */
 export function rawFormOf(
   schema: InputSchema,
   input: unknown,
   parsed: unknown,
-  isRejected = false,
+  rejected?: readonly Path[],
 ): { readonly input: unknown } | undefined {
   const wanted = unlessThrown(() => [copyOf(parsed, '', dataOf)])
   if (wanted === undefined) return undefined
+  const isRejected = rejected !== undefined
+  const results = leavesOf(wanted, new Set())
+  const unfit = new Set()
+  for (const path of rejected ?? []) if (path.length > 0) leavesOf(path.reduce(partOf, wanted[0]), unfit)
   const isRight = (candidate: unknown): boolean => {
     const result = parseInput(schema, copyOf(candidate))
-    return 'value' in result && isSame([copyOf(result.value, '', dataOf)], wanted)
+    if (!('value' in result)) return false
+    const output = [copyOf(result.value, '', dataOf)]
+    if (isSame(output, wanted)) return true
+    const kept = leavesOf(output, new Set())
+    for (const leaf of results) if (!kept.has(leaf)) unfit.add(leaf)
+    return false
   }
   const tried: unknown[] = []
-  for (const candidate of candidatesFor(input, parsed, leavesOf(wanted, new Set()), isRejected)) {
+  for (const candidate of candidatesFor(input, parsed, results, unfit, isRejected)) {
     if (tried.some((each) => isSame(each, candidate))) continue
     tried.push(candidate)
     const isLastResort = isRejected && unlessThrown(() => isSame(candidate, input)) === true
@@ -40,11 +46,12 @@ export function rawFormOf(
   return undefined
 }
 
-/** Yields the forms to try, the best first. */
+/** Yields the forms to try, the best first. `unfit` has the results that the schema has so far rejected or changed again. */
 function* candidatesFor(
   input: unknown,
   parsed: unknown,
   results: ReadonlySet<unknown>,
+  unfit: ReadonlySet<unknown>,
   isRejected: boolean,
 ): Generator<unknown> {
   // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
@@ -55,24 +62,24 @@ function* candidatesFor(
     const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
     if (copies === undefined) continue
     const [plain] = copies
-    const completed = copyOf(plain)
+    let completed = copyOf(plain)
     if (isData) {
       const given = leavesOf(plain, new Set())
       const mayBeGenerated = (result: unknown): boolean =>
-        [...leavesOf(result, new Set())].some(
-          (leaf) => !given.has(leaf) && String(leaf ?? '').length >= MIN_GENERATED_LENGTH,
-        )
-      // Each form costs a parse, and a schema that rejects its result would reject most constant parts of it too.
+        [...leavesOf(result, new Set())].some((leaf) => !given.has(leaf) && !unfit.has(leaf) && (leaf ?? '') !== '')
       const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
-      addMissing(completed, parsed, isWanted)
       // A schema typically generates a value for an empty field.
       const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
       const replaces = (leaf: unknown, result: unknown): boolean =>
         fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
-      for (const takesResult of [replaces, fillsEmpty])
+      // The second form leaves out what the first has shown to be unfit.
+      for (const takesResult of [replaces, replaces, fillsEmpty]) {
+        completed = copyOf(plain)
+        addMissing(completed, parsed, isWanted)
         yield mapLeaves(completed, parsed, (leaf, result) =>
           takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, results),
         )
+      }
     }
     for (const form of [completed, plain]) yield mapLeaves(form, parsed, (leaf) => inUtc(leaf, results))
     yield* [completed, plain]
@@ -99,13 +106,15 @@ function leavesOf(data: unknown, leaves: Set<unknown>): Set<unknown> {
 
 /** Returns a copy of `data` with other leaves. `change` also gets the part of `parsed` at the same path. */
 function mapLeaves(data: unknown, parsed: unknown, change: (leaf: unknown, result: unknown) => unknown): unknown {
-  const mapped = (key: unknown, each: unknown): unknown =>
-    mapLeaves(each, parsed instanceof Map ? parsed.get(key) : Object(parsed)[String(key)], change)
+  const mapped = (key: unknown, each: unknown): unknown => mapLeaves(each, partOf(parsed, key), change)
   if (Array.isArray(data)) return data.map((each, i) => mapped(i, each))
   if (data instanceof Map) return new Map([...data].map(([key, each]) => [key, mapped(key, each)]))
   if (!isRecord(data)) return change(data, parsed)
   return Object.fromEntries(Object.entries(data).map(([name, each]) => [name, mapped(name, each)]))
 }
+
+const partOf = (data: unknown, key: unknown): unknown =>
+  data instanceof Map ? data.get(key) : Object(data)[String(key)]
 
 export const isSame = (one: unknown, other: unknown): boolean => differenceIn(one, other, []) === undefined
 

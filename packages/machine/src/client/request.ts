@@ -26,7 +26,7 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   if (schema === undefined || (isAtom(input) && Object.is(input, value))) return parsed
   const treatment = unlessThrown(() => treatmentOf(schema, value)) ?? { rejected: [[]] }
   if ('rejected' in treatment) {
-    const raw = rawFormOf(schema, input, value, true)
+    const raw = rawFormOf(schema, input, value, treatment.rejected)
     const whole: Request = [RAW_INPUT + name, raw === undefined ? input : raw.input]
     const marked = raw && unlessThrown(() => withUnparsedParts(schema, value, raw.input, treatment.rejected))
     return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
