@@ -10,7 +10,8 @@ const METHODS = {
   optional: mini.optional,
   nullable: mini.nullable,
   default: mini._default,
-  extend: mini.extend,
+  // zod's own is far larger, because it supports recursive shapes.
+  extend: (schema, shape) => schema.clone({ ...schema.def, shape: { ...schema.shape, ...shape } }),
   exclude: (schema, values) => mini.enum(schema.options.filter((value) => !values.includes(value))),
   int: (schema) => schema.check(mini.int()),
   positive: (schema) => schema.check(mini.positive()),

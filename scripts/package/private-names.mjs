@@ -11,6 +11,7 @@ const LISTED = [
   'hasExpected|hasNext|bindsKeys|parseOther|parseKnownAs|anyValue|knownAs|keepMs',
   'unfilled|onTaken|allRevoked|enteredAt|firstUnder|wasBlocked|noteListing|stopListening|differences',
   'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isExact',
+  'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
 ]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/

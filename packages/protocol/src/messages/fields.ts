@@ -9,13 +9,13 @@ export const group = nodeIdSchema
 /** A server's id, or '' for none. */
 export const nobodyOrNode = z.union([nodeIdSchema, z.literal('')])
 /** The state machine and log versions that a program supports, oldest first. */
-export const versions = z.array(tag).max(256)
+export const versions = /* @__PURE__ */ (() => z.array(tag).max(256))()
 /** A server's memory limit and its free memory, in bytes. */
-export const memory = z.strictObject({ freeBytes: index, limitBytes: index })
+export const memory = /* @__PURE__ */ z.strictObject({ freeBytes: index, limitBytes: index })
 /** @internal A server's memory limit and its free memory, in bytes. */
 export type MemoryRoom = z.infer<typeof memory>
 /** The projected time until the disk and the memory are full. A field is absent if usage is not growing. */
-export const fullIn = z.strictObject({ diskMs: index.optional(), memoryMs: index.optional() })
+export const fullIn = /* @__PURE__ */ (() => z.strictObject({ diskMs: index.optional(), memoryMs: index.optional() }))()
 /** @internal The projected time until a server's disk and memory are full, in ms. */
 export type FullIn = z.infer<typeof fullIn>
 /** See `DeployedCode`. Since protocol 11. */
