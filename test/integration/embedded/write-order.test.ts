@@ -56,6 +56,26 @@ test.each(['increment', 'deleteRange'])('%s keeps its place while it waits for a
   expect(await kv.get('key')).toBe('5')
 })
 
+test.each([undefined, 'once'])('a condition that omits a generated default keeps its place (key: %s)', async (key) => {
+  const { kv } = await (await started()).connect(TIMEOUT)
+  const jobs = kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), state: z.string() }))
+  const [queued, running, done] = ['queued', 'running', 'done'].map((state) => ({ state })) as [object, object, object]
+  const txn = () => jobs.txn().if('k', { value: queued }).put('k', running)
+  const writes: ((options: object) => Promise<unknown>)[] = [
+    (options) => txn().commit(options),
+    (options) =>
+      txn()
+        .else((t) => t.delete('k'))
+        .commit(options),
+    (options) => jobs.condPut('k', queued, running, options),
+  ]
+  for (const [i, write] of writes.entries()) {
+    const calls = [jobs.put('k', queued), write({ idempotencyKey: key && key + i }), jobs.put('k', done)]
+    expect((await Promise.all(calls))[1]).toMatchObject({ ok: true })
+    expect(await jobs.get('k')).toMatchObject(done)
+  }
+})
+
 test('no write that a cache blocks is overtaken by a write to another key', async () => {
   const cluster = await started()
   const [db, reader] = [await cluster.connect(TIMEOUT), await cluster.connect(TIMEOUT)]

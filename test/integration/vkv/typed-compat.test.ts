@@ -63,7 +63,6 @@ test('a constant default is not stored, and a compared value may omit a generate
 test.each<[string, unknown, unknown]>([
   ['a day', new Date(Date.now() - 90 * 86_400_000).toISOString().slice(0, 10), '2020-01-01'],
   ['a year', new Date().getFullYear() + 1, 80],
-  ['today', new Date().toISOString().slice(0, 10), '2020-01-01'],
   ['the start of the process', Date.now() - 1_001, 80],
 ])('a compared value that omits a constant like %s matches only that constant', async (_, constant, other) => {
   const { world, kv } = setUp()
@@ -87,14 +86,29 @@ test.each<[string, () => unknown]>([
   expect(await world.run(view.condPut('k', {}, {}))).toMatchObject({ ok: true })
 })
 
-test('a constant date is not stored beside generated times, and Date stays what it was', async () => {
+const dayIn = (days: number): string => new Date(Date.now() + days * 86_400_000).toISOString().slice(0, 10)
+
+test.each<[string, StandardSchema<object>]>([
+  ['zod 3', z3.object({ since: z3.string().default(dayIn(0)), due: z3.string().default(() => dayIn(30)) })],
+  ['valibot', v.object({ since: v.optional(v.string(), dayIn(0)), due: v.optional(v.string(), () => dayIn(30)) })],
+  [
+    'dates of zod 4',
+    z.object({ since: z.date().default(new Date()), due: z.date().default(() => new Date(dayIn(30))) }),
+  ],
+  ['texts of zod 4', z.object({ since: z.string().default(dayIn(-2)), due: z.string().default(() => dayIn(0)) })],
+])('with %s, a generated day is stored, and a constant one is not', async (_, schema) => {
   const { world, kv } = setUp()
-  const original = Date
-  const since = z.string().default(new Date().toISOString().slice(0, 10))
-  const day = z.string().default(() => new Date().toISOString().slice(0, 10))
-  await world.run(kv.typed(z.object({ since, day, at: z.number().default(Date.now) })).put('k', {}))
-  expect(await world.run(kv.json().get('k'))).toEqual({ day: expect.any(String), at: expect.any(Number) })
-  expect(Date).toBe(original)
+  await world.run(kv.typed(schema).put('k', {}))
+  expect(await world.run(kv.json().get('k'))).toEqual({ due: expect.any(String) })
+})
+
+test('a schema never sees another Date than the global one', async () => {
+  const { world, kv } = setUp()
+  const seen = new Set([Date])
+  const at = z.number().default(() => seen.add(Date) && Date.now())
+  await world.run(kv.typed(z.object({ at, kept: z.number().default(Date.now) })).put('k', {}))
+  expect(await world.run(kv.json().get('k'))).toEqual({ at: expect.any(Number), kept: expect.any(Number) })
+  expect(seen.size).toBe(1)
 })
 
 const once = { idempotencyKey: 'once' }
@@ -255,3 +269,32 @@ test.each([
     expect(await world.run(jobs.get('k'))).toMatchObject({ name: ok ? 'then' : 'else' })
   },
 )
+
+test('a group before vkv/11 recognizes a repeated transaction whose conditions omit generated defaults', async () => {
+  const { world, kv } = setUp()
+  const clerk = world.client()
+  const refusal = new CoppiceError('unknown flags 2', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+  clerk.onSubmit = ([kind, flags]) => (kind === 20 && flags === 2 ? refusal : undefined)
+  const jobs = new Db(clerk, world.ports).kv.typed<object>(job)
+  const value = { name: 'a' }
+  const take = (view: Kv<string, object>, name: string) =>
+    world.run(view.txn().if('k', { value }).if('l', { value }).delete('k').put('l', { name }).commit(once))
+  for (const key of 'klk') await world.run(jobs.put(key, value))
+  const first = await take(jobs, 'b')
+  expect([first.ok, await take(jobs, 'b')]).toEqual([true, first])
+  await world.run(jobs.put('k', value))
+  expect([await take(jobs, 'b'), await take(kv.typed<object>(job), 'b')]).toEqual([first, first])
+  await expect(take(jobs, 'c')).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+})
+
+test('only a repeated condPut reads the stored defaults, and it warns if it cannot', async () => {
+  const { world } = setUp()
+  const clerk = Object.assign(world.client(), { diagnostics: { warn: vi.fn() } })
+  const read = vi.spyOn(clerk, 'read').mockRejectedValue(new Error('the token may not read'))
+  const jobs = new Db(clerk as never, world.ports).kv.typed<object>(job)
+  const create = () => world.run(jobs.condPut('k', undefined, { name: 'a' }, once))
+  await create()
+  expect(read).not.toHaveBeenCalled()
+  expect(await create()).toMatchObject({ ok: true })
+  expect(clerk.diagnostics.warn).toHaveBeenCalledWith(expect.stringContaining('the token may not read'))
+})

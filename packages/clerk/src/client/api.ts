@@ -58,6 +58,8 @@ export interface SubmitOptions extends CallOptions {
    * @internal
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
+  /** @internal No later request of an ordered session is sent until this one has settled. Needs `onSettled`. */
+  readonly isBarrier?: boolean | undefined
 }
 
 /**

@@ -202,7 +202,10 @@ export class Clerk implements ClerkLike {
   submit(operation: Uint8Array, options?: SubmitOptions): Promise<Uint8Array> {
     const session = this.#writes.choose(operation.length, options)
     const { promise, call } = newCall<Uint8Array>(session, operation)
-    if (options?.onSettled !== undefined) observeEnd(call, options.onSettled)
+    if (options?.onSettled !== undefined) {
+      observeEnd(call, options.onSettled)
+      call.isBarrier = options.isBarrier === true
+    }
     if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call, options?.renewal)
     return promise
   }

@@ -5,7 +5,7 @@ import type { ChangeSink, Job } from '@coppice/replica'
 import type { Merges } from './native/merges/apply-merge.js'
 import { OPERATIONS } from './operation-table.js'
 import type { KeyStore } from './store/key-store.js'
-import type { ParsedOperation } from './wire/operations.js'
+import { OP_COND_PUT, type ParsedOperation } from './wire/operations.js'
 import { FULL_IDEMPOTENCY_KEYS, refuseFull, WRITE_OK, WRITE_REUSED } from './wire/replies.js'
 
 /** `op` was parsed from b[start, end). */
@@ -22,7 +22,12 @@ export function applyOnce(
 ): Job | void {
   const { once } = store
   const known = once.find(op, b)
-  if (known === 'same') return once.writeReply(out)
+  if (known === 'same') {
+    once.writeReply(out)
+    // The result of a condPut has the written value, so its caller must learn that this attempt has not written it.
+    if (op.kind === OP_COND_PUT && op.knownStart < op.innerStart) out.u8(0)
+    return
+  }
   if (known === 'other') return out.u8(WRITE_REUSED)
   // Reject the operation if its reply cannot be stored, because a retry would then run it a second time.
   if (once.full) return refuseFull(out, FULL_IDEMPOTENCY_KEYS)

@@ -56,7 +56,8 @@ import { changedIn, countOf, rangeOf, spanOf, type Range } from './range.js'
 import { Txn, type TxnPart } from './txn.js'
 import { normalizingCodec } from '../compat/typed/normalizing-codec.js'
 import { exactCodec } from '../values/exact-codec.js'
-import { defaultsIn } from '../values/filled-defaults.js'
+import { keepingPlace } from './write-call.js'
+import { lacksDefaults } from '../values/filled-defaults.js'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
@@ -423,15 +424,25 @@ export class Kv<K = string, V = string, W = never> {
     const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
     const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
-    const { reply, written } = await this.#call('condPut', key, () =>
-      exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
-    )
+    const { clerk } = this.#writing
+    const { reply, written } = await this.#call('condPut', key, () => {
+      const budget = this.#budget(options)
+      const run = () => exchange(this.#writing, this.#view, wanted, options, budget)
+      return from !== undefined && lacksDefaults(from) ? keepingPlace(clerk, budget, run) : run()
+    })
     if (reply.kind === 'mismatch') return mismatch(this.#view, bytes, reply.current)
     const { version } = reply
-    let value = written === undefined ? undefined : this.#view.decode(bytes, written, 'applied')
-    // A repetition has filled in other defaults than those that are stored. The write has succeeded even if this read fails.
-    if (options.idempotencyKey !== undefined && to !== undefined && defaultsIn(to) !== undefined)
-      value = await this.get(key, { at: version, signal: options.signal, timeout: options.timeout }).catch(() => value)
+    const stored = reply.before?.value ?? written
+    let value = stored && this.#view.decode(bytes, stored, 'applied')
+    // This is a repetition, which has filled in other defaults than those that are stored.
+    if (reply.before !== undefined && reply.before.value === undefined && to !== undefined) {
+      try {
+        value = await this.get(key, { at: version, signal: options.signal, timeout: options.timeout })
+      } catch (error) {
+        // The write has been applied, so the call must not fail.
+        clerk.diagnostics?.warn(`condPut: the result has other defaults than the stored value: ${String(error)}`)
+      }
+    }
     return { ok: true, key: this.#view.userKey(bytes), value, version, next: version + 1 }
   }
 

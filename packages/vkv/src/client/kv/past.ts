@@ -106,7 +106,7 @@ export async function changedPage<K, V>(
 /** The versions of a key, newest first. */
 export async function* versionsOf<K, V>(
   clerk: ClerkLike,
-  view: View<K, V>,
+  view: Pick<View<K, V>, 'text' | 'decode'>,
   key: Uint8Array,
   budget: () => Budget,
   options: ReadOptions & InvalidValueOptions,

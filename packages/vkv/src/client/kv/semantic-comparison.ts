@@ -18,7 +18,6 @@ import {
 } from '../../core/wire/txn-operations.js'
 import type { Budget } from '../calls/budget.js'
 import { byteName } from '../values/byte-name.js'
-import { defaultsIn, noteDefaults } from '../values/filled-defaults.js'
 import { readMany } from './read-many.js'
 
 /** Returns whether the stored bytes, which differ from the expected bytes, nevertheless decode to an equal value. */
@@ -32,13 +31,8 @@ export interface Judgement {
    * long as these comparisons hold.
    */
   readonly asJudged: readonly Comparison[]
-  /** The given comparisons. Where a value matches apart from its generated defaults, it has the stored ones. */
-  readonly completed: readonly Comparison[]
-}
-
-/** Whether the store cannot match a compared value, because it lacks the generated defaults of the stored one. */
-export function omitsDefaults(comparison: Comparison): comparison is Extract<Comparison, { value: Uint8Array }> {
-  return 'value' in comparison && defaultsIn(comparison.value)?.isExact === false
+  /** For each comparison, the value that was read. */
+  readonly stored: readonly (Uint8Array | undefined)[]
 }
 
 /**
@@ -61,11 +55,7 @@ export async function judge(
       (comparison, i) => !holds(comparison, found.get(byteName(comparison.key)), equivalences[i]),
     ),
     asJudged: [...keys].map(([name, key]) => ({ key, relation: VERSION_EQUAL, version: versionOf(name) })),
-    completed: comparisons.map((each, i) => {
-      const stored = found.get(byteName(each.key))?.value
-      if (stored === undefined || !omitsDefaults(each) || !equivalences[i]!(stored)) return each
-      return { ...each, value: noteDefaults(stored.subarray(), { paths: [], unfilled: each.value, isExact: true }) }
-    }),
+    stored: comparisons.map(({ key }) => found.get(byteName(key))?.value),
   }
 }
 

@@ -28,13 +28,14 @@ import { checkIndex } from './past.js'
 import { spanOf } from './range.js'
 import { unchanged, type UnchangedRange } from './unchanged.js'
 import { keyedWrite, type ValueForm } from './keyed-write.js'
-import { submitOperation } from './write-call.js'
+import { keepingPlace, submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
-import { ownEncoding } from '../values/filled-defaults.js'
+import { completed, earlierForms, omitsDefaults } from '../compat/typed/omitted-defaults.js'
+import { comparable, ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
-import { judge, omitsDefaults, type Equivalence } from './semantic-comparison.js'
-import { refusal } from './write-options.js'
+import { judge, type Equivalence } from './semantic-comparison.js'
+import { refusal, underKey } from './write-options.js'
 
 /** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
 export interface Condition<V> {
@@ -227,20 +228,40 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   async #commit(options: Options & OnceOptions): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
+    if (!this.#comparisons.some(omitsDefaults)) return this.#run(options, budget)
+    return keepingPlace(this.#clerk, budget, async () => {
+      // This changes nothing. Once it is answered, reads see the earlier writes of the connection.
+      await this.#send(this.#encode(this.#comparisons, [], [], budget.tried), budget)
+      return this.#run(options, budget, options.idempotencyKey !== undefined)
+    })
+  }
+
+  #send(operation: Uint8Array, budget: Budget): Promise<Exclude<TxnReply, { kind: 'blocked' }>> {
+    return submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
+  }
+
+  async #run(options: OnceOptions, budget: Budget, needsDefaults = false): Promise<TxnResult<Then, Else>> {
+    const { text } = this.#ports
     const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
     // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
     const ranges = Array.isArray(counted) ? counted : await counted
-    const submit = (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => {
-      const encode = (form: ValueForm): Uint8Array =>
+    const encoder =
+      (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => (form: ValueForm) =>
         this.#encode(inForm(comparisons, form), inForm(success, form), inForm(failure, form), budget.tried)
-      return submitOperation(this.#clerk, keyedWrite(encode, options, this.#ports.text), budget, 'txn', decodeTxnReply)
-    }
+    const submit = (...parts: Parameters<typeof encoder>) =>
+      this.#send(keyedWrite(encoder(...parts), options, text), budget)
     const judged = () => judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
-    const needsDefaults = options.idempotencyKey !== undefined && this.#comparisons.some(omitsDefaults)
-    const all = [...(needsDefaults ? (await judged()).completed : this.#comparisons), ...ranges]
+    const stored = needsDefaults ? (await judged()).stored : []
+    const given = [...this.#comparisons, ...ranges]
+    const all = given.map((each, i) => completed(each, this.#equivalences[i], stored[i]))
     const [steps, other] = [this.#success.steps, this.#failure.steps]
     if (!this.#mustJudge(options)) {
-      const reply = await submit(all, steps, other)
+      let reply = await submit(all, steps, other)
+      if (needsDefaults && reply.kind === 'reused') {
+        const forms = await earlierForms(this.#clerk, text, given, this.#equivalences, budget)
+        while (reply.kind === 'reused' && forms.length > 0)
+          reply = await this.#send(underKey(encoder(forms.pop()!, steps, other)(comparable), options, text), budget)
+      }
       const isOpen = reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined && !this.#failure.writes
       if (!isOpen) return this.#answer(reply, all, budget)
     }

@@ -48,6 +48,16 @@ export async function submitOperation<Reply extends { readonly kind: string }>(
   }
 }
 
+/** The slot that all operations of a call share, by the call's budget. */
+const sharedSlots = new WeakMap<Budget, WriteSlot>()
+
+/** Runs a call whose operations all keep the place of its first one, which `run` must submit at once. */
+export function keepingPlace<T>(clerk: ClerkLike, budget: Budget, run: () => Promise<T>): Promise<T> {
+  const slot = new WriteSlot(clerk, budget.ordered, true)
+  sharedSlots.set(budget, slot)
+  return run().finally(() => slot.release())
+}
+
 /** One write, which may consist of several operations. Its owner must call `end`. */
 export class WriteCall {
   readonly #clerk: ClerkLike
@@ -62,7 +72,7 @@ export class WriteCall {
     this.#clerk = clerk
     this.#budget = budget
     this.#what = what
-    this.#slot = new WriteSlot(clerk, budget.ordered)
+    this.#slot = sharedSlots.get(budget) ?? new WriteSlot(clerk, budget.ordered)
   }
 
   /**
@@ -107,7 +117,7 @@ export class WriteCall {
   }
 
   end(): void {
-    this.#slot.release()
+    if (!sharedSlots.has(this.#budget)) this.#slot.release()
   }
 
   /**

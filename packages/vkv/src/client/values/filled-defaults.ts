@@ -21,6 +21,9 @@ export function noteDefaults(encoded: Uint8Array, defaults: FilledDefaults): Uin
 
 export const defaultsIn = (encoded: Uint8Array): FilledDefaults | undefined => byEncoding.get(encoded)
 
+/** Whether the store cannot match a compared value, because it lacks the generated defaults of the stored one. */
+export const lacksDefaults = (compared: Uint8Array): boolean => defaultsIn(compared)?.isExact === false
+
 /** Returns the encoding by which a value is compared, which has no generated defaults unless the view has `exact`. */
 export function comparable(encoded: Uint8Array): Uint8Array {
   const defaults = defaultsIn(encoded)

@@ -71,7 +71,8 @@ export type WriteReply =
       readonly existed: boolean
       /**
        * Set if the write is a retry of an update under an idempotency key: the value that the first attempt wrote. An
-       * undefined `value` means that the first attempt deleted the key.
+       * undefined `value` means that the first attempt deleted the key. It is also set, without a value, for a retry of
+       * a condPut that is known as another operation.
        */
       readonly before?: { readonly value: Uint8Array | undefined }
     }

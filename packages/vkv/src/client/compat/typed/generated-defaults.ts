@@ -1,15 +1,15 @@
 // Stores the defaults that a schema generates, such as ids and times, so that all reads of a version agree. Constant
-// defaults are not stored, and keep following the schema. No library tells the two apart, so a default counts as generated
-// if two parses differ in it, or if it comes from the clock.
+// defaults are not stored, and keep following the schema. A default counts as generated if two parses differ in it, or if
+// it is a time that seems to come from the clock.
 import { jsonText, withBigints } from '../../values/codecs.js'
 import type { ValuePath } from '../../values/invalid-value.js'
 import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
 import { hasPart, partAt } from '../../values/value-paths.js'
-import { looksLikeReading, mayBeTime, readsClock } from './clock-readings.js'
+import { isPresentTime, mayBeTime } from './clock-readings.js'
 import { groupsOf, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
-import { outputOf, partsAt, partsOf } from './schema-parts.js'
+import { hasComputedDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
 
 /** A value is stored as `json`, which parses as `read` and differs from the value at the paths `differences`. */
 interface Trip {
@@ -29,23 +29,13 @@ export function withGeneratedDefaults(
     (path) => path.length > 0 && isBlank(partAt(value, path)) && !isBlank(partAt(read, path)),
   )
   if (added.length === 0) return undefined
-  const groups = groupsOf(added)
+  const startMs = Date.now()
   const again = parseData(parse, JSON.parse(json))
+  const endMs = Date.now()
   const varies = (path: ValuePath): boolean => differs(partAt(read, path), partAt(again, path))
-  const isTime = (path: ValuePath): boolean => {
-    const part = partAt(read, path)
-    if (!mayBeTime(part)) return false
-    const declared = defaultAt(schema, path)
-    if (declared !== undefined) return readsClock(declared)
-    // The field comes from a transform or an opaque schema, which may have read the clock for another field.
-    const isOnlyCandidate = groups.every(
-      ([other]) => other === path || !(varies(other!) || mayBeTime(partAt(read, other!))),
-    )
-    return (
-      (isOnlyCandidate || looksLikeReading(part)) && readsClock(() => partAt(parseData(parse, JSON.parse(json)), path))
-    )
-  }
-  const paths = groups.flatMap((group) => (group.every(varies) || isTime(group[0]!) ? group : group.filter(varies)))
+  const paths = groupsOf(added).flatMap((group) =>
+    isTime(schema, group[0]!, partAt(again, group[0]!), startMs, endMs) ? group : group.filter(varies),
+  )
   if (paths.length === 0) return undefined
 
   const { transforms } = partsOf(schema)
@@ -80,7 +70,7 @@ export function withGeneratedDefaults(
   const omitted = new Map(inputs.filter((path) => !hasPart(data, path)).map((path) => [JSON.stringify(path), path]))
   for (const group of groupsOf([...omitted.values()])) {
     const generate = defaultAt(schema, group[0]!)
-    if (generate !== undefined && isGenerated(generate)) store(group, generate, () => true)
+    if (generate !== undefined && isGenerated(schema, group[0]!, generate)) store(group, generate, () => true)
   }
   return stored === json ? undefined : { json: stored, paths }
 }
@@ -92,10 +82,15 @@ function defaultAt(schema: object, path: ValuePath): (() => unknown) | undefined
     .findLast((each) => !isBlank(each()))
 }
 
-function isGenerated(draw: () => unknown): boolean {
+function isGenerated(schema: object, path: ValuePath, draw: () => unknown): boolean {
+  const startMs = Date.now()
   const sample = draw()
-  return differs(sample, draw()) || (mayBeTime(sample) && readsClock(draw))
+  return isTime(schema, path, sample, startMs, Date.now()) || differs(sample, draw())
 }
+
+/** Whether the default at `path`, which gave `part` between `startMs` and `endMs`, comes from the clock. */
+const isTime = (schema: object, path: ValuePath, part: unknown, startMs: number, endMs: number): boolean =>
+  mayBeTime(part) && (hasComputedDefault(schema, path) ?? isPresentTime(part, startMs, endMs))
 
 /** A part that cannot be compared, such as one with cycles, could not be stored either. */
 function differs(one: unknown, other: unknown): boolean {

@@ -6,7 +6,9 @@ import type { Holder, RecentReads, StoredForm } from './recent-reads.js'
 export class MirrorReads<V> {
   /** Set once the program has iterated over the values. All then count as read. */
   #isAllRead = false
-  readonly #entries = new Map<string, StoredForm & { readonly decoded: V; isRead: boolean }>()
+  readonly #entries = new Map<string, StoredForm & { readonly decoded: V }>()
+  /** The values that `get` has returned. A repeated get thus costs one lookup, as in any other mirror. */
+  readonly #taken = new Map<string, V>()
   readonly #reads: RecentReads
   readonly #prefix: string
   readonly #text: TextPort
@@ -24,11 +26,13 @@ export class MirrorReads<V> {
   }
 
   get(key: string): V | undefined {
+    return this.#taken.get(key) ?? this.#take(key)
+  }
+
+  #take(key: string): V | undefined {
     const entry = this.#entries.get(key)
-    if (entry?.isRead === false) {
-      entry.isRead = true
-      if (this.#isClosed) this.#handOver(key)
-    }
+    if (entry !== undefined) this.#taken.set(key, entry.decoded)
+    if (this.#isClosed) this.#handOver(key)
     return entry?.decoded
   }
 
@@ -39,14 +43,15 @@ export class MirrorReads<V> {
   }
 
   set(key: string, decoded: V, value: Uint8Array, version: Index): void {
-    this.#handOver(key)
-    this.#entries.set(key, { decoded, value, version, isRead: false })
+    this.delete(key)
+    this.#entries.set(key, { decoded, value, version })
     if (!this.#isClosed) this.#reads.holders.add(this.#holder)
   }
 
   delete(key: string): void {
     this.#handOver(key)
     this.#entries.delete(key)
+    this.#taken.delete(key)
   }
 
   close(): void {
@@ -56,8 +61,7 @@ export class MirrorReads<V> {
   }
 
   #ifRead(key: string): StoredForm | undefined {
-    const entry = this.#entries.get(key)
-    return this.#isAllRead || entry?.isRead === true ? entry : undefined
+    return this.#isAllRead || this.#taken.has(key) ? this.#entries.get(key) : undefined
   }
 
   /** The program may still write back a value that the mirror no longer answers for. */

@@ -2,6 +2,7 @@
 import type { ValuePath } from '../../values/invalid-value.js'
 import { parserOf, type Schema } from '../../values/schema.js'
 import { isObject } from '../../values/value-paths.js'
+import { mayBeTime } from './clock-readings.js'
 
 /** A schema that answers invalid content with a value of its own, as zod's `catch` and valibot's `fallback` do. */
 export interface Fallback {
@@ -161,6 +162,21 @@ export function partsAt(root: Part, path: ValuePath): Part[] {
     const inner: unknown = field ?? items?.[step] ?? element ?? item ?? valueType ?? value ?? type
     return isObject(inner) && isSchema(inner) ? partsAt(inner, rest) : []
   })
+}
+
+/** Whether a function computes the time that is the default at `path`. Returns undefined if the schema does not show that. */
+export function hasComputedDefault(root: Part, path: ValuePath): boolean | undefined {
+  for (const definition of partsAt(root, path).map(definitionOf)) {
+    const declared: unknown = definition['default'] ?? definition['defaultValue']
+    // zod 4 hides a function behind a getter, but a constant date is always the same object.
+    if (declared instanceof Date) return declared !== (definition['default'] ?? definition['defaultValue'])
+    // zod 3 wraps a constant in a function that only returns a variable.
+    const isWrapped = typeof declared === 'function' && /^\(\) ?=> ?\w+$/.test(String(declared))
+    if (typeof declared === 'function' && !isWrapped) return true
+    // An object may get the defaults of its fields, and a transform may replace an empty default.
+    if (mayBeTime(isWrapped ? declared() : definition['default'])) return false
+  }
+  return undefined
 }
 
 /** Returns the children that `partsAt` does not follow. */

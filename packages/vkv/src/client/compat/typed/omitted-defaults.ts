@@ -1,0 +1,52 @@
+// Conditions of a transaction with an idempotency key whose compared value omits a generated default. The store compares
+// bytes, so the client sends the stored value in place of one that matches it.
+import type { TextPort } from '@coppice/protocol'
+import type { ClerkLike } from '@coppice/clerk/core'
+import type { Comparison } from '../../../core/wire/txn-operations.js'
+import type { Budget } from '../../calls/budget.js'
+import { versionsOf } from '../../kv/past.js'
+import type { Equivalence } from '../../kv/semantic-comparison.js'
+import { lacksDefaults, noteDefaults } from '../../values/filled-defaults.js'
+
+/** A repetition looks for its first attempt among this many versions of each compared key. */
+const MAX_VERSIONS = 100
+
+export const omitsDefaults = (comparison: Comparison): comparison is Extract<Comparison, { value: Uint8Array }> =>
+  'value' in comparison && lacksDefaults(comparison.value)
+
+/** Returns the comparison to send while its key has the value `stored`. */
+export function completed(
+  given: Comparison,
+  matches: Equivalence | undefined,
+  stored: Uint8Array | undefined,
+): Comparison {
+  if (stored === undefined || !omitsDefaults(given) || !matches!(stored)) return given
+  return { ...given, value: noteDefaults(stored.subarray(), { paths: [], unfilled: given.value, isExact: true }) }
+}
+
+/**
+ * Returns the comparisons that an earlier attempt may have sent, oldest first. Before vkv/11, the store recognizes a
+ * repetition only if it has those very bytes.
+ */
+export async function earlierForms(
+  clerk: ClerkLike,
+  text: TextPort,
+  given: readonly Comparison[],
+  equivalences: readonly (Equivalence | undefined)[],
+  budget: Budget,
+): Promise<(readonly Comparison[])[]> {
+  const asBytes = { text, decode: (_key: Uint8Array, value: Uint8Array) => value }
+  const changes: [version: number, position: number, sent: Comparison][] = []
+  for (const [i, each] of given.entries()) {
+    if (!omitsDefaults(each)) continue
+    const limit = changes.length + MAX_VERSIONS
+    for await (const { version, value } of versionsOf(clerk, asBytes, each.key, () => budget, {})) {
+      changes.push([version, i, completed(each, equivalences[i], value)])
+      if (changes.length === limit) break
+    }
+  }
+  const forms = [given]
+  for (const [, i, sent] of changes.sort(([a], [b]) => a - b))
+    if (forms.at(-1)![i] !== sent) forms.push(forms.at(-1)!.with(i, sent))
+  return forms
+}
