@@ -155,7 +155,7 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/apply-once.js',
-        find: 'return once.writeReply(out);',
+        find: 'once.writeReply(out);',
         replace: 'return void OPERATIONS[op.kind].apply(op, index, b, store, out, changes, merges);',
       },
     ],
