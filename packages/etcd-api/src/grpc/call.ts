@@ -2,7 +2,7 @@
 import { whenAborted } from '@coppice/protocol'
 import { clearTimeout, setTimeout, type Timer } from '@coppice/runtime'
 import { mayWrite, type TxnRequest } from '@coppice/vkv/etcd'
-import { type ServerConnection, ErrorCode, headerOf, type RequestHead } from '@coppice/runtime/server'
+import { type ServerConnection, ErrorCode, headerOf, readU32, type RequestHead } from '@coppice/runtime/server'
 import { tokenOfHeader } from '../credentials.js'
 import { CANCELED, Code, EtcdError, SERVER_STOPPED, toEtcdError } from '../errors.js'
 import { RequestBuffer } from '../request-budget.js'
@@ -22,7 +22,7 @@ import type { ConnectionSlots, Pool, Slots } from '../services/slots.js'
 import { whenReady } from '../store/connections.js'
 import type { Store } from '../store/store.js'
 import { runDirectly, type Response } from './direct.js'
-import { encodeFrame, encodeFrameInParts, FrameReader, type ReceivedMessage } from './frames.js'
+import { encodeFrame, encodeFrameInParts, FrameReader, PREFIX_BYTES, type ReceivedMessage } from './frames.js'
 import { asRetried } from './retries.js'
 import { errorBlock, OK_TRAILERS, RESPONSE_HEADERS } from './status.js'
 
@@ -253,12 +253,13 @@ export class GrpcCall implements Call {
   #sendInParts(method: UnaryMethod, response: object): Promise<void> {
     // The pages are read through the caller's connection, which must stay open meanwhile.
     return this.gateway.connections.use(this.token, async () => {
+      let left: number | undefined
       for await (const part of encodeFrameInParts(method.response, response)) {
-        this.#isInsideMessage = true
+        left = (left ?? PREFIX_BYTES + readU32(part, 1)) - part.length
+        this.#isInsideMessage = left > 0
         this.#write(part)
         await this.#untilWritable()
       }
-      this.#isInsideMessage = false
     })
   }
 

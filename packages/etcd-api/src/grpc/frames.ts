@@ -7,9 +7,11 @@ import { Code, EtcdError } from '../errors.js'
 import { RequestBuffer, spaceForRequest, tooManyLargeRequests } from '../request-budget.js'
 import { asBuffer } from '../schema/fields.js'
 import type { Message } from '../schema/message.js'
-import { lengthOf } from '../schema/paged-list.js'
+import { lengthOf, type Part } from '../schema/paged-list.js'
 
 export const PREFIX_BYTES = 5
+/** No message with a paged list has a field 15. The length of such a short field takes one byte. */
+const PADDING = { tag: (15 << 3) | 2, fieldBytes: 128, pageBytes: 1024 * 1024 }
 
 export function encodeFrame<Out>(type: Message<unknown, Out>, value: Out): Buffer {
   // The first five bytes are placeholders for the prefix.
@@ -20,23 +22,53 @@ export function encodeFrame<Out>(type: Message<unknown, Out>, value: Out): Buffe
   return frame
 }
 
-/** Yields the frame of a message that may contain paged lists. A page is read when the previous part has been taken. */
+/**
+ * Yields the frame of a message that may contain paged lists. A page is read when the previous part has been taken. If that
+ * fails, the frame is completed with padding before the error is thrown: Go's client ignores a status inside a message.
+ */
 export async function* encodeFrameInParts<Out>(type: Message<unknown, Out>, value: Out): AsyncGenerator<Uint8Array> {
   const parts = type.split(value)
   const prefix = Buffer.alloc(PREFIX_BYTES)
   prefix.writeUInt32BE(lengthOf(parts), 1)
   let ready: Uint8Array[] = [prefix]
+  let failure: { readonly error: unknown } | undefined
+  async function* pagesOf(list: Exclude<Part, Uint8Array>): AsyncGenerator<Uint8Array> {
+    let left = list.length
+    try {
+      for await (const page of failure === undefined ? list.read() : []) {
+        left -= page.length
+        if (page.length > 0) yield page
+      }
+    } catch (error) {
+      // Nothing has been sent yet.
+      if (ready[0] === prefix) throw error
+      failure = { error }
+    }
+    if (failure !== undefined) yield* padding(left)
+  }
   for (const part of parts) {
     if (part instanceof Uint8Array) ready.push(part)
     else
-      for await (const page of part.read()) {
-        if (page.length === 0) continue
+      for await (const page of pagesOf(part)) {
         if (ready.length > 0) yield Buffer.concat(ready)
         yield page
         ready = []
       }
   }
   if (ready.length > 0) yield Buffer.concat(ready)
+  if (failure !== undefined) throw failure.error
+}
+
+/** Yields fields that a decoder skips. Like an element of a list, each takes at least two bytes. */
+function* padding(bytes: number): Generator<Uint8Array> {
+  const nextLength = (left: number, usual: number): number => (left > usual + 1 ? usual : left)
+  for (let left = bytes; left > 0;) {
+    const page = new Uint8Array(nextLength(left, PADDING.pageBytes))
+    for (let at = 0; at < page.length; at += 2 + page[at + 1]!)
+      page.set([PADDING.tag, nextLength(page.length - at, PADDING.fieldBytes) - 2], at)
+    left -= page.length
+    yield page
+  }
 }
 
 export type ReceivedMessage = Uint8Array | { readonly gzipped: Uint8Array }

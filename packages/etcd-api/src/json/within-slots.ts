@@ -3,6 +3,7 @@ import { connectionOf } from '@coppice/runtime/server'
 import { CANCELED } from '../errors.js'
 import type { ServerResponse } from '../node-types.js'
 import { hasPagedList } from '../schema/message.js'
+import { PagedList } from '../schema/paged-list.js'
 import type { Call, UnaryMethod } from '../services/method.js'
 import {
   ConnectionSlots,
@@ -26,7 +27,9 @@ export async function runWithinSlots(
 ): Promise<Result> {
   const run = async (): Promise<Result> => {
     const json = method.response.toJson(await method.unary(call, request))
-    return hasPagedList(json) ? { paged: json } : JSON.stringify(json)
+    if (!hasPagedList(json)) return JSON.stringify(json)
+    await call.gateway.connections.use(call.token, () => checkPages(json))
+    return { paged: json }
   }
   const pool = method.transaction && poolFor(method.transaction.of(request))
   // A pipelined response has no socket yet. It must not hold a slot for which a response before it could wait.
@@ -44,6 +47,12 @@ export async function runWithinSlots(
   // There was no memory for a large value, so the read is repeated when there is.
   await slot.untilGranted()
   return run()
+}
+
+/** HTTP sends its status first, so the pages are read once beforehand. An error can then name a key whose value is lost. */
+async function checkPages(json: unknown): Promise<void> {
+  if (json instanceof PagedList) for await (const page of json.encodedPages()) void page
+  else for (const value of Object.values(json as object).filter(hasPagedList)) await checkPages(value)
 }
 
 class ResponseSlot {
