@@ -245,6 +245,8 @@ export const READS = {
    * ask again, and shows it that the replica is alive.
    */
   maxJournalWaitMs: 100,
+  /** A backup whose entry waits for a value keeps a read for this many ms. The client then asks another member. */
+  maxValueWaitMs: 50,
 } as const
 
 /** Watches (PROTOCOL 7). */

@@ -144,6 +144,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'mark(open?.stored?.gaps)',
     'mark()',
   ]),
+  mutant('V3', 'a backup keeps reads while its entry waits', 'values-delay-no-reader', [
+    'parts/inbox/inbox',
+    'READS.maxValueWaitMs',
+    'Infinity',
+  ]),
   mutant('V6', 'the history is not scrubbed', 'values-are-scrubbed', [
     'parts/scrub/checks',
     'part.damaged.length > 0',

@@ -1,5 +1,5 @@
 // Directed scenarios about entries that need a value which is cold, damaged or lost (V3).
-import { encodeCondPut, encodeDelete, encodeOnce } from '@coppice/vkv/core'
+import { encodeCondPut, encodeDelete, encodeGet, encodeOnce } from '@coppice/vkv/core'
 import { encodeTxn, EXISTS, STEP_DELETE, STEP_GET } from '@coppice/vkv/internal'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -271,6 +271,35 @@ export const VALUE_LOAD_SCENARIOS: readonly Scenario[] = [
       await Promise.all(tags.map((tag, i) => client.calls.condPut(keys[i]!, null, tag, tag, 10_000)))
       check(!backup.view!.settle(), 'I10', () => 'the backup does not wait')
       check(await s.until(() => backup.view!.settle(), 2_000), 'I10', () => 'the backup falls behind')
+      await expectEqualMembers(s, client)
+    },
+    PLAN,
+  ),
+  // Both backups wait for the values of an entry, for longer than a reader does.
+  scripted(
+    'values-delay-no-reader',
+    async (s) => {
+      const client = await writeOldValues(s)
+      const backups = s.members.slice(1)
+      for (const backup of backups) {
+        Object.assign(backup.journalDisk, { slowness: 2, readDelayMs: 3_000 })
+        backup.store.journal.values.isFast = false
+      }
+      await takeAll(client)
+      const readers = Array.from({ length: 8 }, (_, i) => s.client(`reader${i}`))
+      const read = ({ clerk }: Scripted): Promise<unknown> => clerk.read(encodeGet(ascii('a')), { timeoutMs: 900 })
+      const results = await Promise.allSettled(readers.map(read))
+      check(
+        backups.every(({ view }) => !view!.settle()),
+        'I10',
+        () => 'a backup does not wait',
+      )
+      check(
+        results.every(({ status }) => status === 'fulfilled'),
+        'I10',
+        () => 'a read waits for the entry',
+      )
+      for (const backup of backups) Object.assign(backup.journalDisk, { readDelayMs: 0 })
       await expectEqualMembers(s, client)
     },
     PLAN,

@@ -3,7 +3,7 @@
 import type { ClientToReplica, ConnectionId, Millis, ReadsMessage, RequestsMessage } from '@coppice/protocol'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import { BATCH, INBOX, WINDOW } from '../../tuning.js'
+import { BATCH, INBOX, READS, WINDOW } from '../../tuning.js'
 import type { Reads } from '../reads/reads.js'
 import type { Primary } from '../writes/primary.js'
 import type { Proposer } from '../writes/proposer.js'
@@ -99,7 +99,21 @@ export class Inbox implements Task {
     return Math.min(
       this.#queue.waiting.epoch.lanes > 0 ? this.#reads.gap.until : Infinity,
       this.#pausedUntil ?? Infinity,
+      this.#redirectAt,
     )
+  }
+
+  /** V3: a backup's entry may wait long for its values. The primary has loaded them ahead, and can answer meanwhile. */
+  get #redirectAt(): Millis {
+    const { due, role } = this.#s
+    const { slice } = this.#queue.waiting
+    if (!due.first.isWaiting || role.leading || slice.lanes === 0) return Infinity
+    return slice.next.items[0]!.arrivedAt + READS.maxValueWaitMs
+  }
+
+  #redirect(lane: Lane): void {
+    const { firstReadId, count } = this.#queue.take(lane, Infinity) as ReadsMessage
+    this.#s.step.reply(lane.connection, refusedMessage(this.#s, 'reads', 0, firstReadId, count, 'retry'))
   }
 
   /** Handles the messages whose reason for waiting has ended. */
@@ -115,6 +129,7 @@ export class Inbox implements Task {
     if (!mayPropose && role.drain?.target !== this.#s.options.id) this.#release('urgent', 'window', 'values')
     if (role.reloading) return this.#release('urgent', 'window', 'values', 'slice')
     if (step.now >= (this.#pausedUntil ?? Infinity)) this.#pausedUntil = undefined
+    while (step.now >= this.#redirectAt) this.#redirect(this.#queue.waiting.slice.next)
     while (this.#serveUrgent() || (!this.#isTimed && this.#serveInTurn()));
   }
 
