@@ -1,7 +1,8 @@
 // Three members with intact data, from whose saved directories each trial starts. All values are in committed snapshots,
 // so the log cannot stand in for them. A replica begins a new value file at each start, which divides them among files.
-import { cpSync, readdirSync, rmSync, statSync } from 'node:fs'
+import { cpSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
@@ -9,6 +10,7 @@ import { FixtureReplicas } from './fixture-replicas.mjs'
 import { Model, valueOf } from './model.mjs'
 import { NAMES } from './operations.mjs'
 
+const SCRIPT = fileURLToPath(new URL('held-repairs-replica.mjs', import.meta.url))
 const MB = 1_000_000
 /** A value of this length completes a block of the journal. */
 const BLOCK_BYTES = 300_000
@@ -37,9 +39,12 @@ export class Fixture {
     const cluster = await Cluster.start({
       configServers: 1,
       replicas: 3,
+      scripts: { r1: SCRIPT, r2: SCRIPT, r3: SCRIPT },
       replicaFlags: ['--value-cache', '0', '--history', `${historyMib}MiB`],
     })
     try {
+      // A clean exit saves the compiled code, which shortens all later starts.
+      await cluster.configServers[0].stop()
       const fixture = new Fixture(cluster)
       const replicas = new FixtureReplicas(cluster, historyMib * 2 ** 20)
       await fixture.#write(replicas, layout, seeded(seed)).finally(() => replicas.stop())
@@ -61,6 +66,12 @@ export class Fixture {
 
   async killAll() {
     await Promise.all(this.cluster.processes.map((server) => server.kill()))
+  }
+
+  holdRepairs(isHeld) {
+    for (const { dataDir } of this.cluster.replicas)
+      if (isHeld) writeFileSync(`${dataDir}.held`, '')
+      else rmSync(`${dataDir}.held`, { force: true })
   }
 
   /** Gives the stopped servers their intact directories back. */

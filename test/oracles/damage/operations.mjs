@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { Dev } from '../../kit/dev.mjs'
 import { assertSame } from './model.mjs'
+import { withRestored } from './restored.mjs'
 
 const valuesOf = (kvs = []) => kvs.map(({ value }) => atob(value))
 const spanOf = (prefix) => ({ key: btoa(prefix), range_end: btoa(prefix.replace(/\/$/, '0')) })
@@ -174,14 +174,7 @@ const COPIES = {
     const file = join(trial.cluster.dir, `${randomUUID()}.backup`)
     const { code, err } = await trial.coppice('backup', file)
     assert.equal(code, 0, err)
-    const dev = new Dev(`${file}.restored`)
-    try {
-      await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
-      await trial.checkState(await trial.connect(dev.url))
-    } finally {
-      await dev.remove()
-      rmSync(file)
-    }
+    await withRestored(file, (db) => trial.checkState(db)).finally(() => rmSync(file))
   },
   async newMember({ trial }) {
     const { cluster } = trial

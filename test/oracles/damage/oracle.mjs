@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib'
 import { seeded } from '../../kit/random.mjs'
 import { Fixture } from './fixture.mjs'
 import { NAMES } from './operations.mjs'
-import { FATAL_FILES, RESTARTS, Trial } from './trial.mjs'
+import { FATAL_FILES, needsRecovery, RESTARTS, Trial } from './trial.mjs'
 
 const HOWS = ['flip', 'truncate', 'delete']
 
@@ -18,16 +18,30 @@ const FILES = {
 }
 
 /**
- * Returns the names of the combinations that have all these words.
+ * Returns the names of the combinations that have all these words. The operation `each` stands for all operations, while no
+ * repair runs. `drawn` is the one that the seed chooses, and races with the repair. A word may also name an operation.
  * @param {string[]} words
  */
 export function combinations(...words) {
+  const named = words.filter((word) => NAMES.all.includes(word))
   const all = []
   for (const [file, { operations }] of Object.entries(FILES))
     for (const how of HOWS)
       for (const restart of Object.keys(RESTARTS))
-        for (const operation of operations) all.push([file, how, restart, operation])
+        for (const operation of named.length > 0 ? operations : usualOperations(file, restart))
+          all.push([file, how, restart, operation])
   return all.filter((parts) => words.every((word) => parts.includes(word))).map((parts) => parts.join(' '))
+}
+
+function usualOperations(file, restart) {
+  if (FATAL_FILES.includes(file)) return ['drawn']
+  return file === 'lost' ? ['each', ...loneOperations(file, restart)] : ['each', 'drawn']
+}
+
+/** All operations on lost values use the same keys, so `each` leaves out those that would disturb the others. */
+function loneOperations(file, restart) {
+  if (file !== 'lost') return []
+  return ['condPut', 'newMember', ...NAMES.comparisons.filter((name) => needsRecovery(file, restart, name))]
 }
 
 export class DamageOracle {
@@ -46,7 +60,9 @@ export class DamageOracle {
     const { layout } = FILES[file]
     if (!this.#fixtures.has(layout)) this.#fixtures.set(layout, await Fixture.create(layout, this.#seed))
     const random = seeded(crc32(`${this.#seed} ${name}`))
-    await new Trial(this.#fixtures.get(layout), { file, how, restart, operation }, random, onStep).run()
+    const each = FILES[file].operations.filter((other) => !loneOperations(file, restart).includes(other))
+    const operations = { each, drawn: [each[Math.floor(random() * each.length)]] }[operation] ?? [operation]
+    await new Trial(this.#fixtures.get(layout), { file, how, restart, operations }, random, onStep).run()
   }
 
   async close() {

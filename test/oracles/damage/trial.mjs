@@ -14,8 +14,13 @@ import { collect, NAMES, OPERATIONS } from './operations.mjs'
 const CALL_MS = 30_000
 const STEP_MS = 90_000
 const REPORTED_EVENTS = 8
+const EXIT_PARTIAL = 8
 /** After damage to one of these, a replica may stop or refuse to start. The operator then replaces it. */
 export const FATAL_FILES = ['log', 'snapshot', 'metadata']
+
+/** Whether the result of a logged write depends on values of which no copy is left. */
+export const needsRecovery = (file, restart, operation) =>
+  file === 'lost' && restart === 'replay' && operation === 'etcdCompare'
 
 export class Trial {
   #fixture
@@ -42,10 +47,12 @@ export class Trial {
   }
 
   async run() {
+    const { file, restart, operations } = this.#combination
     this.#fixture.restore()
     try {
+      if (needsRecovery(file, restart, operations[0])) return await this.#checkRecovery(operations[0])
       await this.#meetDamage()
-      if (this.#combination.file === 'lost') await this.#checkLoss()
+      if (file === 'lost') await this.#checkLoss()
       else await this.#checkOtherOperations()
       await this.#checkHealing()
     } finally {
@@ -88,16 +95,62 @@ export class Trial {
     await replica.start()
   }
 
-  /** The operation of the combination is the first to meet the damage, before another can cause a repair. */
+  /** Each operation of the combination meets the damage before another can cause a repair. */
   async #meetDamage() {
-    const { file, restart, operation } = this.#combination
+    const { file, restart, operations } = this.#combination
+    // Only an attempted repair shows that a value is lost.
+    const isHeld = operations.length > 1 && file !== 'lost'
+    const operate = (name) => (file === 'lost' ? this.#operateOnLost(name) : this.#operate(name))
     const steps = {
       start: () => this.#start(),
       kill: () => this.#fixture.killAll(),
       damage: () => this.#applyDamage(),
-      operate: () => (file === 'lost' ? this.#operateOnLost(operation) : this.#operate(operation)),
+      operate: () =>
+        this.#operateAtOnce(
+          operations.filter((name) => !NAMES.copies.includes(name)),
+          operate,
+        ),
+      copy: async () => {
+        for (const name of operations) if (NAMES.copies.includes(name)) await operate(name)
+      },
     }
+    this.#fixture.holdRepairs(isHeld)
     for (const name of RESTARTS[restart]) await this.#step(name, steps[name], name !== 'kill' && name !== 'damage')
+    const hasRepaired = ({ events }) => events.some(({ event }) => event === 'valuesRepaired')
+    assert.ok(!isHeld || !this.replicas.some(hasRepaired), 'a repair was not held')
+    this.#fixture.holdRepairs(false)
+  }
+
+  /** No member can repeat an acknowledged write, so all of them wait. `recover` gives up that write and the lost keys. */
+  async #checkRecovery(operation) {
+    const [config, survivor] = [this.cluster.configServers[0], this.#pick(this.replicas)]
+    this.#fixture.holdRepairs(false)
+    await this.#step('replay a write whose values are lost', async () => {
+      await this.#start()
+      await this.#operate(operation, 'lost')
+      await this.#fixture.killAll()
+      this.#applyDamage()
+      await Promise.all(this.cluster.processes.map((server) => server.start()))
+      await until('advice of doctor', async () => {
+        assert.match((await this.coppice('doctor')).out, /"lost\/\d".*coppice\s+recover/s)
+        return true
+      })
+    })
+    await this.#step('recover', async () => {
+      await this.#fixture.killAll()
+      const flags = ['--yes', '--allow-data-loss', '-o', 'json']
+      const { code, out, err } = await this.coppice('recover', config.dataDir, survivor.dataDir, ...flags)
+      assert.equal(code, EXIT_PARTIAL, err)
+      assertSame(
+        JSON.parse(out).lost.map(({ key = 'a write' }) => key),
+        [...this.#lost, 'a write'],
+      )
+      this.model = this.#fixture.model.clone()
+      for (const key of this.#lost) this.model.current.delete(key)
+      this.replicas = [survivor]
+      await Promise.all([config.start(), survivor.start()])
+      await this.checkState(await this.connect())
+    })
   }
 
   async #start() {
@@ -157,22 +210,20 @@ export class Trial {
     this.#lost = this.#lost.filter((key) => this.model.current.get(key) === this.model.firstWriteOf(key).value)
   }
 
+  /** These race with the repairs. A write is not repeated, because it has changed its keys. */
   async #checkOtherOperations() {
-    const { file, operation } = this.#combination
-    await this.#operateAtOnce(
-      NAMES.all.filter((name) => !NAMES.copies.includes(name) && (file === 'lost' || name !== operation)),
-    )
+    const { file, operations } = this.#combination
+    const isDue = (name) =>
+      file === 'lost' || !operations.includes(name) || [...NAMES.reads, ...NAMES.history].includes(name)
+    const names = NAMES.all.filter((name) => !NAMES.copies.includes(name) && isDue(name))
+    await this.#step('run the other operations', () => this.#operateAtOnce(names))
     await this.#step('compare all keys', () => this.checkState())
   }
 
-  async #operateAtOnce(names) {
-    await this.#step('run the other operations', async () => {
-      const results = await Promise.allSettled(names.map((name) => within('result', this.#operate(name))))
-      const failures = results.flatMap(({ status, reason }, i) =>
-        status === 'rejected' ? `${names[i]}: ${reason}` : [],
-      )
-      if (failures.length > 0) throw new Error(failures.join('\n'))
-    })
+  async #operateAtOnce(names, operate = (name) => this.#operate(name)) {
+    const results = await Promise.allSettled(names.map((name) => within('result', operate(name))))
+    const failures = results.flatMap(({ status, reason }, i) => (status === 'rejected' ? `${names[i]}: ${reason}` : []))
+    if (failures.length > 0) throw new Error(failures.join('\n'))
   }
 
   async #checkLoss() {
@@ -256,7 +307,11 @@ export class Trial {
       const stopped = this.replicas.filter((replica) => !replica.isRunning && replica !== this.#mayStop)
       if (mustRun && stopped.length > 0) throw new Error(`${stopped.map(({ id }) => id)} stopped`)
     } catch (error) {
-      const lines = [`the step "${name}" failed: ${error}`, error.cause?.message, ...this.replicas.map(describe)]
+      const lines = [
+        `the step "${name}" (${this.#combination.operations}) failed: ${error}`,
+        error.cause?.message,
+        ...this.replicas.map(describe),
+      ]
       throw new Error(lines.filter(Boolean).join('\n'), { cause: error })
     }
   }
@@ -268,12 +323,12 @@ export class Trial {
 
 /** The first steps of a trial. A kill ends all servers at once. */
 export const RESTARTS = {
-  running: ['start', 'damage', 'operate'],
-  stopped: ['damage', 'start', 'operate'],
+  running: ['start', 'damage', 'operate', 'copy'],
+  stopped: ['damage', 'start', 'operate', 'copy'],
   /** The replay of the log meets the damage. */
-  replay: ['start', 'operate', 'kill', 'damage', 'start'],
+  replay: ['start', 'operate', 'kill', 'damage', 'start', 'copy'],
   /** The repairs are interrupted. */
-  killed: ['start', 'damage', 'operate', 'kill', 'start'],
+  killed: ['start', 'damage', 'operate', 'copy', 'kill', 'start'],
 }
 
 /** A timeout names its key too, but does not tell the caller that waiting is useless. */
