@@ -5,14 +5,25 @@ import { basename, join } from 'node:path'
 import { isRewritten, keysOf } from './fixture.mjs'
 
 const FLIPS_IN_FILE = 16
+const ZEROS = Buffer.alloc(4_096)
 
 const namesIn = (dir) => (existsSync(dir) ? readdirSync(dir).sort() : [])
 const pathsIn = (dir) => namesIn(dir).map((name) => join(dir, name))
 
 /** Returns those of the writes whose value is intact in none of the replica's value files. */
 export function missingAt({ dataDir }, writes) {
-  const contents = pathsIn(join(dataDir, 'values')).map((path) => readFileSync(path))
-  return writes.filter(({ value }) => !contents.some((content) => content.includes(value)))
+  const finders = pathsIn(join(dataDir, 'values')).map((path) => finderIn(readFileSync(path)))
+  return writes.filter(({ value }) => finders.every((placesOf) => placesOf(value).length === 0))
+}
+
+/** Returns a function that finds the offsets of a value. All values begin alike, so one search of a file is enough. */
+function finderIn(content) {
+  const starts = []
+  for (let at = content.indexOf('["'); at >= 0; at = content.indexOf('["', at + 1)) starts.push(at)
+  return (value) => {
+    const bytes = Buffer.from(value)
+    return starts.filter((at) => bytes.equals(content.subarray(at, at + bytes.length)))
+  }
 }
 
 export class Damage {
@@ -144,8 +155,10 @@ export class Damage {
 
   /** Draws an offset outside the zeros of a sparse or preallocated file. */
   #usedOffset(content) {
-    for (let tries = 0; tries < content.length; tries++) {
-      const at = this.#below(content.length)
+    let end = content.length
+    while (end > ZEROS.length && ZEROS.equals(content.subarray(end - ZEROS.length, end))) end -= ZEROS.length
+    for (let tries = 0; tries < end; tries++) {
+      const at = this.#below(end)
       if (content[at] !== 0) return at
     }
     return 0
@@ -153,9 +166,9 @@ export class Damage {
 
   #flipIn(path, values) {
     const content = readFileSync(path)
+    const placesOf = finderIn(content)
     for (const value of values)
-      for (let at = content.indexOf(value); at >= 0; at = content.indexOf(value, at + 1))
-        this.#flipAt(path, content, at + this.#below(value.length))
+      for (const at of placesOf(value)) this.#flipAt(path, content, at + this.#below(value.length))
   }
 
   #flipAt(path, content, at) {
