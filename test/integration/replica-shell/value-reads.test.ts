@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { monotonicMs } from '@coppice/runtime'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { CpuWaits } from '../../../packages/replica/src/shell/values/cpu-waits.js'
 import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
 import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
 
@@ -89,18 +88,22 @@ test('a get does not wait for the prefetch of every chunk in flight', async () =
   expect(lengths.indexOf(777)).toBe(2)
 })
 
-test.each([
-  ['the disk', 0, true],
-  ['a CPU', 1e6, false],
-])('after reads that wait for %s (%i ms for a CPU), the disk counts as slow: %s', (_, cpuMs, isSlow) => {
-  let waitedMs = 0
-  const readSync = () => {
-    waitedMs += cpuMs
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
+/** Returns whether the disk counts as slow after one read that runs `stall`. */
+function isSlowAfter(stall: () => void): boolean {
+  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync: stall } as never)
+  reads.readNow({ address: 0, length: 1, crc: 0 }, new Uint8Array(1), 0, true)
+  return reads.isSlow
+}
+
+test('the disk counts as slow after a long read in which the thread has slept', () => {
+  expect(isSlowAfter(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60))).toBe(true)
+})
+
+test.runIf(process.platform === 'linux')('a read that is delayed without sleeping is not blamed on the disk', () => {
+  const memory = new Uint8Array(2 ** 22).fill(1)
+  const spin = (): void => {
+    for (const end = monotonicMs() + 60; monotonicMs() < end;) memory.fill(2)
   }
-  const waits = new CpuWaits(() => waitedMs)
-  waits.afterSlowRead(monotonicMs())
-  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never, waits)
-  for (let i = 0; i < 4; i++) reads.readNow({ address: 0, length: 1, crc: 0 }, new Uint8Array(1), 0, true)
-  expect(reads.isSlow).toBe(isSlow)
+  // The garbage collector may put the thread to sleep during an attempt.
+  expect(Array.from({ length: 5 }, () => isSlowAfter(spin))).toContain(false)
 })

@@ -2,7 +2,6 @@
 export { heapLimitBytes, watchMemory } from '../process/watch-memory.js'
 export { holdingTimers } from '../time/clock.js'
 export { endpointOf, localHostOf, reachLocally } from '../dns/own-addresses.js'
-export { cpuWaitedMs } from '../process/cpu-load.js'
 export { probePort } from '../websocket/probe-port.js'
 export { unverifiedConnect } from '../websocket/secure-dial.js'
 export { expiryOf } from '../tls/open-connections.js'

@@ -61,11 +61,6 @@ export function cpuUsedMs(): number {
   return (user + system) / 1e3
 }
 
-/** @internal How long the main thread has waited for a processor so far, in ms. 0 on systems other than Linux. */
-export function cpuWaitedMs(): number {
-  return (schedulerStats()[1] ?? 0) / 1e6
-}
-
 function readCounters(): CpuCounters {
   const [ranNs = 0, waitedNs = 0] = schedulerStats()
   return { at: monotonicMs(), usedMs: cpuUsedMs(), ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6 }

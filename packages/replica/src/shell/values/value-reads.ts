@@ -6,7 +6,7 @@
 import { monotonicMs, nextTurn, setImmediate } from '@coppice/runtime'
 import type { Gap, ValueRef } from '../../core/journal/values/packing.js'
 import type { FullScan } from '../../core/journal/values/ports.js'
-import { CpuWaits } from './cpu-waits.js'
+import { ThreadSleeps } from './thread-sleeps.js'
 import type { FileSystem, ValueFile } from './value-file.js'
 
 /** The time that requests may take of one turn of the event loop. The core's own reads may take as much again. */
@@ -48,7 +48,7 @@ export class ValueReads {
   blockedMs = 0
   readonly #fileOf: (value: ValueRef) => ValueFile | undefined
   readonly #fs: FileSystem
-  readonly #cpuWaits: CpuWaits
+  readonly #sleeps = new ThreadSleeps()
   /** The time that reads have taken in this turn. */
   readonly #turnMs = { core: 0, requests: 0 }
   /** Rises with each slow read, and falls by one with each fast one. */
@@ -68,8 +68,7 @@ export class ValueReads {
   /** Prefetches wait for each other outside the pool, so that a get does not queue behind all of them. */
   #prefetched: Promise<unknown> = Promise.resolve()
 
-  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem, cpuWaits = new CpuWaits()) {
-    this.#cpuWaits = cpuWaits
+  constructor(fileOf: (value: ValueRef) => ValueFile | undefined, fs: FileSystem) {
     this.#fileOf = fileOf
     this.#fs = fs
   }
@@ -86,9 +85,9 @@ export class ValueReads {
     const offset = file?.offsetOf(value) ?? -1
     if (offset < 0) return true
     const begunAt = monotonicMs()
-    this.#cpuWaits.beforeRead(begunAt)
+    this.#sleeps.beforeRead(begunAt, this.#turnMs.core === 0)
     this.#readSync(file!, into, at, value.length, offset)
-    this.#measure('core', begunAt, value.length)
+    this.#measure('core', begunAt, value.length, SLOW_MS)
     return true
   }
 
@@ -115,14 +114,15 @@ export class ValueReads {
     if (span === undefined) return
     const { file, from, to, gaps } = span
     const begunAt = monotonicMs()
-    this.#cpuWaits.beforeRead(begunAt)
+    this.#sleeps.beforeRead(begunAt, this.#turnMs.requests === 0)
     let unread = gaps
     if (gaps.length > 1) {
       const buffer = this.#takeBuffer()
       unread = this.#copyOut(span, buffer, this.#readSync(file, buffer, 0, to - from, from), into)
     }
     for (const gap of unread) this.#readSync(file, into, gap.at, gap.length, file.offsetOf(gap))
-    if (this.#measure('requests', begunAt, to - from) > MISS_MS && readsRegions) this.#noteMiss(span)
+    if (this.#measure('requests', begunAt, to - from, readsRegions ? MISS_MS : SLOW_MS) > MISS_MS && readsRegions)
+      this.#noteMiss(span)
   }
 
   async #fillInPool(into: Uint8Array, left: Gap[], readsRegions: boolean): Promise<void> {
@@ -197,13 +197,13 @@ export class ValueReads {
     }
   }
 
-  /** Accounts for a read on the event loop, and returns how long it has waited for the disk. */
-  #measure(reader: 'core' | 'requests', begunAt: number, bytes: number): number {
+  /** Accounts for a read on the event loop, and returns how long it has waited for the disk, if more than `leastMs`. */
+  #measure(reader: 'core' | 'requests', begunAt: number, bytes: number, leastMs: number): number {
     const tookMs = monotonicMs() - begunAt
     if (this.#turnMs[reader] === 0) setImmediate(() => (this.#turnMs[reader] = 0))
     this.#turnMs[reader] += tookMs
-    let waitedMs = tookMs - bytes / COPIED_BYTES_PER_MS
-    if (waitedMs > SLOW_MS) waitedMs -= this.#cpuWaits.afterSlowRead(begunAt)
+    const delayMs = tookMs - bytes / COPIED_BYTES_PER_MS
+    const waitedMs = delayMs > leastMs && this.#sleeps.mayHaveSlept() ? delayMs : 0
     if (waitedMs <= SLOW_MS) this.#debt = Math.max(0, this.#debt - 1)
     else {
       this.blockedMs += waitedMs
