@@ -32,10 +32,10 @@ export type Response = Uint8Array | object
 export function runDirectly(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
   const store = call.gateway.connections.ready(call.token)
   const isWrite = mayWrite(txn)
-  if (store === undefined || needsPreparation(txn) || (isWrite && scansValues(txn)))
-    return runGenerally(call, method, txn)
+  if (store === undefined || needsPreparation(txn)) return runGenerally(call, method, txn)
   checkTxn(txn)
   const context = { call, method, txn, store }
+  if (isWrite && scansValues(txn)) return call.withStore((current) => runScan({ ...context, store: current }))
   if (method.transaction!.isLoneStep && isList(txn)) return call.withStore(() => runList(context))
   const { direct } = store
   operation.reset()
@@ -85,6 +85,15 @@ async function runList(context: Context): Promise<Response> {
   return protobuf.length > BUFFER_BYTES ? parts : Buffer.concat(parts)
 }
 
+/** The store submits a write that may read many values in a session of its own. */
+async function runScan(context: Context): Promise<Response> {
+  const { call, method, txn, store } = context
+  const reply = await store.write({ kind: OP_ETCD_TXN, txn, floor: 0 }, undefined, call)
+  const { buffer, at, end } = reply.body
+  const message = convert(reply.revision, new Reader(buffer, at, end), context)
+  return message ?? method.transaction!.respond(call, store, await completeTxn(store, txn, reply, call))
+}
+
 function runGenerally(call: Call, method: UnaryMethod, txn: TxnRequest): Promise<Response> {
   return call.withStore(async (store) => method.transaction!.respond(call, store, await runTxn(store, txn, call)))
 }
@@ -92,7 +101,8 @@ function runGenerally(call: Call, method: UnaryMethod, txn: TxnRequest): Promise
 function onReply(b: Uint8Array, start: number, end: number, context: Context): Response | Promise<Response> {
   const { call, method, txn, store } = context
   const status = b[start]
-  const message = status === EtcdStatus.OK ? convert(new Reader(b, start + 1, end), context) : undefined
+  const r = new Reader(b, start + 1, end)
+  const message = status === EtcdStatus.OK ? convert(r.u53(), r, context) : undefined
   if (message !== undefined) return message
   // Nothing was written, and the general path knows when to try again.
   if (status === EtcdStatus.BLOCKED || status === EtcdStatus.INDEXING) return runGenerally(call, method, txn)
@@ -105,9 +115,8 @@ function onReply(b: Uint8Array, start: number, end: number, context: Context): R
 // The layout of a reply is described in vkv's replies.ts, and the field numbers are those of schema/kv.ts. Each
 // function returns false or undefined if the reply leaves keys for the gateway to read.
 
-function convert(r: Reader, { call, method, store }: Context): Uint8Array | undefined {
-  const revision = r.u53()
-  proto.beginFrame()
+function convert(revision: number, r: Reader, { call, method, store }: Context): Uint8Array | undefined {
+  proto.beginFrame(r.end - r.at)
   proto.header(call.gateway.header(store, revision))
   if (method.transaction!.isLoneStep) {
     r.skip(5)

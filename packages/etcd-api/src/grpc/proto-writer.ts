@@ -6,6 +6,9 @@ import { asBuffer, LENGTH_DELIMITED, VARINT } from '../schema/fields.js'
 import type { Header } from '../schema/kv.js'
 import { PREFIX_BYTES } from './frames.js'
 
+/** Room for the prefix and the header of a response. */
+const HEADER_BYTES = 64
+
 export class ProtoWriter {
   readonly #capacity: number
   readonly #out: Writer
@@ -17,7 +20,9 @@ export class ProtoWriter {
     this.#out = new Writer(capacity)
   }
 
-  beginFrame(): void {
+  /** With `expectedBytes`, the buffer of a large message is allocated only once. */
+  beginFrame(expectedBytes = 0): void {
+    if (expectedBytes > this.#out.buffer.length) this.#out.buffer = new Uint8Array(expectedBytes + HEADER_BYTES)
     this.#out.reset()
     this.#out.u8(0)
     this.#out.grow(4)
@@ -30,7 +35,7 @@ export class ProtoWriter {
     out.length = 1
     writeU32(out, length - PREFIX_BYTES)
     out.length = length
-    return length > this.#capacity ? out.giveAway(this.#capacity) : Buffer.from(out.view())
+    return out.buffer.length > this.#capacity ? out.giveAway(this.#capacity) : Buffer.from(out.view())
   }
 
   /** Like `endFrame`, with `fields` inserted at the offset `at`. They are not copied. */

@@ -27,7 +27,8 @@ export class StoredValue {
     const reference = journal.holeBefore(b, start)
     if (reference === undefined) return undefined
     const key = b.slice(start + CHANGE_HEADER_BYTES, changeTopicEnd(b, start))
-    return new StoredValue(journal.values!, { ...reference, key, version: readU53(b, undoAt + UNDO.version) })
+    const { address, length, crc } = reference
+    return new StoredValue(journal.values!, { address, length, crc, key, version: readU53(b, undoAt + UNDO.version) })
   }
 
   get length(): number {

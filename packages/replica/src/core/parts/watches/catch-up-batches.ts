@@ -1,7 +1,8 @@
 // Collects the changes of watches that catch up together. A block of the journal has only a few for each of them, and a
 // message costs more than its bytes. Flow control counts the changes as sent, which bounds their memory.
-import { WATCH_BATCH_BYTES, Writer, type Index, type Millis, type Ops } from '@coppice/protocol'
+import { WATCH_BATCH_BYTES, type Index, type Millis, type Ops } from '@coppice/protocol'
 import { WATCHES } from '../../tuning.js'
+import { joinChanges } from './join-changes.js'
 import type { Watch } from './watch.js'
 
 type Send = (watch: Watch, changes: Ops, next: Index) => void
@@ -36,10 +37,7 @@ export class CatchUpBatches {
     const batch = this.#byWatch.get(watch)
     if (batch === undefined) return
     this.#byWatch.delete(watch)
-    if (batch.parts.length === 1) return this.#send(watch, batch.parts[0]!, batch.next)
-    const out = new Writer(batch.bytes)
-    for (const { buffer, start, end } of batch.parts) out.rawRange(buffer, start, end)
-    this.#send(watch, { buffer: out.buffer, start: 0, end: out.length }, batch.next)
+    this.#send(watch, batch.parts.length === 1 ? batch.parts[0]! : joinChanges(batch.parts), batch.next)
   }
 
   discard(watch: Watch): void {

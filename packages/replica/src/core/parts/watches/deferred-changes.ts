@@ -2,6 +2,7 @@
 // here, and each watcher gets them in one message. Flow control counts them as sent, which bounds their memory.
 import { WATCH_BATCH_BYTES, type Index, type Millis, type Ops } from '@coppice/protocol'
 import { WATCHES } from '../../tuning.js'
+import { joinChanges } from './join-changes.js'
 import type { Watch } from './watch.js'
 
 type Send = (watch: Watch, changes: Ops, next: Index) => void
@@ -60,12 +61,7 @@ export class DeferredChanges {
   #join(before: Ops, added: Ops): Ops {
     if (this.#joined?.added !== added) this.#joined = { added, results: new Map() }
     const { results } = this.#joined
-    if (!results.has(before)) {
-      const buffer = new Uint8Array(sizeOf(before) + sizeOf(added))
-      buffer.set(before.buffer.subarray(before.start, before.end))
-      buffer.set(added.buffer.subarray(added.start, added.end), sizeOf(before))
-      results.set(before, { buffer, start: 0, end: buffer.length })
-    }
+    if (!results.has(before)) results.set(before, joinChanges([before, added]))
     return results.get(before)!
   }
 }

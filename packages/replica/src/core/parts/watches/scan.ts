@@ -14,6 +14,7 @@ import { mayMatch } from '../../journal/filter.js'
 import type { Block } from '../../journal/mark.js'
 import { scanRecords, type ChangeForm, type Position } from '../../journal/record.js'
 import { mayHold } from '../../journal/summary.js'
+import { joinChanges } from './join-changes.js'
 import type { Watch } from './watch.js'
 import { WATCHES } from '../../tuning.js'
 
@@ -27,7 +28,9 @@ const SCRATCH_BYTES = 4_096
 /** The watches that receive the same bytes. */
 interface Group extends Pick<Watch, 'exact' | 'probe' | 'view'> {
   readonly watches: Set<Watch>
-  batch: Writer | undefined
+  /** The changes of the next message, in the block or in `scratch`, and their size. */
+  batch: Ops[]
+  batchBytes: number
 }
 
 /** One message for each of these watches. */
@@ -37,7 +40,7 @@ interface Delivery {
   readonly changes: Ops | Index
 }
 
-/** A change is encoded and copied into the batches without a pause, so all scans share this buffer. */
+/** Changes are encoded and copied into their messages without a pause, so all scans share this buffer. */
 const scratch = new Writer(SCRATCH_BYTES)
 
 export class Scan {
@@ -68,7 +71,7 @@ export class Scan {
       this.#maxNameLength = Math.max(this.#maxNameLength, name.length)
     }
     if (!variants.has(variant)) {
-      variants.set(variant, { exact, probe, view, watches: new Set(), batch: undefined })
+      variants.set(variant, { exact, probe, view, watches: new Set(), batch: [], batchBytes: 0 })
       if (!exact) this.#countPrefix(name.length, 1)
     }
     variants.get(variant)!.watches.add(watch)
@@ -114,6 +117,7 @@ export class Scan {
     let isFull = false
     let name = ''
     let groups: Group[] = []
+    scratch.reset()
     const stop = scanRecords(block.bytes!, from, limit, (b, start, end, index, undoAt) => {
       if (index >= commitIndex) return false // I7: only committed changes are sent.
       if (isFull) return false
@@ -140,7 +144,6 @@ export class Scan {
         return true
       }
       const forms: Encoded[] = []
-      scratch.reset()
       for (const group of groups) {
         meter.left -= WATCHES.groupWork
         const form = group.view?.(b, start)
@@ -149,13 +152,10 @@ export class Scan {
         meter.left -= change.end - change.start
         if (isLarge) deliveries.push({ watches: group.watches, changes: change })
         else {
-          if (group.batch === undefined) touched.push(group)
-          ;(group.batch ??= new Writer(Math.max(256, change.end - change.start))).rawRange(
-            change.buffer,
-            change.start,
-            change.end,
-          )
-          isFull ||= group.batch.length >= WATCH_BATCH_BYTES
+          if (group.batch.length === 0) touched.push(group)
+          group.batch.push(change)
+          group.batchBytes += change.end - change.start
+          isFull ||= group.batchBytes >= WATCH_BATCH_BYTES
         }
       }
       if (isLarge && forms.length > 0) scratch.giveAway(SCRATCH_BYTES)
@@ -164,9 +164,9 @@ export class Scan {
     })
     this.at = block.at + stop
     for (const group of touched) {
-      const { buffer, length } = group.batch!
-      deliveries.push({ watches: group.watches, changes: { buffer, start: 0, end: length } })
-      group.batch = undefined
+      deliveries.push({ watches: group.watches, changes: joinChanges(group.batch) })
+      group.batch = []
+      group.batchBytes = 0
     }
     return deliveries
   }
