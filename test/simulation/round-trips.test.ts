@@ -8,6 +8,7 @@ test.each([
   'puts-cross-regions-in-one-round-trip',
   'puts-share-records-while-the-disk-is-busy',
   'puts-share-records-between-near-members',
+  'remote-backups-count-acknowledgements',
 ])('a put stays within its costs in the scenario %s', async (scenario) => {
   await runCleanScenario(
     MUTANT_SCENARIOS.find(({ name }) => name === scenario)!,

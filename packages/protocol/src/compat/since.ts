@@ -216,6 +216,8 @@ const serverNews = (): Readonly<Record<number, News>> => ({
   },
   13: {
     timeline: unknown,
+    // Beside an older member, a backup learns of commits only from its primary.
+    subscribeAcks: unknown,
     // An older replica supplies no value from its stored replies.
     fetchSnapshot: without('block.reply'),
     // An older primary restarts all TTLs after any trouble.

@@ -131,6 +131,8 @@ const trouble = z.strictObject({
 })
 /** The timeline of a transfer's source, with the reading of its wall clock (docs/design/time.md). Since protocol 13. */
 const timeline = z.strictObject({ kind: z.literal('timeline'), group, wallMs: z.number(), spans: timelineSchema })
+/** Asks a member for copies of its acknowledgements (PROTOCOL 4, rule C3). Since protocol 13. */
+const subscribeAcks = z.strictObject({ kind: z.literal('subscribeAcks'), group, epoch: index })
 /** @internal */
 export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   askVersions,
@@ -142,6 +144,7 @@ export const replicaToReplicaControlSchema = z.discriminatedUnion('kind', [
   fetchRefused,
   logLeft,
   timeline,
+  subscribeAcks,
   hashAt,
   entryHashes,
   otherEntryHashes,

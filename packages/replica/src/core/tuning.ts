@@ -178,11 +178,16 @@ export const REPLICATION = {
 export const DISTANCE = {
   /** From this part on, waiting for a commit costs more than larger records save. */
   farPart: 1 / 4,
+  /** From this round trip on, members share their acknowledgements. */
+  remoteMs: 5,
   /** The weight of one record in the moving average. */
   weight: 1 / 8,
   /** The fastest commit is remembered for one to two such periods, so that the estimate follows a change of the route. */
   periodMs: 500,
 } as const
+
+/** The primary's offer to share acknowledgements, and a backup's subscription to them (PROTOCOL 4 C3). */
+export const SHARED_ACKS = { renewEveryMs: 1_000, subscriptionMs: 2_500 } as const
 
 /** Long work (PROTOCOL 5 R10). */
 export const SLICE = {

@@ -1,4 +1,4 @@
-// Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1).
+// Mutants of the rules by which a write costs one round trip, and few messages (PROTOCOL R12, C1, C3).
 import { mutant, type MutantDefinition } from './mutant.js'
 
 const WRITES = 'replica/dist/core/parts/writes'
@@ -44,5 +44,29 @@ export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
     `${WRITES}/backup.js`,
     'isRepeated &&',
     '',
+  ),
+  mutant(
+    'a remote backup waits for the commit message',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'role.commitUpTo(least)',
+    'undefined',
+  ),
+  mutant(
+    'a backup commits without the other backups',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'this.#acks.get(id)',
+    'this.#acks.get(id === role.primary ? id : this.#s.options.id)',
+  ),
+  mutant(
+    'a backup commits without the disk of the primary',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    `${WRITES}/shared-acks.js`,
+    'this.#acks.get(id)',
+    'this.#acks.get(id === role.primary ? this.#s.options.id : id)',
   ),
 ]

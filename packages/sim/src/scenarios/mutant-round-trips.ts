@@ -1,4 +1,4 @@
-// Directed scenarios that count the round trips, messages and disk writes of a put (PROTOCOL 5 R12, 4 C1).
+// Directed scenarios that count the round trips, messages and disk writes of a put (PROTOCOL 5 R12, 4 C1, C3).
 import type { Message } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 import type { Script } from './mutant-kit.js'
@@ -8,6 +8,9 @@ import { repeat, steady, untilDone } from './slow-kit.js'
 const PUTS = 300
 /** The primary needs up to this long to notice that its backups are further away than before. */
 const ADAPT_MS = 1_500
+/** The time of one message between remote hosts. */
+const REMOTE_MS = 10
+const LAG_SAMPLES = 30
 
 /** Means over all puts. Messages are those of one backup, and syncs those of the primary. */
 type Costs = Record<'putMs' | 'commitNoticeMs' | 'appends' | 'acks' | 'commits' | 'syncs', number>
@@ -67,7 +70,54 @@ function costsAtMost(name: string, setting: Setting, limits: Partial<Costs>): Sc
   return untilDone(name, body, { latencyMs: 0.05, diskMs: setting.diskMs })
 }
 
+/** Starts writes of one key, and reads of it at each backup. Returns a function that ends them. */
+function readAtRemoteBackups(s: Script): () => void {
+  steady(s)
+  const client = s.client('writer')
+  const readers = s.members.slice(1).map((backup) => s.reader(backup))
+  const stops = [
+    repeat(s, REMOTE_MS, () => client.host.run(() => void client.put('k'))),
+    ...readers.map((reader) => repeat(s, 7.3 * REMOTE_MS, () => void reader.read('k', 7 * REMOTE_MS))),
+  ]
+  return () => stops.forEach((stop) => stop())
+}
+
+/** Returns the mean time by which a backup learns of a commit later than the primary. */
+async function commitLagMs(s: Script): Promise<number> {
+  const [primary, backup] = s.members
+  let sum = 0
+  for (let sample = 0; sample < LAG_SAMPLES; sample++) {
+    const { commitIndex } = primary!.view!
+    await s.until(() => primary!.view!.commitIndex > commitIndex)
+    const committedAt = s.c.kernel.now
+    await s.until(() => backup!.view!.commitIndex > commitIndex)
+    sum += s.c.kernel.now - committedAt
+  }
+  return sum / LAG_SAMPLES
+}
+
 export const ROUND_TRIP_SCENARIOS: readonly Scenario[] = [
+  untilDone(
+    'remote-backups-count-acknowledgements',
+    async (s) => {
+      const stop = readAtRemoteBackups(s)
+      await s.sleep(ADAPT_MS)
+      const lagMs = await commitLagMs(s)
+      check(lagMs < REMOTE_MS / 2, 'I18', () => `a backup learns of a commit ${lagMs} ms after the primary`)
+      // Each member in turn is the last one to store the records.
+      for (const { disk } of s.members) {
+        disk.slowness = 100
+        await s.sleep(10 * REMOTE_MS)
+        disk.slowness = 1
+        await s.sleep(30 * REMOTE_MS)
+      }
+      s.members[0]!.crash()
+      await s.until(() => s.running(2))
+      await s.sleep(30 * REMOTE_MS)
+      stop()
+    },
+    { latencyMs: REMOTE_MS },
+  ),
   costsAtMost(
     'puts-cross-regions-in-one-round-trip',
     { roundTripMs: 20, diskMs: 0.3, everyMs: 3 },

@@ -42,6 +42,7 @@ import { PendingReplies } from './writes/pending-replies.js'
 import { Primary } from './writes/primary.js'
 import { Proposer } from './writes/proposer.js'
 import { Replication } from './writes/replication.js'
+import { SharedAcks } from './writes/shared-acks.js'
 import { SharedRenewals } from './writes/shared-renewals.js'
 import { StateHash } from './writes/state-hash.js'
 import { VersionSwitch } from './writes/version-switch.js'
@@ -53,13 +54,14 @@ export type Parts = Readonly<ReturnType<typeof createParts>>
 export function createParts(s: Services) {
   const open = new OpenRecord(s.bytes)
   const lease = new Lease(s)
-  const replication = new Replication(s, open)
+  const acks: SharedAcks = new SharedAcks(s, (time) => reads.waitedAt >= time || watches.size > 0)
+  const replication = new Replication(s, open, acks)
   const pending = new PendingReplies(s)
   const writes = new WritesByZone(s)
   const proposer = new Proposer(s, open, replication, pending, lease)
   const primary = new Primary(s, proposer, replication, pending, writes)
   const hash = new StateHash(s, replication)
-  const backup = new Backup(s, hash)
+  const backup = new Backup(s, hash, acks)
   const reads: Reads = new Reads(s, lease, proposer, (...held) => inbox.hold(...held))
   const inbox = new Inbox(s, proposer, primary, reads)
   const snapshots = new Snapshots(s, replication)
@@ -121,6 +123,7 @@ export function createParts(s: Services) {
     lease,
     hash,
     backup,
+    acks,
     sealing,
     membership,
     searching,

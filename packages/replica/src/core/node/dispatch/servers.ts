@@ -22,7 +22,9 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
       parts.forwarder.onPrimary(from)
       return parts.backup.onAppend(from, m)
     case 'appendAck':
-      return parts.replication.onAck(from, m)
+      return s.role.leading ? parts.replication.onAck(from, m) : parts.acks.onAck(from, m)
+    case 'subscribeAcks':
+      return parts.acks.onSubscribe(from, m.epoch)
     case 'commit':
       parts.forwarder.onPrimary(from)
       return parts.backup.onCommit(from, m)

@@ -93,6 +93,8 @@ export class Reads implements Task {
   readonly #hold: Hold
   readonly ping: Ping
   readonly gap: EpochGap
+  /** The last time at which an answer began to wait for a commit. */
+  waitedAt: Millis = -Infinity
   /** The log position is computed only for queries that use it. */
   readonly #position: LogPosition
   readonly #ready = new Writer(64 * 1024)
@@ -410,14 +412,12 @@ export class Reads implements Task {
       const dep = Math.max(1 + version, atLeast) // dep = 1 + version: the entry itself must be committed
       if (gaps !== undefined) {
         const isCached = gaps.length <= VALUES.maxCachedPerQuery
-        const cold = (isCached ? this.#fillQuickly(ready.buffer, gaps) : gaps).map((gap) =>
-          namedGapAt(gap.at - head, gap),
-        )
+        const cold = isCached ? this.#fillQuickly(ready.buffer, gaps) : gaps
         if (cold.length > 0) {
           const minIndex = Math.max(dep, Math.min(s.role.commitIndex, stateEnd))
           const answers = ready.buffer.slice(head, ready.length)
           const one = { connection, firstReadId, count: 1, epoch, minIndex, ageMs, askedAt, answers, dep, offsets: [i] }
-          this.#awaitValues(one, cold, isCached)
+          this.#awaitValues(one, head === 0 ? cold : cold.map((gap) => namedGapAt(gap.at - head, gap)), isCached)
           ready.length = head
           continue
         }
@@ -527,6 +527,7 @@ export class Reads implements Task {
     this.#waitingReads += w.count
     this.#waitingBytes += w.answers.length
     this.#waiting.push(w)
+    this.waitedAt = this.#s.step.now
     this.#s.scheduler.activate(this)
   }
 

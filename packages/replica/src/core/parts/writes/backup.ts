@@ -8,8 +8,18 @@ import {
   RangeCounter,
   openRecord,
 } from '@coppice/protocol'
-import type { AppendMessage, CommitMessage, Index, Millis, NodeId, RecordHeader, Sender } from '@coppice/protocol'
+import type {
+  AppendAckMessage,
+  AppendMessage,
+  CommitMessage,
+  Index,
+  Millis,
+  NodeId,
+  RecordHeader,
+  Sender,
+} from '@coppice/protocol'
 import type { Services } from '../../services/services.js'
+import type { SharedAcks } from './shared-acks.js'
 import type { StateHash } from './state-hash.js'
 import { REPLICATION } from '../../tuning.js'
 
@@ -25,6 +35,7 @@ interface Early {
 export class Backup {
   readonly #s: Needs
   readonly #hash: StateHash
+  readonly #acks: SharedAcks
   /** The log records that arrived out of order, keyed by the index of their first entry. */
   readonly #early = new Map<Index, Early>()
   #earlyBytes = 0
@@ -34,6 +45,8 @@ export class Backup {
    */
   readonly #received: RangeCounter
   #ackDue = false
+  /** The highest commit index that a primary has sent. This replica's own may be ahead of it (C3). */
+  #announcedCommit: Index
   /**
    * The primary of the epoch that this replica has entered but does not yet know to be active. Appends from that
    * primary are buffered until the activation.
@@ -44,9 +57,11 @@ export class Backup {
   /** Whether a data loss has been reported. It is reported only once. */
   #alarmed = false
 
-  constructor(s: Needs, hash: StateHash) {
+  constructor(s: Needs, hash: StateHash, acks: SharedAcks) {
     this.#s = s
     this.#hash = hash
+    this.#acks = acks
+    this.#announcedCommit = s.role.commitIndex
     this.#received = new RangeCounter(s.log.nextIndex, MAX_OUT_OF_ORDER_OPERATIONS)
   }
 
@@ -70,6 +85,7 @@ export class Backup {
     const s = this.#s
     if (s.role.primary === s.options.id) return this.clear()
     if (this.#expected !== s.role.primary) this.clear()
+    this.#announcedCommit = s.role.commitIndex
     this.#drain()
     this.#ackDue = true
   }
@@ -120,7 +136,7 @@ export class Backup {
       s.time.clock.receive(m.epoch, m.time.elapsedMs, s.step.now, s.role.params.drift)
       s.time.trueTime.receive(m.time.earliestMs, s.step.now, s.role.params.drift)
     }
-    const isRepeated = m.commitIndex <= s.role.commitIndex
+    const isRepeated = m.commitIndex <= this.#announcedCommit
     this.#follow(m.commitIndex, m.nextIndex)
     // Send an acknowledgement if the primary has entries that this backup lacks, or if the primary may not know how far
     // this backup's log is durable. While the commit index advances, the later acknowledgements are merely under way.
@@ -138,13 +154,15 @@ export class Backup {
     this.#ackDue = false
     const holds = this.#received.ranges(REPLICATION.maxReportedRanges)
     const durableIndex = s.disk.durableIndex // R2: only what is durable is acknowledged
-    s.step.send(s.role.primary, {
+    const ack: AppendAckMessage = {
       kind: 'appendAck',
       epoch: s.role.meta.epoch,
       durableIndex,
       nextIndex: s.log.nextIndex,
       holds,
-    })
+    }
+    s.step.send(s.role.primary, ack)
+    if (s.step.now < this.#acks.offeredUntil) this.#acks.shareAsBackup(ack)
   }
 
   #keep(header: RecordHeader, m: AppendMessage): void {
@@ -207,6 +225,7 @@ export class Backup {
    */
   #follow(commitIndex: Index, acknowledgedAtMost: Index): void {
     const s = this.#s
+    if (commitIndex > this.#announcedCommit) this.#announcedCommit = commitIndex
     if (commitIndex > s.log.nextIndex && s.recovered.meta.epoch === s.role.meta.epoch && !s.role.acceptedByPrimary) {
       // The replica has restarted and lacks entries that it had acknowledged and that the primary has committed. The
       // replica serves no linearizable reads, and will be replaced.

@@ -6,6 +6,8 @@ import { DISTANCE } from '../../tuning.js'
 export class Distance {
   /** Whether the network takes a substantial part of a commit. */
   isFar = false
+  /** Whether the members are so far apart that half a round trip is worth further messages (C3). */
+  isRemote = false
   /** The network's part of a commit's duration, as a moving average between 0 and 1. */
   #networkPart = 0
   /** The fastest commit of the current period, and that of the last period that had commits. */
@@ -25,5 +27,6 @@ export class Distance {
     const part = networkMs > 0 ? networkMs / commitMs : 0
     this.#networkPart += (part - this.#networkPart) * DISTANCE.weight
     this.isFar = this.#networkPart >= DISTANCE.farPart
+    this.isRemote = this.isFar && networkMs >= DISTANCE.remoteMs
   }
 }

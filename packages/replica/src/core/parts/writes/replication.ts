@@ -18,6 +18,7 @@ import type { Supervision } from '../../state/supervision.js'
 import { REPLICATION } from '../../tuning.js'
 import { Distance } from './distance.js'
 import { Latency } from './latency.js'
+import type { SharedAcks } from './shared-acks.js'
 
 type Needs = Pick<
   Services,
@@ -50,6 +51,9 @@ export class Replication implements Task {
   readonly latency: Latency
   readonly #s: Needs
   readonly #open: OpenRecord
+  readonly #acks: SharedAcks
+  /** The last durable index of this replica that `#acks` has received. */
+  #sharedIndex: Index = 0
   #distance = new Distance()
   #backups: Backup[] = []
   /** The end of the records that have been closed and sent. */
@@ -60,9 +64,10 @@ export class Replication implements Task {
   readonly #unsent: ClosedRecord[] = []
   #unsentBytes = 0
 
-  constructor(s: Needs, open: OpenRecord) {
+  constructor(s: Needs, open: OpenRecord, acks: SharedAcks) {
     this.#s = s
     this.#open = open
+    this.#acks = acks
     this.latency = new Latency(s, this.tail, () => this.#backups)
   }
 
@@ -76,6 +81,7 @@ export class Replication implements Task {
     this.latency.begin()
     this.#distance = new Distance()
     this.#closedTo = s.log.nextIndex
+    this.#sharedIndex = start
     const backup = (id: NodeId): Backup => {
       const rest = {
         resendAt: Infinity,
@@ -273,6 +279,15 @@ export class Replication implements Task {
     s.role.commitUpTo(least)
     this.tail.trim(Math.max(durable, s.role.commitIndex), this.#onCommitted)
     this.#fillWindow()
+    if (this.#distance.isRemote) this.#shareDurableIndex()
+  }
+
+  #shareDurableIndex(): void {
+    const { disk, supervision } = this.#s
+    // R8: the records of a supervised machine may form chains, whose ends only the primary tracks.
+    if (supervision !== undefined || disk.durableIndex <= this.#sharedIndex) return
+    this.#sharedIndex = disk.durableIndex
+    this.#acks.shareAsPrimary(disk.durableIndex)
   }
 
   readonly #onCommitted = (record: TailRecord): void => {
