@@ -29,8 +29,9 @@ const REGION_BYTES = 256 * 1024
 const PREFETCH_FACTOR = 8
 /** A read that takes longer than this, plus the time to copy its bytes, has probably missed the page cache. */
 const MISS_MS = 0.08
-/** A request with more values reads the whole of a region in which an earlier read has missed. */
+/** A request with more values reads the whole of a region whose misses have cost as much as that read would. */
 const FEW_VALUES = 16
+const REGION_MS = REGION_BYTES / COPIED_BYTES_PER_MS
 /** The page cache is assumed to keep a region for this long. */
 const REGION_KEPT_MS = 60_000
 /** Copying this many unwanted bytes from the page cache costs as much as a further read. */
@@ -59,8 +60,8 @@ export class ValueReads {
   readonly #waiting: (() => void)[] = []
   /** The regions that each scan has read, as the sum of a file's first address and an offset. */
   readonly #regions = new WeakMap<FullScan, Set<number>>()
-  /** The regions in which a large request has missed the page cache, each with whether it has been read since. */
-  readonly #missed = new Map<number, boolean>()
+  /** For each region, the time that large requests have waited for it, or -Infinity once it has been read whole. */
+  readonly #missed = new Map<number, number>()
   #missedSince = 0
   /** The target of prefetches, and the buffers of finished reads. */
   #scratch: Uint8Array | undefined
@@ -121,8 +122,8 @@ export class ValueReads {
       unread = this.#copyOut(span, buffer, this.#readSync(file, buffer, 0, to - from, from), into)
     }
     for (const gap of unread) this.#readSync(file, into, gap.at, gap.length, file.offsetOf(gap))
-    if (this.#measure('requests', begunAt, to - from, readsRegions ? MISS_MS : SLOW_MS) > MISS_MS && readsRegions)
-      this.#noteMiss(span)
+    const waitedMs = this.#measure('requests', begunAt, to - from, readsRegions ? MISS_MS : SLOW_MS)
+    if (readsRegions && waitedMs > 0) this.#noteMiss(span, waitedMs)
   }
 
   async #fillInPool(into: Uint8Array, left: Gap[], readsRegions: boolean): Promise<void> {
@@ -130,8 +131,8 @@ export class ValueReads {
     const span = this.#takeSpan(left, REGION_BYTES, isRegion)
     if (span === undefined) return
     const { file, from, to, gaps } = span
-    if (isRegion) this.#missed.set(file.from + from, true)
-    else if (readsRegions) this.#noteMiss(span)
+    if (isRegion) this.#missed.set(file.from + from, -Infinity)
+    else if (readsRegions) this.#noteMiss(span, SLOW_MS)
     let unread = gaps
     if (gaps.length > 1 || isRegion) {
       const buffer = this.#takeBuffer()
@@ -177,14 +178,14 @@ export class ValueReads {
     })
   }
 
-  #noteMiss({ file, from }: Span): void {
+  #noteMiss({ file, from }: Span, waitedMs: number): void {
     const region = file.from + regionOf(from)
-    if (!this.#missed.has(region)) this.#missed.set(region, false)
+    this.#missed.set(region, (this.#missed.get(region) ?? 0) + waitedMs)
   }
 
   #isRegionDue(gap: Gap): boolean {
     const file = this.#missed.size > 0 && gap.length < REGION_BYTES / 2 ? this.#fileOf(gap) : undefined
-    return file !== undefined && this.#missed.get(file.from + regionOf(file.offsetOf(gap))) === false
+    return file !== undefined && (this.#missed.get(file.from + regionOf(file.offsetOf(gap))) ?? 0) >= REGION_MS
   }
 
   /** Returns the number of bytes that were read. */
