@@ -308,3 +308,24 @@ test('an erased field does not lower the limit on the size of an input', async (
   const calls = callsTo<typeof commands, object>(definition as never, { clerk, bytes: nodeBytes } as never)
   expect(await calls.take({ keepDays: null, text: 'x'.repeat(MAX_OPERATION_BYTES - 1_000) })).toBe('kept')
 })
+
+const list = z
+  .string()
+  .default('a')
+  .transform((text) => [text])
+const exactly = z.string().length(AT.length).transform(Date.parse)
+const erasing = z.object({ list, keepDays })
+const stubborn = erasing.extend({ cents, exactly, id: z.string().toUpperCase(), n: cents.prefault(5) })
+
+test.each<[string, z.ZodObject]>([
+  ['an erased field', erasing.extend({ today })],
+  ['fields that take back none of their results', stubborn],
+])('an input with a converted field and %s is parsed at most eight times', (_, older) => {
+  let parses = 0
+  const counted = (schema: z.ZodType) => z.preprocess((each) => (parses++, each), schema)
+  const input = { keepDays: null, cents: 2, today: '', exactly: AT, id: 'a' }
+  const newer = older.extend({ tip: z.number().default(0) })
+  const results = received(counted(older), counted(newer), () => input)
+  expect(results).toMatchObject(results.map(() => ({ list: ['a'], tip: 0 })))
+  expect(parses / results.length).toBeLessThanOrEqual(8)
+})

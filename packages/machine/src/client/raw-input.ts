@@ -14,11 +14,14 @@ const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d
 /**
  * Returns data from which the schema produces `parsed`, if it finds any. `rejected` has the paths at which it does not take
  * back `parsed`. It then often consumes fields, and the caller's input is the last resort, which is thus not verified.
+ * In that case the schema is called at most `maxGuesses` times. Otherwise that limit is for each source of the forms, and
+ * the source is also tried as it is, with and without the defaults.
  */
 export function rawFormOf(
   schema: InputSchema,
   input: unknown,
   parsed: unknown,
+  maxGuesses: number,
   rejected?: readonly Path[],
 ): { readonly input: unknown } | undefined {
   const wanted = unlessThrown(() => [copyOf(parsed, '', dataOf)])
@@ -36,54 +39,54 @@ export function rawFormOf(
     for (const leaf of results) if (!kept.has(leaf)) unfit.add(leaf)
     return false
   }
+  // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
+  const isData = unlessThrown(() => [copyOf(parsed)]) !== undefined
+  // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
+  const sources = isData ? [withFieldsOf(parsed, input), input] : [input]
   const tried: unknown[] = []
-  for (const candidate of candidatesFor(input, parsed, results, unfit, isRejected)) {
-    if (tried.some((each) => isSame(each, candidate))) continue
-    tried.push(candidate)
-    const isLastResort = isRejected && unlessThrown(() => isSame(candidate, input)) === true
-    if (isLastResort || unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
+  for (const source of isRejected ? sources.reverse() : sources) {
+    const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
+    if (copies === undefined) continue
+    const limit = maxGuesses + (isRejected ? 0 : tried.length)
+    for (const [candidate, isGuess] of candidatesFor(copies[0], parsed, results, unfit, { isRejected, isData })) {
+      if (isRejected && unlessThrown(() => isSame(candidate, input)) === true) return { input: copyOf(candidate) }
+      if ((isGuess && tried.length >= limit) || tried.some((each) => isSame(each, candidate))) continue
+      tried.push(candidate)
+      if (unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
+    }
   }
   return undefined
 }
 
 /** Yields the forms to try, the best first. `unfit` has the results that the schema has so far rejected or changed again. */
 function* candidatesFor(
-  input: unknown,
+  plain: unknown,
   parsed: unknown,
   results: ReadonlySet<unknown>,
   unfit: ReadonlySet<unknown>,
-  isRejected: boolean,
-): Generator<unknown> {
-  // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
-  const isData = unlessThrown(() => [copyOf(parsed)]) !== undefined
-  // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
-  const sources = isData ? [withFieldsOf(parsed, input), input] : [input]
-  for (const source of isRejected ? sources.reverse() : sources) {
-    const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
-    if (copies === undefined) continue
-    const [plain] = copies
-    let completed = copyOf(plain)
-    if (isData) {
-      const given = leavesOf(plain, new Set())
-      const mayBeGenerated = (result: unknown): boolean =>
-        [...leavesOf(result, new Set())].some((leaf) => !given.has(leaf) && !unfit.has(leaf) && (leaf ?? '') !== '')
-      const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
-      // A schema typically generates a value for an empty field.
-      const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
-      const replaces = (leaf: unknown, result: unknown): boolean =>
-        fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
-      // The second form leaves out what the first has shown to be unfit.
-      for (const takesResult of [replaces, replaces, fillsEmpty]) {
-        completed = copyOf(plain)
-        addMissing(completed, parsed, isWanted)
-        yield mapLeaves(completed, parsed, (leaf, result) =>
-          takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, results),
-        )
-      }
+  { isRejected, isData }: { readonly isRejected: boolean; readonly isData: boolean },
+): Generator<[candidate: unknown, isGuess: boolean]> {
+  let completed = copyOf(plain)
+  if (isData) {
+    const given = leavesOf(plain, new Set())
+    const mayBeGenerated = (result: unknown): boolean =>
+      [...leavesOf(result, new Set())].some((leaf) => !given.has(leaf) && !unfit.has(leaf) && (leaf ?? '') !== '')
+    const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
+    // A schema typically generates a value for an empty field.
+    const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
+    const replaces = (leaf: unknown, result: unknown): boolean =>
+      fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
+    // The second form leaves out what the first has shown to be unfit.
+    for (const takesResult of [replaces, replaces, fillsEmpty]) {
+      completed = copyOf(plain)
+      addMissing(completed, parsed, isWanted)
+      const change = (leaf: unknown, result: unknown): unknown =>
+        takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, results)
+      yield [mapLeaves(completed, parsed, change), true]
     }
-    for (const form of [completed, plain]) yield mapLeaves(form, parsed, (leaf) => inUtc(leaf, results))
-    yield* [completed, plain]
   }
+  for (const form of [completed, plain]) yield [mapLeaves(form, parsed, (leaf) => inUtc(leaf, results)), true]
+  for (const form of [completed, plain]) yield [form, isRejected]
 }
 
 /** If the schema has read a text as a local time, returns that instant in UTC. */

@@ -16,6 +16,12 @@ import { isSame, rawFormOf, unlessThrown } from './raw-input.js'
  */
 export type Request = [name: string, input: unknown, fallback?: Request | undefined, isFinal?: boolean | undefined]
 
+/**
+ * An input whose result the schema rejects costs at most eight parses, twice the minimum. The client and a replica each
+ * need two, and each one more for marks. The rest is left for guessing the raw form.
+ */
+const MAX_GUESSES = { marked: 2, whole: 4 }
+
 /** Validates the input, and returns what to send. */
 export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): Request {
   const result = parseInput(schema, input)
@@ -26,26 +32,25 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   if (schema === undefined || (isAtom(input) && Object.is(input, value))) return parsed
   const treatment = unlessThrown(() => treatmentOf(schema, value)) ?? { rejected: [[]] }
   if ('rejected' in treatment) {
-    const raw = rawFormOf(schema, input, value, treatment.rejected)
+    const unparsed = unparsedPaths(treatment.rejected)
+    const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
+    const raw = rawFormOf(schema, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
     const whole: Request = [RAW_INPUT + name, raw === undefined ? input : raw.input]
-    const marked = raw && unlessThrown(() => withUnparsedParts(schema, value, raw.input, treatment.rejected))
+    const marked =
+      isMarked && raw ? unlessThrown(() => withUnparsedParts(schema, value, raw.input, unparsed)) : undefined
     return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
   }
   // A newer schema could have a default for an entry that this one has erased.
   const absent = [...treatment.added, ...erasedPaths(input, value)]
   if (absent.length === 0) return parsed
-  const raw = rawFormOf(schema, input, value) ?? (treatment.added.length > 0 ? { input } : undefined)
+  const raw =
+    rawFormOf(schema, input, value, MAX_GUESSES.marked) ?? (treatment.added.length > 0 ? { input } : undefined)
   const marked: MarkedInput = [value, absent, [], unlessThrown(() => copyOf(raw?.input))]
   return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed, true]]
 }
 
-/** Returns `parsed` with the parts of `raw` at the rejected paths, if a replica with this schema restores `parsed` from it. */
-function withUnparsedParts(
-  schema: InputSchema,
-  parsed: unknown,
-  raw: unknown,
-  rejected: readonly Path[],
-): MarkedInput | undefined {
+/** Returns the properties that a replica has to parse. */
+function unparsedPaths(rejected: readonly Path[]): Path[] {
   // A list is parsed as a whole, because a schema may reorder it.
   const properties = rejected.map((path) =>
     path.slice(
@@ -53,7 +58,16 @@ function withUnparsedParts(
       [...path, 0].findIndex((key) => typeof key !== 'string'),
     ),
   )
-  const unparsed = [...new Map(properties.map((path) => [JSON.stringify(path), path])).values()]
+  return [...new Map(properties.map((path) => [JSON.stringify(path), path])).values()]
+}
+
+/** Returns `parsed` with the parts of `raw` at the given paths, if a replica with this schema restores `parsed` from it. */
+function withUnparsedParts(
+  schema: InputSchema,
+  parsed: unknown,
+  raw: unknown,
+  unparsed: readonly Path[],
+): MarkedInput | undefined {
   const input = graft(copyOf(parsed), raw, unparsed, 'target')
   if (input === raw) return undefined
   const result = parseInput(schema, parsable(input))

@@ -42,14 +42,24 @@ export function withDefaults(schema: InputSchema | undefined, input: unknown): u
   return input
 }
 
-/** Adds to `input`, in place, the defaults that its parse has supplied, except at the paths `absent`. */
-export function addDefaults(schema: InputSchema, input: unknown, parsed: unknown, absent: readonly Path[]): void {
+/**
+ * Adds to `input`, in place, the defaults that its parse has supplied, except at the paths `absent`. The schema rejects an
+ * input that `isConverted`, so further parses could not tell defaults from other additions.
+ */
+export function addDefaults(
+  schema: InputSchema,
+  input: unknown,
+  parsed: unknown,
+  absent: readonly Path[],
+  isConverted: boolean,
+): void {
   const keysByContainer = new Map<unknown, Set<unknown>>()
   for (const path of absent) {
     const container = partAt(input, path.slice(0, -1))
     keysByContainer.set(container, (keysByContainer.get(container) ?? new Set()).add(path.at(-1)))
   }
-  fill(defaultsFor(schema, input, parsed, ({ container, key }) => !keysByContainer.get(container)?.has(key)))
+  const gaps = findGaps(input, parsed, []).filter(({ container, key }) => !keysByContainer.get(container)?.has(key))
+  fill(isConverted ? gaps : defaultsFor(schema, input, parsed, gaps))
 }
 
 export const partAt = (input: unknown, path: Path): unknown =>
@@ -88,9 +98,7 @@ function undefinedPaths(full: unknown, parsed: unknown, withMissing: boolean, pa
   return found
 }
 
-function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown, isOpen?: (gap: Gap) => boolean): Gap[] {
-  const all = findGaps(input, parsed, [])
-  const gaps = isOpen === undefined ? all : all.filter(isOpen)
+function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown, gaps = findGaps(input, parsed, [])): Gap[] {
   if (gaps.length === 0) return gaps
   // A default fills its gap for good. A transformation that appends elements or renames keys opens more in every parse.
   const recurring = findGaps(parsed, parse(schema, parseCopy(schema, input)), [])

@@ -44,7 +44,7 @@ export function resolveMarks(schema: InputSchema | undefined, [input, absent, un
   // An upgrade may have changed the schema since the call was validated.
   if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
   const converted = graft(input, result.value, unparsed, 'source')
-  addDefaults(schema, converted, result.value, absent)
+  addDefaults(schema, converted, result.value, absent, unparsed.length > 0)
   return converted
 }
 
