@@ -298,3 +298,14 @@ test('only a repeated condPut reads the stored defaults, and it warns if it cann
   expect(await create()).toMatchObject({ ok: true })
   expect(clerk.diagnostics.warn).toHaveBeenCalledWith(expect.stringContaining('the token may not read'))
 })
+
+test.each(['markdown', 'newsletter', 'Plan 2027'])('a function that returns "%s" gives a constant', async (word) => {
+  vi.useFakeTimers({ toFake: ['Date'], now: new Date('2027-03-01T14:31:07Z') })
+  const { world, kv } = setUp()
+  const short = z3.string().default(() => Date.now().toString(36))
+  const view = kv.typed<object>(z3.object({ short, tags: z3.array(z3.string()).default(() => [word]) }))
+  await world.run(view.put('k', {}))
+  expect(await world.run(kv.json().get('k'))).toEqual({ short: expect.any(String) })
+  await world.run(view.put('k', { tags: ['other'] }))
+  expect(await world.run(view.condPut('k', {}, {}))).toMatchObject({ ok: false })
+})
