@@ -201,3 +201,39 @@ describe('ordered: false', () => {
     await expect(kv.put('key', '', { ordered: 'no' as never })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   })
 })
+
+test.each([undefined, 'once'])(
+  'resolve knows whether an aborted write of several requests ran (key: %s)',
+  async (key) => {
+    const db = await (await started()).connect(TIMEOUT)
+    const jobs = db.kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
+    const writes: ((options: object) => Promise<unknown>)[] = [
+      (options) => jobs.condPut('k', { n: 0 }, { n: 1 }, options),
+      (options) =>
+        jobs
+          .txn()
+          .if('k', { value: { n: 0 } })
+          .put('k', { n: 1 })
+          .commit(options),
+    ]
+    const submit = db.clerk.submit.bind(db.clerk)
+    await jobs.put('k', { n: 0 }, { idempotencyKey: 'switches the format' })
+    for (const [i, write] of writes.entries())
+      for (const abortedRequest of [1, 2]) {
+        await jobs.put('k', { n: 0 }, { ordered: false })
+        const controller = new AbortController()
+        let requests = 0
+        db.clerk.submit = (...args) => {
+          const reply = submit(...args)
+          if (++requests === abortedRequest) setImmediate(() => controller.abort())
+          return reply
+        }
+        const options = { signal: controller.signal, idempotencyKey: key && `${i} ${abortedRequest}` }
+        const outcome = await write(options).then(
+          () => 'applied',
+          async (error) => (await db.resolve(error)).outcome,
+        )
+        expect(await jobs.get('k')).toMatchObject({ n: outcome === 'applied' ? 1 : 0 })
+      }
+  },
+)

@@ -58,8 +58,12 @@ export interface SubmitOptions extends CallOptions {
    * @internal
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
-  /** @internal No later request of an ordered session is sent until this one has settled. Needs `onSettled`. */
-  readonly isBarrier?: boolean | undefined
+  /**
+   * Marks a request as one of several of a write, and tells whether its reply shows that nothing was written. `resolve`
+   * then reports `not-applied`. An ordered session sends no later request until this one has settled. Needs `onSettled`.
+   * @internal
+   */
+  readonly hasNoEffect?: ((reply: Uint8Array) => boolean) | undefined
 }
 
 /**

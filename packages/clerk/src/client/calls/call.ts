@@ -49,8 +49,8 @@ export class Call {
   attempts = 0
   /** Whether the call's promise is settled. */
   settled = false
-  /** See `SubmitOptions.isBarrier`. */
-  isBarrier = false
+  /** See `SubmitOptions.hasNoEffect`. */
+  hasNoEffect: ((reply: Uint8Array) => boolean) | undefined = undefined
   /**
    * The message with which a server rejected this call for lack of space, or ''. After such a rejection the clerk sends
    * a Skip, which cancels the request unless it has already been executed. Only the reply to the Skip determines the

@@ -13,7 +13,7 @@ import {
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { encodePut } from '../../core/wire/operations.js'
 import { encodeGet } from '../../core/wire/queries.js'
-import { decodeGetReply } from '../../core/wire/replies.js'
+import { decodeGetReply, WRITE_OK } from '../../core/wire/replies.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { durationMs } from '../calls/duration.js'
 import { bytesCodec, checkFunction, invalid, jsonCodec, kindOf, textCodec, type Codec } from '../values/codecs.js'
@@ -428,7 +428,9 @@ export class Kv<K = string, V = string, W = never> {
     const { reply, written } = await this.#call('condPut', key, () => {
       const budget = this.#budget(options)
       const run = () => exchange(this.#writing, this.#view, wanted, options, budget)
-      return from !== undefined && lacksDefaults(from) ? keepingPlace(clerk, budget, run) : run()
+      return from !== undefined && lacksDefaults(from)
+        ? keepingPlace(clerk, budget, ([status]) => status !== WRITE_OK, run)
+        : run()
     })
     if (reply.kind === 'mismatch') return mismatch(this.#view, bytes, reply.current)
     const { version } = reply

@@ -229,10 +229,16 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
     if (!this.#comparisons.some(omitsDefaults)) return this.#run(options, budget)
-    return keepingPlace(this.#clerk, budget, async () => {
+    const hasNoEffect = (bytes: Uint8Array): boolean => {
+      const reply = decodeTxnReply(bytes)
+      return !('results' in reply) || reply.results.every(({ kind }) => kind === 'get')
+    }
+    const isKeyed = options.idempotencyKey !== undefined
+    const readsFirst = isKeyed || this.#ranges.length > 0 || this.#mustJudge(options)
+    return keepingPlace(this.#clerk, budget, hasNoEffect, async () => {
       // This changes nothing. Once it is answered, reads see the earlier writes of the connection.
-      await this.#send(this.#encode(this.#comparisons, [], [], budget.tried), budget)
-      return this.#run(options, budget, options.idempotencyKey !== undefined)
+      if (readsFirst) await this.#send(this.#encode(this.#comparisons, [], [], budget.tried), budget)
+      return this.#run(options, budget, isKeyed)
     })
   }
 

@@ -51,9 +51,17 @@ export async function submitOperation<Reply extends { readonly kind: string }>(
 /** The slot that all operations of a call share, by the call's budget. */
 const sharedSlots = new WeakMap<Budget, WriteSlot>()
 
-/** Runs a call whose operations all keep the place of its first one, which `run` must submit at once. */
-export function keepingPlace<T>(clerk: ClerkLike, budget: Budget, run: () => Promise<T>): Promise<T> {
-  const slot = new WriteSlot(clerk, budget.ordered, true)
+/**
+ * Runs a call whose operations all keep the place of its first one, which `run` must submit at once. If the call is
+ * abandoned at an operation whose reply `hasNoEffect`, it counts as not applied.
+ */
+export function keepingPlace<T>(
+  clerk: ClerkLike,
+  budget: Budget,
+  hasNoEffect: (reply: Uint8Array) => boolean,
+  run: () => Promise<T>,
+): Promise<T> {
+  const slot = new WriteSlot(clerk, budget.ordered, hasNoEffect)
   sharedSlots.set(budget, slot)
   return run().finally(() => slot.release())
 }
