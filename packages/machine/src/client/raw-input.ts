@@ -11,6 +11,20 @@ import { isRecord } from '../core/run/marked-input.js'
 /** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
 const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
 
+export type Parser = (data: unknown) => ReturnType<typeof parseInput>
+
+/** Returns a function that parses a copy of its argument, and equal data only once. Callers must not change its results. */
+export function cachingParser(schema: InputSchema): Parser {
+  const known: [data: unknown, result: ReturnType<Parser>][] = []
+  return (data) => {
+    const found = known.find(([each]) => isSame(each, data))
+    if (found !== undefined) return found[1]
+    const result = parseInput(schema, copyOf(data))
+    known.push([data, result])
+    return result
+  }
+}
+
 /**
  * Returns data from which the schema produces `parsed`, if it finds any. `rejected` has the paths at which it does not take
  * back `parsed`. It then often consumes fields, and the caller's input is the last resort, which is thus not verified.
@@ -18,7 +32,7 @@ const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d
  * the source is also tried as it is, with and without the defaults.
  */
 export function rawFormOf(
-  schema: InputSchema,
+  parse: Parser,
   input: unknown,
   parsed: unknown,
   maxGuesses: number,
@@ -31,7 +45,7 @@ export function rawFormOf(
   const unfit = new Set()
   for (const path of rejected ?? []) if (path.length > 0) leavesOf(path.reduce(partOf, wanted[0]), unfit)
   const isRight = (candidate: unknown): boolean => {
-    const result = parseInput(schema, copyOf(candidate))
+    const result = parse(candidate)
     if (!('value' in result)) return false
     const output = [copyOf(result.value, '', dataOf)]
     if (isSame(output, wanted)) return true

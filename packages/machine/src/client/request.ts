@@ -4,11 +4,11 @@
 import { CoppiceError } from '@coppice/protocol'
 import { copyOf } from '../core/data/copy.js'
 import { isAtom } from '../core/data/data.js'
-import { parseInput, type AnyCommand, type AnyQuery, type InputSchema } from '../core/definition.js'
+import { parseInput, type AnyCommand, type AnyQuery } from '../core/definition.js'
 import { erasedPaths, missingPaths, parsable, treatmentOf, type Path } from '../core/run/defaults.js'
 import { graft, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
-import { isSame, rawFormOf, unlessThrown } from './raw-input.js'
+import { cachingParser, isSame, rawFormOf, unlessThrown, type Parser } from './raw-input.js'
 
 /**
  * The name and the value to send, and the request for a group that refuses this form. If `isFinal` is set, that request
@@ -32,19 +32,22 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
   if (schema === undefined || (isAtom(input) && Object.is(input, value))) return parsed
   const treatment = unlessThrown(() => treatmentOf(schema, value)) ?? { rejected: [[]] }
   if ('rejected' in treatment) {
+    // The marked input often equals a guess.
+    const parse = cachingParser(schema)
     const unparsed = unparsedPaths(treatment.rejected)
     const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
-    const raw = rawFormOf(schema, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
+    const raw = rawFormOf(parse, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
     const whole: Request = [RAW_INPUT + name, raw === undefined ? input : raw.input]
     const marked =
-      isMarked && raw ? unlessThrown(() => withUnparsedParts(schema, value, raw.input, unparsed)) : undefined
+      isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed)) : undefined
     return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
   }
   // A newer schema could have a default for an entry that this one has erased.
   const absent = [...treatment.added, ...erasedPaths(input, value)]
   if (absent.length === 0) return parsed
   const raw =
-    rawFormOf(schema, input, value, MAX_GUESSES.marked) ?? (treatment.added.length > 0 ? { input } : undefined)
+    rawFormOf(cachingParser(schema), input, value, MAX_GUESSES.marked) ??
+    (treatment.added.length > 0 ? { input } : undefined)
   const marked: MarkedInput = [value, absent, [], unlessThrown(() => copyOf(raw?.input))]
   return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed, true]]
 }
@@ -63,14 +66,14 @@ function unparsedPaths(rejected: readonly Path[]): Path[] {
 
 /** Returns `parsed` with the parts of `raw` at the given paths, if a replica with this schema restores `parsed` from it. */
 function withUnparsedParts(
-  schema: InputSchema,
+  parse: Parser,
   parsed: unknown,
   raw: unknown,
   unparsed: readonly Path[],
 ): MarkedInput | undefined {
   const input = graft(copyOf(parsed), raw, unparsed, 'target')
   if (input === raw) return undefined
-  const result = parseInput(schema, parsable(input))
+  const result = parse(input)
   if ('problem' in result || !isSame(graft(parsable(input), result.value, unparsed, 'source'), parsed)) return undefined
   const absent = [...erasedPaths(raw, parsed), ...missingPaths(result.value, parsed)]
   return absent.length === 0 ? [input, absent, unparsed] : [input, absent, unparsed, copyOf(raw)]
