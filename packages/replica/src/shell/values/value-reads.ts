@@ -101,7 +101,7 @@ export class ValueReads {
     }
     // The gaps are sorted in descending order, so the next one to read is at the end.
     const left = gaps.toSorted((a, b) => b.address - a.address)
-    const readInPool = (): Promise<void> => this.#inPool(() => this.#fillInPool(into, left, readsRegions))
+    const readInPool = (): Promise<void> => this.#inPool(() => this.#fillInPool(into, left, readsRegions, scan))
     while (left.length > 0) {
       if (this.isSlow) await Promise.all(Array.from({ length: Math.min(left.length, MAX_POOL_READS) }, readInPool))
       else if (readsRegions && this.#isRegionDue(left.at(-1)!)) await readInPool()
@@ -126,13 +126,13 @@ export class ValueReads {
     if (readsRegions && waitedMs > 0) this.#noteMiss(span, waitedMs)
   }
 
-  async #fillInPool(into: Uint8Array, left: Gap[], readsRegions: boolean): Promise<void> {
+  async #fillInPool(into: Uint8Array, left: Gap[], readsRegions: boolean, scan?: FullScan): Promise<void> {
     const isRegion = readsRegions && left.length > 0 && this.#isRegionDue(left.at(-1)!)
-    const span = this.#takeSpan(left, REGION_BYTES, isRegion)
+    const span = this.#takeSpan(left, scan === undefined ? MAX_SKIPPED_BYTES : REGION_BYTES, isRegion)
     if (span === undefined) return
     const { file, from, to, gaps } = span
     if (isRegion) this.#missed.set(file.from + from, -Infinity)
-    else if (readsRegions) this.#noteMiss(span, SLOW_MS)
+    const begunAt = monotonicMs()
     let unread = gaps
     if (gaps.length > 1 || isRegion) {
       const buffer = this.#takeBuffer()
@@ -141,6 +141,7 @@ export class ValueReads {
     }
     // A compaction may have replaced the file meanwhile.
     for (const gap of unread) await this.#withFile(gap, ({ handle }, at) => handle.read(into, gap.at, gap.length, at))
+    if (readsRegions) this.#noteMiss(span, monotonicMs() - begunAt)
   }
 
   /** Removes the gaps of the next read from `left`. Returns undefined if the files lack the first of them. */
