@@ -45,20 +45,21 @@ test.each([
 })
 
 test('with many leases, gateways without callers connect to the members and follow a new epoch', async () => {
-  const use = vi.spyOn(Connections.prototype, 'use')
+  const stayConnected = vi.spyOn(Connections.prototype, 'stayConnected')
   const epochs = () =>
     Promise.all(
-      [...new Set(use.mock.contexts as Connections[])].map((connections) =>
+      [...new Set(stayConnected.mock.contexts as Connections[])].map((connections) =>
         connections.use('', async ({ clerk }) => clerk.configuration!.epoch),
       ),
     )
   const grant = () => json('/lease/grant', { TTL: 600 })
   await grant()
+  await expect.poll(() => stayConnected.mock.calls, { timeout: 30_000 }).toContainEqual([false])
   const [epoch, ...others] = await epochs()
   expect(others).toEqual([])
   await Promise.all(Array.from({ length: 500 }, grant))
   await expect.poll(epochs, { timeout: 30_000 }).toEqual([epoch, epoch, epoch])
   await cluster.handover(members[1]!)
   await expect.poll(async () => Math.min(...(await epochs())), { timeout: 30_000 }).toBeGreaterThan(epoch!)
-  use.mockRestore()
+  stayConnected.mockRestore()
 })

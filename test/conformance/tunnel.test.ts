@@ -189,3 +189,14 @@ test("a gateway's input does not take turns with that of single clients, with or
     withoutCertificate: await isPaced(secureDialForCallers(credentials)(address, '/?server')),
   }).toEqual({ gateway: false, tunnel: false, client: true, withoutCertificate: true })
 })
+
+test('while a cluster is being secured, only the dial that needs TLS refuses a server without it', async () => {
+  const ca = await TestCa.create()
+  const dials = secureTransport(await ca.credentials('test/replica/r1', 'both'))
+  const listener = await plainTransport().listen('127.0.0.1:0', (channel) => observed(channel))
+  onTestFinished(() => listener.close())
+  await opened(dials.dialAsServer!(listener.address))
+  const end = observed(dials.dialWithTls!(listener.address))
+  await expect.poll(() => end.reason, PATIENCE).toBeDefined()
+  expect(end.isOpen).toBe(false)
+})

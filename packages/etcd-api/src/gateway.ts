@@ -13,8 +13,8 @@ export interface Servers {
   /** Serves one JSON request. `path` is the request's path without the version prefix, such as /kv/range. */
   json(path: string, call: HttpCall): Promise<void>
   grpc(connection: Http2Connection): void
-  /** Keeps the connections to the other members open for a while, even without callers. */
-  stayConnected(): void
+  /** Called periodically. While `isWanted`, the connections to the other members stay open even without callers. */
+  stayConnected(isWanted: boolean): void
   metrics(): Promise<Metric[]>
   /** Turns clients away gracefully. Resolves when the accepted calls have been answered. */
   drain(requestTime?: (ms: number) => number): Promise<void>
@@ -33,7 +33,7 @@ export function createServers(access: GroupAccess, readLocal: ReadAs, version: s
       sendError(call.response, unsupported(path))
     },
     grpc: (connection) => grpc.accept(connection),
-    stayConnected: () => void gateway.connections.stayConnected(),
+    stayConnected: (isWanted) => void gateway.connections.stayConnected(isWanted),
     metrics: async () => [...(await serverMetrics(gateway)), ...(gateway.calls?.metrics ?? [])],
     drain: async (requestTime) => void (await Promise.all([grpc.drain(requestTime), json.drain()])),
   }

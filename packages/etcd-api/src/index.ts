@@ -44,7 +44,8 @@ export function etcdRoutes(
     ))
   access.beforeStop(async (requestTime) => (await loading)?.drain(requestTime))
   access.followLeaseCount((leases) => {
-    if (leases >= FLEET_LEASES) void servers().then((loaded) => loaded.stayConnected())
+    const hasFleet = leases >= FLEET_LEASES
+    void (hasFleet ? servers() : loading)?.then((loaded) => loaded.stayConnected(hasFleet))
   })
   if (etcdMetrics) access.exportMetrics(async () => (await servers()).metrics())
   const routes = new Map<string, Route>()

@@ -27,7 +27,8 @@ interface Connection {
   readonly connecting: Promise<Store>
   store: Store | undefined
   users: number
-  usedSinceCheck: boolean
+  /** The number of checks for idleness since a caller last used the connection. Infinity if none has. */
+  checksSinceUse: number
   timer: Timer | undefined
 }
 
@@ -42,6 +43,8 @@ export class Connections {
   readonly #tokens: Tokens
   readonly #byToken = new Map<string, Connection>()
   readonly #closing = new AbortController()
+  /** The key of the connection that stays open while it is idle. */
+  #keptKey: string | undefined
   #refreshAt = 0
 
   constructor(access: GroupAccess, tokens: Tokens) {
@@ -55,7 +58,7 @@ export class Connections {
     const key = this.#keyOf(token)
     const connection = this.#byToken.get(key) ?? this.#open(key)
     connection.users++
-    connection.usedSinceCheck = true
+    connection.checksSinceUse = 0
     try {
       return await work(connection.store ?? (await connection.connecting))
     } catch (error) {
@@ -74,16 +77,25 @@ export class Connections {
    * Keeps this server connected to all members. A connection that is dialed only after a failover waits in the new
    * primary's accept queue, behind all clients that reconnect. Callers share this connection, or its tunnels.
    */
-  async stayConnected(): Promise<void> {
-    if (monotonicMs() < this.#refreshAt || this.#closing.signal.aborted) return
+  async stayConnected(isWanted: boolean): Promise<void> {
+    const key = this.#keyOf(SERVER)
+    this.#keptKey = isWanted ? key : undefined
+    // Once the cluster has certificates, the connection that was kept before counts as a client without a token.
+    const former = key === SERVER ? this.#byToken.get('') : undefined
+    if (former !== undefined && isIdle(former)) this.#close('', former)
+    if (!isWanted || monotonicMs() < this.#refreshAt || this.#closing.signal.aborted) return
     this.#refreshAt = Infinity
-    const refreshed = this.use(SERVER, async (store) => {
-      // A clerk learns of new members only from a reply.
-      if ((store.clerk.configuration?.epoch ?? 0) < this.#access.epoch()) await store.status()
-    })
     // No caller waits for this attempt, and the next one follows a failure too.
-    await Promise.allSettled([refreshed])
+    await Promise.allSettled([this.#refresh(key)])
     this.#refreshAt = monotonicMs() + REFRESH_MS
+  }
+
+  /** Connects to the current members. This does not count as a use of the connection. */
+  async #refresh(key: string): Promise<void> {
+    const store = await (this.#byToken.get(key) ?? this.#open(key)).connecting
+    // A clerk learns of new members only from a reply.
+    if ((store.clerk.configuration?.epoch ?? 0) < this.#access.epoch())
+      await store.status().catch((error: unknown) => this.rethrow(error, key, store))
   }
 
   /** Whether the group has served this token, and has not refused it since. */
@@ -98,7 +110,7 @@ export class Connections {
   ready(token: string): Store | undefined {
     const connection = this.#byToken.get(this.#keyOf(token))
     if (connection?.store?.enabled !== true) return undefined
-    connection.usedSinceCheck = true
+    connection.checksSinceUse = 0
     return connection.store
   }
 
@@ -120,7 +132,13 @@ export class Connections {
 
   #open(token: string): Connection {
     const connecting = this.#connect(token)
-    const connection: Connection = { connecting, store: undefined, users: 0, usedSinceCheck: true, timer: undefined }
+    const connection: Connection = {
+      connecting,
+      store: undefined,
+      users: 0,
+      checksSinceUse: Infinity,
+      timer: undefined,
+    }
     this.#byToken.set(token, connection)
     // The error need not be reported here, because each request that waits for the connection receives it.
     connecting.then(
@@ -128,21 +146,25 @@ export class Connections {
       () => this.#close(token, connection),
     )
     const closeIfIdle = (): void => {
-      if (connection.users === 0 && !connection.usedSinceCheck) return this.#close(token, connection)
-      connection.usedSinceCheck = false
+      connection.checksSinceUse++
+      if (isIdle(connection) && token !== this.#keptKey) this.#close(token, connection)
+      else checkLater()
+    }
+    const checkLater = (): void => {
       const timeoutMs = this.#byToken.size < CROWDED.connections ? IDLE_TIMEOUT_MS : CROWDED.idleTimeoutMs
       connection.timer = setTimeout(closeIfIdle, timeoutMs).unref()
     }
-    closeIfIdle()
+    checkLater()
     return connection
   }
 
   async #connect(key: string): Promise<Store> {
     const token = key === SERVER ? '' : key
-    const { group, configServers, dial, dialAsServer } = this.#access
+    const { group, configServers, dial, dialAsServer, dialWithTls } = this.#access
     // The group accepts a token that stands for a client certificate only from a server that has verified the
     // certificate. For such a token, connect with this server's identity.
-    const way = isCertificateToken(key) ? dialAsServer : dial
+    // This server's own connection may never end, so a plain one would keep the operator from enforcing TLS.
+    const way = key === SERVER ? dialWithTls : isCertificateToken(key) ? dialAsServer : dial
     const store = new Store(await connectClerk(configServers(), { group, token, signal: this.#closing.signal }, way))
     store.local = new LocalReads(this.#access, { ...callerOf(this.#access, key), token }, store.direct.observed!)
     return store
@@ -172,6 +194,11 @@ export class Connections {
     await Promise.allSettled(all.map(([, { connecting }]) => connecting))
     for (const [token, connection] of all) this.#close(token, connection)
   }
+}
+
+/** Whether the connection is established, and no caller has used it for a whole period between two checks. */
+function isIdle({ store, users, checksSinceUse }: Connection): boolean {
+  return store !== undefined && users === 0 && checksSinceUse >= 2
 }
 
 /**

@@ -104,6 +104,8 @@ export interface GroupAccess {
    * certificate, and present the token that belongs to the caller's certificate.
    */
   readonly dialAsServer: Dial
+  /** @internal Like `dialAsServer`, but a server with a certificate never falls back to a plain connection. */
+  readonly dialWithTls: Dial
   /** Opens a connection for an HTTP request to another server. */
   readonly connect: Connect
   /** Returns why this replica cannot serve reads now, or undefined if it can. */

@@ -139,6 +139,8 @@ export interface Transport {
   readonly dialForCallers?: Dial | undefined
   /** Dials for a client inside this server, with the server's certificate. Default: `dial`. */
   readonly dialAsServer?: Dial | undefined
+  /** @internal Like `dialAsServer`, but a server with a certificate never falls back to a plain connection. */
+  readonly dialWithTls?: Dial | undefined
   /** Connects to other servers for HTTP. Undefined if the transport does not support this. */
   readonly connect?: Connect | undefined
   /** Prepares for dialing an address later, by resolving its host name. */

@@ -1,6 +1,6 @@
 // Connects the clients inside a server to other servers, through one tunnel for each address. A server without TLS, or of
 // a release before 0.8.0, accepts no tunnel, and gets a connection for each client.
-import type { Channel, ChannelOwner } from '../link/channel.js'
+import type { Channel, ChannelOwner, Dial } from '../link/channel.js'
 import { CLOSE_GOING_AWAY } from '../link/close-codes.js'
 import { joinHeartbeat, leaveHeartbeat } from '../link/heartbeat.js'
 import { setTimeout } from '../time/timers.js'
@@ -16,7 +16,6 @@ const OPEN_TIMEOUT_MS = 10_000
 interface TunnelDials {
   /** If the server accepts no tunnel, `onDeclined` is called, and the channel then closes. */
   tunnel(address: string, onDeclined: () => void): Channel
-  direct(address: string, asServer: boolean): Channel
   /** `socket` is a result of `tunnel` that has opened. */
   recertificationOf(socket: Channel): Recertification
 }
@@ -32,9 +31,12 @@ export class TunnelDialer {
     this.#dials = dials
   }
 
-  /** With `asServer`, the channel presents this server's certificate. Throws for an invalid address. */
-  dial(address: string, asServer: boolean): Channel {
-    const channel = new DeferredChannel(asServer)
+  /**
+   * With `asServer`, the channel presents this server's certificate. `direct` dials a server that accepts no tunnel. Throws
+   * for an invalid address.
+   */
+  dial(address: string, asServer: boolean, direct: Dial): Channel {
+    const channel = new DeferredChannel(asServer, direct)
     const route = this.#routes.get(address) ?? this.#openTunnel(address)
     route(channel)
     return channel
@@ -72,7 +74,7 @@ export class TunnelDialer {
     const socket = this.#dials.tunnel(address, () => {
       if (waiting.size === 0) return
       setTimeout(forget, ASK_AGAIN_MS).unref()
-      settle((channel) => channel.connect(this.#dials.direct(address, channel.asServer), false), true)
+      settle((channel) => channel.connect(channel.direct(address), false), true)
     })
     socket.owner = {
       onOpen: () => {
@@ -93,14 +95,16 @@ export class TunnelDialer {
 /** Stands for a channel that exists only once the server has accepted or declined a tunnel. */
 class DeferredChannel implements Channel {
   readonly asServer: boolean
+  readonly direct: Dial
   /** Called if the channel is closed before it is connected. */
   onAbandoned: (() => void) | undefined
   #owner!: ChannelOwner
   #inner: Channel | undefined
   #hasFailed = false
 
-  constructor(asServer: boolean) {
+  constructor(asServer: boolean, direct: Dial) {
     this.asServer = asServer
+    this.direct = direct
   }
 
   connect(inner: Channel, isOpen: boolean): void {

@@ -98,6 +98,13 @@ export function secureDialForCallers(credentials: Credentials): Dial {
   return (address, path) => dialWs(address, path, connect)
 }
 
+/** Like `secureDial`, but fails at a server without TLS even while the cluster accepts plain connections. */
+export function tlsOnlyDial(credentials: Credentials): Dial {
+  const current = beliefIn({ credentials })
+  const belief = (): Belief => ({ ...current(), alsoPlain: false })
+  return (address, path) => dialWs(address, path, (at, signal) => secureSocket(at, belief, signal))
+}
+
 /** Dials the connection of a tunnel. If the server accepts none, `onDeclined` is called, and the channel fails. */
 export function dialTunnel(credentials: Credentials, address: string, onDeclined: () => void): Channel {
   const current = beliefIn({ credentials })

@@ -22,6 +22,7 @@ import {
   secureConnect,
   secureDial,
   secureDialForCallers,
+  tlsOnlyDial,
 } from './secure-dial.js'
 import type { WsChannel } from './ws-channel.js'
 import { Recertification } from '../tls/recertification.js'
@@ -42,12 +43,12 @@ export function secureTransport(credentials: Credentials, options: ListenOptions
   const dialer = new TunnelDialer({
     recertificationOf: (channel) => recertificationOf(channel, true),
     tunnel: (address, onDeclined) => dialTunnel(credentials, address, onDeclined),
-    direct: (address, asServer) => (asServer ? dial(address) : dialForCaller(address)),
   })
   return {
     dial,
-    dialForCallers: (address) => dialer.dial(address, false),
-    dialAsServer: (address) => dialer.dial(address, true),
+    dialForCallers: (address) => dialer.dial(address, false, dialForCaller),
+    dialAsServer: (address) => dialer.dial(address, true, dial),
+    dialWithTls: (address) => dialer.dial(address, true, tlsOnlyDial(credentials)),
     connect: (address) => secureConnect(address, { credentials }),
     knock: probePort,
     prefetch: prefetchAddress,

@@ -51,6 +51,8 @@ export class ChangingTransport implements Transport {
 
   readonly dialAsServer: Transport['dial'] = (address) => (this.#now.dialAsServer ?? this.#now.dial)(address)
 
+  readonly dialWithTls: Transport['dial'] = (address) => (this.#now.dialWithTls ?? this.#now.dial)(address)
+
   /** Both the plain and the secure transport implement `knock`. */
   readonly knock: NonNullable<Transport['knock']> = (address, timeoutMs) => this.#now.knock!(address, timeoutMs)
 

@@ -32,6 +32,7 @@ export class CallersAccess {
       | 'configuration'
       | 'dial'
       | 'dialAsServer'
+      | 'dialWithTls'
       | 'whyNotReady'
       | 'backup'
       | 'audit'
