@@ -12,6 +12,7 @@ const LISTED = [
   'unfilled|onTaken|allRevoked|enteredAt|firstUnder|wasBlocked|noteListing|stopListening|differences',
   'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isExact',
   'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
+  'lastContactAt',
 ]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/

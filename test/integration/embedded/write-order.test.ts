@@ -237,3 +237,19 @@ test.each([undefined, 'once'])(
       }
   },
 )
+
+test('a burst of conditions that omit a generated default shares its round trips', async () => {
+  const db = await (await started()).connect(TIMEOUT)
+  const jobs = db.kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
+  const keys = Array.from({ length: 200 }, (_, i) => `job/${i}`)
+  const submit = db.clerk.submit.bind(db.clerk)
+  await Promise.all(keys.map((key) => jobs.put(key, { n: 0 })))
+  let [requests, completed, mostRepeating] = [0, 0, 0]
+  db.clerk.submit = (...args) => {
+    mostRepeating = Math.max(mostRepeating, ++requests - keys.length - completed)
+    return submit(...args)
+  }
+  const results = await Promise.all(keys.map((key) => jobs.condPut(key, { n: 0 }, { n: 1 }).finally(() => completed++)))
+  expect(results.filter(({ ok }) => !ok)).toEqual([])
+  expect(mostRepeating).toBeGreaterThan(keys.length / 2)
+})

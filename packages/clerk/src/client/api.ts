@@ -60,10 +60,12 @@ export interface SubmitOptions extends CallOptions {
   readonly onSettled?: ((result: unknown) => void) | undefined
   /**
    * Marks a request as one of several of a write, and tells whether its reply shows that nothing was written. `resolve`
-   * then reports `not-applied`. An ordered session sends no later request until this one has settled. Needs `onSettled`.
+   * then reports `not-applied`. Needs `onSettled`.
    * @internal
    */
   readonly hasNoEffect?: ((reply: Uint8Array) => boolean) | undefined
+  /** @internal An ordered session sends no later request until this one has settled. Needs `onSettled`. */
+  readonly isBarrier?: boolean | undefined
 }
 
 /**

@@ -205,6 +205,7 @@ export class Clerk implements ClerkLike {
     if (options?.onSettled !== undefined) {
       observeEnd(call, options.onSettled)
       call.hasNoEffect = options.hasNoEffect
+      call.isBarrier = options.isBarrier
     }
     if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call, options?.renewal)
     return promise

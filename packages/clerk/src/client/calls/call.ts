@@ -51,6 +51,8 @@ export class Call {
   settled = false
   /** See `SubmitOptions.hasNoEffect`. */
   hasNoEffect: ((reply: Uint8Array) => boolean) | undefined = undefined
+  /** See `SubmitOptions.isBarrier`. */
+  isBarrier: boolean | undefined = undefined
   /**
    * The message with which a server rejected this call for lack of space, or ''. After such a rejection the clerk sends
    * a Skip, which cancels the request unless it has already been executed. Only the reply to the Skip determines the

@@ -278,7 +278,7 @@ export class Sender {
       if (fresh) {
         queue.remove(call)
         window.add(call)
-        if (call.hasNoEffect && this.#limits.ordered) this.#barrier = id
+        if (call.isBarrier && this.#limits.ordered) this.#barrier = id
       }
       run.push(call)
       bytes += size

@@ -13,17 +13,17 @@ import type { ClerkLike, SubmitOptions, WritePause } from '../api.js'
 export class WriteSlot {
   readonly #clerk: ClerkLike
   readonly #ordered: boolean | undefined
-  readonly #hasNoEffect: SubmitOptions['hasNoEffect']
+  readonly #ofEachRequest: SubmitOptions
   #pause: WritePause | undefined = undefined
   /** The error of the last request, if that request may still be executed. */
   #inDoubt: CoppiceError | undefined = undefined
 
   /**
    * `ordered` is the value of the write's `ordered` option, or undefined to use the connection's default. With
-   * `hasNoEffect`, later writes always wait, because the primary cannot tell that this one needs further requests.
+   * `isBarrier`, later writes always wait, because the primary cannot tell that this one needs further requests.
    */
-  constructor(clerk: ClerkLike, ordered: boolean | undefined, hasNoEffect?: SubmitOptions['hasNoEffect']) {
-    this.#hasNoEffect = hasNoEffect
+  constructor(clerk: ClerkLike, ordered: boolean | undefined, ofEachRequest: SubmitOptions = {}) {
+    this.#ofEachRequest = ofEachRequest
     this.#clerk = clerk
     this.#ordered = ordered
   }
@@ -50,14 +50,14 @@ export class WriteSlot {
     const onSettled = (result: unknown): void => {
       if (result instanceof CoppiceError && result.outcome === 'unknown') this.#inDoubt = result
       if (
-        this.#hasNoEffect ||
+        this.#ofEachRequest.isBarrier ||
         (result instanceof CoppiceError
           ? result.unsupported || isRetried?.(result)
           : isUnfinished(result as Uint8Array))
       )
         this.hold()
     }
-    return this.#clerk.submit(operation, { ...options, ordered, onSettled, hasNoEffect: this.#hasNoEffect })
+    return this.#clerk.submit(operation, { ...options, ...this.#ofEachRequest, ordered, onSettled })
   }
 
   /** Returns up to `limit` of the operations that are paused until this write ends. */

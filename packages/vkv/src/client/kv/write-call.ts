@@ -50,6 +50,10 @@ export async function submitOperation<Reply extends { readonly kind: string }>(
 
 /** The slot that all operations of a call share, by the call's budget. */
 const sharedSlots = new WeakMap<Budget, WriteSlot>()
+/** The number of those calls that each clerk has in progress. */
+const inProgress = new WeakMap<ClerkLike, number>()
+/** Calls that keep their place run one at a time, so a burst of them would time out. */
+const MAX_KEPT_PLACES = 8
 
 /**
  * Runs a call whose operations all keep the place of its first one, which `run` must submit at once. If the call is
@@ -61,9 +65,14 @@ export function keepingPlace<T>(
   hasNoEffect: (reply: Uint8Array) => boolean,
   run: () => Promise<T>,
 ): Promise<T> {
-  const slot = new WriteSlot(clerk, budget.ordered, hasNoEffect)
+  const others = inProgress.get(clerk) ?? 0
+  const slot = new WriteSlot(clerk, budget.ordered, { hasNoEffect, isBarrier: others < MAX_KEPT_PLACES })
+  inProgress.set(clerk, others + 1)
   sharedSlots.set(budget, slot)
-  return run().finally(() => slot.release())
+  return run().finally(() => {
+    inProgress.set(clerk, inProgress.get(clerk)! - 1)
+    slot.release()
+  })
 }
 
 /** One write, which may consist of several operations. Its owner must call `end`. */
