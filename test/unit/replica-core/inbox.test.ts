@@ -24,6 +24,7 @@ class FullPrimary {
     access: { permitOf: (): { token: number } => ({ token: this.s.token }) },
     /** A slice has time for `left` messages. */
     due: {
+      first: { isWaiting: false },
       left: Infinity,
       advance: (): boolean => this.s.due.left > 0,
       spend: (): number => this.s.due.left--,
