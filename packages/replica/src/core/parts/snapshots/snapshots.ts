@@ -182,7 +182,8 @@ export class Snapshots implements Task {
     const run = this.#running
     if (run !== undefined) return this.#mayCapture(run) && this.#s.step.now >= this.#pieceDueAt(run)
     const { log, options, recovered, supervision } = this.#s
-    if (this.#isWanted) return this.#mayBegin
+    const mayBeWanted = this.#backupIndex > 0 || this.#wantedIndex > 0 || recovered.changes.purged !== undefined
+    if (mayBeWanted && this.#isWanted) return this.#mayBegin
     const { quiescent } = this.#s.activity
     // This runs after every step, so a store without value files takes the shortest way.
     const grownBytes = recovered.changes.values?.isInUse === true ? this.#grownBytes : log.bytesSinceSnapshot
