@@ -72,8 +72,10 @@ export function treatmentOf(
 ): { readonly rejected: readonly Path[] } | { readonly added: readonly Path[] } {
   const result = parseInput(schema, parsable(input))
   if ('problem' in result) return { rejected: result.paths ?? [[]] }
-  const isKept = input !== undefined && defaultsFor(schema, input, result.value).length === 0
-  return { added: isKept ? [] : missingPaths(result.value, input) }
+  const { value } = result
+  const isKept =
+    input !== undefined && defaultsAmong(findGaps(input, value, []), value, () => parseCopy(schema, value)).length === 0
+  return { added: isKept ? [] : missingPaths(value, input) }
 }
 
 /** Adds to `input`, in place, the entries that only `parsed` has, if their values are wanted. */
@@ -99,9 +101,14 @@ function undefinedPaths(full: unknown, parsed: unknown, withMissing: boolean, pa
 }
 
 function defaultsFor(schema: InputSchema, input: unknown, parsed: unknown, gaps = findGaps(input, parsed, [])): Gap[] {
+  return defaultsAmong(gaps, parsed, () => parse(schema, parseCopy(schema, input)))
+}
+
+/** `parseAgain` returns what the schema makes of `parsed`. */
+function defaultsAmong(gaps: Gap[], parsed: unknown, parseAgain: () => unknown): Gap[] {
   if (gaps.length === 0) return gaps
   // A default fills its gap for good. A transformation that appends elements or renames keys opens more in every parse.
-  const recurring = findGaps(parsed, parse(schema, parseCopy(schema, input)), [])
+  const recurring = findGaps(parsed, parseAgain(), [])
   const unstable = new Set(recurring.map(({ container }) => container))
   return gaps.filter(({ supplier }) => !unstable.has(supplier))
 }
