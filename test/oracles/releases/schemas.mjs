@@ -157,6 +157,18 @@ const counted = (run) => (value) => {
   return run(value)
 }
 
+/** Makes each parse count as one call. The number of its transforms and defaults depends on the parsed data. */
+export function countingParses(schema) {
+  const standard = schema['~standard']
+  const validate = (value) => {
+    const before = usage.calls
+    const result = standard.validate(value)
+    usage.calls = before + 1
+    return result
+  }
+  return Object.create(schema, { '~standard': { value: { ...standard, validate } } })
+}
+
 const GENERATORS = { id: () => `id-${Math.random()}`, time: () => Date.now(), date: () => new Date(Date.now()) }
 
 /** Draws a field whose default is generated. */

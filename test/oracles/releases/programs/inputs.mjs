@@ -2,7 +2,7 @@
 // Some calls come from an older client, whose schema lacks a field for which the servers have a default.
 import { z } from 'zod'
 import { drawServerFault, RECOVERY_MS } from '../faults.mjs'
-import { buildSchema, drawCase, drawInput } from '../schemas.mjs'
+import { buildSchema, countingParses, drawCase, drawInput } from '../schemas.mjs'
 
 export const since = '0.2.0'
 
@@ -56,7 +56,7 @@ function machineOf({ defineMachine, command, query }, steps, schemaOf) {
   const commands = { schedule: command(z.any(), (_, { name, input }, context) => void context.after(1, name, input)) }
   const queries = { received: query(z.number(), (state, id) => state.received.get(id)) }
   for (const step of steps) {
-    const schema = buildSchema(step.library, schemaOf(step))
+    const schema = countingParses(buildSchema(step.library, schemaOf(step)))
     if (step.action === 'query') queries[`call${step.id}`] = query(schema, (_, input) => ({ input }))
     else commands[`call${step.id}`] = command(schema, (state, input) => void state.received.set(step.id, { input }))
   }
