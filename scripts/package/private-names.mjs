@@ -10,9 +10,9 @@ const LISTED = [
   '(key|value|once|inner|known|expected|next)(Start|End)|(guards|comparisons|success|failure)At',
   'hasExpected|hasNext|bindsKeys|parseOther|parseKnownAs|anyValue|knownAs|keepMs',
   'unfilled|onTaken|allRevoked|enteredAt|firstUnder|wasBlocked|noteListing|stopListening|differences',
-  'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isExact',
+  'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isPattern|chooseOperation',
   'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
-  'lastContactAt',
+  'first(Incomplete|RequestId|ReadId)|lastContactAt|waitingBytes|onRefused|liveBytes',
 ]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/

@@ -56,26 +56,6 @@ test.each(['increment', 'deleteRange'])('%s keeps its place while it waits for a
   expect(await kv.get('key')).toBe('5')
 })
 
-test.each([undefined, 'once'])('a condition that omits a generated default keeps its place (key: %s)', async (key) => {
-  const { kv } = await (await started()).connect(TIMEOUT)
-  const jobs = kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), state: z.string() }))
-  const [queued, running, done] = ['queued', 'running', 'done'].map((state) => ({ state })) as [object, object, object]
-  const txn = () => jobs.txn().if('k', { value: queued }).put('k', running)
-  const writes: ((options: object) => Promise<unknown>)[] = [
-    (options) => txn().commit(options),
-    (options) =>
-      txn()
-        .else((t) => t.delete('k'))
-        .commit(options),
-    (options) => jobs.condPut('k', queued, running, options),
-  ]
-  for (const [i, write] of writes.entries()) {
-    const calls = [jobs.put('k', queued), write({ idempotencyKey: key && key + i }), jobs.put('k', done)]
-    expect((await Promise.all(calls))[1]).toMatchObject({ ok: true })
-    expect(await jobs.get('k')).toMatchObject(done)
-  }
-})
-
 test('no write that a cache blocks is overtaken by a write to another key', async () => {
   const cluster = await started()
   const [db, reader] = [await cluster.connect(TIMEOUT), await cluster.connect(TIMEOUT)]
@@ -200,56 +180,4 @@ describe('ordered: false', () => {
     const { kv } = await (await started()).connect()
     await expect(kv.put('key', '', { ordered: 'no' as never })).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   })
-})
-
-test.each([undefined, 'once'])(
-  'resolve knows whether an aborted write of several requests ran (key: %s)',
-  async (key) => {
-    const db = await (await started()).connect(TIMEOUT)
-    const jobs = db.kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
-    const writes: ((options: object) => Promise<unknown>)[] = [
-      (options) => jobs.condPut('k', { n: 0 }, { n: 1 }, options),
-      (options) =>
-        jobs
-          .txn()
-          .if('k', { value: { n: 0 } })
-          .put('k', { n: 1 })
-          .commit(options),
-    ]
-    const submit = db.clerk.submit.bind(db.clerk)
-    await jobs.put('k', { n: 0 }, { idempotencyKey: 'switches the format' })
-    for (const [i, write] of writes.entries())
-      for (const abortedRequest of [1, 2]) {
-        await jobs.put('k', { n: 0 }, { ordered: false })
-        const controller = new AbortController()
-        let requests = 0
-        db.clerk.submit = (...args) => {
-          const reply = submit(...args)
-          if (++requests === abortedRequest) setImmediate(() => controller.abort())
-          return reply
-        }
-        const options = { signal: controller.signal, idempotencyKey: key && `${i} ${abortedRequest}` }
-        const outcome = await write(options).then(
-          () => 'applied',
-          async (error) => (await db.resolve(error)).outcome,
-        )
-        expect(await jobs.get('k')).toMatchObject({ n: outcome === 'applied' ? 1 : 0 })
-      }
-  },
-)
-
-test('a burst of conditions that omit a generated default shares its round trips', async () => {
-  const db = await (await started()).connect(TIMEOUT)
-  const jobs = db.kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
-  const keys = Array.from({ length: 200 }, (_, i) => `job/${i}`)
-  const submit = db.clerk.submit.bind(db.clerk)
-  await Promise.all(keys.map((key) => jobs.put(key, { n: 0 })))
-  let [requests, completed, mostRepeating] = [0, 0, 0]
-  db.clerk.submit = (...args) => {
-    mostRepeating = Math.max(mostRepeating, ++requests - keys.length - completed)
-    return submit(...args)
-  }
-  const results = await Promise.all(keys.map((key) => jobs.condPut(key, { n: 0 }, { n: 1 }).finally(() => completed++)))
-  expect(results.filter(({ ok }) => !ok)).toEqual([])
-  expect(mostRepeating).toBeGreaterThan(keys.length / 2)
 })

@@ -27,7 +27,7 @@ test.each<[string, StandardSchema<unknown>, object?]>([
   ['an id', z.object({ id })],
   ['a time in milliseconds', z.object({ at: z.number().default(() => Date.now()) })],
   ['an expiry in seconds', z3.object({ at: z3.number().default(() => Math.floor(Date.now() / 1_000) + 86_400) })],
-  ['a year', z.object({ year: z.number().default(() => new Date().getFullYear()) })],
+  ['a year', z3.object({ year: z3.number().default(() => new Date().getFullYear()) })],
   ['a date', v.object({ at: v.optional(v.date(), () => new Date()) })],
   ['a day', z.object({ day: z.string().default(() => new Date().toDateString()) })],
   ['an id made of the time', z.object({ id: z.string().default(() => Date.now().toString(36)) })],
@@ -63,6 +63,8 @@ test('a constant default is not stored, and a compared value may omit a generate
 test.each<[string, unknown, unknown]>([
   ['a day', new Date(Date.now() - 90 * 86_400_000).toISOString().slice(0, 10), '2020-01-01'],
   ['a year', new Date().getFullYear() + 1, 80],
+  ['this year', new Date().getFullYear(), 80],
+  ['this month', new Date().toISOString().slice(0, 7), '2020-01'],
   ['the start of the process', Date.now() - 1_001, 80],
 ])('a compared value that omits a constant like %s matches only that constant', async (_, constant, other) => {
   const { world, kv } = setUp()

@@ -20,6 +20,8 @@ const ALL = etcd.plainRange(bytes('a'), bytes('z'))
 const key = fc.constantFrom(...KEYS)
 const value = fc.constantFrom(...VALUES)
 
+const pattern = fc.option(fc.constantFrom(bytes('v\0v\0'), bytes('w\0\0')), { nil: undefined, freq: 2 })
+
 const merge = (member: string, keys = [bytes('m')]) =>
   wire.encodeMerge(
     keys.map((key) => ({
@@ -35,10 +37,10 @@ const etcdWrite = (...success: etcd.RequestOp[]) =>
   etcd.encodeEtcdRequest({ kind: etcd.OP_ETCD_TXN, floor: 0, txn: { compare: [], success, failure: [] } })
 
 const txn = fc
-  .tuple(key, key, value, fc.nat(12), fc.constantFrom(wire.VALUE_EQUAL, wire.VALUE_NOT_EQUAL))
-  .map(([key, other, value, length, relation]) => {
+  .tuple(key, key, value, fc.nat(12), fc.constantFrom(wire.VALUE_EQUAL, wire.VALUE_NOT_EQUAL), pattern)
+  .map(([key, other, value, length, relation, pattern]) => {
     const gets = [key, other].map((each) => ({ kind: wire.STEP_GET, key: each }) as const)
-    const comparisons = Array.from({ length }, () => ({ relation, key, value })) as wire.Comparison[]
+    const comparisons = Array.from({ length }, () => ({ relation, key, value, pattern })) as wire.Comparison[]
     return wire.encodeTxn({
       guards: [],
       comparisons,
@@ -50,6 +52,7 @@ const put = fc.record({ key, value, lease: fc.constant(0n), prevKv: fc.boolean()
 const operation = fc.oneof(
   { weight: 4, arbitrary: fc.tuple(key, value).map((each) => kv.encodePut(...each)) },
   fc.tuple(key, value, value).map((each) => kv.encodeCondPut(...each)),
+  fc.tuple(key, value, pattern).map(([each, next, like]) => kv.encodeCondPut(each, next, next, [], {}, like)),
   key.map((each) => kv.encodeDelete(each)),
   key.map((each) => wire.encodeIncrement(each, 1)),
   txn,

@@ -59,13 +59,11 @@ export interface SubmitOptions extends CallOptions {
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
   /**
-   * Marks a request as one of several of a write, and tells whether its reply shows that nothing was written. `resolve`
-   * then reports `not-applied`. Needs `onSettled`.
+   * Called when the request is about to be sent, and returns the operation to send. If it returns undefined, the
+   * submitted one is sent, and later requests wait for its result. Needs `onSettled`.
    * @internal
    */
-  readonly hasNoEffect?: ((reply: Uint8Array) => boolean) | undefined
-  /** @internal An ordered session sends no later request until this one has settled. Needs `onSettled`. */
-  readonly isBarrier?: boolean | undefined
+  readonly chooseOperation?: (() => Uint8Array | undefined) | undefined
 }
 
 /**

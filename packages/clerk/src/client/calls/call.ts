@@ -2,7 +2,7 @@
 // deadline list, so a call can be removed from either in constant time.
 import { EMPTY_BYTES } from '@coppice/protocol'
 import type { AbortSignalLike, Millis, Outcome, RequestId } from '@coppice/protocol'
-import type { Decode } from '../api.js'
+import type { Decode, SubmitOptions } from '../api.js'
 import type { Bucket } from './timeout-queue.js'
 import { copyOut } from './run-builder.js'
 
@@ -49,10 +49,7 @@ export class Call {
   attempts = 0
   /** Whether the call's promise is settled. */
   settled = false
-  /** See `SubmitOptions.hasNoEffect`. */
-  hasNoEffect: ((reply: Uint8Array) => boolean) | undefined = undefined
-  /** See `SubmitOptions.isBarrier`. */
-  isBarrier: boolean | undefined = undefined
+  chooseOperation: SubmitOptions['chooseOperation'] = undefined
   /**
    * The message with which a server rejected this call for lack of space, or ''. After such a rejection the clerk sends
    * a Skip, which cancels the request unless it has already been executed. Only the reply to the Skip determines the
@@ -106,6 +103,7 @@ export class Call {
     this.start = 0
     this.end = 0
     this.context = undefined
+    this.chooseOperation = undefined
     this.resolve = nothing
     this.reject = nothing
   }

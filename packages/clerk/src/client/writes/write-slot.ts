@@ -13,17 +13,12 @@ import type { ClerkLike, SubmitOptions, WritePause } from '../api.js'
 export class WriteSlot {
   readonly #clerk: ClerkLike
   readonly #ordered: boolean | undefined
-  readonly #ofEachRequest: SubmitOptions
   #pause: WritePause | undefined = undefined
   /** The error of the last request, if that request may still be executed. */
   #inDoubt: CoppiceError | undefined = undefined
 
-  /**
-   * `ordered` is the value of the write's `ordered` option, or undefined to use the connection's default. With
-   * `isBarrier`, later writes always wait, because the primary cannot tell that this one needs further requests.
-   */
-  constructor(clerk: ClerkLike, ordered: boolean | undefined, ofEachRequest: SubmitOptions = {}) {
-    this.#ofEachRequest = ofEachRequest
+  /** `ordered` is the value of the write's `ordered` option, or undefined to use the connection's default. */
+  constructor(clerk: ClerkLike, ordered: boolean | undefined) {
     this.#clerk = clerk
     this.#ordered = ordered
   }
@@ -50,14 +45,11 @@ export class WriteSlot {
     const onSettled = (result: unknown): void => {
       if (result instanceof CoppiceError && result.outcome === 'unknown') this.#inDoubt = result
       if (
-        this.#ofEachRequest.isBarrier ||
-        (result instanceof CoppiceError
-          ? result.unsupported || isRetried?.(result)
-          : isUnfinished(result as Uint8Array))
+        result instanceof CoppiceError ? result.unsupported || isRetried?.(result) : isUnfinished(result as Uint8Array)
       )
         this.hold()
     }
-    return this.#clerk.submit(operation, { ...options, ...this.#ofEachRequest, ordered, onSettled })
+    return this.#clerk.submit(operation, { ...options, ordered, onSettled })
   }
 
   /** Returns up to `limit` of the operations that are paused until this write ends. */

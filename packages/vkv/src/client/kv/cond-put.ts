@@ -46,7 +46,10 @@ export async function exchange<K, V>(
   const { key, exact } = wanted
   const lifetime = lifetimeOf(options)
   const first = keyedWrite(
-    (form) => encodeCondPut(key, wanted.from, wanted.to && form(wanted.to), writing.guards, lifetime),
+    (form, patternOf) => {
+      const pattern = wanted.from && patternOf?.(wanted.from)
+      return encodeCondPut(key, wanted.from, wanted.to && form(wanted.to), writing.guards, lifetime, pattern)
+    },
     options,
     writing.text,
   )

@@ -13,7 +13,7 @@ import {
 import type { Guard } from '../../core/wire/operation-parts.js'
 import { encodePut } from '../../core/wire/operations.js'
 import { encodeGet } from '../../core/wire/queries.js'
-import { decodeGetReply, WRITE_OK } from '../../core/wire/replies.js'
+import { decodeGetReply } from '../../core/wire/replies.js'
 import { Budget, type Options } from '../calls/budget.js'
 import { durationMs } from '../calls/duration.js'
 import { bytesCodec, checkFunction, invalid, jsonCodec, kindOf, textCodec, type Codec } from '../values/codecs.js'
@@ -56,8 +56,6 @@ import { changedIn, countOf, rangeOf, spanOf, type Range } from './range.js'
 import { Txn, type TxnPart } from './txn.js'
 import { normalizingCodec } from '../compat/typed/normalizing-codec.js'
 import { exactCodec } from '../values/exact-codec.js'
-import { keepingPlace } from './write-call.js'
-import { lacksDefaults } from '../values/filled-defaults.js'
 import type { Schema, StandardSchema, WithOptionalDefaults } from '../values/schema.js'
 import { View } from '../values/view.js'
 import { Watch, type WatchOptions } from './watch.js'
@@ -424,14 +422,9 @@ export class Kv<K = string, V = string, W = never> {
     const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
     const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
-    const { clerk } = this.#writing
-    const { reply, written } = await this.#call('condPut', key, () => {
-      const budget = this.#budget(options)
-      const run = () => exchange(this.#writing, this.#view, wanted, options, budget)
-      return from !== undefined && lacksDefaults(from)
-        ? keepingPlace(clerk, budget, ([status]) => status !== WRITE_OK, run)
-        : run()
-    })
+    const { reply, written } = await this.#call('condPut', key, () =>
+      exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
+    )
     if (reply.kind === 'mismatch') return mismatch(this.#view, bytes, reply.current)
     const { version } = reply
     const stored = reply.before?.value ?? written
@@ -442,7 +435,7 @@ export class Kv<K = string, V = string, W = never> {
         value = await this.get(key, { at: version, signal: options.signal, timeout: options.timeout })
       } catch (error) {
         // The write has been applied, so the call must not fail.
-        clerk.diagnostics?.warn(`condPut: the result has other defaults than the stored value: ${String(error)}`)
+        this.#clerk.diagnostics?.warn(`condPut: the result has other defaults than the stored value: ${String(error)}`)
       }
     }
     return { ok: true, key: this.#view.userKey(bytes), value, version, next: version + 1 }

@@ -27,15 +27,15 @@ import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { checkIndex } from './past.js'
 import { spanOf } from './range.js'
 import { unchanged, type UnchangedRange } from './unchanged.js'
-import { keyedWrite, type ValueForm } from './keyed-write.js'
-import { keepingPlace, submitOperation } from './write-call.js'
+import { keyedWrite, type Encoder, type ValueForm } from './keyed-write.js'
+import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
-import { completed, earlierForms, omitsDefaults } from '../compat/typed/omitted-defaults.js'
-import { comparable, ownEncoding } from '../values/filled-defaults.js'
+import { commitKeyed, omitsDefaults } from '../compat/typed/omitted-defaults.js'
+import { ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
 import { judge, type Equivalence } from './semantic-comparison.js'
-import { refusal, underKey } from './write-options.js'
+import { refusal } from './write-options.js'
 
 /** A condition on a key. All of its fields must hold. A missing key has version 0, and is not equal to any value. */
 export interface Condition<V> {
@@ -228,51 +228,40 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   async #commit(options: Options & OnceOptions): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
-    if (!this.#comparisons.some(omitsDefaults)) return this.#run(options, budget)
-    const hasNoEffect = (bytes: Uint8Array): boolean => {
-      const reply = decodeTxnReply(bytes)
-      return !('results' in reply) || reply.results.every(({ kind }) => kind === 'get')
-    }
-    const isKeyed = options.idempotencyKey !== undefined
-    const readsFirst = isKeyed || this.#ranges.length > 0 || this.#mustJudge(options)
-    return keepingPlace(this.#clerk, budget, hasNoEffect, async () => {
-      // This changes nothing. Once it is answered, reads see the earlier writes of the connection.
-      if (readsFirst) await this.#send(this.#encode(this.#comparisons, [], [], budget.tried), budget)
-      return this.#run(options, budget, isKeyed)
-    })
-  }
-
-  #send(operation: Uint8Array, budget: Budget): Promise<Exclude<TxnReply, { kind: 'blocked' }>> {
-    return submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
-  }
-
-  async #run(options: OnceOptions, budget: Budget, needsDefaults = false): Promise<TxnResult<Then, Else>> {
     const { text } = this.#ports
     const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
     // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
     const ranges = Array.isArray(counted) ? counted : await counted
     const encoder =
-      (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]) => (form: ValueForm) =>
-        this.#encode(inForm(comparisons, form), inForm(success, form), inForm(failure, form), budget.tried)
-    const submit = (...parts: Parameters<typeof encoder>) =>
-      this.#send(keyedWrite(encoder(...parts), options, text), budget)
-    const judged = () => judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
-    const stored = needsDefaults ? (await judged()).stored : []
-    const given = [...this.#comparisons, ...ranges]
-    const all = given.map((each, i) => completed(each, this.#equivalences[i], stored[i]))
+      (comparisons: readonly Comparison[], success: readonly Step[], failure: readonly Step[]): Encoder =>
+      (form, patternOf) => {
+        const conditions = inForm(comparisons, form).map((each) =>
+          omitsDefaults(each) ? { ...each, pattern: patternOf?.(each.value) } : each,
+        )
+        return this.#encode(conditions, inForm(success, form), inForm(failure, form), budget.tried)
+      }
+    const send = (operation: Uint8Array) => submitOperation(this.#clerk, operation, budget, 'txn', decodeTxnReply)
+    const submit = (...parts: Parameters<typeof encoder>) => send(keyedWrite(encoder(...parts), options, text))
+    const all = [...this.#comparisons, ...ranges]
     const [steps, other] = [this.#success.steps, this.#failure.steps]
     if (!this.#mustJudge(options)) {
-      let reply = await submit(all, steps, other)
-      if (needsDefaults && reply.kind === 'reused') {
-        const forms = await earlierForms(this.#clerk, text, given, this.#equivalences, budget)
-        while (reply.kind === 'reused' && forms.length > 0)
-          reply = await this.#send(underKey(encoder(forms.pop()!, steps, other)(comparable), options, text), budget)
-      }
+      const reply = await (options.idempotencyKey !== undefined && all.some(omitsDefaults)
+        ? commitKeyed(
+            this.#clerk,
+            text,
+            all,
+            this.#equivalences,
+            options,
+            budget,
+            (each) => encoder(each, steps, other),
+            send,
+          )
+        : submit(all, steps, other))
       const isOpen = reply.kind === 'failure' && this.#equivalences[reply.failed] !== undefined && !this.#failure.writes
       if (!isOpen) return this.#answer(reply, all, budget)
     }
     for (;;) {
-      const { failed, asJudged } = await judged()
+      const { failed, asJudged } = await judge(this.#clerk, this.#comparisons, this.#equivalences, budget)
       if (failed >= 0) {
         const reply = await submit(asJudged, other, [])
         if (reply.kind === 'failure') continue

@@ -48,33 +48,6 @@ export async function submitOperation<Reply extends { readonly kind: string }>(
   }
 }
 
-/** The slot that all operations of a call share, by the call's budget. */
-const sharedSlots = new WeakMap<Budget, WriteSlot>()
-/** The number of those calls that each clerk has in progress. */
-const inProgress = new WeakMap<ClerkLike, number>()
-/** Calls that keep their place run one at a time, so a burst of them would time out. */
-const MAX_KEPT_PLACES = 8
-
-/**
- * Runs a call whose operations all keep the place of its first one, which `run` must submit at once. If the call is
- * abandoned at an operation whose reply `hasNoEffect`, it counts as not applied.
- */
-export function keepingPlace<T>(
-  clerk: ClerkLike,
-  budget: Budget,
-  hasNoEffect: (reply: Uint8Array) => boolean,
-  run: () => Promise<T>,
-): Promise<T> {
-  const others = inProgress.get(clerk) ?? 0
-  const slot = new WriteSlot(clerk, budget.ordered, { hasNoEffect, isBarrier: others < MAX_KEPT_PLACES })
-  inProgress.set(clerk, others + 1)
-  sharedSlots.set(budget, slot)
-  return run().finally(() => {
-    inProgress.set(clerk, inProgress.get(clerk)! - 1)
-    slot.release()
-  })
-}
-
 /** One write, which may consist of several operations. Its owner must call `end`. */
 export class WriteCall {
   readonly #clerk: ClerkLike
@@ -89,7 +62,7 @@ export class WriteCall {
     this.#clerk = clerk
     this.#budget = budget
     this.#what = what
-    this.#slot = sharedSlots.get(budget) ?? new WriteSlot(clerk, budget.ordered)
+    this.#slot = new WriteSlot(clerk, budget.ordered)
   }
 
   /**
@@ -108,17 +81,33 @@ export class WriteCall {
     continues?: (reply: Uint8Array) => boolean,
   ): Promise<Accepted<Reply>> {
     const isUnfinished = (reply: Uint8Array): boolean => reply[0] === WRITE_BLOCKED || continues?.(reply) === true
+    const clerk = this.#clerk
     for (let refusals = 0; ;) {
-      if (fallsBackIn.get(this.#clerk) === this.#epoch) operation = fallbacks.get(operation) ?? operation
-      const isRefused = fallbacks.has(operation) ? lacksSupport : undefined
+      let chooseOperation: (() => Uint8Array | undefined) | undefined
+      if (fallbacks.has(operation)) {
+        // One request at a time finds out what the group supports, so that a refusal lets no later write overtake it.
+        chooseOperation = () => {
+          if (fallsBackIn.get(clerk) === this.#epoch) operation = fallbacks.get(operation)?.() ?? operation
+          return fallbacks.has(operation) && !needNoFallback.has(clerk) ? undefined : operation
+        }
+        chooseOperation()
+      }
+      const isRefused = (error: CoppiceError): boolean => fallbacks.has(operation) && lacksSupport(error)
       let bytes: Uint8Array
       try {
-        bytes = await this.#slot.submit(operation, this.#budget.next(this.#what), isUnfinished, isRefused)
+        const options = this.#budget.next(this.#what)
+        bytes = await this.#slot.submit(
+          operation,
+          chooseOperation ? { ...options, chooseOperation } : options,
+          isUnfinished,
+          isRefused,
+        )
+        if (fallbacks.has(operation)) needNoFallback.add(clerk)
       } catch (error) {
-        if (!(error instanceof CoppiceError && isRefused?.(error) === true)) await this.#awaitSupport(error)
+        if (!(error instanceof CoppiceError && isRefused(error))) await this.#awaitSupport(error)
         else if (error.unsupported === true && refusals < SWITCH_WAITS_MS.length)
           await this.#budget.pause(SWITCH_WAITS_MS[refusals++]!, this.#what)
-        else fallsBackIn.set(this.#clerk, this.#epoch)
+        else fallsBackIn.set(clerk, this.#epoch)
         continue
       }
       const reply = decode(bytes)
@@ -134,7 +123,7 @@ export class WriteCall {
   }
 
   end(): void {
-    if (!sharedSlots.has(this.#budget)) this.#slot.release()
+    this.#slot.release()
   }
 
   /**
@@ -169,10 +158,12 @@ export class WriteCall {
 
 /** The epoch in which a clerk's group has last needed a fallback. An upgrade of its members begins a new epoch. */
 const fallsBackIn = new WeakMap<ClerkLike, number>()
+/** The clerks whose group has accepted an operation that has a fallback. */
+const needNoFallback = new WeakSet<ClerkLike>()
 
 /** Released servers give their refusal no code of its own. */
 const lacksSupport = ({ unsupported, message }: CoppiceError): boolean =>
-  unsupported === true || /unknown flags|needs the data format/.test(message)
+  unsupported === true || /unknown (flags|relation)|needs the data format/.test(message)
 
 /** The clerks that are currently revoking cache leases in advance for their queued writes. */
 const revoking = new WeakSet<ClerkLike>()

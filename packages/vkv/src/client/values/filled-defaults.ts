@@ -7,8 +7,8 @@ export interface FilledDefaults {
   readonly paths: readonly ValuePath[]
   /** The encoding without these fields. */
   readonly unfilled: Uint8Array
-  /** Whether the view has `exact`, and thus never stores `unfilled`. */
-  readonly isExact: boolean
+  /** Returns the pattern that matches any values of these fields. Only a view without `exact` has it. */
+  readonly pattern?: () => Uint8Array
 }
 
 const byEncoding = new WeakMap<Uint8Array, FilledDefaults>()
@@ -21,13 +21,13 @@ export function noteDefaults(encoded: Uint8Array, defaults: FilledDefaults): Uin
 
 export const defaultsIn = (encoded: Uint8Array): FilledDefaults | undefined => byEncoding.get(encoded)
 
-/** Whether the store cannot match a compared value, because it lacks the generated defaults of the stored one. */
-export const lacksDefaults = (compared: Uint8Array): boolean => defaultsIn(compared)?.isExact === false
+/** Whether a compared value omits a generated default, and so matches whatever was generated. */
+export const lacksDefaults = (compared: Uint8Array): boolean => defaultsIn(compared)?.pattern !== undefined
 
 /** Returns the encoding by which a value is compared, which has no generated defaults unless the view has `exact`. */
 export function comparable(encoded: Uint8Array): Uint8Array {
   const defaults = defaultsIn(encoded)
-  return defaults?.isExact === false ? noteDefaults(defaults.unfilled, defaults) : encoded
+  return defaults?.pattern ? noteDefaults(defaults.unfilled, defaults) : encoded
 }
 
 /** Copies an encoding, because the caller can change its bytes later. One with defaults is not the caller's. */

@@ -21,7 +21,9 @@ import {
   operandBytes,
   RANGE_UNCHANGED,
   VALUE_EQUAL,
+  VALUE_LIKE,
   VALUE_NOT_EQUAL,
+  VALUE_NOT_LIKE,
   VERSION_ABOVE,
   VERSION_BELOW,
   VERSION_EQUAL,
@@ -29,6 +31,7 @@ import {
   type ParsedTxn,
 } from '../wire/txn-operations.js'
 import { TXN_BLOCKED, TXN_DONE, TXN_FENCED, TXN_MERGEABLE, TXN_REPLY_TOO_LARGE } from '../wire/txn-reply.js'
+import { valueMatches } from './compat/value-pattern.js'
 
 /**
  * Decides a parsed transaction and writes its reply. If the chosen branch has writes, returns the job that makes them.
@@ -126,6 +129,12 @@ function holds(relation: number, handle: number, b: Uint8Array, operand: number,
       const start = operand + 4
       const equal = handle !== 0 && keys.valueEquals(handle, b, start, start + readU32(b, operand))
       return equal === (relation === VALUE_EQUAL)
+    }
+    case VALUE_LIKE:
+    case VALUE_NOT_LIKE: {
+      const start = operand + 4
+      const matches = handle !== 0 && valueMatches(keys, handle, b, start, start + readU32(b, operand))
+      return matches === (relation === VALUE_LIKE)
     }
     default: {
       const version = handle === 0 ? 0 : keys.versionOf(handle)

@@ -15,6 +15,7 @@ import {
   WRITE_MISMATCH,
   WRITE_OK,
 } from '../wire/replies.js'
+import { valueMatches } from './compat/value-pattern.js'
 
 /** Applies a write that was parsed from `b`. */
 export function applyWrite(
@@ -63,7 +64,10 @@ export function applyWrite(
 function isAsExpected(op: ParsedOperation, handle: number, b: Uint8Array, keys: Table): boolean {
   if (op.ifVersion >= 0 && (handle === 0 ? 0 : keys.versionOf(handle)) !== op.ifVersion) return false
   if (op.kind !== OP_COND_PUT) return true
-  return op.hasExpected ? handle !== 0 && keys.valueEquals(handle, b, op.expectedStart, op.expectedEnd) : handle === 0
+  if (!op.hasExpected) return handle === 0
+  if (handle === 0) return false
+  const { expectedStart: start, expectedEnd: end } = op
+  return op.isPattern ? valueMatches(keys, handle, b, start, end) : keys.valueEquals(handle, b, start, end)
 }
 
 /** Returns whether the write would be rejected only because the key holds a mergeable value. */

@@ -1,5 +1,5 @@
 // Finds the values of the value files that a native operation reads (PROTOCOL 7 V3).
-import { MAX_STORED_REPLY_BYTES, readU32 } from '@coppice/protocol'
+import { MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { ValueNotLoaded, type NamedValue, type NeededValue } from '@coppice/replica'
 import { MAX_LEASED_VALUE_BYTES } from '../store/cache-leases.js'
 import type { KeyStore } from '../store/key-store.js'
@@ -9,8 +9,9 @@ import { OP_MERGE } from '../wire/merge-operations.js'
 import { readU16 } from '../wire/operation-parts.js'
 import { OP_COND_PUT, OP_DELETE, OP_PUT, type ParsedOperation } from '../wire/operations.js'
 import { STEP_GET } from '../wire/step-cursor.js'
-import { OP_TXN, OP_TXN_TIMED, operandBytes, VALUE_EQUAL, VALUE_NOT_EQUAL } from '../wire/txn-operations.js'
+import { OP_TXN, OP_TXN_TIMED, operandBytes, VALUE_EQUAL, VALUE_LIKE, VALUE_NOT_EQUAL } from '../wire/txn-operations.js'
 import { firstFailed } from './apply-txn.js'
+import { longestMatch } from './compat/value-pattern.js'
 
 /** A merge reaches its limit of work before it has read more than this. */
 const MAX_MERGED_BYTES = 256 * 1024 * 1024
@@ -24,7 +25,8 @@ export function decidingValues(
 ): NeededValue[] {
   switch (op.kind) {
     case OP_COND_PUT:
-      return op.hasExpected ? maybeEqual(keys, b, op.keyStart, op.keyEnd, op.expectedStart, op.expectedEnd) : []
+      if (!op.hasExpected) return []
+      return (op.isPattern ? maybeLike : maybeEqual)(keys, b, op.keyStart, op.keyEnd, op.expectedStart, op.expectedEnd)
     case OP_TXN:
     case OP_TXN_TIMED:
       return isNext && succeeds(op.txn, b, keys) !== undefined ? [] : comparedValues(op, b, keys)
@@ -64,9 +66,11 @@ function comparedValues({ txn }: ParsedOperation, b: Uint8Array, keys: Table): N
   for (let i = 0, at = txn.comparisonsAt; i < txn.comparisons; i++) {
     const relation = b[at]!
     const keyEnd = at + 3 + readU16(b, at + 1)
+    const end = keyEnd + operandBytes(relation, b, keyEnd)
     if (relation === VALUE_EQUAL || relation === VALUE_NOT_EQUAL)
-      found.push(...maybeEqual(keys, b, at + 3, keyEnd, keyEnd + 4, keyEnd + 4 + readU32(b, keyEnd)))
-    at = keyEnd + operandBytes(relation, b, keyEnd)
+      found.push(...maybeEqual(keys, b, at + 3, keyEnd, keyEnd + 4, end))
+    else if (relation >= VALUE_LIKE) found.push(...maybeLike(keys, b, at + 3, keyEnd, keyEnd + 4, end))
+    at = end
   }
   return found
 }
@@ -114,6 +118,10 @@ function maybeEqual(
     .filter((value) => value.length === to - from && keys.values!.matches(value, b, from))
     .map((value) => ({ ...value, operand: b.subarray(from, to) }))
 }
+
+/** Returns the key's stored value unless it is too long for the pattern in b[from, to). */
+const maybeLike: typeof maybeEqual = (keys, b, keyStart, keyEnd, from, to) =>
+  storedAt(keys, b, keyStart, keyEnd).filter(({ length }) => length <= longestMatch(to - from))
 
 /** Returns the key's value if it is in the value files. */
 function storedAt(keys: Table, b: Uint8Array, start: number, end: number): NamedValue[] {

@@ -27,6 +27,7 @@ import {
   SINCE_FIRST,
   SINCE_INCREMENTS,
   SINCE_KNOWN_AS,
+  SINCE_PATTERNS,
   SINCE_PERMITS,
   SINCE_PURGE,
   SINCE_STICKY_SESSIONS,
@@ -51,7 +52,9 @@ const FLAG_NEXT = 4
 const FLAG_TTL = 8
 const FLAG_SESSION = 16
 const FLAG_KEEP = 32
-const KNOWN_FLAGS = FLAG_IF_VERSION | FLAG_EXPECTED | FLAG_NEXT | FLAG_TTL | FLAG_SESSION | FLAG_KEEP
+/** The expected value is a pattern (value-pattern.ts). */
+const FLAG_PATTERN = 64
+const KNOWN_FLAGS = FLAG_IF_VERSION | FLAG_EXPECTED | FLAG_NEXT | FLAG_TTL | FLAG_SESSION | FLAG_KEEP | FLAG_PATTERN
 
 export const MAX_OWNER_BYTES = 64
 /** Maximum size of the value that a lock's holder publishes. */
@@ -100,7 +103,8 @@ export function encodeDelete(key: Uint8Array, conditions: WriteConditions = {}):
 }
 
 /**
- * Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it.
+ * Encodes a compare-and-swap. An undefined `expected` requires a missing key, and an undefined `next` deletes it. A
+ * `pattern` takes the place of `expected`.
  * @internal
  */
 export function encodeCondPut(
@@ -109,8 +113,11 @@ export function encodeCondPut(
   next: Uint8Array | undefined,
   guards?: readonly Guard[],
   lifetime?: Lifetime,
+  pattern?: Uint8Array,
 ): Uint8Array {
-  return encodeWrite(OP_COND_PUT, key, { guards }, expected, next, lifetime)
+  const operation = encodeWrite(OP_COND_PUT, key, { guards }, pattern ?? expected, next, lifetime)
+  if (pattern !== undefined) operation[1]! |= FLAG_PATTERN
+  return operation
 }
 
 function encodeWrite(
@@ -162,6 +169,7 @@ export class ParsedWrite {
   /** The expected version, or -1 if there is no such condition. */
   ifVersion: Index = -1
   hasExpected = false
+  isPattern = false
   expectedStart = 0
   expectedEnd = 0
   hasNext = false
@@ -246,7 +254,8 @@ export class ParsedWrite {
     const name = OP_NAMES[this.kind]!
     if (start + 3 > end) return `${name} is truncated`
     const flags = b[start + 1]!
-    if ((flags & ~KNOWN_FLAGS) !== 0) return `${name} has unknown flags ${flags}`
+    if ((flags & ~KNOWN_FLAGS) !== 0 || (flags & (FLAG_PATTERN | FLAG_EXPECTED)) === FLAG_PATTERN)
+      return `${name} has unknown flags ${flags}`
     this.guards = b[start + 2]!
     this.guardsAt = start + 3
     let at = start + 3
@@ -287,6 +296,8 @@ export class ParsedWrite {
       this.expectedStart = at + 4
       at += 4 + length
       this.expectedEnd = at
+      this.isPattern = (flags & FLAG_PATTERN) !== 0
+      if (this.isPattern) this.since = SINCE_PATTERNS
     }
     this.hasNext = (flags & FLAG_NEXT) !== 0
     if (this.hasNext !== (this.kind === OP_PUT) && this.kind !== OP_COND_PUT) {

@@ -37,6 +37,8 @@ export const SINCE_UNLIMITED_LEASES = 11
 export const SINCE_PURGE = 11
 /** A write with an idempotency key can name the operation by which its repetitions are recognized. */
 export const SINCE_KNOWN_AS = 11
+/** A condition can compare a value with a pattern. */
+export const SINCE_PATTERNS = 11
 
 /** The newest version that this program has. */
 export const NEWEST_VERSION = 11

@@ -25,7 +25,7 @@ import {
   type Guard,
 } from './operation-parts.js'
 import { boundEnd } from './queries.js'
-import { SINCE_FIRST, SINCE_INCREMENTS } from './since.js'
+import { SINCE_FIRST, SINCE_INCREMENTS, SINCE_PATTERNS } from './since.js'
 import {
   LIFETIME_BYTES,
   STEP_DELETE,
@@ -62,6 +62,9 @@ export const VALUE_NOT_EQUAL = 8
  * version above `since`. Together the two checks prove that no key was written or deleted.
  */
 export const RANGE_UNCHANGED = 9
+/** Like VALUE_EQUAL and VALUE_NOT_EQUAL, with a pattern as the operand (value-pattern.ts). */
+export const VALUE_LIKE = 10
+export const VALUE_NOT_LIKE = 11
 /** Maximum number of keys in all ranges of one transaction. The state machine may have to visit each of them. */
 export const MAX_UNCHANGED_KEYS = 16_384
 
@@ -77,6 +80,8 @@ export type Comparison =
       readonly key: Uint8Array
       readonly relation: typeof VALUE_EQUAL | typeof VALUE_NOT_EQUAL
       readonly value: Uint8Array
+      /** If present, it is sent in place of `value`. */
+      readonly pattern?: Uint8Array | undefined
     }
   | {
       /** The lower bound of the range, which may be empty. */
@@ -128,7 +133,8 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
   for (const guard of guards) writeGuard(w, guard)
   writeU16(w, comparisons.length)
   for (const comparison of comparisons) {
-    w.u8(comparison.relation)
+    const pattern = 'pattern' in comparison ? comparison.pattern : undefined
+    w.u8(comparison.relation + (pattern ? VALUE_LIKE - VALUE_EQUAL : 0))
     writeKey(w, comparison.key)
     if (comparison.relation === RANGE_UNCHANGED) {
       writeKey(w, comparison.end)
@@ -136,7 +142,7 @@ export function encodeTxn({ guards, comparisons, success, failure }: TxnOperatio
       w.u53(comparison.since)
       w.u32(comparison.keys)
     } else if ('version' in comparison) w.u53(comparison.version)
-    else if ('value' in comparison) w.bytes(comparison.value)
+    else if ('value' in comparison) w.bytes(pattern ?? comparison.value)
   }
   for (const steps of [success, failure]) {
     writeU16(w, steps.length)
@@ -198,8 +204,10 @@ export class ParsedTxn {
     if (parts > MAX_TXN_PARTS) return tooManyParts(parts)
     at += 2
     let inRanges = 0
+    let hasPatterns = false
     for (let i = 0; i < this.comparisons; i++) {
       const isRange = b[at] === RANGE_UNCHANGED
+      hasPatterns ||= b[at]! >= VALUE_LIKE
       at = comparisonEnd(b, at, end)
       if (typeof at === 'string') return at
       if (!isRange) continue
@@ -223,6 +231,7 @@ export class ParsedTxn {
     at = this.#stepsEnd(b, at + 2, end, this.failure, timed)
     if (typeof at === 'string') return at
     if (parts > FIRST_TXN_PARTS) this.since = SINCE_INCREMENTS
+    if (hasPatterns) this.since = SINCE_PATTERNS
     return at === end ? undefined : `txn: ${end - at} unexpected trailing bytes`
   }
 
@@ -315,7 +324,7 @@ function comparisonEnd(b: Uint8Array, at: number, end: number): number | string 
   if (at >= end) return 'txn: comparison is truncated'
   const relation = b[at]!
   if (relation === RANGE_UNCHANGED) return unchangedEnd(b, at + 1, end)
-  if (relation < EXISTS || relation > VALUE_NOT_EQUAL) return `txn: unknown relation ${relation}`
+  if (relation < EXISTS || relation > VALUE_NOT_LIKE) return `txn: unknown relation ${relation}`
   const afterKey = keyEnd(b, at + 1, end, 'txn: key of a comparison')
   if (typeof afterKey === 'string' || relation <= MISSING) return afterKey
   if (relation >= VALUE_EQUAL) return valueEnd(b, afterKey, end)

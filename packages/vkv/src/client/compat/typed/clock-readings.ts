@@ -21,8 +21,8 @@ export const mayBeTime = (part: unknown): boolean =>
   textsIn(part).some((text) => timesIn(text).some((ms) => Math.abs(ms - Date.now()) < MAX_DAYS * DAY_MS))
 
 /**
- * Whether a part that was computed between `startMs` and `endMs` has the year, month or day of that moment, or the moment
- * plus a round duration.
+ * Whether a part that was computed between `startMs` and `endMs` has the day of that moment, or the moment
+ * plus a round duration. A year or a month does not count, because a constant often equals the present one.
  */
 export function isPresentTime(part: unknown, startMs: number, endMs: number): boolean {
   const isToday = (ms: number): boolean => ms % MINUTE_MS === 0 && daysOf(ms).some((day) => daysOf(endMs).includes(day))
@@ -38,7 +38,7 @@ export function isPresentTime(part: unknown, startMs: number, endMs: number): bo
   const isMoment = (ms: number): boolean => isShifted(ms) || isShifted(ms - offsetAt(ms) + offsetAt(endMs))
   return textsIn(part).some((text) =>
     /^\d{4}(-\d\d){0,2}$/.test(text)
-      ? daysOf(endMs).some((day) => new Date(day * DAY_MS).toISOString().startsWith(text))
+      ? daysOf(endMs).some((day) => new Date(day * DAY_MS).toISOString().startsWith(`${text}T`))
       : timesIn(text).some((ms) => isToday(ms) || isMoment(ms)),
   )
 }

@@ -12,6 +12,7 @@ import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
 import { withGeneratedDefaults } from './generated-defaults.js'
+import { jsonPattern } from './json-pattern.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -179,9 +180,9 @@ export function normalizingCodec<T>(
     else if (loss !== undefined) throw new ValueProblem(reasonOf(loss), loss.path, undefined)
     const unfilled = text.encode(trip.json)
     const filled = withGeneratedDefaults(schema, parse, value, trip)
-    return filled === undefined
-      ? unfilled
-      : noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled, isExact: false })
+    if (filled === undefined) return unfilled
+    const pattern = (): Uint8Array => text.encode(jsonPattern(JSON.parse(filled.json), JSON.parse(trip.json)))
+    return noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled, pattern })
   }
 
   /** A compared value that omits a generated default matches whatever was generated. */

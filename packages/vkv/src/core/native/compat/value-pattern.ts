@@ -1,0 +1,50 @@
+// Compares a JSON value with a pattern (vkv/11). A typed view without `exact` sends one for a compared value that omits a
+// generated default. That condition has always taken one operation, which keeps it atomic and in order.
+//
+//   pattern:  text · { u8 0 · head · u8 0 · text }
+//
+// Each text must be there. A head, such as `,"id":`, may be missing, and is otherwise followed by any JSON value.
+import type { Table } from '../../table/table.js'
+import { countWork } from '../../table/work.js'
+
+const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c]
+const isOpening = (byte: number): boolean => byte === 0x5b || byte === 0x7b
+const isClosing = (byte: number): boolean => byte === 0x5d || byte === 0x7d
+const SCANNED_BYTES_SHIFT = 3
+
+/** A longer value never matches, so that the work is in proportion to the operation's size. */
+export const longestMatch = (patternBytes: number): number => 8 * patternBytes + 512
+
+/** Whether the key's value matches the pattern in b[start, end). */
+export function valueMatches(keys: Table, handle: number, b: Uint8Array, start: number, end: number): boolean {
+  const length = keys.valueLengthOf(handle)
+  if (length > longestMatch(end - start)) return false
+  countWork((length + end - start) >> SCANNED_BYTES_SHIFT)
+  return matchesPattern(keys.valueOf(handle), b.subarray(start, end))
+}
+
+export function matchesPattern(value: Uint8Array, pattern: Uint8Array): boolean {
+  let at = 0
+  for (let i = 0, isHead = false; i < pattern.length; i++, isHead = !isHead) {
+    let next = at
+    let isThere = true
+    for (; i < pattern.length && pattern[i] !== 0; i++) isThere &&= pattern[i] === value[next++]
+    if (isThere) at = isHead ? jsonEnd(value, next) : next
+    else if (!isHead) return false
+  }
+  return at === value.length
+}
+
+/** Returns the end of the JSON value that begins at `at`. */
+function jsonEnd(b: Uint8Array, at: number): number {
+  for (let depth = 0, isQuoted = false; at < b.length; at++) {
+    const byte = b[at]!
+    if (byte === BACKSLASH) at++
+    else if (byte === QUOTE) isQuoted = !isQuoted
+    else if (isQuoted) continue
+    else if (depth === 0 && (byte === COMMA || isClosing(byte))) break
+    else if (isOpening(byte)) depth++
+    else if (isClosing(byte)) depth--
+  }
+  return at
+}
