@@ -53,6 +53,13 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
     seeds: 1,
   },
   {
+    name: 'pattern compared as a value',
+    rule: 'O2',
+    edits: [{ file: 'vkv/dist/core/native/apply-write.js', find: 'op.isPattern ?', replace: 'false ?' }],
+    scenario: 'write-follows-a-condition-without-its-default',
+    seeds: 3,
+  },
+  {
     name: 'no barrier at a blocked write',
     rule: 'O3',
     edits: [{ file: 'vkv/dist/core/native/repeats.js', find: 'reply[0] === WRITE_BLOCKED ||', replace: '' }],

@@ -1,7 +1,8 @@
 // Directed scenarios about the order of streams and of writes (rules O1 to O3).
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
-import { Db } from '@coppice/vkv/core'
+import { Db, encodeCondPut } from '@coppice/vkv/core'
 import { check } from '../kernel/violation.js'
+import { outcomeOf } from '../workload/calls.js'
 import { checkOrder, type Begun } from '../workload/order-clients.js'
 import { QUIET, scripted, type Script, type Scripted } from './mutant-kit.js'
 import type { Scenario } from './scenarios.js'
@@ -84,6 +85,31 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
       await ordered
     },
     { healMs: 10_000 },
+  ),
+  // These are the operations of a typed view whose conditions omit a generated id. Each depends on the one before it.
+  scripted(
+    'write-follows-a-condition-without-its-default',
+    async (s) => {
+      const writer = s.client('writer')
+      const { kv } = dbOf(s, writer)
+      const bytes = (text: string): Uint8Array => s.c.text.encode(text)
+      const job = (n: number): string => JSON.stringify({ n, id: `id-${n}` })
+      const step = (n: number) =>
+        writer.clerk.submit(
+          encodeCondPut(bytes('o'), undefined, bytes(job(n + 1)), [], {}, bytes(`{"n":${n}\0,"id":\0}`)),
+        )
+      await kv.put('o', job(0))
+      // The first attempt makes the group switch to vkv/11.
+      while ((await step(0).catch(outcomeOf)) === 'not-applied') await writer.host.sleep(50)
+      const steps = Promise.all([1, 2, 1].map(step))
+      await s.sleep(1)
+      s.crash(s.members[0]!)
+      await steps
+      const value = await kv.get('o')
+      check(value === job(3), 'I14', () => `three conditions in a row have left the value ${value}`)
+    },
+    // A plan with `sliceWork` can switch versions.
+    { healMs: 10_000, sliceWork: 100_000 },
   ),
   // The writes start before the first epoch, so they arrive while the group still runs its first state machine version.
   // That version does not support increments.
