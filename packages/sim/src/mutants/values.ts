@@ -154,6 +154,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'part.damaged.length > 0',
     'false',
   ]),
+  mutant('V6', 'verify overlooks missing history', 'history-is-verified-after-a-restart', [
+    'parts/scrub/scrub',
+    'this.#backfill.isActive',
+    'false',
+  ]),
   mutant('V6', 'a restart begins the scrub again', 'values-are-scrubbed-across-restarts', [
     'parts/scrub/scrub',
     'let { cursor } = pass;',

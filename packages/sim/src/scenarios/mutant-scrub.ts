@@ -1,4 +1,6 @@
 // Directed scenarios about damage that no client reads: the scrub, and transfers of damaged and lost values.
+import { AdminClient } from '@coppice/clerk/core'
+import { DEFAULT_GROUP } from '@coppice/protocol'
 import type { NamedValue } from '@coppice/replica'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -85,6 +87,26 @@ export const SCRUB_SCENARIOS: readonly Scenario[] = [
       }
       backup.journalDisk.readDelayMs = 0
       check(backup.store.journal.scrubProgress.endedAt !== undefined, 'I10', () => 'no pass is completed')
+    },
+    PLAN,
+  ),
+  // The older files of a member's history are missing when it starts, and an operator verifies it at once.
+  scripted(
+    'history-is-verified-after-a-restart',
+    async (s) => {
+      await fill(s, 'writer')
+      const backup = s.members[1]!
+      s.c.oracle.journals.mayBeDamaged = true
+      backup.store.journal.extentsById.get(backup.view!.journal.id!)!.splice(0, 2)
+      await restartWithScrub(s, backup)
+      const configServers = s.c.configs.map(({ address }) => address)
+      const admin = new AdminClient({ group: DEFAULT_GROUP, configServers }, s.c.newClient('operator').ports)
+      const missingBytes = (): number => backup.view?.journal.missingBytes ?? 0
+      await expectSoon(s, 'the member finds the gap', () => missingBytes() > 0)
+      let report = await admin.scrub(backup.address, 0)
+      while (report!.state !== 'done') report = await admin.scrub(backup.address, report!.since)
+      admin.close()
+      check(missingBytes() === 0, 'journal', () => 'a member that lacks history has been verified')
     },
     PLAN,
   ),

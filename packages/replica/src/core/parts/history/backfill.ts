@@ -62,10 +62,6 @@ export class Backfill implements Task {
     return this.#nextAt
   }
 
-  get isRepairing(): boolean {
-    return this.#isRepair && this.isActive
-  }
-
   /** Describes the progress of a long copy or repair. */
   get progress(): string | undefined {
     const { recovered, step } = this.#s

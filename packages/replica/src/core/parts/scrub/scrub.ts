@@ -107,8 +107,9 @@ export class Scrub implements Task {
     }
   }
 
+  /** Any copy of the history counts, because a restarted replica cannot tell a truncated journal from an unfinished copy. */
   get #isRepairing(): boolean {
-    return this.#values.isBusy || this.#blocks.isBusy || this.#backfill.isRepairing || this.#snapshots.isReplacing
+    return this.#values.isBusy || this.#blocks.isBusy || this.#backfill.isActive || this.#snapshots.isReplacing
   }
 
   #wallOf(time: Millis): Millis {
