@@ -9,6 +9,8 @@ import { UpcomingValues } from './upcoming-values.js'
 
 type Needs = Pick<Services, 'due' | 'recovered' | 'rules' | 'step'>
 
+const ADVICE = '"coppice doctor" names its key. If all members wait, the group needs "coppice recover"'
+
 export class ValueWaits {
   readonly #s: Needs
   readonly #ahead: LoadAhead
@@ -39,7 +41,7 @@ export class ValueWaits {
     const { stuckOn } = values.job
     if (stuckOn === undefined || step.now < this.#retryAt) return
     // Events are read by callers who may not see every key.
-    const reason = `no server has an intact copy of a value of version ${stuckOn.version}`
+    const reason = `no server has an intact copy of a value of version ${stuckOn.version}. ${ADVICE}`
     if (stuckOn !== this.#reported) step.event('entryWaits', { index, reason })
     this.#reported = stuckOn
     this.#retryAt = step.now + VALUES.lostRetryMs
