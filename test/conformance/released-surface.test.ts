@@ -27,7 +27,7 @@ const ADDED = [
   // What earlier releases can read.
   'isTooOldFor readsValueFiles',
   // The pages of a list, in the internal entry for the gateway.
-  'isFiltered isSortedInPages KVS_FIELD limitOf ListForm protobufBytes writeProtobuf',
+  'isFiltered isSortedInPages holdsFor MAX_QUERY_KEYS KVS_FIELD limitOf ListForm protobufBytes writeProtobuf',
   // A constant of the log's format.
   'RUN_SHORT_TROUBLE',
   // The etcd API tells this error from overload.

@@ -61,6 +61,8 @@ export {
   type StepResult,
   type TxnResult,
 } from './core/wire/etcd/replies.js'
+export { holdsFor } from './core/etcd/comparisons.js'
+export { MAX_QUERY_KEYS } from './core/etcd/parts.js'
 export { KVS_FIELD, protobufBytes, writeProtobuf } from './core/wire/etcd/protobuf.js'
 export { writeEvent, type EventFilter } from './core/wire/etcd/events.js'
 export { topicsOf } from './client/etcd/event-source.js'

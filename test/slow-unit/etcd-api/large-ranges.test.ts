@@ -1,8 +1,10 @@
 // Ranges that are too large for one query: the gateway and the state machine together, against a plain JavaScript model.
+import { CoppiceError } from '@coppice/protocol'
 import * as etcd from '@coppice/vkv/etcd'
 import { workDone } from '@coppice/vkv/internal'
-import { expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { CompactedRevision } from '../../../packages/etcd-api/src/errors.js'
+import type { Read } from '../../../packages/etcd-api/src/store/pages.js'
 import { readRange } from '../../../packages/etcd-api/src/store/read-range.js'
 import { runTxn } from '../../../packages/etcd-api/src/store/run-txn.js'
 import { checked, type Store } from '../../../packages/etcd-api/src/store/store.js'
@@ -109,6 +111,8 @@ subject.write([
   ['k1', undefined],
 ])
 const now = subject.snapshot()
+const huge = new Subject()
+huge.write(numbered(60_000).map((i) => [`k${(i * 7_919) % 60_000}`, 'v']))
 
 const FORMS: Record<string, Partial<etcd.RangeRequest>> = {
   'a list': {},
@@ -139,9 +143,7 @@ test.each(Object.entries(FORMS))('%s is exact if an earlier release answers some
 })
 
 test('no query of a sorted, filtered or whole list does more work than three slices', async () => {
-  const large = new Subject()
-  large.write(numbered(60_000).map((i) => [`k${(i * 7_919) % 60_000}`, 'v']))
-  const { read } = large.store()
+  const { read } = huge.store()
   let most = 0
   const counted = (request: etcd.EtcdRequest) => {
     const before = workDone()
@@ -202,4 +204,94 @@ test('a large read of the present begins again when its revision leaves the hist
   }
   expect([...(await readDespite(2)).largeResults.values()]).toMatchObject([{ count: 10 }])
   await expect(readDespite(3)).rejects.toThrow(CompactedRevision)
+})
+
+describe('a comparison over a large range', () => {
+  const { EQUAL, GREATER, LESS } = etcd.CompareResult
+  const { MOD, VALUE, VERSION } = etcd.CompareTarget
+  const compareOf = (target: number, result: number, fields: Partial<etcd.Compare> = {}): etcd.Compare => {
+    const operands = { value: bytes('v'), version: 1, createRevision: 0, modRevision: 0, lease: 0n }
+    return { key: ALL.key, rangeEnd: ALL.rangeEnd, target, result, ...operands, ...fields }
+  }
+  const LAST = 'k999'
+  const get = { requestRange: etcd.plainRange(bytes(LAST)) }
+  const getIf = (...compare: etcd.Compare[]) => ({ compare, success: [get], failure: [get, get] })
+  const storeOf = (read: Read) => ({ read, readList: read }) as unknown as Store
+  const large = new Subject()
+  large.write(numbered(KEYS).map((i) => [`k${i}`, 'v']))
+
+  test.each([
+    ['v', 'w'],
+    ['w', 'v'],
+    ['w', undefined],
+    [undefined, 'w'],
+  ])('has the result of one query, although a value changes from %s to %s meanwhile', async (before, after) => {
+    const { read } = large.store()
+    const none = { key: bytes('x'), rangeEnd: bytes('y'), version: 0 }
+    const always = compareOf(MOD, GREATER)
+    for (const txnNow of [
+      () => getIf(compareOf(VALUE, EQUAL)),
+      () => getIf(compareOf(VALUE, LESS, { value: bytes('w') })),
+      () => getIf(compareOf(VERSION, EQUAL)),
+      () => getIf(compareOf(MOD, LESS, { modRevision: large.driven.index + 1 }), compareOf(VERSION, EQUAL, none)),
+      () => getIf(compareOf(VALUE, EQUAL, none), always),
+      () => txnOf([get, { requestTxn: getIf(always, compareOf(VALUE, EQUAL, get.requestRange)) }]),
+    ]) {
+      large.write([[LAST, before]])
+      const txn = txnNow()
+      const { revision, body } = await read({ kind: etcd.QUERY_ETCD_TXN, txn })
+      const result = etcd.readTxnResult(body)
+      const store = storeOf((request) => read(request).finally(() => large.write([[LAST, after]])))
+      expect(await runTxn(store, txn)).toEqual({ revision, result, largeResults: new Map() })
+    }
+  })
+
+  test('needs no history', async () => {
+    const { read } = large.store()
+    const store = storeOf((request) =>
+      request.kind === etcd.QUERY_ETCD_PAGE ? Promise.reject(new CompactedRevision(1)) : read(request),
+    )
+    expect(await runTxn(store, getIf(compareOf(MOD, GREATER)))).toMatchObject({ result: { succeeded: true } })
+  })
+
+  test('does the work of at most three slices in one query', async () => {
+    const { driven } = huge
+    let most = 0
+    const store = storeOf(async (request) => {
+      const before = workDone()
+      const { reply } = driven.read(etcd.encodeEtcdRequest(request))
+      most = Math.max(most, workDone() - before)
+      return checked(etcd.decodeEtcdReply(reply))
+    })
+    const txn = getIf(compareOf(MOD, GREATER), compareOf(VALUE, EQUAL))
+    expect(await runTxn(store, txn)).toMatchObject({ result: { succeeded: true } })
+    expect(most).toBeLessThan(3 * SLICE.work)
+  })
+})
+
+describe('a lost value in a large range', () => {
+  const small = new Subject()
+  small.write(numbered(3_000).map((i) => [`k${i}`, i === 8 ? 'lost value' : 'v']))
+  const { revision, rows } = small.snapshot()
+  const read: Store['read'] = async (request) => {
+    const reply = await small.store().read(request)
+    if (text(reply.body.buffer).includes('lost value'))
+      throw new CoppiceError('k8 is lost', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+    return reply
+  }
+  const write = async (request: etcd.EtcdRequest) =>
+    checked(etcd.decodeEtcdReply(small.driven.apply(etcd.encodeEtcdRequest(request))))
+  const store = { read, readList: read, write, status: async () => ({ oldest: 0 }) } as unknown as Store
+
+  test('fails only the sorted lists that would return it', async () => {
+    const newest = { ...ALL, revision, sortTarget: SortTarget.MOD, sortOrder: SORT_DESCEND, limit: 2_500 }
+    expect(await actual(store, newest)).toEqual(expected(rows, newest))
+    await expect(actual(store, { ...newest, limit: 2_999 })).rejects.toThrow(/^k8 is lost/)
+  })
+
+  test('does not hide that a transaction was applied', async () => {
+    const remove = { requestDeleteRange: { ...etcd.plainRange(bytes('k1')), prevKv: false } }
+    const txn = txnOf([remove, { requestRange: { ...ALL, revision: revision - 1 } }])
+    await expect(runTxn(store, txn)).rejects.toThrow('the transaction was applied, but k8 is lost')
+  })
 })

@@ -1,8 +1,8 @@
 // The checks that etcd makes on a transaction before it runs. They cover both branches, so a request is
 // valid or invalid regardless of the data. Also what a transaction's form says about its cost.
 import { MAX_ETCD_TXN_PARTS, MAX_VALUE_BYTES } from '@coppice/protocol'
-import { comparatorOf, compareKeys, isFiltered, someStep } from '@coppice/vkv/etcd'
-import type { KeyRange, PutRequest, RangeRequest, RequestOp, TxnRequest } from '@coppice/vkv/etcd'
+import { comparatorOf, compareKeys, isFiltered, mayWrite, someStep } from '@coppice/vkv/etcd'
+import type { Compare, KeyRange, PutRequest, RangeRequest, RequestOp, TxnRequest } from '@coppice/vkv/etcd'
 import { invalidArgument, keyNotFound, requestTooLarge } from '../errors.js'
 import { asBuffer } from '../schema/fields.js'
 
@@ -36,6 +36,17 @@ function isScan(range: RangeRequest): boolean {
   return range.limit <= 0 || range.limit > MAX_CHEAP_LIMIT || isFiltered(range) || comparatorOf(range) !== undefined
 }
 
+/** Returns all comparisons, including the nested ones of either branch. */
+export function comparisonsOf({ compare, success, failure }: TxnRequest): Compare[] {
+  const nested = [...success, ...failure].flatMap(({ requestTxn }) => (requestTxn ? comparisonsOf(requestTxn) : []))
+  return [...compare, ...nested]
+}
+
+/** Whether the transaction has no writes, and compares a range. */
+export function mayCompareInPages(txn: TxnRequest): boolean {
+  return !mayWrite(txn) && comparisonsOf(txn).some(({ rangeEnd }) => rangeEnd.length > 0)
+}
+
 export function readsPast(txn: TxnRequest): boolean {
   return someStep(txn, ({ requestRange }) => requestRange !== undefined && requestRange.revision > 0)
 }
@@ -44,7 +55,7 @@ export function readsPast(txn: TxnRequest): boolean {
 export function needsPreparation(txn: TxnRequest): boolean {
   if (txn.compare.length + txn.failure.length === 0 && txn.success.length === 1 && !txn.success[0]!.requestTxn)
     return false
-  return readsPast(txn) || scansOf(txn).length > MAX_UNCOUNTED_SCANS
+  return readsPast(txn) || scansOf(txn).length > MAX_UNCOUNTED_SCANS || mayCompareInPages(txn)
 }
 
 /** Whether the response can contain more than one or two keys. */

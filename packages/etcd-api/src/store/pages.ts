@@ -1,5 +1,5 @@
 // Reads the keys of a range with one bounded query after another, all at one revision (PROTOCOL 5 R10).
-import { Writer } from '@coppice/protocol'
+import { CoppiceError, Writer } from '@coppice/protocol'
 import { KVS_FIELD, ListForm, QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, writeProtobuf } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyValue, RangeRequest, StepResult } from '@coppice/vkv/etcd'
 
@@ -21,6 +21,11 @@ export async function readPage(read: Read, range: RangeRequest): Promise<Page> {
   const namesNext = body.at < body.end
   const next = Buffer.concat(namesNext ? [body.bytes()] : [kvs.at(-1)!.key, Uint8Array.of(0)])
   return { kvs, protobuf, next, namesNext }
+}
+
+/** The query for a page is always valid, so a replica rejects it only if it needs a lost value. */
+export function isLostValue(error: unknown): error is CoppiceError {
+  return error instanceof CoppiceError && error.code === 'INVALID_ARGUMENT'
 }
 
 /** Yields up to `maxKeys` keys in key order. A page may be empty. */

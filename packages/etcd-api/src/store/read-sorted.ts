@@ -1,22 +1,42 @@
 // Reads a large range in another order than that of its keys.
 import { comparatorOf, isSortedInPages, limitOf, ListForm, plainRange, SortTarget } from '@coppice/vkv/etcd'
 import type { KeyValue, RangeRequest } from '@coppice/vkv/etcd'
-import { readPage, readPages, type Page, type Read } from './pages.js'
+import { isLostValue, readPage, readPages, type Page, type Read } from './pages.js'
 import { sortPages } from './sort-pages.js'
 
 /** Reading the value of a single key costs as much as reading this many in a page. */
 const COST_OF_GET = 4
 const GETS_AT_ONCE = 8
 
+type Hold = (bytes: number) => void
+
+interface Sorted {
+  readonly kvs: KeyValue[]
+  readonly more: boolean
+}
+
 /** `count` is the number of keys in the range, and `hold` is as for `sortPages`. */
-export async function readSorted(
-  read: Read,
-  range: RangeRequest,
-  count: number,
-  hold: (bytes: number) => void,
-): Promise<{ kvs: KeyValue[]; more: boolean }> {
+export async function readSorted(read: Read, range: RangeRequest, count: number, hold: Hold): Promise<Sorted> {
   const limit = limitOf(range)
-  const keysOnly = range.sortTarget !== SortTarget.VALUE && (range.keysOnly || limit * COST_OF_GET < count)
+  if (range.sortTarget === SortTarget.VALUE) return sort(read, range, false, hold)
+  if (range.keysOnly || limit * COST_OF_GET < count) return sort(read, range, true, hold)
+  let held = 0
+  try {
+    return await sort(read, range, false, (bytes) => {
+      held += bytes
+      hold(bytes)
+    })
+  } catch (error) {
+    // The lost value may lie beyond the limit.
+    if (!isLostValue(error) || limit >= count) throw error
+    hold(-held)
+    return sort(read, range, true, hold)
+  }
+}
+
+/** With `keysOnly`, it sorts the keys alone, and then reads the values of the result. */
+async function sort(read: Read, range: RangeRequest, keysOnly: boolean, hold: Hold): Promise<Sorted> {
+  const limit = limitOf(range)
   // One key beyond the limit shows whether there are more.
   const search = { ...range, keysOnly, limit: limit + 1, form: ListForm.PLAIN }
   const pages = isSortedInPages(search) ? readCandidates(read, search) : readPages(read, search)

@@ -12,9 +12,11 @@ import {
 } from '@coppice/vkv/etcd'
 import type { EtcdReply, EtcdRequest, KeyRange, RequestOp, Revision } from '@coppice/vkv/etcd'
 import type { StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
-import { Code, CompactedRevision, EtcdError } from '../errors.js'
+import { Code, CompactedRevision, EtcdError, invalidArgument } from '../errors.js'
 import type { Call } from '../services/method.js'
-import { checkTxn, MAX_UNCOUNTED_SCANS, readsPast, scansOf } from './check-txn.js'
+import { checkTxn, MAX_UNCOUNTED_SCANS, mayCompareInPages, readsPast, scansOf } from './check-txn.js'
+import { compareInPages, countAll } from './compare-in-pages.js'
+import { isLostValue } from './pages.js'
 import { readRange, type RangeResult, type ResponseBudget } from './read-range.js'
 import type { Store } from './store.js'
 
@@ -31,6 +33,7 @@ const MAX_SORTED_BYTES = 256 * MiB
 const SMALL_SORTED_BYTES = 64 * 1024
 /** A query begins again if its revision leaves the history while the gateway reads its pages. */
 const MAX_READ_ATTEMPTS = 3
+const APPLIED = 'the transaction was applied, but '
 
 let sortedBytes = 0
 
@@ -49,6 +52,8 @@ export async function runTxn(store: Store, txn: TxnRequest, caller?: Caller): Pr
   checkTxn(txn)
   const scans = scansOf(txn)
   if (scans.length > MAX_UNCOUNTED_SCANS) await checkScans(store, scans)
+  const paged = mayCompareInPages(txn) ? await runInPages(store, txn, caller) : undefined
+  if (paged !== undefined) return paged
   const reply = mayWrite(txn)
     ? await store.write(
         { kind: OP_ETCD_TXN, txn, floor: readsPast(txn) ? (await store.status()).oldest : 0 },
@@ -57,6 +62,30 @@ export async function runTxn(store: Store, txn: TxnRequest, caller?: Caller): Pr
       )
     : await store.read({ kind: QUERY_ETCD_TXN, txn, form: ListForm.PLAIN }, undefined, caller)
   return completeTxn(store, txn, reply, caller)
+}
+
+/** Returns undefined if one query must run the transaction. That needs no history, and may need fewer values. */
+async function runInPages(store: Store, txn: TxnRequest, caller?: Caller): Promise<TxnOutcome | undefined> {
+  const read = (request: EtcdRequest): Promise<EtcdReply> => store.readList(request, caller)
+  try {
+    const compared = await compareInPages(read, txn)
+    if (compared === undefined) return undefined
+    const { decided, revision } = compared
+    const reply = await read({ kind: QUERY_ETCD_TXN, txn: decided, form: ListForm.PLAIN })
+    const outcome = await completeTxn(store, decided, reply, caller)
+    setRevisions(outcome.result, revision)
+    return { ...outcome, revision }
+  } catch (error) {
+    if (error instanceof CompactedRevision || isLostValue(error)) return undefined
+    throw error
+  }
+}
+
+function setRevisions({ results }: TxnResult, revision: Revision): void {
+  for (const result of results) {
+    if (result.kind === RESULT_TXN) setRevisions(result, revision)
+    else Object.assign(result, { revision })
+  }
 }
 
 /** Runs a single range, put or delete that returns at most one key. The result has the revision after that step. */
@@ -84,7 +113,10 @@ export async function completeTxn(
   const deferred = [...deferredSteps(txn, result)]
   const largeResults = new Map<StepResult, RangeResult>()
   const budget = budgetOf(txn, deferred.length > 1 ? MAX_TXN_BYTES : MAX_RANGE_BYTES)
-  const read = (request: EtcdRequest): Promise<EtcdReply> => store.readList(request, caller)
+  const read = (request: EtcdRequest): Promise<EtcdReply> =>
+    store.readList(request, caller).catch((error: unknown) => {
+      throw isLostValue(error) && mayWrite(txn) ? invalidArgument(APPLIED + error.message) : error
+    })
   try {
     for (const [{ requestRange, requestDeleteRange: deletion }, step] of deferred) {
       const range = requestRange ?? plainRange(deletion!.key, deletion!.rangeEnd)
@@ -109,13 +141,8 @@ function* deferredSteps(txn: TxnRequest, { succeeded, results }: TxnResult): Gen
   }
 }
 
-/** Counting the keys of a range does not visit them. */
 async function checkScans(store: Store, scans: readonly KeyRange[]): Promise<void> {
-  const success = scans.map(({ key, rangeEnd }) => ({
-    requestRange: { ...plainRange(key, rangeEnd), countOnly: true },
-  }))
-  const { body } = await store.read({ kind: QUERY_ETCD_TXN, txn: { compare: [], success, failure: [] } })
-  const keys = (readTxnResult(body).results as StepResult[]).reduce((sum, { count }) => sum + count, 0)
+  const { keys } = await countAll((request) => store.read(request), scans)
   if (keys <= MAX_SCANNED_KEYS) return
   const message = `the ranges of this transaction cover ${keys} keys, which is above the limit of ${MAX_SCANNED_KEYS}`
   throw new EtcdError(Code.RESOURCE_EXHAUSTED, `${message}, so it was not run: read the keys in separate requests`)
@@ -124,7 +151,7 @@ async function checkScans(store: Store, scans: readonly KeyRange[]): Promise<voi
 function budgetOf(txn: TxnRequest, maxBytes: number): ResponseBudget & { readonly release: () => void } {
   let [produced, held] = [0, 0]
   const refuse = (what: string, limit: number): never => {
-    const outcome = mayWrite(txn) ? 'the transaction was applied, but ' : ''
+    const outcome = mayWrite(txn) ? APPLIED : ''
     const message = `${outcome}${what} more than ${limit / MiB} MiB: read the keys in pages, with a limit`
     throw new EtcdError(Code.RESOURCE_EXHAUSTED, message)
   }
