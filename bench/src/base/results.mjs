@@ -2,7 +2,7 @@
 import { join, resolve } from 'node:path'
 import { COMMAND } from '../../../test/kit/command.mjs'
 import { markdownTable, short } from '../../dist/base/markdown.js'
-import { median, pairRatios } from '../../dist/base/stats.js'
+import { inOrderOf, median, pairRatios } from '../../dist/base/stats.js'
 import { note } from '../../dist/base/tool.js'
 
 /** A row is marked if today's figure exceeds another system's by more than this factor. */
@@ -25,7 +25,7 @@ export function addFigure(results, row, system, figure) {
 export async function measureRow(results, row, systems, runs, measure) {
   note(`measuring: ${row}`)
   for (let run = 0; run < runs; run++) {
-    for (const [name, system] of Object.entries(systems)) {
+    for (const [name, system] of inOrderOf(run, Object.entries(systems))) {
       const figure = await measure(system).catch((error) => {
         note(`${name} has failed: ${error.message}`)
         process.exitCode = 1

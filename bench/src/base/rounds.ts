@@ -5,7 +5,7 @@ import type { BenchResult, LatencyMs, MixName } from '@coppice/cli/bench'
 import { short, whole } from './markdown.js'
 import { fill, measure } from './side.js'
 import type { Side } from './side.js'
-import { median, pairRatios, spreadOf } from './stats.js'
+import { inOrderOf, median, pairRatios, spreadOf } from './stats.js'
 import type { Spread } from './stats.js'
 import { namesOf, note, numberOf, numbersOf } from './tool.js'
 
@@ -79,7 +79,7 @@ export async function runRounds(sides: readonly Side[], options: Rounds): Promis
   const done: Run[] = []
   for (const load of loadsOf(options))
     for (let run = 0; run < options.runs; run++)
-      for (const side of sides) {
+      for (const side of inOrderOf(run, sides)) {
         const result = await measure(side, { ...load, keys: options.keys, seconds: options.seconds, seed: run + 1 })
         const made = runOf(side, load, run, result)
         done.push(made)

@@ -14,6 +14,11 @@ export function median(values: readonly number[]): number {
   return sorted.length % 2 === 1 ? sorted[middle]! : (sorted[middle - 1]! + sorted[middle]!) / 2
 }
 
+/** The order of the systems in a run. It alternates, because a system's background work slows down the next one. */
+export function inOrderOf<System>(run: number, systems: readonly System[]): readonly System[] {
+  return run % 2 === 0 ? systems : [...systems.slice(0, 1), ...systems.slice(1).reverse()]
+}
+
 export function spreadOf(values: readonly number[]): Spread {
   return { median: median(values), min: Math.min(...values), max: Math.max(...values) }
 }

@@ -1,6 +1,6 @@
 // The servers' cost under light loads: in their first minute, and when V8 has optimized their code.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { median } from '../../dist/base/stats.js'
+import { inOrderOf, median } from '../../dist/base/stats.js'
 import { note } from '../../dist/base/tool.js'
 import { usageOf } from '../../dist/idle/usage.js'
 import { segmentsBySocket } from './sockets.mjs'
@@ -8,8 +8,8 @@ import { segmentsBySocket } from './sockets.mjs'
 const COLD_SECONDS = 60
 /** A load runs this long before each measurement, so that leases and heartbeats have adapted to it. */
 const LEAD_IN_SECONDS = 3
-/** An idle client is pinged at this interval, so a shorter measurement would count all of the pings or none. */
-const IDLE_SECONDS = 10
+/** Idle native clients are pinged every 10 s and gRPC clients every 15 s, all at about the same time. */
+const IDLE_SECONDS = 30
 const CALLS_PER_SECOND = { renewals: 300, puts: 200, gets: 500 }
 const CHANGES_PER_SECOND = 3
 
@@ -22,20 +22,28 @@ export const LOAD_NAMES = [...Object.keys(CALLS_PER_SECOND), 'fan-out', 'idle']
  */
 export async function measureLoads(started, { loads, runs, warmUp, seconds }) {
   const results = (await warm(started, warmUp)).map((stats) => Array.from({ length: runs }, () => ({ ...stats })))
-  for (const name of loads) {
+  for (const name of loads.filter((each) => each !== 'idle')) {
     note(`measuring: ${name}`)
     for (let run = 0; run < runs; run++) {
-      for (const [i, each] of started.entries()) {
+      for (const [i, each] of inOrderOf(run, [...started.entries()])) {
         await runLoads(each.fleet, [name], LEAD_IN_SECONDS)
-        Object.assign(results[i][run], await measure(each, name, [name], name === 'idle' ? IDLE_SECONDS : seconds))
+        Object.assign(results[i][run], await measure(each, name, [name], seconds))
       }
     }
   }
+  const idle = loads.includes('idle') ? await measureIdle(started) : []
   return started.map(({ system }, i) => {
     const pids = system.pids()
     const last = { 'memory at the end, MiB': usageOf(pids).pssMiB, connections: segmentsBySocket(pids).size }
-    return results[i].map((stats) => ({ ...stats, ...last }))
+    return results[i].map((stats) => ({ ...stats, ...idle[i], ...last }))
   })
+}
+
+/** Idle systems do not disturb each other, so they share one long measurement. */
+async function measureIdle(started) {
+  note('measuring: idle')
+  await sleep(1_000 * LEAD_IN_SECONDS)
+  return Promise.all(started.map((each) => measure(each, 'idle', ['idle'], IDLE_SECONDS)))
 }
 
 /** Runs all loads together, on one system after another. Two cores cannot carry them on all systems at once. */

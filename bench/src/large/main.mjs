@@ -1,5 +1,5 @@
 // npm run bench -- large: a store of gigabytes over gRPC, beside three members of etcd. It loads the values, overwrites
-// half of them, kills all servers, wipes one member, and takes a backup. Linux only. With the defaults, a run takes
+// half of them, kills all servers, takes a backup, and wipes one member. Linux only. With the defaults, a run takes
 // about 15 minutes and 30 GiB of disk. The page cache is not controlled.
 //
 //   --systems etcd,coppice   also: release, the servers and the command of --release DIR

@@ -50,14 +50,15 @@ export async function* measure(system, { keys, bytes, dir }) {
   yield ['kill all, until the first read, s', restart]
 
   const leader = await system.leader()
-  const wiped = (leader + 1) % clients.length
-  yield* besidePuts('a wiped member is back', clients[leader], () =>
-    system.wipe(wiped).then(() => read(clients[wiped])),
-  )
   const file = join(dir, 'backup')
   yield* besidePuts('a backup', clients[leader], () => system.backup(file))
   yield ['size of the backup, MiB', statSync(file).size / 2 ** 20]
   rmSync(file)
+  // This comes last, because a member of Coppice still copies the older key history when it is back.
+  const wiped = (leader + 1) % clients.length
+  yield* besidePuts('a wiped member is back', clients[leader], () =>
+    system.wipe(wiped).then(() => read(clients[wiped])),
+  )
 }
 
 async function* besidePuts(name, call, work) {

@@ -63,6 +63,8 @@ async function etcd() {
 }
 
 async function coppice(bin) {
+  // A clean stop saves the code cache, which only a build that has run before would otherwise have for its restart.
+  await (await startCoppice({ bin })).close()
   const { dev, dir, addresses, pids, start, close } = await startCoppice({ bin })
   let admin = connectAdmin(dev.url)
   const replicas = () => dev.clusterJson.replicas

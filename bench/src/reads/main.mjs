@@ -5,7 +5,8 @@
 //   --bytes 2000    the size of a value
 //   --release DIR   also measures the servers of this built clone
 //   --settle 15     the seconds between the writes and the reads, in which the servers finish their background work
-//   --runs 3  -o json
+//   --runs 3        after one run to warm up. Short rows get up to four times as many.
+//   -o json
 import { setTimeout as sleep } from 'node:timers/promises'
 import { startCoppice, startEtcd } from '../../../test/kit/servers.mjs'
 import { note, numberOf, optionsOf, runTool, UsageError } from '../../dist/base/tool.js'
@@ -13,6 +14,10 @@ import { millisOf } from '../base/calls.mjs'
 import { GrpcClient } from '../base/grpc.mjs'
 import { commandsOf, measureRow, printResults } from '../base/results.mjs'
 import { loadsOf, PodStore } from './pod-store.mjs'
+
+/** A row that takes less than this on all systems together gets several times the runs. */
+const MIN_RUN_MS = 1_500
+const MAX_REPEATS = 4
 
 await runTool(async (atEnd) => {
   const defaults = { keys: '100000', bytes: '2000', release: '', settle: '15', runs: '3' }
@@ -32,7 +37,11 @@ await runTool(async (atEnd) => {
   for (const [name, bin] of Object.entries(commandsOf(options.release))) await fill(name, await startCoppice({ bin }))
   await sleep(1_000 * settle)
   const results = {}
-  for (const [row, load] of Object.entries(loadsOf(keys)))
-    await measureRow(results, row, stores, runs, (store) => millisOf(() => load(store)))
+  for (const [row, load] of Object.entries(loadsOf(keys))) {
+    const measure = (store) => millisOf(() => load(store))
+    const warmUpMs = await millisOf(() => measureRow({}, `${row} (warm-up)`, stores, 1, measure))
+    const repeats = Math.min(MAX_REPEATS, Math.ceil(MIN_RUN_MS / warmUpMs))
+    await measureRow(results, row, stores, runs * repeats, measure)
+  }
   printResults('time, ms', results, options.output)
 })

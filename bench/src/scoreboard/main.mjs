@@ -4,6 +4,7 @@
 //
 //   --size full        about 45 minutes and 30 GiB of disk; quick takes about 10, and tiny only checks that all parts work
 //   --parts zones,reads,large,fleet,peers   the other parts keep their results; none only writes the pages again
+//   --runs N           the runs of each row, instead of the number that the size has
 //   --release DIR      a built clone of the last release (default: builds it from this repository's history)
 //   --out DIR          keeps the figures of all runs as PART.json (default: bench-results/scoreboard)
 //   --pages DIR        the folder with README.md and docs (default: this clone; a tiny run then writes nothing)
@@ -16,7 +17,7 @@ import { isInstalled, stop } from '../../../test/kit/servers.mjs'
 import { COMMITS, RELEASES } from '../../../test/released/archive.mjs'
 import { ROOT } from '../../dist/base/coppice.js'
 import { machine } from '../../dist/base/machine.js'
-import { namesOf, note, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
+import { namesOf, note, numberOf, optionsOf, runTool, tempDir, UsageError } from '../../dist/base/tool.js'
 import { checkOut, commitOf } from '../../dist/compare/checkout.js'
 import { sectionOf, withSummary, withTables } from './pages.mjs'
 import { PARTS, SIZES } from './parts.mjs'
@@ -24,7 +25,7 @@ import { PARTS, SIZES } from './parts.mjs'
 const NAMES = Object.keys(PARTS)
 
 await runTool(async (atEnd) => {
-  const defaults = { size: 'full', parts: NAMES.join(), release: '', out: '', pages: '' }
+  const defaults = { size: 'full', parts: NAMES.join(), runs: '', release: '', out: '', pages: '' }
   const options = optionsOf('See npm run bench -- scoreboard --help.', defaults)
   const [size] = namesOf('size', options.size, SIZES)
   const out = options.out || (size === 'tiny' ? tempDir(atEnd) : join(ROOT, 'bench-results/scoreboard'))
@@ -40,7 +41,7 @@ await runTool(async (atEnd) => {
   for (const name of names) {
     if (interrupted.signal.aborted) return
     const { always, [size]: sized, resultsOf = (results) => results } = PARTS[name]
-    const line = [name, always, sized].filter(Boolean).join(' ')
+    const line = [name, always, withRuns(sized, options.runs)].filter(Boolean).join(' ')
     note(`\n${line}`)
     try {
       const results = resultsOf(await runPart(atEnd, interrupted, [...line.split(' '), '--release', release]))
@@ -54,6 +55,12 @@ await runTool(async (atEnd) => {
     }
   }
 })
+
+function withRuns(args, runs) {
+  if (runs === '') return args
+  const flag = `--runs ${numberOf('runs', runs)}`
+  return args.includes('--runs') ? args.replace(/--runs \d+/, flag) : `${args} ${flag}`
+}
 
 /** Resolves with the benchmark's JSON, which it also prints if only some of its runs have failed. */
 async function runPart(atEnd, interrupted, [name, ...args]) {

@@ -18,6 +18,8 @@ import { CLIENT, startSystems } from './systems.mjs'
 
 /** The time in which TCP and the servers adapt to another round trip. */
 const SETTLE_MS = 2_000
+/** Each new load makes V8 discard some of the code that it has optimized for the others. */
+const WARM_UP_PASSES = 3
 const JUMBO_MTU = 9_000
 
 await runTool(async (atEnd) => {
@@ -43,7 +45,8 @@ await runTool(async (atEnd) => {
   }
 
   note('warming up')
-  for (const system of Object.values(systems)) for (const load of loads) await runLoad(system, load)
+  for (let pass = 0; pass < WARM_UP_PASSES; pass++)
+    for (const system of Object.values(systems)) for (const load of loads) await runLoad(system, load)
   for (const trip of trips) {
     await place(trip, trip, 'r1,r2,r3')
     for (const load of loads) await measure(`${trip} ms`, load)
