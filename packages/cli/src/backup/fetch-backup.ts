@@ -6,6 +6,7 @@ import type { IncomingMessage } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BackupHead, GroupName } from '@coppice/protocol'
 import { BackupError, encodeBackupFile, packBackup, type BackupTaker } from '@coppice/replica/server'
+import { tuneCollectorForStreaming } from '@coppice/runtime/server'
 import {
   describeDroppedHistory,
   encrypterFor,
@@ -57,6 +58,7 @@ export async function fetchBackup(
   signal: AbortSignal,
 ): Promise<Fetched> {
   lowerPriority()
+  tuneCollectorForStreaming()
   const encrypt = settings.encryptTo === undefined ? undefined : await encrypterFor(settings.encryptTo)
   /** The replicas of each group that were passed over because they lack values. */
   const lacking = new Map(manifest.groups.map((group) => [group, [] as string[]]))

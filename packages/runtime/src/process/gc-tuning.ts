@@ -17,6 +17,7 @@ interface Growth {
 
 const QUIET: Growth = { oldPercent: 50, youngFactor: 1 }
 const BUSY: Growth = { oldPercent: 300, youngFactor: 2 }
+const STREAMING: Growth = { oldPercent: 1_000, youngFactor: 2 }
 const V8_DEFAULT: Growth = { oldPercent: 0, youngFactor: 2 }
 /**
  * A process is busy for BUSY_FOR_MS after it has had this many full collections, new connections, or seconds with long
@@ -75,7 +76,21 @@ export function tuneCollector(): void {
     clearTimeout(policy.timer)
     setGrowth(BUSY)
   })
-  // The command saves its code cache at exit, and V8 rejects a cache that was saved under other flags than a start has.
+  resetAtExit()
+}
+
+/**
+ * Tunes the collector of a command that passes gigabytes through a small heap. V8 would otherwise run a full collection
+ * after every few megabytes, although minor ones free those buffers.
+ * @internal
+ */
+export function tuneCollectorForStreaming(): void {
+  setGrowth(STREAMING)
+  resetAtExit()
+}
+
+/** The command saves its code cache at exit, and V8 rejects a cache that was saved under other flags than a start has. */
+function resetAtExit(): void {
   process.prependOnceListener('exit', () => setGrowth(V8_DEFAULT))
 }
 

@@ -25,6 +25,7 @@ import { PIECE_CHANGES, writePrelude } from './pieces.js'
 import type { Journal } from './journal.js'
 import type { Block, JournalMark } from './mark.js'
 import { PORTABLE_UNDO_HEAD_BYTES, scanRecords, UNDO, type Position } from './record.js'
+import type { Gap } from './values/packing.js'
 
 const CHUNK_BEGINS = 0
 const CHUNK_CONTINUES = 1
@@ -63,6 +64,17 @@ export class PortableHistory {
   blockOf(piece: number): Block | undefined {
     const { blocks } = this.#changes
     return blocks[piece] ?? this.#undo.blocks[piece - blocks.length]
+  }
+
+  /** Returns the gaps whose values a piece leaves out. The bytes between the gaps must have been verified. */
+  unusedGaps(piece: number, bytes: Uint8Array, gaps: readonly Gap[]): Gap[] {
+    const isChanges = piece < this.#changes.blocks.length
+    const unusedEnds = new Set<number>()
+    scanRecords(bytes, 0, bytes.length, (_b, start, end) => {
+      unusedEnds.add(isChanges ? start : end)
+      return true
+    })
+    return gaps.filter(({ at, length }) => unusedEnds.has(at + length))
   }
 
   /** Leaves this block and all before it out of the pieces that are made from now on. */

@@ -30,6 +30,7 @@ export function withHistory(
     // A silent server or a large loss must not make the backup wait for every block.
     let mayAsk = true
     let lacksHistory = false
+    let lacksValues = false
     const fillFromPeers = async (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
       if (host === undefined || !mayAsk || lacksHistory) return
       const { crc32 } = nodeBytes
@@ -41,17 +42,27 @@ export function withHistory(
       ...held,
       snapshot: offer.header,
       async readSnapshot(chunk) {
-        if (chunk < snapshot.chunks) return held.readSnapshot(chunk)
+        if (chunk < snapshot.chunks) {
+          const state = await held.readSnapshot(chunk)
+          lacksValues ||= held.lostIn?.(chunk) !== undefined
+          return state
+        }
         const extent = offer.extentOf(chunk)
         const block = extent && (await journal.read(extent.at, extent.length, [extent.length]))
         const gaps = block === undefined ? [] : unpackBlock(block)
-        if (gaps.length > 0) await values.execute({ op: 'readValues', into: block!, gaps })
-        const intact = offer.chunk(chunk, block)
+        // A restore takes new values from the state, so the history must begin after the write of any that is lost.
+        const unused = block === undefined || lacksValues ? [] : offer.unusedGaps(chunk, block, gaps)
+        const skipped = new Set(unused)
+        const used = gaps.filter((gap) => !skipped.has(gap))
+        if (used.length > 0) await values.execute({ op: 'readValues', into: block!, gaps: used })
+        const intact = offer.chunk(chunk, block, unused)
         if (intact !== undefined) return intact
+        // A repair works on the whole block.
+        if (unused.length > 0) await values.execute({ op: 'readValues', into: block!, gaps: unused })
         const wanted = mark.blocks.find(({ at }) => at === extent!.at)!
         const bytes = block?.length === wanted.length ? block : new Uint8Array(wanted.length)
         await fillFromPeers(wanted, bytes, bytes === block ? gaps : [])
-        const repaired = offer.chunk(chunk, bytes)
+        const repaired = offer.chunk(chunk, bytes, unused)
         lacksHistory ||= repaired === undefined
         // Damaged history must not prevent a backup of the state.
         return repaired ?? offer.without(chunk)

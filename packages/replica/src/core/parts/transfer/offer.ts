@@ -7,6 +7,8 @@ import { encodeMark, markFrom, storedEnd, type Block, type JournalMark } from '.
 import { PortableHistory } from '../../journal/portable.js'
 import type { Position } from '../../journal/record.js'
 import { PIECE_JOURNAL } from '../../journal/pieces.js'
+import { crcWithGaps } from '../../journal/values/checksum.js'
+import type { Gap } from '../../journal/values/packing.js'
 
 export interface Offer {
   /** The snapshot on the disk. */
@@ -24,6 +26,14 @@ export interface Offer {
   blocksOf(extent: Extent): readonly Extent[]
   /** Returns that chunk, given the bytes of its extent. Returns undefined if they are missing or damaged. */
   chunk(chunk: number, bytes: Uint8Array | undefined): Uint8Array | undefined
+}
+
+interface PortableOffer extends Offer {
+  /** Returns the gaps of a chunk's block that need not be filled. A chunk has either the new values or the previous ones. */
+  unusedGaps(chunk: number, bytes: Uint8Array, gaps: readonly Gap[]): readonly Gap[]
+  chunk(chunk: number, bytes: Uint8Array | undefined, unusedGaps?: readonly Gap[]): Uint8Array | undefined
+  /** Returns a chunk in place of one whose block is lost. The chunks must be requested in order. */
+  without(chunk: number): Uint8Array
 }
 
 /** Separates what names the stored chunks from what names the journal's part, in the id of a `journalOffer`. */
@@ -73,13 +83,11 @@ export function journalOffer(stored: SnapshotHeader, mark: JournalMark, from: Po
 }
 
 /** Offers the newest part of the history in the format that every release reads. */
-export function portableOffer(
-  stored: SnapshotHeader,
-  mark: JournalMark,
-  bytes: BytesPort,
-): Offer & { without(chunk: number): Uint8Array } {
+export function portableOffer(stored: SnapshotHeader, mark: JournalMark, bytes: BytesPort): PortableOffer {
   const history = new PortableHistory(mark)
   const blockOf = (chunk: number): Block | undefined => history.blockOf(chunk - stored.chunks)
+  const isIntact = ({ length, crc }: Block, read: Uint8Array | undefined, gaps?: readonly Gap[]): boolean =>
+    read?.length === length && crcWithGaps(bytes.crc32, read, length, gaps) === crc
   const suffix = `~${mark.start.toString(36)}`
   return {
     stored,
@@ -89,13 +97,15 @@ export function portableOffer(
     start: history.start,
     extentOf: (chunk) => (blockOf(chunk) === mark.open ? undefined : blockOf(chunk)),
     blocksOf: (block) => [block],
-    chunk(chunk, read) {
+    unusedGaps: (chunk, read, gaps) =>
+      gaps.length > 0 && isIntact(blockOf(chunk)!, read, gaps)
+        ? history.unusedGaps(chunk - stored.chunks, read, gaps)
+        : [],
+    chunk(chunk, read, unusedGaps) {
       const block = blockOf(chunk)
       if (block === undefined || block === mark.open) return history.piece(chunk - stored.chunks, block?.bytes)
-      const isIntact = read?.length === block.length && bytes.crc32(read, 0, read.length) === block.crc
-      return isIntact ? history.piece(chunk - stored.chunks, read) : undefined
+      return isIntact(block, read, unusedGaps) ? history.piece(chunk - stored.chunks, read) : undefined
     },
-    /** Returns a chunk in place of one whose block is lost. The chunks must be requested in order. */
     without(chunk) {
       history.lose(blockOf(chunk)!)
       return history.piece(chunk - stored.chunks, undefined)
