@@ -2,7 +2,7 @@
 // files stay writable, so the server would otherwise acknowledge writes that are lost when its process exits. The
 // checks are asynchronous, because a hung disk must not block the event loop.
 import { statSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { access, readFile, stat } from 'node:fs/promises'
 import { Housekeeping } from '../time/housekeeping.js'
 
 /**
@@ -82,12 +82,14 @@ export class DirectoryWatch {
     return undefined
   }
 
+  /** Rejects if the file is missing. Reading it comes last, because that takes four trips to the thread pool. */
   async #isLost(): Promise<boolean> {
-    if ((await readFile(this.#file, 'utf8')) === this.#message) return false
+    await access(this.#file)
     // The directory counts as replaced only if both the file's content and the directory's inode have changed. Either
     // change alone can be harmless: a process that failed to get the lock can change the content, and the file system
     // can change the inode.
-    return (await stat(this.#dir, { bigint: true })).ino !== this.#inode
+    if ((await stat(this.#dir, { bigint: true })).ino === this.#inode) return false
+    return (await readFile(this.#file, 'utf8')) !== this.#message
   }
 }
 

@@ -6,6 +6,8 @@ const FIELD = '\nvoluntary_ctxt_switches:'
 const MAX_DIGITS = 24
 /** A sample costs as much as several reads, so it serves those that begin within this time and in the same turn. */
 const SAMPLE_VALID_MS = 2
+/** Sampling ends after this many samples without a delayed read. The next delay counts as the disk's, and resumes it. */
+const MAX_UNUSED_SAMPLES = 64
 
 const status = Buffer.alloc(8_192)
 /** The file stays open for all groups of the process. It is null if the system has none. */
@@ -13,18 +15,22 @@ let statusFile: number | null | undefined
 
 export class ThreadSleeps {
   #sampledAt = -Infinity
+  /** Zero if the count is unknown. */
   #sleeps = 0
+  #unusedSamples = 0
 
   /** The event loop sleeps between its turns. */
   beforeRead(now: number, isFirstOfTurn: boolean): void {
     if (!isFirstOfTurn && now - this.#sampledAt <= SAMPLE_VALID_MS) return
     this.#sampledAt = now
-    this.#sleeps = countSleeps()
+    this.#unusedSamples++
+    this.#sleeps = this.#unusedSamples > MAX_UNUSED_SAMPLES ? 0 : countSleeps()
   }
 
   /** Returns false only if the thread has certainly not slept during the last read. */
   mayHaveSlept(): boolean {
     const before = this.#sleeps
+    this.#unusedSamples = 0
     this.#sleeps = countSleeps()
     return before === 0 || this.#sleeps !== before
   }

@@ -103,6 +103,25 @@ export class ValueLoader {
     })
   }
 
+  /** Adds values to `ahead`, and returns false at the first that is not available at once. */
+  preloadNow(values: readonly ValueRef[]): boolean {
+    const cold: ValueRef[] = []
+    for (const value of values) {
+      const known = this.cache.get(value.address) ?? this.ahead.get(value.address)
+      if (known === undefined) cold.push(value)
+      else this.ahead.set(value.address, known)
+    }
+    // A buffer for each value would cost more than reading it from the page cache.
+    const into = new Uint8Array(bytesIn(cold))
+    let at = 0
+    for (const value of cold) {
+      if (!this.copy(value, into, at)) return false
+      this.ahead.set(value.address, into.subarray(at, at + value.length))
+      at += value.length
+    }
+    return true
+  }
+
   /** Like `load`, but adds the values to `ahead`. */
   preload(
     values: readonly NamedValue[],

@@ -100,12 +100,7 @@ export class LoadAhead {
       if (isScan) scans++
       bytes += bytesIn(values)
       if (scans > VALUES.maxScansAtOnce || bytes > VALUES.batchBytes) return id
-      for (const value of values) {
-        const known = loader.cache.get(value.address) ?? loader.ahead.get(value.address)
-        const copy = known ?? new Uint8Array(value.length)
-        if (known === undefined && !loader.copy(value, copy, 0)) return id
-        loader.ahead.set(value.address, copy)
-      }
+      if (!loader.preloadNow(values)) return id
     }
     return undefined
   }
