@@ -12,7 +12,9 @@ const LISTED = [
   'unfilled|onTaken|allRevoked|enteredAt|firstUnder|wasBlocked|noteListing|stopListening|differences',
   'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isPattern|chooseOperation',
   'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
-  'first(Incomplete|RequestId|ReadId)|lastContactAt|waitingBytes|onRefused|liveBytes',
+  'first(Incomplete|RequestId|ReadId)|lastContactAt|waitingBytes|onRefused|liveBytes|hasNoEffect',
+  'bytesLeft|isSettled|isForeign|onServerLost|onMemberLost|onCompleted|sendBytes|isPatient|returning',
+  'userKey|releaseMarkers|onOwnReplies|owesAnswer|onStarted',
 ]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/

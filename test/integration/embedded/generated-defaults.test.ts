@@ -1,21 +1,21 @@
 // Storing generated defaults changes neither the order of typed writes nor the number of their requests.
 import { startEmbedded } from '@coppice/embedded'
-import type { Kv } from '@coppice/vkv'
+import type { Kv, Options } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations.js'
 import { OP_TXN } from '../../../packages/vkv/src/core/wire/txn-operations.js'
 
-async function setUp() {
+async function setUp(generate: () => string = () => crypto.randomUUID(), fields = {}) {
   const cluster = await startEmbedded({ replicas: 1 })
   onTestFinished(() => cluster.close())
   const db = await cluster.connect({ timeout: '50s' })
-  const jobs = db.kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
+  const jobs = db.kv.typed<object>(z.object({ id: z.string().default(generate), n: z.number(), ...fields }))
   return { db, jobs }
 }
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `job/${i}`)
-const once = () => ({ idempotencyKey: crypto.randomUUID() })
+const once = (options?: Options) => ({ ...options, idempotencyKey: crypto.randomUUID() })
 const txn = (jobs: Kv<string, object>, key: string, n: number) =>
   jobs
     .txn()
@@ -23,16 +23,16 @@ const txn = (jobs: Kv<string, object>, key: string, n: number) =>
     .put(key, { n: n + 1 })
 
 /** Each increments `n` if it has the given value. */
-const STEPS: [string, (...args: Parameters<typeof txn>) => Promise<{ ok: boolean }>][] = [
-  ['condPut', (jobs, key, n) => jobs.condPut(key, { n }, { n: n + 1 })],
-  ['keyed condPut', (jobs, key, n) => jobs.condPut(key, { n }, { n: n + 1 }, once())],
-  ['transaction', (...args) => txn(...args).commit()],
+const STEPS: [string, (...args: [...Parameters<typeof txn>, Options?]) => Promise<{ ok: boolean }>][] = [
+  ['condPut', (jobs, key, n, options) => jobs.condPut(key, { n }, { n: n + 1 }, options)],
+  ['keyed condPut', (jobs, key, n, options) => jobs.condPut(key, { n }, { n: n + 1 }, once(options))],
+  ['transaction', (jobs, key, n, options) => txn(jobs, key, n).commit(options)],
   [
     'keyed transaction',
-    (jobs, key, n) =>
+    (jobs, key, n, options) =>
       txn(jobs, key, n)
         .else((t) => t.delete(key))
-        .commit(once()),
+        .commit(once(options)),
   ],
 ]
 
@@ -50,6 +50,31 @@ test.each(STEPS)('in a burst, each %s that omits a default keeps its place with 
   await burst()
   expect((await db.kv.put('other', '')).version - before.version).toBeLessThan(3.5 * KEYS.length)
   expect(await step(jobs, KEYS[0]!, 0)).toMatchObject({ ok: false })
+})
+
+let draws = 0
+
+test.each<[string, () => string]>([
+  ['is long', () => crypto.randomUUID().repeat(100)],
+  ['often repeats', () => (++draws % 7 < 4 ? 'a' : 'b')],
+])('a generated default that %s is stored, and a condition may omit it', async (_, generate) => {
+  const { db, jobs } = await setUp(generate)
+  for (const [, step] of STEPS) {
+    await Promise.all(KEYS.map((key) => jobs.put(key, { n: 0 })))
+    const results = await Promise.all(KEYS.map((key) => step(jobs, key, 0)))
+    expect(results.filter(({ ok }) => !ok)).toHaveLength(0)
+  }
+  for await (const { value } of db.kv.range({ prefix: 'job/' })) expect(value).toContain('"id"')
+})
+
+test('among many defaults, each time is stored and each constant is compared', async () => {
+  const today = () => new Date().toDateString()
+  const constants = Object.fromEntries(KEYS.map((key) => [key, z.number().default(0)]))
+  const { db, jobs } = await setUp(today, { ...constants, day: z.string().default(today) })
+  await jobs.put('k', { n: 0, 'job/7': 1 })
+  expect(await jobs.condPut('k', { n: 0 }, { n: 1 })).toMatchObject({ ok: false })
+  await jobs.put('k', { n: 0, id: 'given' })
+  expect(Object.keys(JSON.parse((await db.kv.get('k'))!))).toEqual(['n', 'id', 'day'])
 })
 
 /** Makes the servers refuse the operations of vkv/11 as 0.7.0 does, and returns a set that gets each of them. */
@@ -85,4 +110,26 @@ test.each(STEPS)('in an older group, the client evaluates a %s that omits a defa
   expect(await Promise.all(KEYS.map((key) => jobs.get(key)))).toMatchObject(KEYS.map(() => ({ n: 1 })))
   expect(await step(jobs, KEYS[0]!, 0)).toMatchObject({ ok: false })
   expect(refusals.size).toBeGreaterThan(0)
+})
+
+test.each(STEPS)('in an older group, resolve knows whether an aborted %s has written', async (_, step) => {
+  const { db, jobs } = await setUp()
+  refuseVkv11()
+  const submit = db.clerk.submit.bind(db.clerk)
+  await step(jobs, 'k', 0)
+  for (const abortedRequest of [1, 2]) {
+    await jobs.put('k', { n: 0 })
+    const controller = new AbortController()
+    let requests = 0
+    db.clerk.submit = (...args) => {
+      const reply = submit(...args)
+      if (++requests === abortedRequest) setImmediate(() => controller.abort())
+      return reply
+    }
+    const outcome = await step(jobs, 'k', 0, { signal: controller.signal }).then(
+      () => 'applied',
+      async (error) => (await db.resolve(error)).outcome,
+    )
+    expect(await jobs.get('k')).toMatchObject({ n: outcome === 'applied' ? 1 : 0 })
+  }
 })

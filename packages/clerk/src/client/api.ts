@@ -64,6 +64,12 @@ export interface SubmitOptions extends CallOptions {
    * @internal
    */
   readonly chooseOperation?: (() => Uint8Array | undefined) | undefined
+  /**
+   * For a write that may take several requests, tells whether a reply shows that nothing was written. `resolve` then
+   * reports `not-applied`. Needs `onSettled`.
+   * @internal
+   */
+  readonly hasNoEffect?: ((reply: Uint8Array) => boolean) | undefined
 }
 
 /**

@@ -204,6 +204,7 @@ export class Clerk implements ClerkLike {
     const { promise, call } = newCall<Uint8Array>(session, operation)
     if (options?.onSettled !== undefined) {
       observeEnd(call, options.onSettled)
+      call.hasNoEffect = options.hasNoEffect
       call.chooseOperation = options.chooseOperation
     }
     if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call, options?.renewal)

@@ -49,6 +49,7 @@ export class Call {
   attempts = 0
   /** Whether the call's promise is settled. */
   settled = false
+  hasNoEffect: SubmitOptions['hasNoEffect'] = undefined
   chooseOperation: SubmitOptions['chooseOperation'] = undefined
   /**
    * The message with which a server rejected this call for lack of space, or ''. After such a rejection the clerk sends

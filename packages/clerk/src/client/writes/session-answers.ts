@@ -183,8 +183,9 @@ export class SessionAnswers {
     if (status === REPLY_OK) {
       const reply = abandoned || call.waiters !== undefined ? copyOut(buffer, start, end) : undefined
       if (!abandoned) calls.answer(call, buffer, start, end)
-      if (reply !== undefined)
-        outcomes.settle(this.#registration.clerkId, call, { outcome: 'applied', reply }, abandoned)
+      if (reply === undefined) return
+      const result: Resolution = call.hasNoEffect?.(reply) ? { outcome: 'not-applied' } : { outcome: 'applied', reply }
+      outcomes.settle(this.#registration.clerkId, call, result, abandoned)
       return
     }
     const resolution: Resolution = { outcome }

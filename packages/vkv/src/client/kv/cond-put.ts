@@ -4,8 +4,9 @@
 import { CoppiceError, copyOf, type Index } from '@coppice/protocol'
 import { sameBytes } from '../../core/table/compare-bytes.js'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
+import { WRITE_OK } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
-import { defaultsIn } from '../values/filled-defaults.js'
+import { defaultsIn, lacksDefaults } from '../values/filled-defaults.js'
 import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
 import { keyedWrite } from './keyed-write.js'
@@ -45,6 +46,7 @@ export async function exchange<K, V>(
 ): Promise<Exchanged> {
   const { key, exact } = wanted
   const lifetime = lifetimeOf(options)
+  if (wanted.from && lacksDefaults(wanted.from)) budget.hasNoEffect = ([status]) => status !== WRITE_OK
   const first = keyedWrite(
     (form, patternOf) => {
       const pattern = wanted.from && patternOf?.(wanted.from)

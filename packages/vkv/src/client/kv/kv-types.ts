@@ -197,12 +197,13 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  *   output, the write fails.
  * - An undefined field is stored as `null` if the schema reads `null` as undefined and would otherwise fill in a
  *   default.
- * - **A generated default is stored, and a constant one is not.** A default counts as generated if two parses differ
+ * - **A generated default is stored, and a constant one is not.** A default counts as generated if parses differ
  *   in it, or if a function gives a time within three years of the present. zod 4 shows a function only if it returns a
  *   `Date`, and transforms and libraries other than zod and valibot never do. A time from those counts if it is the present
  *   day, or the present moment plus whole days or up to 120 seconds, minutes or hours. Under an
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
- * - A compared value that omits a generated default matches any value of that field.
+ * - A compared value that omits a generated default matches any value of that field. A transaction with an
+ *   `idempotencyKey` and an `else` that writes, or a `valueNot`, also compares the order of the fields, with generated ones last.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`

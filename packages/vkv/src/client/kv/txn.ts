@@ -31,7 +31,7 @@ import { keyedWrite, type Encoder, type ValueForm } from './keyed-write.js'
 import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
-import { commitKeyed, omitsDefaults } from '../compat/typed/omitted-defaults.js'
+import { commitKeyed, hasNoWrites, omitsDefaults } from '../compat/typed/omitted-defaults.js'
 import { ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
 import { judge, type Equivalence } from './semantic-comparison.js'
@@ -244,6 +244,7 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const submit = (...parts: Parameters<typeof encoder>) => send(keyedWrite(encoder(...parts), options, text))
     const all = [...this.#comparisons, ...ranges]
     const [steps, other] = [this.#success.steps, this.#failure.steps]
+    if (all.some(omitsDefaults)) budget.hasNoEffect = hasNoWrites
     if (!this.#mustJudge(options)) {
       const reply = await (options.idempotencyKey !== undefined && all.some(omitsDefaults)
         ? commitKeyed(

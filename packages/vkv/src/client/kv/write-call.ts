@@ -95,13 +95,8 @@ export class WriteCall {
       const isRefused = (error: CoppiceError): boolean => fallbacks.has(operation) && lacksSupport(error)
       let bytes: Uint8Array
       try {
-        const options = this.#budget.next(this.#what)
-        bytes = await this.#slot.submit(
-          operation,
-          chooseOperation ? { ...options, chooseOperation } : options,
-          isUnfinished,
-          isRefused,
-        )
+        const options = { ...this.#budget.next(this.#what), chooseOperation, hasNoEffect: this.#budget.hasNoEffect }
+        bytes = await this.#slot.submit(operation, options, isUnfinished, isRefused)
         if (fallbacks.has(operation)) needNoFallback.add(clerk)
       } catch (error) {
         if (!(error instanceof CoppiceError && isRefused(error))) await this.#awaitSupport(error)

@@ -1,15 +1,15 @@
 // Stores the defaults that a schema generates, such as ids and times, so that all reads of a version agree. Constant
-// defaults are not stored, and keep following the schema. A default counts as generated if two parses differ in it, or if
-// it is a time that seems to come from the clock.
+// defaults are not stored, and keep following the schema. A default counts as generated once two parses have differed in it,
+// or if it is a time that seems to come from the clock.
 import { jsonText, withBigints } from '../../values/codecs.js'
 import type { ValuePath } from '../../values/invalid-value.js'
 import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
 import { hasPart, partAt } from '../../values/value-paths.js'
 import { isPresentTime, mayBeTime } from './clock-readings.js'
-import { groupsOf, patternOf, withParts } from './path-groups.js'
+import { groupsOf, memoized, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
-import { hasComputedDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
+import { hasComputedDefault, hasOneDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
 
 /** A value is stored as `json`, which parses as `read` and differs from the value at the paths `differences`. */
 interface Trip {
@@ -33,9 +33,8 @@ export function withGeneratedDefaults(
   const again = parseData(parse, JSON.parse(json))
   const endMs = Date.now()
   const varies = (path: ValuePath): boolean => differs(partAt(read, path), partAt(again, path))
-  const paths = groupsOf(added).flatMap((group) =>
-    isTime(schema, group[0]!, partAt(again, group[0]!), startMs, endMs) ? group : group.filter(varies),
-  )
+  const isFromClock = memoized((path) => isTime(schema, path, partAt(again, path), startMs, endMs), patternOf)
+  const paths = added.filter((path) => isFromClock(path) || hasVaried(schema, path, varies))
   if (paths.length === 0) return undefined
 
   const { transforms } = partsOf(schema)
@@ -73,6 +72,19 @@ export function withGeneratedDefaults(
     if (generate !== undefined && isGenerated(schema, group[0]!, generate)) store(group, generate, () => true)
   }
   return stored === json ? undefined : { json: stored, paths }
+}
+
+/** The keys of a record give patterns without end. */
+const MAX_PATTERNS = 1_000
+
+/** Two draws among a few choices are often equal, so a default that has varied once counts from then on. */
+function hasVaried(schema: object, path: ValuePath, varies: (path: ValuePath) => boolean): boolean {
+  const { variedDefaults } = partsOf(schema)
+  const pattern = patternOf(path)
+  if (variedDefaults.has(pattern)) return true
+  if (!varies(path)) return false
+  if (variedDefaults.size < MAX_PATTERNS && hasOneDefault(schema, path)) variedDefaults.add(pattern)
+  return true
 }
 
 /** Returns a function that draws the declared default of an input, before any transform. */

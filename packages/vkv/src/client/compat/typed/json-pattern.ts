@@ -1,6 +1,12 @@
 // Builds the pattern by which the store compares a value that omits generated defaults (value-pattern.ts).
 import { isObject } from '../../values/value-paths.js'
 
+/**
+ * The store matches only values of up to eight times a pattern's size. This suffix, a head that no value has, makes room
+ * for four times the length of the generated defaults.
+ */
+export const roomFor = (generatedLength: number): string => `\0${'!'.padEnd(generatedLength / 2)}\0`
+
 /** Both arguments are JSON data. The pattern accepts anything where `filled` differs from `given`. */
 export function jsonPattern(filled: unknown, given: unknown): string {
   if (!isObject(filled) || !isObject(given)) return filled === given ? JSON.stringify(given) : '\0\0'

@@ -12,7 +12,7 @@ import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
 import { withGeneratedDefaults } from './generated-defaults.js'
-import { jsonPattern } from './json-pattern.js'
+import { jsonPattern, roomFor } from './json-pattern.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -181,7 +181,10 @@ export function normalizingCodec<T>(
     const unfilled = text.encode(trip.json)
     const filled = withGeneratedDefaults(schema, parse, value, trip)
     if (filled === undefined) return unfilled
-    const pattern = (): Uint8Array => text.encode(jsonPattern(JSON.parse(filled.json), JSON.parse(trip.json)))
+    const pattern = (): Uint8Array =>
+      text.encode(
+        jsonPattern(JSON.parse(filled.json), JSON.parse(trip.json)) + roomFor(filled.json.length - trip.json.length),
+      )
     return noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled, pattern })
   }
 

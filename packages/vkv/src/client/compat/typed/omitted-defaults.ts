@@ -3,6 +3,7 @@
 import type { TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
 import { encodeTxn, type Comparison } from '../../../core/wire/txn-operations.js'
+import { decodeTxnReply } from '../../../core/wire/txn-reply.js'
 import type { Budget } from '../../calls/budget.js'
 import { keyedWrite, type Encoder } from '../../kv/keyed-write.js'
 import type { OnceOptions } from '../../kv/kv-types.js'
@@ -16,6 +17,12 @@ const MAX_VERSIONS = 100
 
 export const omitsDefaults = (comparison: Comparison): comparison is Extract<Comparison, { value: Uint8Array }> =>
   'value' in comparison && lacksDefaults(comparison.value)
+
+/** Whether a transaction's reply shows that it has written nothing. */
+export function hasNoWrites(bytes: Uint8Array): boolean {
+  const reply = decodeTxnReply(bytes)
+  return !('results' in reply) || reply.results.every(({ kind }) => kind === 'get')
+}
 
 /** Commits such a transaction. `encoder` encodes it with other comparisons. */
 export async function commitKeyed<Reply extends { readonly kind: string }>(

@@ -65,11 +65,14 @@ export function groupsOf(paths: readonly ValuePath[]): ValuePath[][] {
   return [...groups.values()]
 }
 
-/** Returns `test` in a form that runs once for each path. */
-export function memoized(test: (path: ValuePath) => boolean): (path: ValuePath) => boolean {
+/** Returns `test` in a form that runs once for each path, or for each result of `classify`. */
+export function memoized(
+  test: (path: ValuePath) => boolean,
+  classify: (path: ValuePath) => string = JSON.stringify,
+): (path: ValuePath) => boolean {
   const known = new Map<string, boolean>()
   return (path) => {
-    const name = JSON.stringify(path)
+    const name = classify(path)
     if (!known.has(name)) known.set(name, test(path))
     return known.get(name)!
   }

@@ -37,6 +37,8 @@ export interface SchemaParts {
   readonly normalizers: readonly Schema<unknown>[]
   readonly fallbacks: readonly Fallback[]
   readonly pipes: readonly Pipe[]
+  /** The patterns of the paths whose defaults have varied so far (generated-defaults.ts). */
+  readonly variedDefaults: Set<string>
 }
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -109,6 +111,7 @@ function inspect(schema: Part): SchemaParts {
     normalizers,
     fallbacks: [...fallbacks.values()],
     pipes,
+    variedDefaults: new Set(),
   }
 }
 
@@ -163,6 +166,12 @@ export function partsAt(root: Part, path: ValuePath): Part[] {
     return isObject(inner) && isSchema(inner) ? partsAt(inner, rest) : []
   })
 }
+
+/** Whether exactly one part declares a default at `path`. Each option of a union may have its own. */
+export const hasOneDefault = (root: Part, path: ValuePath): boolean =>
+  partsAt(root, path)
+    .map(definitionOf)
+    .filter((definition) => 'default' in definition || 'defaultValue' in definition).length === 1
 
 /** Whether a function computes the time that is the default at `path`. Returns undefined if the schema does not show that. */
 export function hasComputedDefault(root: Part, path: ValuePath): boolean | undefined {
