@@ -28,7 +28,6 @@ const ADDED = [
   'isTooOldFor readsValueFiles',
   // The pages of a list, in the internal entry for the gateway.
   'isFiltered isSortedInPages holdsFor MAX_QUERY_KEYS KVS_FIELD limitOf ListForm protobufBytes writeProtobuf',
-  'isFiltered isSortedInPages KVS_FIELD limitOf ListForm protobufBytes writeProtobuf',
   // The heap of the backup command.
   'tuneCollectorForStreaming',
   // A constant of the log's format.
