@@ -1,7 +1,6 @@
 // The host's side of the scrub (PROTOCOL 7 V6). It verifies the log, the snapshot and the metadata for the core, and
 // notices deleted and truncated files. Unlike other reads, these do not stop the replica, which can still replace the data.
 import { writeU53 } from '@coppice/protocol'
-import { monotonicMs } from '@coppice/runtime'
 import type { FileDamage, ScrubProgress, ScrubRequest } from '../../core/journal/scrub-ports.js'
 import { SCRUB } from '../../core/tuning.js'
 import type { SegmentLog } from '../log/segment-log.js'
@@ -11,9 +10,6 @@ import { ScrubFile } from './scrub-file.js'
 import type { ScrubHost, ScrubStorage } from './storage.js'
 import type { StoreView } from './store-image.js'
 import type { StoreTables } from './store-tables.js'
-
-/** A look in every second would add a seventh to the wake-ups of an idle replica. */
-const LOOK_EVERY_MS = 5_000
 
 interface Store {
   readonly tables: StoreTables
@@ -31,7 +27,6 @@ export class StoreScrub implements ScrubStorage {
   /** The findings that no core has received yet. */
   #unreported: FileDamage[] = []
   #looking: Promise<void> | undefined
-  #nextLookAt = 0
   #lastWarning: string | undefined
 
   constructor(store: Store) {
@@ -63,14 +58,8 @@ export class StoreScrub implements ScrubStorage {
     }
   }
 
-  /** Looks for deleted and truncated files, if that is due. Call it regularly, while the data directory is in its place. */
-  async look(now = monotonicMs()): Promise<void> {
-    if (this.#host === undefined || (now < this.#nextLookAt && this.#unreported.length === 0)) return
-    this.#nextLookAt = now + LOOK_EVERY_MS
-    await this.#lookNow()
-  }
-
-  #lookNow(): Promise<void> {
+  /** Looks for deleted and truncated files. Call it regularly, while the data directory is in its place. */
+  look(): Promise<void> {
     const host = this.#host
     if (host === undefined) return Promise.resolve()
     this.#looking ??= this.#findDamage()
@@ -99,7 +88,7 @@ export class StoreScrub implements ScrubStorage {
 
   async #checkMetadata(): Promise<undefined> {
     const { tables } = this.#store
-    await this.#lookNow()
+    await this.look()
     if (this.#host === undefined) return
     const damaged = [
       ...(await this.#store.log().restoreHeaders()),
