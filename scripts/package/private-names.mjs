@@ -14,7 +14,7 @@ const LISTED = [
   'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
   'first(Incomplete|RequestId|ReadId)|lastContactAt|waitingBytes|onRefused|liveBytes|hasNoEffect',
   'bytesLeft|isSettled|isForeign|onServerLost|onMemberLost|onCompleted|sendBytes|isPatient|returning',
-  'userKey|releaseMarkers|onOwnReplies|owesAnswer|onStarted',
+  'userKey|releaseMarkers|onOwnReplies|owesAnswer|onStarted|isCrowded|isQueued|receivedBytes|onClusterId|takeMarkers',
 ]
 /** The packages that run in a browser. */
 const CLIENT = /^(protocol|runtime|clerk|vkv|mergeable|machine)\/dist\/.*\.(js|d\.ts)$/

@@ -133,3 +133,17 @@ test.each(STEPS)('in an older group, resolve knows whether an aborted %s has wri
     expect(await jobs.get('k')).toMatchObject({ n: outcome === 'applied' ? 1 : 0 })
   }
 })
+
+test.each(STEPS)('in an older group, each %s of a chain keeps its place', async (_, step) => {
+  const { jobs } = await setUp()
+  refuseVkv11()
+  const keys = KEYS.slice(0, 20)
+  const calls = keys.flatMap((key) => [
+    jobs.put(key, { n: 0 }),
+    step(jobs, key, 0),
+    step(jobs, key, 1),
+    jobs.delete(key),
+  ])
+  expect((await Promise.all(calls)).filter((result) => 'ok' in result && !result.ok)).toEqual([])
+  expect(await Promise.all(keys.map((key) => jobs.get(key)))).toEqual(keys.map(() => undefined))
+})

@@ -59,11 +59,11 @@ export interface SubmitOptions extends CallOptions {
    */
   readonly onSettled?: ((result: unknown) => void) | undefined
   /**
-   * Called when the request is about to be sent, and returns the operation to send. If it returns undefined, the
-   * submitted one is sent, and later requests wait for its result. Needs `onSettled`.
+   * Called when the request is about to be sent, and returns the operation to send. After a barrier, later
+   * requests wait for its result. Needs `onSettled`.
    * @internal
    */
-  readonly chooseOperation?: (() => Uint8Array | undefined) | undefined
+  readonly chooseOperation?: (() => readonly [operation: Uint8Array, isBarrier: boolean]) | undefined
   /**
    * For a write that may take several requests, tells whether a reply shows that nothing was written. `resolve` then
    * reports `not-applied`. Needs `onSettled`.

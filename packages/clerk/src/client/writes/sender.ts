@@ -272,15 +272,15 @@ export class Sender {
       const call = fresh ? queue.head : window.get(id)
       if (call === undefined || (fresh ? !this.#hasCapacityFor(call) : call.skipped)) break
       if (id === this.#barrier + 1 && window.get(this.#barrier)?.skipped === false) break
-      const chosen = fresh && call.chooseOperation?.()
-      if (chosen) [call.buffer, call.end] = [chosen, chosen.length]
+      const chosen = fresh ? call.chooseOperation?.() : undefined
+      if (chosen) [call.buffer, call.end] = [chosen[0], chosen[0].length]
       const size = 4 + call.size
       if (run.length > 0 && bytes + size > (call.size > BULK_OPERATION_BYTES ? BULK_FRAME_BYTES : WHOLE_FRAME_BYTES))
         break
       if (fresh) {
         queue.remove(call)
         window.add(call)
-        if (call.chooseOperation && !chosen) this.#barrier = id
+        if (chosen?.[1]) this.#barrier = id
       }
       run.push(call)
       bytes += size

@@ -37,8 +37,6 @@ export class Budget {
    * connection's default.
    */
   readonly ordered: boolean | undefined
-  /** @internal Applies to each request of a write. */
-  declare hasNoEffect: SubmitOptions['hasNoEffect']
   readonly #clerk: ClerkLike
   readonly #hold: KvPorts['hold']
   /** The number of requests to the clerk that the user's call has started. */

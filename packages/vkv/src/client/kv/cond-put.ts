@@ -6,6 +6,7 @@ import { sameBytes } from '../../core/table/compare-bytes.js'
 import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operations.js'
 import { WRITE_OK } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
+import { keepingPlace } from '../compat/typed/kept-places.js'
 import { defaultsIn, lacksDefaults } from '../values/filled-defaults.js'
 import { differsOutside } from '../values/same-value.js'
 import type { View } from '../values/view.js'
@@ -37,7 +38,14 @@ export interface Exchange {
 }
 
 /** Errors: those of any write. */
-export async function exchange<K, V>(
+export const exchange: typeof compareAndSwap = (writing, view, wanted, options, budget) => {
+  const write = () => compareAndSwap(writing, view, wanted, options, budget)
+  return wanted.from && lacksDefaults(wanted.from)
+    ? keepingPlace(writing.clerk, budget, ([status]) => status !== WRITE_OK, write)
+    : write()
+}
+
+async function compareAndSwap<K, V>(
   writing: Writing,
   view: View<K, V>,
   wanted: Exchange,
@@ -46,7 +54,6 @@ export async function exchange<K, V>(
 ): Promise<Exchanged> {
   const { key, exact } = wanted
   const lifetime = lifetimeOf(options)
-  if (wanted.from && lacksDefaults(wanted.from)) budget.hasNoEffect = ([status]) => status !== WRITE_OK
   const first = keyedWrite(
     (form, patternOf) => {
       const pattern = wanted.from && patternOf?.(wanted.from)

@@ -31,6 +31,7 @@ import { keyedWrite, type Encoder, type ValueForm } from './keyed-write.js'
 import { submitOperation } from './write-call.js'
 import type { KvPorts } from '../ports.js'
 import { Branch, StepList, type TxnStep, type Appended, type Written } from './txn-steps.js'
+import { keepingPlace } from '../compat/typed/kept-places.js'
 import { commitKeyed, hasNoWrites, omitsDefaults } from '../compat/typed/omitted-defaults.js'
 import { ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
@@ -228,6 +229,11 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
   async #commit(options: Options & OnceOptions): Promise<TxnResult<Then, Else>> {
     checkOptions(options, KNOWN.commit, 'commit')
     const budget = new Budget(this.#clerk, this.#ports, options)
+    const write = () => this.#run(options, budget)
+    return this.#comparisons.some(omitsDefaults) ? keepingPlace(this.#clerk, budget, hasNoWrites, write) : write()
+  }
+
+  async #run(options: OnceOptions, budget: Budget): Promise<TxnResult<Then, Else>> {
     const { text } = this.#ports
     const counted = unchanged(this.#clerk, this.#ranges, options.idempotencyKey !== undefined, budget)
     // Await only a real promise. An unnecessary `await` would yield, and later writes could overtake this one.
@@ -244,7 +250,6 @@ export class Txn<K, V, Then extends readonly unknown[] = [], Else extends readon
     const submit = (...parts: Parameters<typeof encoder>) => send(keyedWrite(encoder(...parts), options, text))
     const all = [...this.#comparisons, ...ranges]
     const [steps, other] = [this.#success.steps, this.#failure.steps]
-    if (all.some(omitsDefaults)) budget.hasNoEffect = hasNoWrites
     if (!this.#mustJudge(options)) {
       const reply = await (options.idempotencyKey !== undefined && all.some(omitsDefaults)
         ? commitKeyed(

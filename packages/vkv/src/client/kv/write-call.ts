@@ -1,7 +1,7 @@
 // Submits the operation of one write until the store accepts it. The write is retried while cache leases block it
 // (PROTOCOL 9), and while the group runs a version that does not support the operation (docs/design/versions.md).
 // During the retries, later ordered writes of the connection wait for this write.
-import { WriteSlot, type ClerkLike } from '@coppice/clerk/core'
+import { WriteSlot, type ClerkLike, type SubmitOptions } from '@coppice/clerk/core'
 import { CoppiceError, type Millis } from '@coppice/protocol'
 import { keysOfMerge, OP_MERGE } from '../../core/wire/merge-operations.js'
 import { ParsedWrite } from '../../core/wire/operations.js'
@@ -9,6 +9,7 @@ import { WRITE_BLOCKED } from '../../core/wire/replies.js'
 import { encodeRevokeLeases, MAX_REVOKED_KEYS } from '../../core/wire/revoke-leases.js'
 import { eachWrittenKey } from '../../core/wire/written-keys.js'
 import type { Budget } from '../calls/budget.js'
+import { places } from '../compat/typed/kept-places.js'
 import { fallbacks } from './keyed-write.js'
 
 /** The backoff after a blocked attempt. Live caches return their leases within a round trip. */
@@ -62,7 +63,7 @@ export class WriteCall {
     this.#clerk = clerk
     this.#budget = budget
     this.#what = what
-    this.#slot = new WriteSlot(clerk, budget.ordered)
+    this.#slot = places.get(budget)?.slot ?? new WriteSlot(clerk, budget.ordered)
   }
 
   /**
@@ -80,22 +81,27 @@ export class WriteCall {
     decode: Decode<Reply>,
     continues?: (reply: Uint8Array) => boolean,
   ): Promise<Accepted<Reply>> {
-    const isUnfinished = (reply: Uint8Array): boolean => reply[0] === WRITE_BLOCKED || continues?.(reply) === true
+    const place = places.get(this.#budget)
+    let holdsPlace = false
+    const isUnfinished = (reply: Uint8Array): boolean =>
+      holdsPlace || reply[0] === WRITE_BLOCKED || continues?.(reply) === true
     const clerk = this.#clerk
     for (let refusals = 0; ;) {
-      let chooseOperation: (() => Uint8Array | undefined) | undefined
+      let chooseOperation: SubmitOptions['chooseOperation']
       if (fallbacks.has(operation)) {
         // One request at a time finds out what the group supports, so that a refusal lets no later write overtake it.
         chooseOperation = () => {
           if (fallsBackIn.get(clerk) === this.#epoch) operation = fallbacks.get(operation)?.() ?? operation
-          return fallbacks.has(operation) && !needNoFallback.has(clerk) ? undefined : operation
+          if (fallbacks.has(operation)) return [operation, !needNoFallback.has(clerk)]
+          holdsPlace = place?.isKept === true
+          return [operation, holdsPlace]
         }
         chooseOperation()
       }
       const isRefused = (error: CoppiceError): boolean => fallbacks.has(operation) && lacksSupport(error)
       let bytes: Uint8Array
       try {
-        const options = { ...this.#budget.next(this.#what), chooseOperation, hasNoEffect: this.#budget.hasNoEffect }
+        const options = { ...this.#budget.next(this.#what), chooseOperation, hasNoEffect: place?.hasNoEffect }
         bytes = await this.#slot.submit(operation, options, isUnfinished, isRefused)
         if (fallbacks.has(operation)) needNoFallback.add(clerk)
       } catch (error) {
@@ -118,7 +124,7 @@ export class WriteCall {
   }
 
   end(): void {
-    this.#slot.release()
+    if (!places.has(this.#budget)) this.#slot.release()
   }
 
   /**
