@@ -8,6 +8,7 @@ import {
   comparatorOf,
   compareKeys,
   CompareTarget,
+  isFiltered,
   limitOf,
   plainRange,
   someStep,
@@ -17,8 +18,9 @@ import {
 } from '../wire/etcd/model.js'
 import type { Compare, KeyValue, RangeRequest, RequestOp, TxnRequest } from '../wire/etcd/model.js'
 import { accepts, compareInMemory, holdsFor, isOrdering, MAX_QUERY_READS } from './comparisons.js'
-import { currentParts } from './parts.js'
+import { currentParts, partsOf } from './parts.js'
 import { passesFilters } from './key-list.js'
+import { metaOf, scanTable } from './views.js'
 
 /** Twice the number of large values that fit into a reply. */
 const MAX_SORTED_KEYS = 100_000
@@ -183,11 +185,15 @@ class Prediction {
   /** Yields each part of a range's result, in key order. */
   *#scan(range: RangeRequest): Generator<Found> {
     let keysLeft = limitOf(range)
-    for (const part of currentParts(this.#store, spanOf(range))) {
+    const { keys } = this.#store
+    const hasFilters = isFiltered(range)
+    for (const part of partsOf(spanOf(range), keys)) {
       const found: Found = { stored: [], bytes: 0 }
-      part.scan((kv) => {
-        if (!passesFilters(kv, range)) return true
-        addTo(found, kv)
+      scanTable(keys, part, (handle, b, start, end) => {
+        if (hasFilters && !passesFilters(metaOf(this.#store, handle, b, start, end), range)) return true
+        const value = keys.namedValueOf(handle)
+        if (value !== undefined) found.stored.push(value)
+        found.bytes += end - start + keys.valueLengthOf(handle)
         keysLeft--
         return keysLeft > 0
       })
