@@ -14,12 +14,17 @@ const SLOW = { answerMs: 1_000, pauseMs: 10_000 }
 /** An answer follows its position in the request and its length. */
 const ANSWER_HEAD_BYTES = 8
 
+/** A refusal has no answer. */
+type Settle = (answer?: Ops) => void
+
 export class LocalReads {
   readonly #visit: Visit<'replica'>
   readonly #observed: NonNullable<DirectCalls['observed']>
   #readId = 0
-  /** The queries that are being asked, by their IDs. A refusal has no answer. */
-  readonly #asking = new Map<number, (answer?: Ops) => void>()
+  /** Takes the immediate answer to the query that is being sent. */
+  #onImmediate: Settle | undefined
+  /** The queries that wait for their answers, by their IDs. */
+  readonly #waiting = new Map<number, Settle>()
   #pausedUntil = 0
   #slowUntil = 0
 
@@ -31,20 +36,20 @@ export class LocalReads {
   ) {
     this.#observed = observed
     this.#visit = access.visit(who, (m) => {
-      if (m.kind === 'refused') this.#asking.get(m.firstId)?.()
-      if (m.kind !== 'readReplies' || !this.#asking.has(m.firstReadId)) return
+      if (m.kind === 'refused') this.#askerOf(m.firstId)?.()
+      if (m.kind !== 'readReplies') return
+      const settle = this.#askerOf(m.firstReadId)
+      if (settle === undefined) return
       const { buffer, start, end } = m.replies
       observed.saw(m.epoch, m.minIndex)
-      this.#asking.get(m.firstReadId)!({ buffer, start: start + ANSWER_HEAD_BYTES, end })
+      settle({ buffer, start: start + ANSWER_HEAD_BYTES, end })
     })
   }
 
   /** Returns the immediate answer to the one query in `ops`, or undefined if the clerk must ask. The replica may keep `ops`. */
   read(ops: Ops): Ops | undefined {
     if (this.#pausedUntil > 0 && monotonicMs() < this.#pausedUntil) return undefined
-    let answer: Ops | undefined
-    const id = this.#send(ops, (immediate) => (answer = immediate))
-    this.#asking.delete(id)
+    const answer = this.#send(ops)?.answer
     this.#pausedUntil = answer === undefined ? monotonicMs() + PAUSE_MS : 0
     return answer
   }
@@ -52,31 +57,40 @@ export class LocalReads {
   /** Like `read`, but waits for the disk and for commits. The caller owns the answer. */
   async readWaiting(query: Uint8Array): Promise<Uint8Array | undefined> {
     if (monotonicMs() < this.#slowUntil) return undefined
-    let settle!: (answer?: Ops) => void
-    const answered = new Promise<Ops | undefined>((resolve) => (settle = resolve))
-    const id = this.#send(asOps(query, query.length), settle)
-    const answer = await within(holdingTimers, SLOW.answerMs, answered, (): undefined => {
-      this.#slowUntil = monotonicMs() + SLOW.pauseMs
-    })
-    this.#asking.delete(id)
+    const immediate = this.#send(asOps(query, query.length))
+    const answer = immediate === undefined ? await this.#awaitAnswer(this.#readId) : immediate.answer
     return answer?.buffer.subarray(answer.start, answer.end)
   }
 
   close(): void {
     this.#pausedUntil = Infinity
     this.#slowUntil = Infinity
-    for (const settle of this.#asking.values()) settle()
+    for (const settle of this.#waiting.values()) settle()
     this.#visit.close()
   }
 
-  /** Returns the ID of the read. */
-  #send(ops: Ops, settle: (answer?: Ops) => void): number {
+  /** Returns undefined unless the replica replies at once. */
+  #send(ops: Ops): { readonly answer: Ops | undefined } | undefined {
     const { minEpoch, minIndex } = this.#observed
+    let reply: { readonly answer: Ops | undefined } | undefined
     this.#readId++
-    const id = this.#readId
-    this.#asking.set(id, settle)
-    this.#visit.send({ kind: 'reads', firstReadId: id, minEpoch, minIndex, stale: false, count: 1, ops })
-    return id
+    this.#onImmediate = (answer) => (reply = { answer })
+    this.#visit.send({ kind: 'reads', firstReadId: this.#readId, minEpoch, minIndex, stale: false, count: 1, ops })
+    this.#onImmediate = undefined
+    return reply
+  }
+
+  async #awaitAnswer(id: number): Promise<Ops | undefined> {
+    const answered = new Promise<Ops | undefined>((resolve) => this.#waiting.set(id, resolve))
+    const answer = await within(holdingTimers, SLOW.answerMs, answered, (): undefined => {
+      this.#slowUntil = monotonicMs() + SLOW.pauseMs
+    })
+    this.#waiting.delete(id)
+    return answer
+  }
+
+  #askerOf(id: number): Settle | undefined {
+    return (id === this.#readId ? this.#onImmediate : undefined) ?? this.#waiting.get(id)
   }
 }
 
