@@ -207,8 +207,10 @@ inNetwork('a stopped host that reaches no newer cluster exports all its data', L
   // A killed export leaves no file that looks complete, and can be repeated.
   const command = ['recover', '--export', 'everything']
   expect(await first.interrupt(command, 'main.jsonl.unfinished')).toBe(false)
-  expect(readdirSync(join(deployment.dir, 'everything'))).toEqual(['main.backup.unfinished'])
+  const exported = () => readdirSync(join(deployment.dir, 'everything'))
+  expect(exported()).toEqual(['main.backup.unfinished', 'restore.unfinished'])
   expect(await first.coppice(command)).toMatchObject({ code: 0 })
+  expect(exported().filter((name) => name.endsWith('.unfinished'))).toEqual([])
   expect(readFileSync(join(deployment.dir, 'everything/main.jsonl'), 'utf8')).toMatch(
     /of the majority.*under the new CA/s,
   )
