@@ -36,7 +36,7 @@ export class ReplicaLoader {
 
   /**
    * Adds the next record of the log. Records below the snapshot's index are counted as part of the log, but are not
-   * applied.
+   * applied. With value files, a record may wait for a value, so `bytes` must not change afterwards.
    */
   addRecord(bytes: Uint8Array): void {
     this.#stored.addRecord(bytes)

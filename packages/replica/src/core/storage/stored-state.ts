@@ -117,7 +117,7 @@ export class StoredState {
       epoch === header.epoch,
       `the log record at index ${header.firstIndex} has epoch ${header.epoch}, but the epoch history requires ${epoch}`,
     )
-    this.#apply(header, this.changes.values?.isInUse === true ? new Uint8Array(bytes) : bytes)
+    this.#apply(header, bytes)
     this.log.appended(header.firstIndex, end, bytes.length, header.elapsedMs)
   }
 

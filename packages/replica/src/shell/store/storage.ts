@@ -24,6 +24,7 @@ export interface SnapshotPiece {
 /** @internal Receives the recovered data in order: every chunk of the snapshot, and then every record. */
 export interface RecoverySink {
   snapshotChunk(header: SnapshotHeader, chunk: number, bytes: Uint8Array): void
+  /** The sink may keep `bytes`. */
   record(bytes: Uint8Array): void
   /** Awaited after the snapshot, and regularly between records. */
   pause?(): Promise<void>

@@ -503,7 +503,6 @@ export class Fetch implements Task {
     this.#s.step.send(to, { kind: 'fetchSnapshot', group: this.#s.role.meta.group, token, snapshotId, chunk })
   }
 
-  /** Requests the next data, unless the disk is lagging. */
   /** An entry waits for a value (V3). If no replica has it, a snapshot must replace the log. */
   #askWhenApplied(goal: Goal): void {
     const { due, state } = this.#s
@@ -512,6 +511,7 @@ export class Fetch implements Task {
     due.between(() => (this.#goal === goal && this.#token === token ? this.#ask() : undefined))
   }
 
+  /** Requests the next data, unless the disk is lagging. */
   #goOn(goal: Goal): void {
     if (this.#incoming !== undefined) return this.#goOnWith(goal, this.#incoming)
     const { disk } = this.#s
