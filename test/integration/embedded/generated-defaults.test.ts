@@ -147,3 +147,19 @@ test.each(STEPS)('in an older group, each %s of a chain keeps its place', async 
   expect((await Promise.all(calls)).filter((result) => 'ok' in result && !result.ok)).toEqual([])
   expect(await Promise.all(keys.map((key) => jobs.get(key)))).toEqual(keys.map(() => undefined))
 })
+
+test('in an older group, a large burst of conditions shares its round trips', async () => {
+  const { db, jobs } = await setUp()
+  refuseVkv11()
+  const keys = Array.from({ length: 400 }, (_, i) => `job/${i}`)
+  const submit = db.clerk.submit.bind(db.clerk)
+  await Promise.all(keys.map((key) => jobs.put(key, { n: 0 })))
+  let [requests, completed, mostRepeating] = [0, 0, 0]
+  db.clerk.submit = (...args) => {
+    mostRepeating = Math.max(mostRepeating, ++requests - keys.length - completed)
+    return submit(...args)
+  }
+  const results = await Promise.all(keys.map((key) => jobs.condPut(key, { n: 0 }, { n: 1 }).finally(() => completed++)))
+  expect(results.filter(({ ok }) => !ok)).toEqual([])
+  expect(mostRepeating).toBeGreaterThan(keys.length / 2)
+})
