@@ -134,6 +134,25 @@ test('members start without their value files, and repair them without a read', 
   await model.checkHistory(db)
 })
 
+test('a block of the history is repaired although each of its small values is intact on only one member', async () => {
+  const members = [r1, r2, r3]
+  const texts = members.map(({ id }) => `a small value that only ${id} keeps`)
+  const puts = await Promise.all(texts.map((text) => db.kv.put('inline', text)))
+  await db.kv.put('inline', 'new')
+  await model.write(db, upTo(30))
+  // These repairs cause snapshots, so that no replay of the log brings the values back.
+  for (const [i, server] of members.entries()) flipValue(server, model.current.get(model.keyOf(10 + i))!)
+  await verify()
+  await restart(members, () => {
+    for (const [i, server] of members.entries())
+      for (const text of texts.toSpliced(i, 1)) flip(filesIn(server, 'journal'), text)
+  })
+  expect(await Promise.all(puts.map(({ version }) => db.kv.get('inline', { at: version })))).toEqual(texts)
+  await verify()
+  expect(await verify()).toEqual([])
+  expect(members.map((server) => countOf(server, 'historyLost'))).toEqual([0, 0, 0])
+})
+
 test('a lost value of the history ends its own watch, and other keys of its block keep their history', async () => {
   const { version } = await db.kv.put('past/kept', model.valueOf(9_001))
   const lost = await db.kv.put('past/lost', model.valueOf(9_002))

@@ -218,8 +218,8 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     timeline: unknown,
     // Beside an older member, a backup learns of commits only from its primary.
     subscribeAcks: unknown,
-    // An older replica supplies no value from its stored replies.
-    fetchSnapshot: without('block.reply'),
+    // An older replica supplies no value from its stored replies, and no damaged block.
+    fetchSnapshot: without('block.reply', 'block.unverified'),
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
   },

@@ -73,7 +73,7 @@ export class JournalDisk {
   }
 
   /** Changes the last byte of every block on the disk, which usually belongs to a value. */
-  damage(): void {
-    for (const { bytes } of [...this.content.extentsById.values()].flat()) bytes[bytes.length - 1]! ^= 1
+  damage(bytesFromEnd = 1): void {
+    for (const { bytes } of [...this.content.extentsById.values()].flat()) bytes[bytes.length - bytesFromEnd]! ^= 1
   }
 }

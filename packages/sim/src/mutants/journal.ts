@@ -44,6 +44,13 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     'sources.length === 0',
     'refusers.size > 0',
   ),
+  mutant(
+    'a damaged block is not offered',
+    'journals-are-damaged-in-different-places',
+    'parts/history/block-source',
+    'name.unverified === true',
+    'false',
+  ),
   {
     name: 'the last holder of the history is removed',
     rule: 'H3',

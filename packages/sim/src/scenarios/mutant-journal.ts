@@ -186,6 +186,20 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  scripted(
+    'journals-are-damaged-in-different-places',
+    async (s) => {
+      await writeUntilCompacted(s)
+      s.c.oracle.journals.mayBeDamaged = true
+      const { members } = s
+      for (const [i, member] of members.entries()) member.journalDisk.damage(1 + 20 * i)
+      s.w.watches.watch('', false, undefined, 1)
+      check(await s.until(() => s.c.events.has('historyDamaged'), 4_000), 'I10', () => 'no damage is found')
+      await s.sleep(1_000)
+      for (const member of members) await expectCopied(s, member)
+    },
+    PLAN,
+  ),
   // Every block on every disk is damaged. A watch from the beginning must end rather than deliver a wrong value.
   scripted(
     'journal-is-damaged',

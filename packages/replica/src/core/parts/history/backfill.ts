@@ -9,6 +9,7 @@ import { BulkProgress } from '../../services/bulk-progress.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
+import { fetchOrCombine } from './block-copies.js'
 import type { BlockFetcher } from './block-fetcher.js'
 
 type Needs = Pick<
@@ -44,7 +45,7 @@ export class Backfill implements Task {
     this.#fetcher = fetcher
     this.#nextAt = s.step.now + HISTORY.startMs
     s.recovered.journalIo.copies = {
-      fetch: (block, then) => fetcher.fetch(block, true, then),
+      fetch: (block, then) => fetchOrCombine(s, fetcher, block, true, then),
       betweenEntries: (run) => s.due.between(run),
       repair: (reason) => {
         if (!this.#isRepair) s.step.event('historyDamaged', { reason })
@@ -86,7 +87,7 @@ export class Backfill implements Task {
     const { length, crc } = block
     journalIo.reader.read(journal.id!, [block], ({ bytes }) => {
       if (bytes !== undefined && this.#s.bytes.crc32(bytes, 0, length) === crc) return this.#add(span, block, bytes)
-      this.#fetcher.fetch(block, false, (copy) => {
+      fetchOrCombine(this.#s, this.#fetcher, block, false, (copy) => {
         if (copy === undefined && block.lacksValues === true) return this.#skip(span, block)
         span.fetchedBytes += copy?.length ?? 0
         if (copy !== undefined && this.#isRepair) this.#s.counts.repairs.history++

@@ -19,12 +19,14 @@ export const BLOCK_SNAPSHOT_ID = 'journal-block'
 /** The first wire version whose replicas send single values. */
 const VALUES_PROTOCOL = 12
 
-/** Receives the verified bytes of a block, or undefined if no server supplies it. */
-type OnBlock = (bytes: Uint8Array | undefined) => void
+/** Receives the bytes of a block, or undefined if no server supplies it. */
+export type OnBlock = (bytes: Uint8Array | undefined) => void
 
-/** A block, or the value that `key` has had since the entry `firstIndex`. */
+type Name = Pick<Block, 'firstIndex' | 'length' | 'crc'>
+
+/** A block, a copy of one that may be damaged, or the value that `key` has had since the entry `firstIndex`. */
 type Wanted =
-  Block | (Pick<Block, 'firstIndex' | 'length' | 'crc'> & { readonly key: string; readonly reply?: PlaceInReply })
+  Block | (Name & { readonly unverified: true }) | (Name & { readonly key: string; readonly reply?: PlaceInReply })
 
 /** Work that a failover may depend on waits only for `responsive` servers, because the silent one may be dead. */
 export type WaitsFor = 'allMembers' | 'responsive'
@@ -91,6 +93,12 @@ export class BlockFetcher implements Task {
     this.#s.scheduler.activate(this)
   }
 
+  /** Fetches a block as the disk of `source` has it. */
+  fetchUnverified({ firstIndex, length, crc }: Block, source: NodeId, then: OnBlock): void {
+    const others = this.#s.role.configuration!.servers.map(({ id }) => id).filter((id) => id !== source)
+    this.fetch({ firstIndex, length, crc, unverified: true }, true, then, 'allMembers', others)
+  }
+
   /** If no server sends the value, it may still be in a block of the history: here, or at a server of an older release. */
   fetchValue(value: NamedValue, waitsFor: WaitsFor, then: OnBlock, reply?: PlaceInReply): void {
     const { bytes, recovered, role } = this.#s
@@ -151,7 +159,8 @@ export class BlockFetcher implements Task {
     // Queued requests profit from this progress too.
     for (const each of this.#requests) each.neededSince = Math.max(each.neededSince, now)
     if (at + m.bytes.length === block.length) {
-      if (this.#s.bytes.crc32(bytes, 0, block.length) === block.crc) return this.#end(request, bytes)
+      if ('unverified' in block || this.#s.bytes.crc32(bytes, 0, block.length) === block.crc)
+        return this.#end(request, bytes)
       if (senders.every((id) => id === from)) request.refusers.add(from)
       request.senders = []
     }
@@ -254,7 +263,7 @@ export class BlockFetcher implements Task {
       token: request.token,
       snapshotId: BLOCK_SNAPSHOT_ID,
       chunk: request.senders.length,
-      block: 'key' in block ? block : { firstIndex: block.firstIndex, length: block.length, crc: block.crc },
+      block: 'at' in block ? { firstIndex: block.firstIndex, length: block.length, crc: block.crc } : block,
     })
   }
 
