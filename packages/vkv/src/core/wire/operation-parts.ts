@@ -33,10 +33,10 @@ export function readU16(b: Uint8Array, at: number): number {
 }
 
 /** Returns the end of the length-prefixed key at `at`, or a message if it is invalid. */
-export function keyEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
+export function keyEnd(b: Uint8Array, at: number, end: number, what: string, mayBeEmpty = false): number | string {
   if (at + 2 > end) return `${what} is truncated`
   const length = readU16(b, at)
-  if (length === 0) return `${what} is empty`
+  if (length === 0 && !mayBeEmpty) return `${what} is empty`
   if (length > MAX_KEY_BYTES) return `${what} of ${length} bytes is above the limit of ${MAX_KEY_BYTES}`
   if (at + 2 + length > end) return `${what} is truncated`
   return at + 2 + length

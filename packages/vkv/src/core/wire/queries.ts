@@ -291,10 +291,7 @@ export function boundsProblem(query: string, b: Uint8Array, start: number, end: 
 
 /** Returns the end of the length-prefixed bound at `at`, or a message if it is invalid. A bound may be empty. */
 export function boundEnd(b: Uint8Array, at: number, end: number, what: string): number | string {
-  if (at + 2 > end) return `${what} is truncated`
-  const length = readU16(b, at)
-  if (length > MAX_KEY_BYTES) return `${what} of ${length} bytes is above the limit of ${MAX_KEY_BYTES}`
-  return at + 2 + length > end ? `${what} is truncated` : at + 2 + length
+  return keyEnd(b, at, end, what, true)
 }
 
 function trailing(what: string, at: number, end: number): string | undefined {
