@@ -67,6 +67,18 @@ test.each<[string, () => string]>([
   for await (const { value } of db.kv.range({ prefix: 'job/' })) expect(value).toContain('"id"')
 })
 
+test.each(STEPS)('a choice among few values counts as generated from the first put or %s on', async (_, step) => {
+  const { db } = await setUp()
+  /** Each has a schema of its own, as a new process has. Its first draws are equal. */
+  const viewOf = (...choices: string[]) => {
+    let count = 0
+    return db.kv.typed<object>(z.object({ id: z.string().default(() => choices[(count++ >> 3) % 2]!), n: z.number() }))
+  }
+  await viewOf('a', 'b').put('k', { n: 0 })
+  expect(await db.kv.get('k')).toBe('{"n":0,"id":"a"}')
+  expect(await step(viewOf('b', 'a'), 'k', 0)).toMatchObject({ ok: true })
+})
+
 test('among many defaults, each time is stored and each constant is compared', async () => {
   const today = () => new Date().toDateString()
   const constants = Object.fromEntries(KEYS.map((key) => [key, z.number().default(0)]))

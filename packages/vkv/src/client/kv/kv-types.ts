@@ -197,9 +197,10 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  *   output, the write fails.
  * - An undefined field is stored as `null` if the schema reads `null` as undefined and would otherwise fill in a
  *   default.
- * - **A generated default is stored, and a constant one is not.** A default counts as generated if parses differ
- *   in it, or if a function gives a time within three years of the present. zod 4 shows a function only if it returns a
- *   `Date`, and transforms and libraries other than zod and valibot never do. A time from those counts if it is the present
+ * - **A generated default is stored, and a constant one is not.** A default counts as generated if its results
+ *   differ. To find that out, a schema's first write without the field calls the default about 20 times.
+ *   A default also counts if a function gives a time within three years of the present. zod 4 shows a function only if
+ *   it returns a `Date`, and transforms and libraries other than zod and valibot never do. A time from those counts if it is the present
  *   day, or the present moment plus whole days or up to 120 seconds, minutes or hours. Under an
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
  * - A compared value that omits a generated default matches any value of that field. A transaction with an

@@ -1,15 +1,15 @@
 // Stores the defaults that a schema generates, such as ids and times, so that all reads of a version agree. Constant
-// defaults are not stored, and keep following the schema. A default counts as generated once two parses have differed in it,
+// defaults are not stored, and keep following the schema. A default counts as generated once two draws of it have differed,
 // or if it is a time that seems to come from the clock.
 import { jsonText, withBigints } from '../../values/codecs.js'
 import type { ValuePath } from '../../values/invalid-value.js'
 import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
-import { hasPart, partAt } from '../../values/value-paths.js'
+import { hasPart, isObject, partAt } from '../../values/value-paths.js'
 import { isPresentTime, mayBeTime } from './clock-readings.js'
 import { groupsOf, memoized, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
-import { hasComputedDefault, hasOneDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
+import { defaultsAt, hasComputedDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
 
 /** A value is stored as `json`, which parses as `read` and differs from the value at the paths `differences`. */
 interface Trip {
@@ -77,14 +77,26 @@ export function withGeneratedDefaults(
 /** The keys of a record give patterns without end. */
 const MAX_PATTERNS = 1_000
 
-/** Two draws among a few choices are often equal, so a default that has varied once counts from then on. */
+/** Two draws among a few choices are often equal, so a default is drawn this often when it is first omitted. */
+const FIRST_DRAWS = 16
+
+/** A default that has varied once counts as generated from then on. */
 function hasVaried(schema: object, path: ValuePath, varies: (path: ValuePath) => boolean): boolean {
   const { variedDefaults } = partsOf(schema)
   const pattern = patternOf(path)
-  if (variedDefaults.has(pattern)) return true
-  if (!varies(path)) return false
-  if (variedDefaults.size < MAX_PATTERNS && hasOneDefault(schema, path)) variedDefaults.add(pattern)
-  return true
+  const known = variedDefaults.get(pattern)
+  if (known) return true
+  let isVaried = varies(path)
+  if (isVaried === known || variedDefaults.size >= MAX_PATTERNS) return isVaried
+  // Each option of a union may have its own default.
+  const [draw, other] = defaultsAt(schema, path)
+  const isOne = draw !== undefined && other === undefined
+  if (isOne && !isVaried) {
+    const first = draw()
+    for (let i = 0; i < FIRST_DRAWS && !isObject(first); i++) isVaried ||= differs(first, draw())
+  }
+  variedDefaults.set(pattern, isOne && isVaried)
+  return isVaried
 }
 
 /** Returns a function that draws the declared default of an input, before any transform. */
@@ -97,7 +109,7 @@ function defaultAt(schema: object, path: ValuePath): (() => unknown) | undefined
 function isGenerated(schema: object, path: ValuePath, draw: () => unknown): boolean {
   const startMs = Date.now()
   const sample = draw()
-  return isTime(schema, path, sample, startMs, Date.now()) || differs(sample, draw())
+  return isTime(schema, path, sample, startMs, Date.now()) || hasVaried(schema, path, () => differs(sample, draw()))
 }
 
 /** Whether the default at `path`, which gave `part` between `startMs` and `endMs`, comes from the clock. */

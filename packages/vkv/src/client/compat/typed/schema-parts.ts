@@ -37,8 +37,8 @@ export interface SchemaParts {
   readonly normalizers: readonly Schema<unknown>[]
   readonly fallbacks: readonly Fallback[]
   readonly pipes: readonly Pipe[]
-  /** The patterns of the paths whose defaults have varied so far (generated-defaults.ts). */
-  readonly variedDefaults: Set<string>
+  /** Whether a default has varied so far, by the pattern of its path (generated-defaults.ts). */
+  readonly variedDefaults: Map<string, boolean>
 }
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -111,7 +111,7 @@ function inspect(schema: Part): SchemaParts {
     normalizers,
     fallbacks: [...fallbacks.values()],
     pipes,
-    variedDefaults: new Set(),
+    variedDefaults: new Map(),
   }
 }
 
@@ -167,18 +167,24 @@ export function partsAt(root: Part, path: ValuePath): Part[] {
   })
 }
 
-/** Whether exactly one part declares a default at `path`. Each option of a union may have its own. */
-export const hasOneDefault = (root: Part, path: ValuePath): boolean =>
+/** Returns a function for each default that is declared at `path`, which draws it without a parse. */
+export const defaultsAt = (root: Part, path: ValuePath): (() => unknown)[] =>
   partsAt(root, path)
     .map(definitionOf)
-    .filter((definition) => 'default' in definition || 'defaultValue' in definition).length === 1
+    .filter((definition) => 'default' in definition || 'defaultValue' in definition)
+    .map((definition) => () => {
+      const declared = declaredDefault(definition)
+      return typeof declared === 'function' && declared.length === 0 ? declared() : declared
+    })
+
+const declaredDefault = (definition: Part): unknown => definition['default'] ?? definition['defaultValue']
 
 /** Whether a function computes the time that is the default at `path`. Returns undefined if the schema does not show that. */
 export function hasComputedDefault(root: Part, path: ValuePath): boolean | undefined {
   for (const definition of partsAt(root, path).map(definitionOf)) {
-    const declared: unknown = definition['default'] ?? definition['defaultValue']
+    const declared = declaredDefault(definition)
     // zod 4 hides a function behind a getter, but a constant date is always the same object.
-    if (declared instanceof Date) return declared !== (definition['default'] ?? definition['defaultValue'])
+    if (declared instanceof Date) return declared !== declaredDefault(definition)
     // zod 3 wraps a constant in a function that only returns a variable.
     const isWrapped = typeof declared === 'function' && /^\(\) ?=> ?\w+$/.test(String(declared))
     if (typeof declared === 'function' && !isWrapped) return true
