@@ -3,6 +3,7 @@
 // moves. Each leaf stores the log index of the last delete in its interval, so that a range result depends only on
 // nearby deletes (PROTOCOL 4, "deletes and ranges included").
 import { assert, type Index } from '@coppice/protocol'
+import { compareBytes } from './compare-bytes.js'
 import { Inner } from './key-inner.js'
 import { compareKey, Leaf, LEAF_HANDLES } from './key-leaf.js'
 import { RECORD_HEADER, type Slab } from './slab.js'
@@ -185,20 +186,18 @@ export class KeyOrder {
   /** Counts the keys ≥ the lower bound (> if `after`) and < the upper bound. An empty upper bound means no limit. */
   count(b: Uint8Array, start: number, startEnd: number, after: boolean, end: number, endEnd: number): number {
     const slab = this.#slab
+    if (end < endEnd && compareBytes(b, start, startEnd, b, end, endEnd) >= 0) return 0
+    const lastLeaf = end < endEnd ? this.#descend(b, end, endEnd) : undefined
     let leaf: Leaf | undefined = this.#descend(b, start, startEnd)
     let at = leaf.lowerBound(slab, b, start, startEnd)
     if (after && at < leaf.count && compareKey(slab, leaf.handles[at]!, b, start, startEnd) === 0) at++
     let total = -at
     for (; leaf !== undefined; leaf = leaf.next) {
-      const { count } = leaf
       countWork(VISIT_WORK)
-      // Count whole leaves, and search only within the leaf that contains the upper bound.
-      if (end < endEnd && count > 0 && compareKey(slab, leaf.handles[count - 1]!, b, end, endEnd) >= 0) {
-        return Math.max(0, total + leaf.lowerBound(slab, b, end, endEnd))
-      }
-      total += count
+      if (leaf === lastLeaf) return total + leaf.lowerBound(slab, b, end, endEnd)
+      total += leaf.count
     }
-    return Math.max(0, total)
+    return total
   }
 
   /** The position of the handle in its leaf, set by `#leafOf`. */
