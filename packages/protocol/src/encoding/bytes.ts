@@ -31,7 +31,9 @@ export function readU53(b: Uint8Array, at: number): number {
   if (at + 8 > b.length) throw new DecodeError('the data ends in the middle of a 64-bit integer')
   const high = (b[at + 4]! | (b[at + 5]! << 8) | (b[at + 6]! << 16) | (b[at + 7]! << 24)) >>> 0
   if (high > 0x1f_ffff) throw new DecodeError('an integer in the data is above the limit of 2^53')
-  return high * TWO_32 + ((b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0)
+  const low = (b[at]! | (b[at + 1]! << 8) | (b[at + 2]! << 16) | (b[at + 3]! << 24)) >>> 0
+  // To V8, the sum is a float even if it is small. Storing it changes the layout of an object, and discards compiled code.
+  return high === 0 ? low : high * TWO_32 + low
 }
 
 /** @internal Writes an integer below 2^53 into eight bytes at `at`, without a bounds check. */

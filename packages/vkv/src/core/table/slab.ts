@@ -108,7 +108,8 @@ export class Slab {
   versionOf(handle: number): number {
     const words = this.#pages[handle >>> GRANULES_BITS]!.words
     const at = (handle & GRANULE_MASK) << 2
-    return words[at + 1]! * TWO_32 + words[at]!
+    // As in `readU53`, a small result must not become a float.
+    return words[at + 1] === 0 ? words[at]! : words[at + 1]! * TWO_32 + words[at]!
   }
   setVersion(handle: number, version: number): void {
     const words = this.#pages[handle >>> GRANULES_BITS]!.words
