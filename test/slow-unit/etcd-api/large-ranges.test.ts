@@ -15,6 +15,7 @@ const { SortTarget, SORT_DESCEND } = etcd
 const KEYS = 9_000
 const PAGE_KEYS = 700
 const ALL = etcd.plainRange(bytes('k'), bytes('l'))
+const KEYS_BY_VALUE = { sortTarget: SortTarget.VALUE, keysOnly: true }
 const text = (value: Uint8Array): string => Buffer.from(value).toString()
 const txnOf = (success: etcd.RequestOp[]): etcd.TxnRequest => ({ compare: [], success, failure: [] })
 
@@ -152,7 +153,7 @@ test('no query of a sorted, filtered or whole list does more work than three sli
     return reply
   }
   const newest = { sortTarget: SortTarget.MOD, sortOrder: SORT_DESCEND, limit: 1 }
-  for (const form of [newest, { minModRevision: 1e9 }, { keysOnly: true }]) {
+  for (const form of [newest, { minModRevision: 1e9 }, { keysOnly: true }, KEYS_BY_VALUE]) {
     const store = { read: counted, readList: counted } as unknown as Store
     const { largeResults } = await runTxn(store, txnOf([{ requestRange: { ...ALL, ...form } }]))
     expect([...largeResults.values()]).toMatchObject([{ count: 60_000 }])
@@ -191,6 +192,46 @@ test('the sorted results of all calls share 256 MiB until their calls end', asyn
   await expect(sort(large.store())).rejects.toThrow('sorting this and the other responses of the replica would take')
   ends[0]!()
   await sort(large.store())
+})
+
+describe('keys that are sorted by their values', () => {
+  const withValues = (count: number, valueOf: (i: number) => string) => {
+    const large = new Subject()
+    large.write(numbered(count).map((i) => [`k${i}`, valueOf(i)]))
+    return large
+  }
+
+  test.each<[string, (i: number) => string]>([
+    ['differ at their start, or not at all', (i) => String(i % 7).padEnd(100_000)],
+    ['differ only at their end', (i) => String(i % 7).padStart(100_000)],
+    ['begin with each other', (i) => 'x'.repeat(2 ** 16 - 3 + ((i * 5) % 7))],
+    ['are equal, except for the last', (i) => (i === 9 ? 'a' : 'b').padStart(100_000)],
+  ])('are exact if long values %s', async (_, valueOf) => {
+    const large = withValues(64, valueOf)
+    const { revision, rows } = large.snapshot()
+    for (const form of [{}, { limit: 50 }, { limit: 50, sortOrder: SORT_DESCEND }, { limit: 2 }]) {
+      const range = { ...ALL, ...KEYS_BY_VALUE, ...form, revision }
+      expect(await actual(large.store(), range)).toEqual(expected(rows, range))
+    }
+  })
+
+  test('take less memory than the values', async () => {
+    const large = withValues(300, (i) => String(i % 50).padEnd(100_000))
+    let [held, most] = [0, 0]
+    const hold = (bytes: number) => void (most = Math.max(most, (held += bytes)))
+    const range = { ...ALL, ...KEYS_BY_VALUE, revision: large.driven.index }
+    await readRange(large.store().read, range, { produce: () => Infinity, hold })
+    expect(most).toBeLessThan(10_000_000)
+  })
+
+  test('are sorted by the replica if other sorts have taken the memory', async () => {
+    const large = new Subject()
+    for (const i of numbered(17)) large.write([[`k${i}`, 'x'.repeat(15 * 1024 * 1024)]])
+    const caller = { isCanceled: false, atEnd: (end: () => void) => onTestFinished(end) }
+    await runTxn(large.store(), txnOf([{ requestRange: { ...ALL, sortOrder: SORT_DESCEND } }]), caller)
+    const { result } = await runTxn(huge.store(), txnOf([{ requestRange: { ...ALL, ...KEYS_BY_VALUE } }]))
+    expect((result.results[0] as etcd.StepResult).kvs).toHaveLength(60_000)
+  })
 })
 
 test('a large read of the present begins again when its revision leaves the history, but not for ever', async () => {

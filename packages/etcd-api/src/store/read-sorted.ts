@@ -1,6 +1,7 @@
 // Reads a large range in another order than that of its keys.
 import { comparatorOf, isSortedInPages, limitOf, ListForm, plainRange, SortTarget } from '@coppice/vkv/etcd'
 import type { KeyValue, RangeRequest } from '@coppice/vkv/etcd'
+import { isKeysByValue, sortKeysByValue } from './keys-by-value.js'
 import { isLostValue, readPage, readPages, type Page, type Read } from './pages.js'
 import { sortPages } from './sort-pages.js'
 
@@ -18,6 +19,10 @@ interface Sorted {
 /** `count` is the number of keys in the range, and `hold` is as for `sortPages`. */
 export async function readSorted(read: Read, range: RangeRequest, count: number, hold: Hold): Promise<Sorted> {
   const limit = limitOf(range)
+  if (isKeysByValue(range)) {
+    const kvs = await sortKeysByValue(read, range, count, hold)
+    return { kvs: kvs.slice(0, limit), more: kvs.length > limit }
+  }
   if (range.sortTarget === SortTarget.VALUE) return sort(read, range, false, hold)
   if (range.keysOnly || limit * COST_OF_GET < count) return sort(read, range, true, hold)
   let held = 0

@@ -16,6 +16,7 @@ import { Code, CompactedRevision, EtcdError, invalidArgument } from '../errors.j
 import type { Call } from '../services/method.js'
 import { checkTxn, MAX_UNCOUNTED_SCANS, mayCompareInPages, readsPast, scansOf } from './check-txn.js'
 import { compareInPages, countAll } from './compare-in-pages.js'
+import { isKeysByValue } from './keys-by-value.js'
 import { isLostValue } from './pages.js'
 import { readRange, type RangeResult, type ResponseBudget } from './read-range.js'
 import type { Store } from './store.js'
@@ -124,7 +125,11 @@ export async function completeTxn(
     }
   } catch (error) {
     budget.release()
-    if (!(error instanceof CompactedRevision) || mayWrite(txn) || attempt === MAX_READ_ATTEMPTS) throw error
+    // The replica can sort keys by their values without holding those.
+    const lacksMemory = error instanceof EtcdError && error.code === Code.RESOURCE_EXHAUSTED
+    const mayReplicaSort = attempt === 1 && deferred.some(([{ requestRange }]) => isKeysByValue(requestRange))
+    const isRepeated = error instanceof CompactedRevision || (lacksMemory && mayReplicaSort)
+    if (!isRepeated || mayWrite(txn) || attempt === MAX_READ_ATTEMPTS) throw error
     // Without a form, the query leaves to the gateway only what its reply cannot hold.
     return completeTxn(store, txn, await read({ kind: QUERY_ETCD_TXN, txn }), caller, attempt + 1)
   }

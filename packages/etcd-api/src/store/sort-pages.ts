@@ -52,6 +52,7 @@ async function merge(a: KeyValue[], b: KeyValue[], comparator: Comparator): Prom
   return merged
 }
 
-function sizeOf(kvs: readonly KeyValue[]): number {
+/** Returns the memory that `sortPages` counts for these keys. */
+export function sizeOf(kvs: readonly KeyValue[]): number {
   return kvs.reduce((sum, { key, value }) => sum + key.length + value.length + KEY_VALUE_OVERHEAD_BYTES, 0)
 }

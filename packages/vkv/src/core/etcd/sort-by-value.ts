@@ -9,11 +9,12 @@ import { currentParts } from './parts.js'
 import { loadValue } from '../store/stored-value.js'
 
 /**
- * The gateway sorts many values from the disk, because its reads delay no entry. It must hold the values of the result,
- * so it gets a request for keys alone only if their values would fit into a reply.
+ * The gateway sorts many values from the disk, because its reads delay no entry. A gateway that names no form may
+ * have to hold whole values, so it gets a request for keys alone only if their values would fit into a reply.
  */
 export function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<boolean> {
   if (store.keys.values?.isInUse !== true || range.countOnly) return false
+  const takesAnySize = !range.keysOnly || (range.form !== undefined && store.history.keptBytes > 0)
   let [count, stored, largest] = [0, 0, 0]
   for (const part of currentParts(store, spanOf(range))) {
     part.scan((kv) => {
@@ -22,7 +23,7 @@ export function* isSortedByGateway(store: KeyStore, range: RangeRequest): Job<bo
       largest = Math.max(largest, (kv.stored ?? kv.value).length)
       return true
     })
-    if (stored > MAX_QUERY_READS && !range.keysOnly) return true
+    if (stored > MAX_QUERY_READS && takesAnySize) return true
     yield
   }
   return stored > MAX_QUERY_READS && Math.min(count, limitOf(range)) * largest <= MAX_ETCD_READ_BYTES

@@ -126,8 +126,6 @@ export class TxnEvaluation {
   /** Returns false if a range is too long for this query. The gateway then reads it in pages, which need the history. */
   #mayVisit(range: RangeRequest, span: Span): boolean {
     if (range.form === undefined || span.single || range.countOnly || this.#store.history.keptBytes === 0) return true
-    // The gateway would have to hold values that it does not return.
-    if (range.sortTarget === SortTarget.VALUE && range.keysOnly) return true
     const endsAtLimit = range.limit > 0 && !isFiltered(range) && comparatorOf(range) === undefined
     const keys = Math.min(endsAtLimit ? range.limit : Infinity, currentView(this.#store, span).count())
     if (keys > this.#keysLeft) return false
