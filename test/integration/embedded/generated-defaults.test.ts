@@ -3,6 +3,7 @@ import { startEmbedded } from '@coppice/embedded'
 import type { Kv, Options } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
+import { z as z3 } from 'zod/v3'
 import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations.js'
 import { OP_TXN } from '../../../packages/vkv/src/core/wire/txn-operations.js'
 
@@ -75,7 +76,7 @@ test.each(STEPS)('a choice among few values counts as generated from the first p
     return db.kv.typed<object>(z.object({ id: z.string().default(() => choices[(count++ >> 3) % 2]!), n: z.number() }))
   }
   await viewOf('a', 'b').put('k', { n: 0 })
-  expect(await db.kv.get('k')).toBe('{"n":0,"id":"a"}')
+  expect(await db.kv.json().get('k')).toEqual({ n: 0, id: 'a' })
   expect(await step(viewOf('b', 'a'), 'k', 0)).toMatchObject({ ok: true })
 })
 
@@ -105,6 +106,54 @@ function refuseVkv11(): Set<string> {
   onTestFinished(() => spy.mockRestore())
   return refusals
 }
+
+test.each(STEPS)('a %s that omits a default fails once somebody has written that field', async (_, step) => {
+  for (const isOlder of [false, true]) {
+    const { jobs } = await setUp()
+    if (isOlder) refuseVkv11()
+    await jobs.put('k', { n: 0 })
+    const racers = await Promise.all(['a', ' b ', 'c'].map((id) => jobs.condPut('k', { n: 0 }, { n: 0, id })))
+    expect(racers.filter(({ ok }) => ok)).toHaveLength(1)
+    expect(await step(jobs, 'k', 0)).toMatchObject({ ok: false })
+    await jobs.put('k', { n: 0 })
+    expect(await jobs.condPut('k', await jobs.get('k'), { n: 1 })).toMatchObject({ ok: true })
+  }
+})
+
+test('each option of a union has its own default, and a dated URL is no time', async () => {
+  const { db } = await setUp()
+  const option = (kind: string, at: () => number) => z3.object({ kind: z3.literal(kind), at: z3.number().default(at) })
+  const events = z3.array(z3.union([option('draft', () => 0), option('sent', () => Math.floor(Date.now() / 1_000))]))
+  const url = z3.string().default(() => `https://example.com/api/${new Date().getFullYear()}-01-01`)
+  const view = db.kv.typed<object>(z3.object({ events, url }))
+  for (const key of ['first', 'second']) {
+    await view.put(key, { events: [{ kind: 'draft' }, { kind: 'sent' }] })
+    expect(await db.kv.json().get(key)).toEqual({
+      events: [{ kind: 'draft' }, { kind: 'sent', at: expect.any(Number) }],
+    })
+  }
+})
+
+test('an omitted object is stored without the constant defaults of its fields', async () => {
+  const meta = z.object({ at: z.number().default(Date.now), role: z.string().default('user') }).prefault({})
+  const origin = z.object({ at: z.number(), by: z.string() }).default(() => ({ at: Date.now(), by: 'me' }))
+  const release = new Date().toLocaleDateString('en-US', { dateStyle: 'short' }).replaceAll('/', '.')
+  const { db, jobs } = await setUp(() => release, { meta, origin })
+  await jobs.put('k', { n: 0 })
+  const at = expect.any(Number)
+  expect(await db.kv.json().get('k')).toEqual({ n: 0, meta: { at }, origin: { at, by: 'me' } })
+})
+
+test('a write that omits only constants needs no further parse', async () => {
+  const count = vi.fn(() => true)
+  const { jobs } = await setUp(() => 'constant', { n: z.number().refine(count) })
+  await jobs.put('k', { n: 0 })
+  count.mockClear()
+  await jobs.put('k', { n: 0, id: 'given' })
+  const calls = count.mock.calls.length
+  await jobs.put('k', { n: 0 })
+  expect(count.mock.calls.length).toBeLessThanOrEqual(2 * calls)
+})
 
 test('an older group refuses only the first of a burst of keyed puts, and all keep their places', async () => {
   const { jobs } = await setUp()

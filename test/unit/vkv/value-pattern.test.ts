@@ -1,11 +1,16 @@
 // The patterns by which the store compares a value that omits generated defaults.
 import { expect, test } from 'vitest'
-import { jsonPattern } from '../../../packages/vkv/src/client/compat/typed/json-pattern.js'
+import {
+  asMarked,
+  asPattern,
+  formatJson,
+  withoutMarked,
+} from '../../../packages/vkv/src/client/compat/typed/json-pattern.js'
 import { matchesPattern } from '../../../packages/vkv/src/core/native/compat/value-pattern.js'
 import fc from '../seeded-fast-check.js'
 import { bytes } from './machine-help.js'
 
-const punctuation = fc.string({ unit: fc.constantFrom(...'"\\,:[]{}\0é') })
+const punctuation = fc.string({ unit: fc.constantFrom(...'"\\,:[]{} \0é') })
 const json = fc
   .oneof(fc.jsonValue(), punctuation, fc.array(punctuation))
   .map((each) => JSON.parse(JSON.stringify(each)))
@@ -18,16 +23,29 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
   ['an empty element', (given, id = null) => [id, given, id]],
 ])('if %s is generated, a value matches exactly when the rest is equal', (_, make) => {
   const check = fc.property(json, json, json, (given, other, generated) => {
-    const pattern = bytes(jsonPattern(make(given, 'id'), JSON.parse(JSON.stringify(make(given)))))
-    const matches = (value: unknown) => matchesPattern(bytes(JSON.stringify(value)), pattern)
-    expect([matches(make(given)), matches(make(given, generated))]).toEqual([true, true])
-    expect(matches(make(other, generated))).toBe(JSON.stringify(other) === JSON.stringify(given))
-    expect(matches(Object.assign(make(given, generated) as object, { 3: other, extra: other }))).toBe(false)
+    const unfilled = (part: unknown) => JSON.parse(JSON.stringify(make(part)))
+    const stored = (part: unknown, id: unknown) => formatJson(asMarked, make(part, id), unfilled(part))
+    const pattern = bytes(formatJson(asPattern, make(given, 'id'), unfilled(given)))
+    /** The results of the store and of the client. */
+    const matches = (text: string) => [
+      matchesPattern(bytes(text), pattern),
+      withoutMarked(text) === withoutMarked(stored(given, 'id')),
+    ]
+    fc.pre(generated !== null && generated !== '')
+    const isEqual = JSON.stringify(other) === JSON.stringify(given)
+    expect(JSON.parse(stored(given, generated))).toEqual(make(given, generated))
+    expect(matchesPattern(bytes(JSON.stringify(make(given))), pattern)).toBe(true)
+    expect(matches(stored(given, generated))).toEqual([true, true])
+    expect(matches(stored(other, generated))).toEqual([isEqual, isEqual])
+    expect(matches(JSON.stringify(make(given, generated)))).toEqual([false, false])
+    const longer = Object.assign(make(given, generated) as object, { 3: other, extra: other })
+    expect(matches(formatJson(asMarked, longer, unfilled(given)))).toEqual([false, false])
   })
   fc.assert(check)
 })
 
-test.each(['{"n":1,"id":"a","extra":2}', '{"n":10}', '{"n":1,"idle":2}', '{"n":1,"id":"a}', '{"n":1}}', ''])(
+test.each(['{"n":1,"id": "a" ,"extra":2}', '{"n":10}', '{"n":1,"idle": 2 }', '{"n":1,"id": "a}', '{"n":1}}', ''])(
   'the text %j does not match a value with one field and a generated id',
-  (value) => expect(matchesPattern(bytes(value), bytes(jsonPattern({ n: 1, id: 'a' }, { n: 1 })))).toBe(false),
+  (value) =>
+    expect(matchesPattern(bytes(value), bytes(formatJson(asPattern, { n: 1, id: 'a' }, { n: 1 })))).toBe(false),
 )

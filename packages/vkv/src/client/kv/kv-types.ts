@@ -203,8 +203,9 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  *   it returns a `Date`, and transforms and libraries other than zod and valibot never do. A time from those counts if it is the present
  *   day, or the present moment plus whole days or up to 120 seconds, minutes or hours. Under an
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
- * - A compared value that omits a generated default matches any value of that field. A transaction with an
- *   `idempotencyKey` and an `else` that writes, or a `valueNot`, also compares the order of the fields, with generated ones last.
+ * - A compared value that omits a generated default matches if the stored value's writer has omitted it too. For that, the
+ *   stored JSON has a space before and after such a default. In a transaction with an `idempotencyKey` and an `else` that
+ *   writes, or a `valueNot`, a value matches only as it was given to the write.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`

@@ -7,7 +7,7 @@ export interface FilledDefaults {
   readonly paths: readonly ValuePath[]
   /** The encoding without these fields. */
   readonly unfilled: Uint8Array
-  /** Returns the pattern that matches any values of these fields. Only a view without `exact` has it. */
+  /** Returns the pattern that matches any generated values of these fields. Only a view without `exact` has it. */
   readonly pattern?: () => Uint8Array
 }
 

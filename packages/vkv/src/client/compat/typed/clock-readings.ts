@@ -59,7 +59,7 @@ function timesIn(text: string): number[] {
   const numbers = (text.match(/\d{10,}/g) ?? []).map(Number).flatMap((n) => [n, 1_000 * n])
   // Short ids often begin with the time in base 36. Words such as "markdown" are times in the years around it.
   const ids = (text.match(/[\da-z]{8}/g) ?? []).map((id) => Number.parseInt(id, 36))
-  // `Date.parse` also accepts a label with a year.
-  const date = /^\D+\d{4}$/.test(text) ? NaN : Date.parse(text)
+  // `Date.parse` also accepts a version such as 1.2.27, a label with a year, and a URL with a date.
+  const date = !/\d{4}/.test(text) || /^\D+\d{4}$|:\/\//.test(text) ? NaN : Date.parse(text)
   return [...numbers, ...ids.filter((ms) => Math.abs(ms - Date.now()) < MINUTE_MS), date]
 }

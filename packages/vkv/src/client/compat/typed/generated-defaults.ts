@@ -7,7 +7,8 @@ import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
 import { hasPart, isObject, partAt } from '../../values/value-paths.js'
 import { isPresentTime, mayBeTime } from './clock-readings.js'
-import { groupsOf, memoized, patternOf, withParts } from './path-groups.js'
+import { asMarked, asPattern, formatJson, roomFor } from './json-pattern.js'
+import { groupsOf, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
 import { defaultsAt, hasComputedDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
 
@@ -18,26 +19,38 @@ interface Trip {
   readonly differences: readonly ValuePath[]
 }
 
-/** Returns the stored form with the generated defaults, and their paths in the output, or undefined if there are none. */
+interface Filled {
+  /** The stored form with the generated defaults. */
+  readonly json: string
+  /** Their paths in the output. */
+  readonly paths: readonly ValuePath[]
+  pattern(): string
+}
+
+/** Returns undefined if the value omits no generated default. */
 export function withGeneratedDefaults(
   schema: object,
   parse: Parse<unknown>,
   value: unknown,
   { json, read, differences }: Trip,
-): { readonly json: string; readonly paths: readonly ValuePath[] } | undefined {
-  const added = differences.filter(
-    (path) => path.length > 0 && isBlank(partAt(value, path)) && !isBlank(partAt(read, path)),
-  )
+): Filled | undefined {
+  const { knownDefaults, transforms } = partsOf(schema)
+  const added = differences.filter((path) => {
+    const part = partAt(read, path)
+    return (
+      path.length > 0 && isBlank(partAt(value, path)) && !isBlank(part) && part !== knownDefaults.get(patternOf(path))
+    )
+  })
   if (added.length === 0) return undefined
   const startMs = Date.now()
   const again = parseData(parse, JSON.parse(json))
   const endMs = Date.now()
   const varies = (path: ValuePath): boolean => differs(partAt(read, path), partAt(again, path))
-  const isFromClock = memoized((path) => isTime(schema, path, partAt(again, path), startMs, endMs), patternOf)
-  const paths = added.filter((path) => isFromClock(path) || hasVaried(schema, path, varies))
+  const isGeneratedAt = (path: ValuePath): boolean =>
+    isGenerated(schema, path, partAt(read, path), partAt(again, path), startMs, endMs)
+  const paths = added.filter(isGeneratedAt)
   if (paths.length === 0) return undefined
 
-  const { transforms } = partsOf(schema)
   const inputs = transforms ? inputsOf(parse, json) : paths
   const named = new Set(inputs.map(patternOf))
   let stored = json
@@ -57,21 +70,31 @@ export function withGeneratedDefaults(
   }
 
   const { input } = inputOf(schema, read)
+  const whole = (path: ValuePath): unknown => partAt(input, path)
+  /** An omitted object may get the defaults of its fields, some of which are constant. */
+  const withoutConstants = (path: ValuePath): unknown =>
+    Object.fromEntries(Object.entries(whole(path) as object).filter(([name]) => isGeneratedAt([...path, name])))
   // A time that is no input of the schema has been computed from other fields.
-  for (const group of groupsOf(paths.filter((path) => named.has(patternOf(path)) || varies(path))))
-    store(
-      group,
-      (path) => partAt(input, path),
-      (output) => group.every((path) => !differenceOf(partAt(read, path), partAt(output, path))),
-    )
+  for (const group of groupsOf(paths.filter((path) => named.has(patternOf(path)) || varies(path)))) {
+    const readsBack = (output: unknown): boolean =>
+      group.every((path) => !differenceOf(partAt(read, path), partAt(output, path)))
+    const before = stored
+    if (whole(group[0]!)?.constructor === Object) store(group, withoutConstants, readsBack)
+    if (stored === before) store(group, whole, readsBack)
+  }
   // The output does not show a default that a transform has converted or renamed.
   const data: unknown = JSON.parse(stored)
   const omitted = new Map(inputs.filter((path) => !hasPart(data, path)).map((path) => [JSON.stringify(path), path]))
   for (const group of groupsOf([...omitted.values()])) {
     const generate = defaultAt(schema, group[0]!)
-    if (generate !== undefined && isGenerated(schema, group[0]!, generate)) store(group, generate, () => true)
+    const drawnAt = Date.now()
+    if (generate !== undefined && isGenerated(schema, group[0]!, generate(), generate(), drawnAt, Date.now()))
+      store(group, generate, () => true)
   }
-  return stored === json ? undefined : { json: stored, paths }
+  if (stored === json) return undefined
+  const forms = [JSON.parse(stored), JSON.parse(json)] as const
+  const marked = formatJson(asMarked, ...forms)
+  return { json: marked, paths, pattern: () => formatJson(asPattern, ...forms) + roomFor(marked.length - json.length) }
 }
 
 /** The keys of a record give patterns without end. */
@@ -80,22 +103,35 @@ const MAX_PATTERNS = 1_000
 /** Two draws among a few choices are often equal, so a default is drawn this often when it is first omitted. */
 const FIRST_DRAWS = 16
 
-/** A default that has varied once counts as generated from then on. */
-function hasVaried(schema: object, path: ValuePath, varies: (path: ValuePath) => boolean): boolean {
-  const { variedDefaults } = partsOf(schema)
+/** In `knownDefaults`, this stands for a default that has varied. It counts as generated from then on. */
+const VARIED = {}
+
+/** The default at `path` has given `one`, and between `startMs` and `endMs` it has given `other`. */
+function isGenerated(
+  schema: object,
+  path: ValuePath,
+  one: unknown,
+  other: unknown,
+  startMs: number,
+  endMs: number,
+): boolean {
+  const { knownDefaults } = partsOf(schema)
   const pattern = patternOf(path)
-  const known = variedDefaults.get(pattern)
-  if (known) return true
-  let isVaried = varies(path)
-  if (isVaried === known || variedDefaults.size >= MAX_PATTERNS) return isVaried
-  // Each option of a union may have its own default.
-  const [draw, other] = defaultsAt(schema, path)
-  const isOne = draw !== undefined && other === undefined
-  if (isOne && !isVaried) {
-    const first = draw()
-    for (let i = 0; i < FIRST_DRAWS && !isObject(first); i++) isVaried ||= differs(first, draw())
+  const known = knownDefaults.get(pattern)
+  if (known === VARIED) return true
+  let isVaried = differs(one, other)
+  if (!isVaried && mayBeTime(other) && (hasComputedDefault(schema, path) ?? isPresentTime(other, startMs, endMs)))
+    return true
+  if ((known !== undefined && !isVaried) || knownDefaults.size >= MAX_PATTERNS) return isVaried
+  const [draw, second] = defaultsAt(schema, path)
+  // Each option of a union may have its own default, and nothing can be said of one that is not declared.
+  if (draw === undefined || second !== undefined) {
+    knownDefaults.set(pattern, null)
+    return isVaried
   }
-  variedDefaults.set(pattern, isOne && isVaried)
+  const first = isVaried || draw()
+  for (let i = 0; i < FIRST_DRAWS && !isObject(first); i++) isVaried ||= differs(first, draw())
+  knownDefaults.set(pattern, isVaried ? VARIED : one)
   return isVaried
 }
 
@@ -105,16 +141,6 @@ function defaultAt(schema: object, path: ValuePath): (() => unknown) | undefined
     .map((part) => () => outputOf(part as Schema<unknown>, undefined)?.value)
     .findLast((each) => !isBlank(each()))
 }
-
-function isGenerated(schema: object, path: ValuePath, draw: () => unknown): boolean {
-  const startMs = Date.now()
-  const sample = draw()
-  return isTime(schema, path, sample, startMs, Date.now()) || hasVaried(schema, path, () => differs(sample, draw()))
-}
-
-/** Whether the default at `path`, which gave `part` between `startMs` and `endMs`, comes from the clock. */
-const isTime = (schema: object, path: ValuePath, part: unknown, startMs: number, endMs: number): boolean =>
-  mayBeTime(part) && (hasComputedDefault(schema, path) ?? isPresentTime(part, startMs, endMs))
 
 /** A part that cannot be compared, such as one with cycles, could not be stored either. */
 function differs(one: unknown, other: unknown): boolean {

@@ -1,5 +1,6 @@
-// Builds the pattern by which the store compares a value that omits generated defaults (value-pattern.ts).
-import { isObject } from '../../values/value-paths.js'
+// A compared value that omits a field matches only a value whose writer has omitted it too. The stored JSON therefore
+// marks each generated default with a space on both sides, and the store compares it with a pattern (value-pattern.ts).
+import { fieldOf, isObject } from '../../values/value-paths.js'
 
 /**
  * The store matches only values of up to eight times a pattern's size. This suffix, a head that no value has, makes room
@@ -7,13 +8,26 @@ import { isObject } from '../../values/value-paths.js'
  */
 export const roomFor = (generatedLength: number): string => `\0${'!'.padEnd(generatedLength / 2)}\0`
 
-/** Both arguments are JSON data. The pattern accepts anything where `filled` differs from `given`. */
-export function jsonPattern(filled: unknown, given: unknown): string {
-  if (!isObject(filled) || !isObject(given)) return filled === given ? JSON.stringify(given) : '\0\0'
+/** `head` is the comma and the name before a generated part, and `blank` is what the writer gave in its place. */
+type Format = (head: string, part: unknown, blank: unknown) => string
+
+export const asMarked: Format = (head, part) => `${head} ${JSON.stringify(part)} `
+
+/** Accepts any marked part, and what the writer gave, which is all that earlier releases stored. */
+export const asPattern: Format = (head, _, blank) =>
+  blank === undefined ? `\0${head} \0` : `${head}\0 \0\0${JSON.stringify(blank)}\0`
+
+/** Returns the text of the JSON data `filled`, whose parts are generated where it differs from `given`. */
+export function formatJson(format: Format, filled: unknown, given: unknown, head = ''): string {
+  if (filled === given) return head + JSON.stringify(given)
+  if (!isObject(filled) || !isObject(given)) return format(head, filled, given)
   const isArray = Array.isArray(filled)
-  const parts = Object.entries(filled).map(([name, part], i) => {
-    const head = (i > 0 ? ',' : '') + (isArray ? '' : `${JSON.stringify(name)}:`)
-    return Object.hasOwn(given, name) ? head + jsonPattern(part, Reflect.get(given, name)) : `\0${head}\0`
-  })
-  return isArray ? `[${parts.join('')}]` : `{${parts.join('')}}`
+  const parts = Object.entries(filled).map(([name, part], i) =>
+    formatJson(format, part, fieldOf(given, name), (i > 0 ? ',' : '') + (isArray ? '' : `${JSON.stringify(name)}:`)),
+  )
+  return head + (isArray ? `[${parts.join('')}]` : `{${parts.join('')}}`)
 }
+
+/** Removes the content of the marked parts. The first step hides the spaces within strings. */
+export const withoutMarked = (json: string): string =>
+  json.replace(/"[^"\\]*(\\.[^"\\]*)*"/g, (text) => text.replaceAll(' ', '\0')).replace(/ [^ ]+ /g, ' ')

@@ -6,13 +6,13 @@ import type { ClerkLike } from '@coppice/clerk/core'
 import { jsonText, type Codec, type Comparing } from '../../values/codecs.js'
 import { noteDefaults } from '../../values/filled-defaults.js'
 import { ValueProblem, type ValuePath } from '../../values/invalid-value.js'
-import { differenceOf, differencesOf, differsOutside } from '../../values/same-value.js'
+import { differenceOf, differencesOf } from '../../values/same-value.js'
 import { inputOf, parseData, parserOf, unlessRejected, type Schema, type StandardSchema } from '../../values/schema.js'
 import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
 import { withGeneratedDefaults } from './generated-defaults.js'
-import { jsonPattern, roomFor } from './json-pattern.js'
+import { withoutMarked } from './json-pattern.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -181,11 +181,11 @@ export function normalizingCodec<T>(
     const unfilled = text.encode(trip.json)
     const filled = withGeneratedDefaults(schema, parse, value, trip)
     if (filled === undefined) return unfilled
-    const pattern = (): Uint8Array =>
-      text.encode(
-        jsonPattern(JSON.parse(filled.json), JSON.parse(trip.json)) + roomFor(filled.json.length - trip.json.length),
-      )
-    return noteDefaults(text.encode(filled.json), { paths: filled.paths, unfilled, pattern })
+    return noteDefaults(text.encode(filled.json), {
+      paths: filled.paths,
+      unfilled,
+      pattern: () => text.encode(filled.pattern()),
+    })
   }
 
   /** A compared value that omits a generated default matches whatever was generated. */
@@ -195,7 +195,7 @@ export function normalizingCodec<T>(
     const json = text.decode(given)
     const data: unknown = JSON.parse(json)
     const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
-    return filled !== undefined && !differsOutside(current, read, filled.paths)
+    return filled !== undefined && withoutMarked(filled.json) === withoutMarked(text.decode(stored))
   }
 
   return {

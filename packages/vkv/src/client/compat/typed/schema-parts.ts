@@ -37,8 +37,8 @@ export interface SchemaParts {
   readonly normalizers: readonly Schema<unknown>[]
   readonly fallbacks: readonly Fallback[]
   readonly pipes: readonly Pipe[]
-  /** Whether a default has varied so far, by the pattern of its path (generated-defaults.ts). */
-  readonly variedDefaults: Map<string, boolean>
+  /** By the pattern of its path, the constant of each default, that it varies, or null if that is open (generated-defaults.ts). */
+  readonly knownDefaults: Map<string, unknown>
 }
 
 // oxlint-disable-next-line typescript/no-explicit-any
@@ -111,7 +111,7 @@ function inspect(schema: Part): SchemaParts {
     normalizers,
     fallbacks: [...fallbacks.values()],
     pipes,
-    variedDefaults: new Map(),
+    knownDefaults: new Map(),
   }
 }
 
