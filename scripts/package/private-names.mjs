@@ -13,7 +13,7 @@ const LISTED = [
   'asJudged|recentReads|streamed|checkMismatch|encodeUpdate|encodesBytes|isWeighed|fetched|isPattern|chooseOperation',
   'behindStart|revokedAt|isPresent|renewalTimeoutMs|keepAliveTimeoutMs|resumedUnobserved|hasWaited|giveAllBack',
   'first(Incomplete|RequestId|ReadId)|lastContactAt|waitingBytes|onRefused|liveBytes|hasNoEffect',
-  'bytesLeft|isSettled|isForeign|onServerLost|onMemberLost|onCompleted|sendBytes|isPatient|returning',
+  'bytesLeft|fragmentBytes|isSettled|isForeign|onServerLost|onMemberLost|onCompleted|sendBytes|isPatient|returning',
   'userKey|releaseMarkers|onOwnReplies|owesAnswer|onStarted|isCrowded|isQueued|receivedBytes|onClusterId|takeMarkers',
 ]
 /** The packages that run in a browser. */

@@ -22,6 +22,7 @@ import { textKv, type Kv, type KvEntry } from '../kv/kv.js'
 import { acquireLock, type HeldLock } from '../locks/lock.js'
 import type { KvPorts } from '../ports.js'
 import { KNOWN } from '../calls/known-options.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 /** Options of a bank. */
 export interface BankOptions {
@@ -57,7 +58,7 @@ export class Bank {
   /** Opens an account. Returns false, and leaves the balance unchanged, if the account already exists. */
   async open(account: string, balance: number, options?: Options): Promise<boolean> {
     if (account === '') throw bankError('an account needs a name', 'INVALID_ARGUMENT')
-    if (!Number.isSafeInteger(balance) || balance < 0) {
+    if (!isIntegerFrom(0, balance)) {
       throw bankError(`the balance must be an integer of at least 0, not ${balance}`, 'INVALID_ARGUMENT')
     }
     return (await this.#kv.put(ACCOUNT_PREFIX + account, String(balance), { ...options, ifVersion: 0 })).ok
@@ -89,7 +90,7 @@ export class Bank {
   async transfer(source: string, target: string, amount: number, options?: Options): Promise<TransferResult> {
     warnOfOptions(this.#clerk, options, KNOWN.call, 'transfer')
     if (source === target) throw bankError('source and target are the same account', 'INVALID_ARGUMENT')
-    if (!Number.isSafeInteger(amount) || amount <= 0) {
+    if (!isIntegerFrom(1, amount)) {
       throw bankError(`the amount must be a positive integer, not ${amount}`, 'INVALID_ARGUMENT')
     }
     const budget = new Budget(this.#clerk, this.#ports, options)

@@ -21,6 +21,7 @@ import { durationMs } from '../calls/duration.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import type { Kv, OrderOptions } from '../kv/kv.js'
 import type { KvPorts } from '../ports.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 /** Options of `db.cached`. */
 export interface CacheOptions<V = string> {
@@ -91,8 +92,7 @@ export class Cache<V = string> {
         `the cache lease must be between ${MIN_HOLDER_TTL_MS} and ${MAX_HOLDER_TTL_MS} ms, not ${leaseMs} ms`,
       )
     this.#max = options.max ?? DEFAULT_MAX
-    if (!Number.isSafeInteger(this.#max) || this.#max < 1)
-      throw invalid(`max must be a positive number of entries, not ${this.#max}`)
+    if (!isIntegerFrom(1, this.#max)) throw invalid(`max must be a positive number of entries, not ${this.#max}`)
     this.#holder = new CacheHolder(clerk, leaseMs, {
       revoked: (key, index) => this.#revoked(ports.text.decode(key), index),
       allRevoked: (index) => this.#allRevoked(index),

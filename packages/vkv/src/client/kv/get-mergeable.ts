@@ -6,6 +6,7 @@ import { decodeChanges, encodeGetChanges } from '../../core/native/merges/read-c
 import { decodeMergeable, type FoundMergeable } from '../../core/native/merges/read-mergeable.js'
 import { encodeGetMergeable } from '../../core/wire/queries.js'
 import { invalid } from '../values/codecs.js'
+import { isIntegerFrom } from '../values/integers.js'
 import type { Writing } from './submit-write.js'
 
 /** Returns undefined if the key is missing. Throws CONFLICT if it has an ordinary value. */
@@ -25,7 +26,7 @@ export async function getChangesSince(
   { since, whole = false }: SinceOptions,
   options: () => ReadOptions,
 ): Promise<ChangesSince> {
-  if (!Number.isSafeInteger(since?.version) || since.version < 0)
+  if (!isIntegerFrom(0, since?.version))
     throw invalid(
       `getMergeable: since.version must be a version (an integer of at least 0), not ${String(since?.version)}`,
     )

@@ -5,6 +5,7 @@ import { encodeMerge, type MergeStep } from '../../core/wire/merge-operations.js
 import { decodeMergeReply, type SentAnswer } from '../../core/wire/merge-reply.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid, kindOf } from '../values/codecs.js'
+import { isIntegerFrom } from '../values/integers.js'
 import { fencedError } from './fenced.js'
 import { checkStamp, clusterOf, getMergeable } from './get-mergeable.js'
 import type { OnceOptions } from './kv-types.js'
@@ -85,7 +86,7 @@ function stepOf(edit: EncodedEdit, text: TextPort): MergeStep {
     ['ifVersion', ifVersion],
     ['lca.version', 'version' in lca ? lca.version : 0],
   ] as const) {
-    if (version !== undefined && !(Number.isSafeInteger(version) && version >= 0))
+    if (version !== undefined && !isIntegerFrom(0, version))
       throw invalid(`merge: ${what} must be a version (an integer of at least 0), not ${String(version)}`)
   }
   return {

@@ -19,6 +19,7 @@ import type { View } from '../values/view.js'
 import { askPast } from './ask-past.js'
 import type { KvEntry, ReadOptions } from './kv-types.js'
 import { unlessInvalid, type InvalidValueOptions } from '../values/invalid-value.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 /** The state of a key at some index, with everything that a write needs to restore it. */
 export interface PastEntry<V> {
@@ -170,8 +171,7 @@ function atIndex(at: Index): string {
 
 /** Throws INVALID_ARGUMENT. */
 export function checkIndex(at: unknown, what: string): asserts at is Index {
-  if (!Number.isSafeInteger(at) || (at as number) < 0)
-    throw invalid(`${what}: ${JSON.stringify(at)} is not a valid index`)
+  if (!isIntegerFrom(0, at)) throw invalid(`${what}: ${JSON.stringify(at)} is not a valid index`)
 }
 
 /** Returns the ttl that remains at `now`: 0 if it has expired, and undefined if the key has none. */

@@ -13,6 +13,7 @@ import { readOptions, type ChangedOptions, type ReadOptions, type SpanOptions, t
 import { changedPage, checkIndex, pageAt, type KeyChange } from './past.js'
 import type { View } from '../values/view.js'
 import { unlessInvalid } from '../values/invalid-value.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 const DEFAULT_PAGE = 1_000
 /** The number of keys that a replica compares for one page of `changed`. */
@@ -168,6 +169,6 @@ function isEmpty(key: unknown): boolean {
 
 function countOption(count: number | undefined, what: string, least: number): number | undefined {
   if (count === undefined || count === Infinity) return undefined
-  if (Number.isSafeInteger(count) && count >= least) return count
+  if (isIntegerFrom(least, count)) return count
   throw invalid(`${what} must be an integer of at least ${least}, not ${count}`)
 }

@@ -35,6 +35,7 @@ import { keepingPlace } from '../compat/typed/kept-places.js'
 import { commitKeyed, hasNoWrites, omitsDefaults } from '../compat/typed/omitted-defaults.js'
 import { ownEncoding } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
+import { isIntegerFrom } from '../values/integers.js'
 import { judge, type Equivalence } from './semantic-comparison.js'
 import { refusal } from './write-options.js'
 
@@ -396,7 +397,7 @@ function tooLarge(message: string, tried: Tried): CoppiceError {
 }
 
 function checkedVersion(name: string, given: unknown): Index {
-  if (typeof given === 'number' && Number.isSafeInteger(given) && given >= 0) return given
+  if (isIntegerFrom(0, given)) return given as number
   throw invalid(`txn: ${name} must be a version (an integer of at least 0), not ${String(given)}`)
 }
 

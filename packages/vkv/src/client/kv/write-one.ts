@@ -5,6 +5,7 @@ import type { Found } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
 import type { View } from '../values/view.js'
+import { isIntegerFrom } from '../values/integers.js'
 import { keyedWrite } from './keyed-write.js'
 import type {
   Conditional,
@@ -77,7 +78,7 @@ export function mismatch<K, V>(
 
 /** Throws INVALID_ARGUMENT. */
 function ifVersionOf({ ifVersion, ifAbsent }: WriteOptions): Index | undefined {
-  if (ifVersion !== undefined && !(Number.isSafeInteger(ifVersion) && ifVersion >= 0))
+  if (ifVersion !== undefined && !isIntegerFrom(0, ifVersion))
     throw invalid(`ifVersion must be a version (an integer of at least 0), not ${JSON.stringify(ifVersion)}`)
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean')
     throw invalid(`ifAbsent must be true or false, not ${JSON.stringify(ifAbsent)}`)

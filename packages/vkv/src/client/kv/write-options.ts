@@ -15,6 +15,7 @@ import { FULL_SESSION_KEYS, FULL_SESSIONS, type WriteReply } from '../../core/wi
 import type { Tried } from '../calls/budget.js'
 import { asBytes, invalid } from '../values/codecs.js'
 import { durationMs } from '../calls/duration.js'
+import { isIntegerFrom } from '../values/integers.js'
 import type { LifetimeOptions, OnceOptions, WriteOptions } from './kv-types.js'
 
 /** The default time for which the reply to a write is kept under its idempotency key. */
@@ -52,7 +53,7 @@ export function lifetimeOf(options: LifetimeOptions): Lifetime | undefined {
 }
 
 function isSessionId(id: unknown): id is Index {
-  return Number.isSafeInteger(id) && (id as number) > 0
+  return isIntegerFrom(1, id)
 }
 
 /**

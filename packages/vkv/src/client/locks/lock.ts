@@ -248,10 +248,13 @@ class Attempt {
   }
 
   #busy(): CoppiceError {
-    const message = `${this.#holding.what} is held by another client`
-    return new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
+    return lockBusy(`${this.#holding.what} is held by another client`)
   }
 }
+
+/** @internal */
+export const lockBusy = (message: string): CoppiceError =>
+  new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
 
 /** Runs `work` while holding the lock, and releases it whatever happens. */
 export async function withLock<T>(

@@ -10,6 +10,7 @@ import { Budget, type Options } from '../calls/budget.js'
 import { checkOptions, KNOWN } from '../calls/known-options.js'
 import { invalid, nameBytes, shown } from '../values/codecs.js'
 import type { KvPorts } from '../ports.js'
+import { isIntegerFrom } from '../values/integers.js'
 import { HeldLock, type Holding } from './held-lock.js'
 import { readLock } from './read-lock.js'
 
@@ -71,6 +72,5 @@ export async function releaseLock(
 }
 
 function checkToken(token: unknown): void {
-  if (!Number.isSafeInteger(token) || (token as number) < 1)
-    throw invalid(`token ${String(token)} is not a valid fencing token`)
+  if (!isIntegerFrom(1, token)) throw invalid(`token ${String(token)} is not a valid fencing token`)
 }

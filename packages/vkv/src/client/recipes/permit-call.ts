@@ -1,14 +1,15 @@
 // The arguments and the deadlines of one call for a permit, which may take several attempts.
-import { CoppiceError, type Millis } from '@coppice/protocol'
+import type { CoppiceError, Millis } from '@coppice/protocol'
 import { callName, type ClerkLike } from '@coppice/clerk/core'
 import { OP_ACQUIRE_PERMIT } from '../../core/wire/operations.js'
 import { PERMIT_ID_CHARS, PERMIT_INFIX } from '../../core/wire/permit-names.js'
 import { Budget } from '../calls/budget.js'
-import { lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
+import { lockBusy, lockRequest, type HeldLock, type LockOptions, type LockRequest } from '../locks/lock.js'
 import { Turn } from '../locks/turns.js'
 import { waitMsOf } from '../locks/wait-rules.js'
 import type { KvPorts } from '../ports.js'
 import { invalid } from '../values/codecs.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 export class PermitCall {
   readonly clerk: ClerkLike
@@ -31,7 +32,7 @@ export class PermitCall {
     options: LockOptions & { readonly weight?: number | undefined },
   ) {
     const { weight = 1 } = options
-    if (!Number.isSafeInteger(weight) || weight < 1 || weight > limit)
+    if (!isIntegerFrom(1, weight) || weight > limit)
       throw invalid(`semaphore: weight must be an integer from 1 to the limit of ${limit}, not ${weight}`)
     this.clerk = clerk
     this.ports = ports
@@ -69,7 +70,7 @@ export class PermitCall {
   expired(): CoppiceError {
     if (this.waitMs === undefined) return this.budget.timedOut('semaphore')
     const message = `${callName('semaphore', this.name)} has no room for a weight of ${this.#weight}, or earlier callers are still waiting`
-    return new CoppiceError(message, { code: 'LOCK_BUSY', outcome: 'not-applied', retryable: true })
+    return lockBusy(message)
   }
 }
 

@@ -8,6 +8,7 @@ import type { KvPorts } from '../ports.js'
 import { checkFunction, checkKey, invalid, textBytes } from '../values/codecs.js'
 import { countPermits } from '../compat/count-permits.js'
 import { vkv9SupportOf } from '../compat/vkv9-support.js'
+import { isIntegerFrom } from '../values/integers.js'
 import { PermitCall, release } from './permit-call.js'
 
 /** Options of a semaphore. */
@@ -33,7 +34,7 @@ export class Semaphore<Permit extends HeldLock = HeldLock> {
   constructor(clerk: ClerkLike, ports: KvPorts, name: string, options: SemaphoreOptions) {
     checkOptions(options, KNOWN.semaphore, 'semaphore')
     checkKey(textBytes(name, 'semaphore name', ports.text), 'semaphore name', ports.text)
-    if (!Number.isSafeInteger(options?.limit) || options.limit < 1 || options.limit > MAX_SEMAPHORE_LIMIT)
+    if (!isIntegerFrom(1, options?.limit) || options.limit > MAX_SEMAPHORE_LIMIT)
       throw invalid(`semaphore: limit must be an integer from 1 to ${MAX_SEMAPHORE_LIMIT}, not ${options?.limit}`)
     this.name = name
     this.limit = options.limit

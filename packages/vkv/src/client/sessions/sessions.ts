@@ -27,6 +27,7 @@ import { vkv9SupportOf } from '../compat/vkv9-support.js'
 import type { KvPorts } from '../ports.js'
 import { endSession, Session } from './session.js'
 import { full } from '../kv/write-options.js'
+import { isIntegerFrom } from '../values/integers.js'
 
 /** Options of opening a session. */
 export interface SessionOptions extends Options, SuspendOptions {
@@ -168,7 +169,7 @@ export class Sessions {
 
   /** Ends any client's session by its id, and returns whether it existed. */
   revoke(id: Index, options?: Options): Promise<boolean> {
-    if (!Number.isSafeInteger(id) || id < 1) throw invalid(`${id} is not a valid session id`)
+    if (!isIntegerFrom(1, id)) throw invalid(`${id} is not a valid session id`)
     return endSession(this.#clerk, id, END_REVOKED, new Budget(this.#clerk, this.#ports, options))
   }
 
