@@ -229,6 +229,17 @@ test.each<[string, z.ZodType, unknown]>([
   expect(received(schema, schema, input)).toEqual([expected, expected])
 })
 
+test('a time that may name no zone does not decide the zone of another time', () => {
+  useNewYork()
+  const toDate = v.transform((text: string) => new Date(text))
+  const schema = v.object({
+    at: v.pipe(v.string(), toDate),
+    end: v.optional(v.pipe(v.string(), v.isoDateTime(), toDate)),
+  })
+  for (const input of [{ at: AT }, { at: AT, end: AT }])
+    for (const each of received(schema, schema, () => input)) expect(each).toMatchObject({ at: new Date(AT) })
+})
+
 test('an erased field does not decide whether the transformations of a newer module apply', () => {
   const [older, newer] = [z.object({ sku: z.string(), note }), z.object({ sku: z.string().toLowerCase(), note })]
   for (const text of ['', 'a'])

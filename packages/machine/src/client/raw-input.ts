@@ -67,6 +67,11 @@ export function rawFormOf(
       if ((isGuess && tried.length >= limit) || tried.some((each) => isSame(each, candidate))) continue
       tried.push(candidate)
       if (unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
+      if (tried.length >= limit) continue
+      const partly = unlessThrown(() => withLocalTimes(parse, candidate, copies[0], results))
+      if (partly === undefined) continue
+      tried.push(partly)
+      if (unlessThrown(() => isRight(partly)) === true) return { input: copyOf(partly) }
     }
   }
   return undefined
@@ -110,6 +115,19 @@ function inUtc(leaf: unknown, results: ReadonlySet<unknown>): unknown {
   if (Number.isNaN(ms)) return leaf
   const instant = new Date(ms).toISOString()
   return [ms, ms / 1_000, instant].some((each) => results.has(each)) ? instant : leaf
+}
+
+/** If the schema rejects only times that `inUtc` has converted, returns the candidate with the texts of `plain` for those. */
+function withLocalTimes(parse: Parser, candidate: unknown, plain: unknown, results: ReadonlySet<unknown>): unknown {
+  const result = parse(candidate)
+  if ('value' in result || result.paths === undefined) return undefined
+  const restored = copyOf(candidate)
+  for (const path of result.paths) {
+    const text = path.reduce(partOf, plain)
+    if (path.length === 0 || inUtc(text, results) === text) return undefined
+    putOwn(path.slice(0, -1).reduce(partOf, restored) as Record<string, unknown>, String(path.at(-1)), text)
+  }
+  return restored
 }
 
 /** Collects the primitives within `data`, and the times of its dates. */
