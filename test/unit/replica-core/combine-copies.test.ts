@@ -37,9 +37,18 @@ test('any number of bytes is repaired if most copies have each of them', () => {
   expect(isRebuilt(copies)).toBe(true)
 })
 
+test.each([2, 3])('any number of erased sectors is repaired if one of %i copies has each', (count) => {
+  for (const filler of [0, 0xff]) {
+    const copies = copiesOf(count)
+    for (let i = 0; i < SECTORS; i++)
+      for (const copy of copies.toSpliced(i % count, 1)) copy.fill(filler, i * SECTOR, (i + 1) * SECTOR)
+    expect(isRebuilt(copies)).toBe(true)
+  }
+})
+
 test('a copy that is wrong throughout does not prevent the repair', () => {
   const copies = copiesOf(2)
-  for (let i = 0; i < 8; i++) copies[i % 2]![100 * i]! ^= 4
+  for (let i = 0; i < 12; i++) copies[i % 2]![100 * i]! ^= 4
   expect(isRebuilt([noise(block.length), ...copies])).toBe(true)
 })
 

@@ -6,7 +6,7 @@ import { joinCrcs } from './values/checksum.js'
 /** Differences that are closer than this count as one place, because a lost sector agrees with the zeros in a record. */
 const MIN_EQUAL_BYTES = 16
 /** If no combination is right, each one that is tried has a chance of 2^-32 to match. */
-const MAX_COMBINATIONS = 1_024
+const MAX_COMBINATIONS = 4_096
 /** Copies with more differences are unrelated, as when one of them could not be unpacked. */
 const MAX_PLACES = 4_096
 
@@ -22,12 +22,41 @@ interface Combination {
 export function combineCopies(copies: readonly Uint8Array[], crc: number, crc32: Crc32): Uint8Array | undefined {
   const intact = copies.find((copy) => crc32(copy, 0, copy.length) === crc)
   if (intact !== undefined) return intact
-  // A copy that is wrong throughout would hide the places in which the others differ.
-  for (const group of [copies, ...copies.map((_, i) => copies.toSpliced(i, 1))]) {
-    const block = group.length > 1 ? search(group, crc, crc32) : undefined
+  for (const group of groupsOf(copies)) {
+    const block = search(group, crc, crc32)
     if (block !== undefined) return block
   }
   return undefined
+}
+
+function* groupsOf(copies: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
+  if (copies.length < 2) return
+  yield copies
+  yield withoutErased(copies)
+  // A copy that is wrong throughout would hide the places in which the others differ.
+  if (copies.length > 2) yield* copies.map((_, i) => copies.toSpliced(i, 1))
+}
+
+/** An erased sector reads as zeros or ones. Replaces each such run with the bytes of the copy whose run there is shortest. */
+function withoutErased(copies: readonly Uint8Array[]): Uint8Array[] {
+  const runs = copies.map(erasedRunsOf)
+  return copies.map((copy, own) =>
+    copy.map((_, at) => {
+      let best = own
+      for (let other = 0; other < runs.length; other++) if (runs[other]![at]! < runs[best]![at]!) best = other
+      return copies[best]![at]!
+    }),
+  )
+}
+
+/** Returns for each byte the length of the long run of zeros or ones that it lies in, or 0. */
+function erasedRunsOf(copy: Uint8Array): Uint32Array {
+  const lengths = new Uint32Array(copy.length)
+  for (let at = 0, end = 0; at < copy.length; at = end) {
+    while (copy[end] === copy[at]) end++
+    if (end - at >= MIN_EQUAL_BYTES && (copy[at] === 0 || copy[at] === 0xff)) lengths.fill(end - at, at, end)
+  }
+  return lengths
 }
 
 /** Tries what most copies have, and then what each of them has in each place. */
