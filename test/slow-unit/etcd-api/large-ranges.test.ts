@@ -287,6 +287,13 @@ describe('a comparison over a large range', () => {
     }
   })
 
+  test('visits few keys if it fails at the first', async () => {
+    const before = workDone()
+    const { result } = await runTxn(large.store(), getIf(compareOf(VERSION, EQUAL, { version: 0 })))
+    expect(result.succeeded).toBe(false)
+    expect(workDone() - before).toBeLessThan(KEYS / 8)
+  })
+
   test('needs no history', async () => {
     const { read } = large.store()
     const store = storeOf((request) =>

@@ -66,7 +66,7 @@ function isGet({ compare, success, failure }: TxnRequest): boolean {
 
 function isList({ success }: TxnRequest): boolean {
   const range = success[0]!.requestRange
-  return range !== undefined && range.rangeEnd.length > 0
+  return range !== undefined && range.rangeEnd.length > 0 && !range.countOnly
 }
 
 /** The state machine writes the keys of a lone range in protobuf, and they go to the socket from its reply. */

@@ -6,8 +6,10 @@ import type { Compare, KeyRange, RequestOp, Revision, StepResult, TxnRequest, Tx
 import { comparisonsOf } from './check-txn.js'
 import { keysIn, readPage, readPages, type Read } from './pages.js'
 
-/** The query that compares the values of a page visits each key twice. */
+/** The query that compares a page may visit each key twice. */
 const KEYS_PER_PAGE = MAX_QUERY_KEYS / 2
+/** Many comparisons fail at their first key, such as the test for an empty prefix. */
+const KEYS_OF_FIRST_PAGE = 16
 
 /**
  * Returns a transaction that compares nothing at length, and has the result that `txn` had at `revision`. Returns
@@ -53,34 +55,42 @@ async function stepsAt(read: Read, steps: readonly RequestOp[], revision: Revisi
 }
 
 async function holdsAt(read: Read, compare: Compare, revision: Revision): Promise<boolean> {
-  const isOfValues = compare.target === CompareTarget.VALUE
-  const options = { revision, keysOnly: true, limit: KEYS_PER_PAGE, form: isOfValues ? ListForm.SIZE : ListForm.PLAIN }
   let isEmpty = true
+  let isCurrent = true
   for (let key: Uint8Array | undefined = compare.key; key !== undefined;) {
+    const options = {
+      revision,
+      keysOnly: true,
+      limit: isEmpty ? KEYS_OF_FIRST_PAGE : KEYS_PER_PAGE,
+      form: ListForm.SIZE,
+    }
     const page = await readPage(read, { ...plainRange(key, compare.rangeEnd), ...options })
     const part = { ...compare, key, rangeEnd: page.next ?? compare.rangeEnd }
     key = page.next
     if (keysIn(page) === 0) continue
     isEmpty = false
-    const holds = isOfValues
-      ? await valuesHoldAt(read, part, revision, keysIn(page))
-      : page.kvs.every((kv) => holdsFor(kv, compare))
-    if (!holds) return false
+    const now: boolean | undefined = isCurrent ? await holdsNow(read, part, revision) : undefined
+    isCurrent = now !== undefined
+    if (!(now ?? (await heldAt(read, part, revision, keysIn(page))))) return false
   }
   return !isEmpty || holdsFor(undefined, compare)
 }
 
-/**
- * The range had `keys` keys at `revision`. Unless it has changed since, the replica compares it, because checksums
- * spare it the reading of unequal values.
- */
-async function valuesHoldAt(read: Read, compare: Compare, revision: Revision, keys: number): Promise<boolean> {
+/** Returns undefined if the store has changed since `revision`. */
+async function holdsNow(read: Read, compare: Compare, revision: Revision): Promise<boolean | undefined> {
+  const reply = await read({ kind: QUERY_ETCD_TXN, txn: { compare: [compare], success: [], failure: [] } })
+  return reply.revision === revision ? readTxnResult(reply.body).succeeded : undefined
+}
+
+/** The range had `keys` keys at `revision`. Unless it has changed since, the replica compares it, which copies nothing. */
+async function heldAt(read: Read, compare: Compare, revision: Revision, keys: number): Promise<boolean> {
   const unwritten = { ...compare, target: CompareTarget.MOD, result: CompareResult.LESS, modRevision: revision + 1 }
   const success = [countStep(compare), { requestTxn: { compare: [compare], success: [], failure: [] } }]
   const { body } = await read({ kind: QUERY_ETCD_TXN, txn: { compare: [unwritten], success, failure: [] } })
   const [counted, compared] = readTxnResult(body).results as [StepResult?, TxnResult?]
   if (counted?.count === keys) return compared!.succeeded
-  for await (const { kvs } of readPages(read, { ...plainRange(compare.key, compare.rangeEnd), revision }))
+  const keysOnly = compare.target !== CompareTarget.VALUE
+  for await (const { kvs } of readPages(read, { ...plainRange(compare.key, compare.rangeEnd), revision, keysOnly }))
     if (!kvs.every((kv) => holdsFor(kv, compare))) return false
   return true
 }

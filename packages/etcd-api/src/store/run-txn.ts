@@ -70,12 +70,12 @@ async function runInPages(store: Store, txn: TxnRequest, caller?: Caller): Promi
   const read = (request: EtcdRequest): Promise<EtcdReply> => store.readList(request, caller)
   try {
     const compared = await compareInPages(read, txn)
-    if (compared === undefined) return undefined
-    const { decided, revision } = compared
+    const decided = compared?.decided ?? txn
     const reply = await read({ kind: QUERY_ETCD_TXN, txn: decided, form: ListForm.PLAIN })
     const outcome = await completeTxn(store, decided, reply, caller)
-    setRevisions(outcome.result, revision)
-    return { ...outcome, revision }
+    if (compared === undefined) return outcome
+    setRevisions(outcome.result, compared.revision)
+    return { ...outcome, revision: compared.revision }
   } catch (error) {
     if (error instanceof CompactedRevision || isLostValue(error)) return undefined
     throw error

@@ -4,9 +4,17 @@ import type { Job, NamedValue } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import type { ValueOrder } from '../store/value-orders.js'
 import { batchesOf, StoredKeyValue } from '../store/stored-value.js'
-import { compareKeys, CompareResult, CompareTarget, spanOf, type Compare, type KeyValue } from '../wire/etcd/model.js'
+import {
+  compareKeys,
+  CompareResult,
+  CompareTarget,
+  spanOf,
+  type Compare,
+  type KeyMeta,
+  type KeyValue,
+} from '../wire/etcd/model.js'
 import { currentParts } from './parts.js'
-import type { SpanScan } from './views.js'
+import { metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
 
 /** A query holds this many values from the disk in memory. Further ones are compared in the background. */
 export const MAX_QUERY_READS = 16
@@ -39,7 +47,7 @@ export class Comparisons {
     let isEmpty = true
     let known: ValueOrder | undefined
     for (const part of currentParts(this.#store, spanOf(compare))) {
-      const { holds, count, cold } = compareInMemory(part, compare)
+      const { holds, count, cold } = compareInMemory(this.#store, part, compare)
       if (!holds) return false
       isEmpty &&= count === 0
       let unknown = cold
@@ -87,16 +95,23 @@ export class Comparisons {
 
 /** Compares the keys for which that needs no value from the value files, and returns the values of the others. */
 export function compareInMemory(
+  store: KeyStore,
   part: SpanScan,
   compare: Compare,
 ): { holds: boolean; count: number; cold: NamedValue[] } {
   const found = { holds: true, count: 0, cold: [] as NamedValue[] }
-  part.scan((kv) => {
+  const onKey: VisitKey = (kv) => {
     found.count++
     if (needsDisk(kv, compare)) found.cold.push(kv.stored.reference)
     else found.holds = holdsFor(kv, compare)
     return found.holds
-  })
+  }
+  const onRecord: VisitRecord = (handle, b, start, end) => {
+    found.count++
+    found.holds = accepts(compare, orderOfMeta(metaOf(store, handle, b, start, end), compare))
+    return found.holds
+  }
+  part.scan(onKey, compare.target === CompareTarget.VALUE ? undefined : onRecord)
   return found
 }
 
@@ -133,6 +148,11 @@ export function accepts(compare: Compare, order: number): boolean {
 }
 
 function orderOf(kv: KeyValue, compare: Compare): number {
+  if (compare.target !== CompareTarget.VALUE) return orderOfMeta(kv, compare)
+  return kv.stored === undefined || needsDisk(kv, compare) ? compareKeys(kv.value, compare.value) : 1
+}
+
+function orderOfMeta(kv: KeyMeta, compare: Compare): number {
   switch (compare.target) {
     case CompareTarget.VERSION:
       return kv.version - compare.version
@@ -140,8 +160,6 @@ function orderOf(kv: KeyValue, compare: Compare): number {
       return kv.createRevision - compare.createRevision
     case CompareTarget.MOD:
       return kv.modRevision - compare.modRevision
-    case CompareTarget.VALUE:
-      return kv.stored === undefined || needsDisk(kv, compare) ? compareKeys(kv.value, compare.value) : 1
     default:
       return Number(kv.lease - compare.lease)
   }

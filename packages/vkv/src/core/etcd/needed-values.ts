@@ -92,7 +92,7 @@ class Prediction {
     let isEmpty = true
     let isKnown = true
     for (const part of currentParts(this.#store, span)) {
-      const { holds, count, cold } = compareInMemory(part, compare)
+      const { holds, count, cold } = compareInMemory(this.#store, part, compare)
       if (!holds) return false
       isEmpty &&= count === 0
       if (span.single) {
