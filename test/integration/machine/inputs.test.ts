@@ -229,15 +229,16 @@ test.each<[string, z.ZodType, unknown]>([
   expect(received(schema, schema, input)).toEqual([expected, expected])
 })
 
-test('a time that may name no zone does not decide the zone of another time', () => {
+test('local times are kept, also if one may name no zone, or if a label repeats their text', () => {
   useNewYork()
   const toDate = v.transform((text: string) => new Date(text))
   const schema = v.object({
     at: v.pipe(v.string(), toDate),
+    label: v.optional(v.string()),
     end: v.optional(v.pipe(v.string(), v.isoDateTime(), toDate)),
   })
-  for (const input of [{ at: AT }, { at: AT, end: AT }])
-    for (const each of received(schema, schema, () => input)) expect(each).toMatchObject({ at: new Date(AT) })
+  for (const input of [{ at: AT }, { at: AT, end: '2030-03-01T15:30' }, { at: AT, label: AT }])
+    for (const each of received(schema, schema, () => input)) expect(each).toEqual(v.parse(schema, input))
 })
 
 test('an erased field does not decide whether the transformations of a newer module apply', () => {

@@ -10,6 +10,7 @@ import { isRecord } from '../core/run/marked-input.js'
 
 /** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
 const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
+const ISO_LOCAL_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?$/
 
 export type Parser = (data: unknown) => ReturnType<typeof parseInput>
 
@@ -68,10 +69,11 @@ export function rawFormOf(
       tried.push(candidate)
       if (unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
       if (tried.length >= limit) continue
-      const partly = unlessThrown(() => withLocalTimes(parse, candidate, copies[0], results))
-      if (partly === undefined) continue
-      tried.push(partly)
-      if (unlessThrown(() => isRight(partly)) === true) return { input: copyOf(partly) }
+      const shifted = unlessThrown(() => withoutZones(parse, candidate, copies[0], parsed))
+      if (shifted === undefined) continue
+      tried.push(shifted.input)
+      if (unlessThrown(() => isSame(parse(shifted.input), { value: shifted.localResult })) === true)
+        return { input: copyOf(shifted.input) }
     }
   }
   return undefined
@@ -100,34 +102,52 @@ function* candidatesFor(
       completed = copyOf(plain)
       addMissing(completed, parsed, isWanted)
       const change = (leaf: unknown, result: unknown): unknown =>
-        takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, results)
+        takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, result, results)
       yield [mapLeaves(completed, parsed, change), true]
     }
   }
-  for (const form of [completed, plain]) yield [mapLeaves(form, parsed, (leaf) => inUtc(leaf, results)), true]
+  for (const form of [completed, plain])
+    yield [mapLeaves(form, parsed, (leaf, result) => inUtc(leaf, result, results)), true]
   for (const form of [completed, plain]) yield [form, isRejected]
 }
 
 /** If the schema has read a text as a local time, returns that instant in UTC. */
-function inUtc(leaf: unknown, results: ReadonlySet<unknown>): unknown {
-  if (typeof leaf !== 'string' || results.has(leaf) || !LOCAL_TIME.test(leaf)) return leaf
+function inUtc(leaf: unknown, result: unknown, results: ReadonlySet<unknown>): unknown {
+  if (typeof leaf !== 'string' || !LOCAL_TIME.test(leaf)) return leaf
   const ms = Date.parse(leaf)
-  if (Number.isNaN(ms)) return leaf
+  // A text that the output keeps is no time, unless it has become one in this very place.
+  const isConverted = result === ms || (isObject(result) && isDate(result))
+  if (Number.isNaN(ms) || (results.has(leaf) && !isConverted)) return leaf
   const instant = new Date(ms).toISOString()
   return [ms, ms / 1_000, instant].some((each) => results.has(each)) ? instant : leaf
 }
 
-/** If the schema rejects only times that `inUtc` has converted, returns the candidate with the texts of `plain` for those. */
-function withLocalTimes(parse: Parser, candidate: unknown, plain: unknown, results: ReadonlySet<unknown>): unknown {
+/**
+ * If the schema rejects only the zones that `inUtc` has added, returns the candidate with those times in UTC, but in the
+ * format of `plain`. This process reads them as local times again, and so should get `localResult` instead of `parsed`.
+ */
+function withoutZones(parse: Parser, candidate: unknown, plain: unknown, parsed: unknown) {
   const result = parse(candidate)
   if ('value' in result || result.paths === undefined) return undefined
-  const restored = copyOf(candidate)
+  const [input, localResult] = [copyOf(candidate), copyOf(parsed)]
   for (const path of result.paths) {
-    const text = path.reduce(partOf, plain)
-    if (path.length === 0 || inUtc(text, results) === text) return undefined
-    putOwn(path.slice(0, -1).reduce(partOf, restored) as Record<string, unknown>, String(path.at(-1)), text)
+    const [text, time] = [path.reduce(partOf, plain), path.reduce(partOf, parsed)]
+    if (
+      path.length === 0 ||
+      typeof text !== 'string' ||
+      !ISO_LOCAL_TIME.test(text) ||
+      Number(time) !== Date.parse(text)
+    )
+      return undefined
+    const utc = new Date(text).toISOString().slice(0, text.length).replace('T', text[10]!)
+    setPart(input, path, utc)
+    setPart(localResult, path, typeof time === 'number' ? Date.parse(utc) : new Date(utc))
   }
-  return restored
+  return { input, localResult }
+}
+
+function setPart(data: unknown, path: Path, part: unknown): void {
+  putOwn(path.slice(0, -1).reduce(partOf, data) as Record<string, unknown>, String(path.at(-1)), part)
 }
 
 /** Collects the primitives within `data`, and the times of its dates. */
