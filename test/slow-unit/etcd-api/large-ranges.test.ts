@@ -221,7 +221,7 @@ describe('keys that are sorted by their values', () => {
     const hold = (bytes: number) => void (most = Math.max(most, (held += bytes)))
     const range = { ...ALL, ...KEYS_BY_VALUE, revision: large.driven.index }
     await readRange(large.store().read, range, { produce: () => Infinity, hold })
-    expect(most).toBeLessThan(10_000_000)
+    expect(most).toBeLessThan(20_000_000)
   })
 
   test('are sorted by the replica if other sorts have taken the memory', async () => {

@@ -8,7 +8,7 @@ import { sizeOf, sortPages } from './sort-pages.js'
 
 /** The least length of a start, and its growth with each pass. */
 const MIN_START_BYTES = 256
-const GROWTH = 2
+const GROWTH = 4
 
 export function isKeysByValue(range: RangeRequest | undefined): boolean {
   return range?.sortTarget === SortTarget.VALUE && range.keysOnly
