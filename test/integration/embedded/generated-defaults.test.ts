@@ -68,16 +68,11 @@ test.each<[string, () => string]>([
   for await (const { value } of db.kv.range({ prefix: 'job/' })) expect(value).toContain('"id"')
 })
 
-test.each(STEPS)('a choice among few values counts as generated from the first put or %s on', async (_, step) => {
-  const { db } = await setUp()
-  /** Each has a schema of its own, as a new process has. Its first draws are equal. */
-  const viewOf = (...choices: string[]) => {
-    let count = 0
-    return db.kv.typed<object>(z.object({ id: z.string().default(() => choices[(count++ >> 3) % 2]!), n: z.number() }))
-  }
-  await viewOf('a', 'b').put('k', { n: 0 })
-  expect(await db.kv.json().get('k')).toEqual({ n: 0, id: 'a' })
-  expect(await step(viewOf('b', 'a'), 'k', 0)).toMatchObject({ ok: true })
+test.each(STEPS.slice(0, 3))('a %s may omit a default that its process has not yet seen vary', async (_, step) => {
+  const { db, jobs } = await setUp()
+  await jobs.put('k', { n: 0 })
+  const unlucky = db.kv.typed<object>(z.object({ id: z.string().default(() => 'a'), n: z.number() }))
+  expect(await step(unlucky, 'k', 0)).toMatchObject({ ok: true })
 })
 
 test('among many defaults, each time is stored and each constant is compared', async () => {

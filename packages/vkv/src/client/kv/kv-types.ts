@@ -198,14 +198,15 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  * - An undefined field is stored as `null` if the schema reads `null` as undefined and would otherwise fill in a
  *   default.
  * - **A generated default is stored, and a constant one is not.** A default counts as generated if its results
- *   differ. To find that out, a schema's first write without the field calls the default about 20 times.
+ *   have differed within one write, so the first writes of a process may miss a choice among few values.
  *   A default also counts if a function gives a time within three years of the present. zod 4 shows a function only if
  *   it returns a `Date`, and transforms and libraries other than zod and valibot never do. A time from those counts if it is the present
  *   day, or the present moment plus whole days or up to 120 seconds, minutes or hours. Under an
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
  * - A compared value that omits a generated default matches if the stored value's writer has omitted it too. For that, the
- *   stored JSON has a space before and after such a default. In a transaction with an `idempotencyKey` and an `else` that
- *   writes, or a `valueNot`, a value matches only as it was given to the write.
+ *   stored JSON has a space before and after such a default, which a comparison of bytes sees.
+ *   In a transaction with an `idempotencyKey` and an `else` that writes, or a `valueNot`, a value matches only as
+ *   it was given to the write.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`

@@ -5,12 +5,12 @@ import { jsonText, withBigints } from '../../values/codecs.js'
 import type { ValuePath } from '../../values/invalid-value.js'
 import { differenceOf, differsOutside } from '../../values/same-value.js'
 import { inputOf, parseData, type Parse, type Schema } from '../../values/schema.js'
-import { hasPart, isObject, partAt } from '../../values/value-paths.js'
+import { hasPart, partAt } from '../../values/value-paths.js'
 import { isPresentTime, mayBeTime } from './clock-readings.js'
 import { asMarked, asPattern, formatJson, roomFor } from './json-pattern.js'
 import { groupsOf, patternOf, withParts } from './path-groups.js'
 import { inputsOf } from './schema-inputs.js'
-import { defaultsAt, hasComputedDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
+import { hasComputedDefault, hasOneDefault, outputOf, partsAt, partsOf } from './schema-parts.js'
 
 /** A value is stored as `json`, which parses as `read` and differs from the value at the paths `differences`. */
 interface Trip {
@@ -100,10 +100,7 @@ export function withGeneratedDefaults(
 /** The keys of a record give patterns without end. */
 const MAX_PATTERNS = 1_000
 
-/** Two draws among a few choices are often equal, so a default is drawn this often when it is first omitted. */
-const FIRST_DRAWS = 16
-
-/** In `knownDefaults`, this stands for a default that has varied. It counts as generated from then on. */
+/** Two draws among a few choices are often equal, so a default that has varied once counts as generated from then on. */
 const VARIED = {}
 
 /** The default at `path` has given `one`, and between `startMs` and `endMs` it has given `other`. */
@@ -119,19 +116,11 @@ function isGenerated(
   const pattern = patternOf(path)
   const known = knownDefaults.get(pattern)
   if (known === VARIED) return true
-  let isVaried = differs(one, other)
+  const isVaried = differs(one, other)
   if (!isVaried && mayBeTime(other) && (hasComputedDefault(schema, path) ?? isPresentTime(other, startMs, endMs)))
     return true
   if ((known !== undefined && !isVaried) || knownDefaults.size >= MAX_PATTERNS) return isVaried
-  const [draw, second] = defaultsAt(schema, path)
-  // Each option of a union may have its own default, and nothing can be said of one that is not declared.
-  if (draw === undefined || second !== undefined) {
-    knownDefaults.set(pattern, null)
-    return isVaried
-  }
-  const first = isVaried || draw()
-  for (let i = 0; i < FIRST_DRAWS && !isObject(first); i++) isVaried ||= differs(first, draw())
-  knownDefaults.set(pattern, isVaried ? VARIED : one)
+  knownDefaults.set(pattern, hasOneDefault(schema, path) ? (isVaried ? VARIED : one) : null)
   return isVaried
 }
 

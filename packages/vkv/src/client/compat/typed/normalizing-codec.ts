@@ -193,9 +193,12 @@ export function normalizingCodec<T>(
     const [current, read] = [decode(stored), decode(given)]
     if (!differenceOf(current, read)) return true
     const json = text.decode(given)
+    const unmarked = withoutMarked(text.decode(stored))
+    if (unmarked.replace(/,?"[^"]*": /g, '') === withoutMarked(json)) return true
+    // A generated value may also stand for an empty field, rather than for an omitted one.
     const data: unknown = JSON.parse(json)
     const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
-    return filled !== undefined && withoutMarked(filled.json) === withoutMarked(text.decode(stored))
+    return filled !== undefined && withoutMarked(filled.json) === unmarked
   }
 
   return {

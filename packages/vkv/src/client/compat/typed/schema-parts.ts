@@ -167,15 +167,11 @@ export function partsAt(root: Part, path: ValuePath): Part[] {
   })
 }
 
-/** Returns a function for each default that is declared at `path`, which draws it without a parse. */
-export const defaultsAt = (root: Part, path: ValuePath): (() => unknown)[] =>
+/** Whether exactly one part declares a default at `path`. Each option of a union may have its own. */
+export const hasOneDefault = (root: Part, path: ValuePath): boolean =>
   partsAt(root, path)
     .map(definitionOf)
-    .filter((definition) => 'default' in definition || 'defaultValue' in definition)
-    .map((definition) => () => {
-      const declared = declaredDefault(definition)
-      return typeof declared === 'function' && declared.length === 0 ? declared() : declared
-    })
+    .filter((definition) => 'default' in definition || 'defaultValue' in definition).length === 1
 
 const declaredDefault = (definition: Part): unknown => definition['default'] ?? definition['defaultValue']
 
