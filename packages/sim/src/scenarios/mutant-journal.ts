@@ -186,6 +186,7 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // A spare that might have an intact copy is down.
   scripted(
     'journals-are-damaged-in-different-places',
     async (s) => {
@@ -193,12 +194,16 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
       s.c.oracle.journals.mayBeDamaged = true
       const { members } = s
       for (const [i, member] of members.entries()) member.journalDisk.damage(1 + 20 * i)
-      s.w.watches.watch('', false, undefined, 1)
-      check(await s.until(() => s.c.events.has('historyDamaged'), 4_000), 'I10', () => 'no damage is found')
-      await s.sleep(1_000)
+      s.c.replicas.find((replica) => !members.includes(replica))!.crash()
+      // Only the loss of its first block makes a member look at its journal, so no reader waits.
+      const backup = members[2]!
+      const { id, blocks } = backup.view!.journal
+      backup.store.journal.execute({ op: 'drop', id: id!, below: blocks[1]!.at })
+      await restart(s, backup)
+      await s.sleep(10_000)
       for (const member of members) await expectCopied(s, member)
     },
-    PLAN,
+    { ...PLAN, spares: 1 },
   ),
   // Every block on every disk is damaged. A watch from the beginning must end rather than deliver a wrong value.
   scripted(

@@ -9,11 +9,13 @@ type Needs = Pick<Services, 'bytes' | 'options' | 'recovered' | 'role'>
 
 /** The arguments are those of `BlockFetcher.fetch`. */
 export function fetchOrCombine(s: Needs, fetcher: BlockFetcher, block: Block, isNeeded: boolean, then: OnBlock): void {
-  fetcher.fetch(block, isNeeded, (intact) => {
+  // Unless a reader waits, a silent spare is asked for ever. That comes last, because it may never return.
+  const finish: OnBlock = (bytes) => (bytes !== undefined || isNeeded ? then(bytes) : fetcher.fetch(block, false, then))
+  fetcher.fetch(block, true, (intact) => {
     const { start, writtenTo } = s.recovered.changes
     const isStored = block.at >= start && block.at < writtenTo
-    if (intact !== undefined || !isStored || block.lacksValues === true) then(intact)
-    else combine(s, fetcher, block, then)
+    if (intact !== undefined || !isStored || block.lacksValues === true) finish(intact)
+    else combine(s, fetcher, block, finish)
   })
 }
 
