@@ -36,11 +36,13 @@ export function combinations(...words) {
 
 function usualOperations(file, restart) {
   if (FATAL_FILES.includes(file)) return ['drawn']
-  return file === 'lost' ? ['each', ...loneOperations(file, restart)] : ['each', 'drawn']
+  return ['each', ...(file === 'lost' ? [] : ['drawn']), ...loneOperations(file, restart)]
 }
 
 /** All operations on lost values use the same keys, so `each` leaves out those that would disturb the others. */
 function loneOperations(file, restart) {
+  // H3: a new member with the only whole history may leave only after a repair, which `each` postpones.
+  if (file === 'blocks') return ['newMember']
   if (file !== 'lost') return []
   return ['condPut', 'newMember', ...NAMES.comparisons.filter((name) => needsRecovery(file, restart, name))]
 }
