@@ -35,11 +35,11 @@ const filesIn = ({ dataDir }: ServerProcess, dir: string) =>
   readdirSync(join(dataDir, dir)).map((name) => join(dataDir, dir, name))
 
 /** Flips a bit wherever a file has this text. */
-function flip(paths: readonly string[], text: string): void {
+function flip(paths: readonly string[], text: string, maxCount = Infinity): void {
   let count = 0
   for (const path of paths) {
     const [bytes, fd] = [readFileSync(path), openSync(path, 'r+')]
-    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + text.length), count++)
+    for (let at = bytes.indexOf(text); at >= 0 && count < maxCount; at = bytes.indexOf(text, at + text.length), count++)
       writeSync(fd, Buffer.of(bytes[at + 3]! ^ 1), 0, 1, at + 3)
     closeSync(fd)
   }
@@ -134,24 +134,37 @@ test('members start without their value files, and repair them without a read', 
   await model.checkHistory(db)
 })
 
-test('a block of the history is repaired although each of its small values is intact on only one member', async () => {
-  const members = [r1, r2, r3]
-  const texts = members.map(({ id }) => `a small value that only ${id} keeps`)
-  const puts = await Promise.all(texts.map((text) => db.kv.put('inline', text)))
-  await db.kv.put('inline', 'new')
-  await model.write(db, upTo(30))
-  // These repairs cause snapshots, so that no replay of the log brings the values back.
-  for (const [i, server] of members.entries()) flipValue(server, model.current.get(model.keyOf(10 + i))!)
-  await verify()
-  await restart(members, () => {
-    for (const [i, server] of members.entries())
-      for (const text of texts.toSpliced(i, 1)) flip(filesIn(server, 'journal'), text)
-  })
-  expect(await Promise.all(puts.map(({ version }) => db.kv.get('inline', { at: version })))).toEqual(texts)
-  await verify()
-  expect(await verify()).toEqual([])
-  expect(members.map((server) => countOf(server, 'historyLost'))).toEqual([0, 0, 0])
-})
+function truncateAt(paths: readonly string[], text: string): void {
+  const path = paths.find((each) => readFileSync(each).includes(text))!
+  truncateSync(path, readFileSync(path).indexOf(text))
+}
+
+test.each(['flipped', 'truncated'])(
+  'a %s block of the history is repaired if each small value has one intact copy',
+  async (how) => {
+    const members = [r1, r2, r3]
+    const texts = members.map(({ id }) => `a small value that only ${id} keeps in a ${how} block`)
+    const puts = await Promise.all(texts.map((text) => db.kv.put('inline', text)))
+    await db.kv.put('inline', 'new')
+    await model.write(db, upTo(30))
+    // These repairs cause snapshots, so that no replay of the log brings the values back.
+    for (const [i, server] of members.entries()) flipValue(server, model.current.get(model.keyOf(10 + i))!)
+    await verify()
+    await restart(members, () => {
+      for (const [i, server] of members.entries()) {
+        const paths = filesIn(server, 'journal')
+        if (how === 'truncated' && server !== r3) truncateAt(paths, texts[i + 1]!)
+        // The next record repeats a value, and the other members have lost that part.
+        if (how === 'truncated') for (const text of texts.slice(0, i)) flip(paths, text, 1)
+        else for (const text of texts.toSpliced(i, 1)) flip(paths, text)
+      }
+    })
+    expect(await Promise.all(puts.map(({ version }) => db.kv.get('inline', { at: version })))).toEqual(texts)
+    await verify()
+    expect(await verify()).toEqual([])
+    expect(members.map((server) => countOf(server, 'historyLost'))).toEqual([0, 0, 0])
+  },
+)
 
 test('a lost value of the history ends its own watch, and other keys of its block keep their history', async () => {
   const { version } = await db.kv.put('past/kept', model.valueOf(9_001))

@@ -46,6 +46,14 @@ test.each([2, 3])('any number of erased sectors is repaired if one of %i copies 
   }
 })
 
+test('truncated copies are used although large values divide their missing part into short runs', () => {
+  const copies = copiesOf(3)
+  for (const copy of copies.slice(1)) copy[7]! ^= 1
+  for (const copy of copies.slice(0, 2))
+    for (let i = 1; i < SECTORS; i++) copy.fill(0, i * SECTOR, i * SECTOR + (i % 2 === 0 ? 8 : 40))
+  expect(isRebuilt(copies)).toBe(true)
+})
+
 test('a copy that is wrong throughout does not prevent the repair', () => {
   const copies = copiesOf(2)
   for (let i = 0; i < 12; i++) copies[i % 2]![100 * i]! ^= 4

@@ -51,6 +51,13 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     'name.unverified === true',
     'false',
   ),
+  mutant(
+    'only members are asked for a damaged block',
+    'former-members-have-the-other-damaged-copies',
+    'parts/history/block-fetcher',
+    '!this.#silent.has(id)',
+    'false',
+  ),
   {
     name: 'the last holder of the history is removed',
     rule: 'H3',

@@ -205,6 +205,22 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     { ...PLAN, spares: 1 },
   ),
+  scripted(
+    'former-members-have-the-other-damaged-copies',
+    async (s) => {
+      await writeUntilCompacted(s)
+      s.c.oracle.journals.mayBeDamaged = true
+      const old = s.members
+      s.c.requestReconfiguration([old[0]!])
+      check(await s.until(() => s.members.length === 1, 8_000), 'I10', () => 'the group does not shrink')
+      for (const [i, member] of old.entries()) member.journalDisk.damage(1 + 20 * i)
+      s.w.watches.watch('', false, undefined, 1)
+      check(await s.until(() => s.c.events.has('historyDamaged'), 4_000), 'I10', () => 'no damage is found')
+      await s.sleep(1_000)
+      await expectCopied(s, old[0]!)
+    },
+    PLAN,
+  ),
   // Every block on every disk is damaged. A watch from the beginning must end rather than deliver a wrong value.
   scripted(
     'journal-is-damaged',

@@ -32,7 +32,9 @@ export function combineCopies(copies: readonly Uint8Array[], crc: number, crc32:
 function* groupsOf(copies: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
   if (copies.length < 2) return
   yield copies
-  yield withoutErased(copies)
+  const filled = withoutErased(copies)
+  yield filled
+  yield filled.map((copy, i) => withoutZeros(copy, copies[i]!, filled))
   // A copy that is wrong throughout would hide the places in which the others differ.
   if (copies.length > 2) yield* copies.map((_, i) => copies.toSpliced(i, 1))
 }
@@ -40,21 +42,37 @@ function* groupsOf(copies: readonly Uint8Array[]): Generator<readonly Uint8Array
 /** An erased sector reads as zeros or ones. Replaces each such run with the bytes of the copy whose run there is shortest. */
 function withoutErased(copies: readonly Uint8Array[]): Uint8Array[] {
   const runs = copies.map(erasedRunsOf)
-  return copies.map((copy, own) =>
-    copy.map((_, at) => {
+  return copies.map((copy, own) => {
+    const filled = new Uint8Array(copy)
+    const ownRuns = runs[own]!
+    for (let at = 0; at < filled.length; at++) {
+      if (ownRuns[at] === 0) continue
       let best = own
       for (let other = 0; other < runs.length; other++) if (runs[other]![at]! < runs[best]![at]!) best = other
-      return copies[best]![at]!
-    }),
-  )
+      filled[at] = copies[best]![at]!
+    }
+    return filled
+  })
+}
+
+/** Large values divide an erased part into runs of any length. Replaces all zeros between the runs that have been replaced. */
+function withoutZeros(filled: Uint8Array, original: Uint8Array, copies: readonly Uint8Array[]): Uint8Array {
+  const erased = placesThatDiffer([filled, original])
+  if (erased.length === 0) return filled
+  const result = new Uint8Array(filled)
+  const { end } = erased.at(-1)!
+  for (const other of copies) for (let at = erased[0]!.at; at < end; at++) result[at] ||= other[at]!
+  return result
 }
 
 /** Returns for each byte the length of the long run of zeros or ones that it lies in, or 0. */
 function erasedRunsOf(copy: Uint8Array): Uint32Array {
   const lengths = new Uint32Array(copy.length)
-  for (let at = 0, end = 0; at < copy.length; at = end) {
-    while (copy[end] === copy[at]) end++
-    if (end - at >= MIN_EQUAL_BYTES && (copy[at] === 0 || copy[at] === 0xff)) lengths.fill(end - at, at, end)
+  for (const byte of [0, 0xff]) {
+    for (let at = copy.indexOf(byte), end = at; at >= 0; at = end = copy.indexOf(byte, end)) {
+      while (copy[end] === byte) end++
+      if (end - at >= MIN_EQUAL_BYTES) lengths.fill(end - at, at, end)
+    }
   }
   return lengths
 }

@@ -103,7 +103,7 @@ export class JournalFiles {
   }
 
   execute(request: BlockRequest): Promise<Uint8Array | undefined> {
-    if (request.op === 'read') return this.#read(request.id, request.at, request.length, request.lengths)
+    if (request.op === 'read') return this.#read(request)
     if (request.op === 'append') return this.#queueAppend(request)
     // An append may overtake only a request that cannot affect it.
     if (request.op !== 'drop' || request.below > (this.#batch?.at ?? 0)) this.#batch = undefined
@@ -207,7 +207,7 @@ export class JournalFiles {
     return batch.written
   }
 
-  async #read(id: number, at: Position, length: number, lengths?: readonly number[]): Promise<Uint8Array> {
+  async #read({ id, at, length, lengths, isPartial }: Extract<BlockRequest, { op: 'read' }>): Promise<Uint8Array> {
     const files = this.#filesWith(id, at, at + length)
     const handles = new Map<JournalFile, FileHandle>()
     const readPart = async (file: JournalFile, into: Uint8Array, offset: number): Promise<number> => {
@@ -216,9 +216,9 @@ export class JournalFiles {
       const { bytesRead } = await handles.get(file)!.read(into, 0, into.length, offset)
       return endsInHole === true ? into.fill(0, bytesRead).length : bytesRead
     }
-    const bytes = await readBlocks(at, length, lengths, (from, into) => gather(files, from, into, readPart)).finally(
-      () => Promise.all([...handles.values()].map((handle) => handle.close())),
-    )
+    const bytes = await readBlocks(at, length, lengths, (from, into) =>
+      gather(files, from, into, readPart, isPartial),
+    ).finally(() => Promise.all([...handles.values()].map((handle) => handle.close())))
     if (bytes === undefined) throw new Error(`${this.#dir} lacks some of the bytes from ${at} to ${at + length}`)
     return bytes
   }
@@ -283,7 +283,8 @@ export class JournalFiles {
     for (const file of this.#filesWith(source, from, to).toReversed()) {
       const at = Math.max(from, file.at)
       const length = Math.min(to, file.at + file.length) - at
-      if (length < file.length || file === newest) await this.#insert(id, at, await this.#read(source, at, length))
+      if (length < file.length || file === newest)
+        await this.#insert(id, at, await this.#read({ op: 'read', id: source, at, length }))
       else {
         await link(this.#pathOf(file), this.#pathOf({ id, at, length }))
         this.#add({ ...file, id })

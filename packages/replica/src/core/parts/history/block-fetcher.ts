@@ -93,6 +93,14 @@ export class BlockFetcher implements Task {
     this.#s.scheduler.activate(this)
   }
 
+  /** Returns the other servers, except silent spares. After a power failure, a member that starts late has become a spare. */
+  sources(): NodeId[] {
+    const { members, servers } = this.#s.role.configuration!
+    return servers
+      .map(({ id }) => id)
+      .filter((id) => id !== this.#s.options.id && (members.includes(id) || !this.#silent.has(id)))
+  }
+
   /** Fetches a block as the disk of `source` has it. */
   fetchUnverified({ firstIndex, length, crc }: Block, source: NodeId, then: OnBlock): void {
     const others = this.#s.role.configuration!.servers.map(({ id }) => id).filter((id) => id !== source)

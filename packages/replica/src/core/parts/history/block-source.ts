@@ -51,7 +51,7 @@ function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
   )
   if (block === undefined) return from === 0 ? s.due.between(() => readStart(s, name, answer)) : answer()
   if (name.unverified === true && block.bytes === undefined)
-    return journalIo.reader.readLocal(journal.id, [block], ({ bytes }) => answer(bytes?.subarray(from)))
+    return journalIo.reader.readRemains(journal.id, block, (bytes) => answer(bytes?.subarray(from)))
   // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
   const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
   const verify: OnRead = (read, error) => {
