@@ -11,10 +11,11 @@
 //                       releases up to 0.7.0, which would restore wrong values, reject it.
 //   packing  0: none; 1: raw deflate
 import { promisify } from 'node:util'
-import { constants, crc32, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
+import { constants, deflateRaw, deflateRawSync, inflateRawSync } from 'node:zlib'
 import { MAX_MESSAGE_BYTES, readU32, writeU32 } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
 import { uninitialized } from '@coppice/runtime/server'
+import { crc32 } from '../store/checksums.js'
 import { ByteQueue } from './byte-queue.js'
 
 const MAGIC = 'coppice backup '

@@ -1,9 +1,10 @@
 // Rewrites one group's backup as a single snapshot. Replaying a log can need several versions of the state machine,
 // whereas loading a snapshot needs only the last version.
 import type { BackupEnd, BackupHead } from '@coppice/protocol'
-import { nodeBytes, nodeText } from '@coppice/runtime'
+import { nodeText } from '@coppice/runtime'
 import { StateImage } from '../../core/storage/snapshot/state-image.js'
 import type { MakeMachine } from '../options.js'
+import { storeBytes } from '../store/checksums.js'
 import { BLOCK_END, BLOCK_HEAD, BLOCK_SNAPSHOT, encodeBlock, firstLine, jsonBlock } from './blocks.js'
 import { closeMachine, loadBackup } from './load-backup.js'
 
@@ -19,7 +20,7 @@ export async function* compactBackup(
   const { index, lineage } = backup
   const chunks: Uint8Array[] = []
   try {
-    const image = new StateImage(state, index, state.log.elapsedMs, nodeBytes)
+    const image = new StateImage(state, index, state.log.elapsedMs, storeBytes)
     for (let chunk = image.next(); chunk !== undefined; chunk = image.next()) chunks.push(chunk)
   } finally {
     closeMachine(state)

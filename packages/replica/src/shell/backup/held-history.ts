@@ -1,12 +1,12 @@
 // Adds the newest part of the journal to a held snapshot, in the portable format (PROTOCOL 7). A backup file is
 // therefore complete in itself, and every release since 0.2.0 can restore it.
 import type { Index } from '@coppice/protocol'
-import { nodeBytes } from '@coppice/runtime'
 import { decodeMark, markFrom, storedEnd, type Block } from '../../core/journal/mark.js'
 import { namesOf } from '../../core/journal/values/block-values.js'
 import { crcWithGaps } from '../../core/journal/values/checksum.js'
 import { unpackBlock, type Gap } from '../../core/journal/values/packing.js'
 import { portableOffer } from '../../core/parts/transfer/offer.js'
+import { storeBytes } from '../store/checksums.js'
 import type { JournalFiles } from '../store/journal-files.js'
 import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
@@ -25,7 +25,7 @@ export function withHistory(
     const whole = decodeMark(snapshot.journal)
     const mark = { ...whole, floor: Math.max(whole.floor, from), undoFloor: Math.max(whole.undoFloor, from) }
     const end = storedEnd(mark)
-    const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), nodeBytes)
+    const offer = portableOffer(snapshot, markFrom(mark, files.startOf(mark.id, end)), storeBytes)
     const journal = files.hold(mark.id, offer.start, end)
     // A silent server or a large loss must not make the backup wait for every block.
     let mayAsk = true
@@ -33,7 +33,7 @@ export function withHistory(
     let lacksValues = false
     const fillFromPeers = async (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
       if (host === undefined || !mayAsk || lacksHistory) return
-      const { crc32 } = nodeBytes
+      const { crc32 } = storeBytes
       const damaged = gaps.filter(({ at, length, crc }) => crc32(bytes, at, at + length) !== crc)
       const isRestIntact = crcWithGaps(crc32, bytes, bytes.length, damaged) === block.crc
       mayAsk = await host.load(bytes, isRestIntact ? namesOf(bytes, damaged) : block)

@@ -1,8 +1,8 @@
 // Puts the large values back into the chunks of a held snapshot (PROTOCOL 7 V1), so that a backup does not depend on where
 // its replica keeps them. A damaged value is taken from another replica, or else reported as lost (V3).
-import { nodeBytes } from '@coppice/runtime'
 import { unpackChunk, type Gap } from '../../core/journal/values/packing.js'
 import type { NamedGap, ValueTable } from '../../core/journal/values/ports.js'
+import { storeBytes } from '../store/checksums.js'
 import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 import type { LostValue } from './blocks.js'
@@ -15,7 +15,7 @@ export function withValues(held: HeldStore, files: ValueFiles, host: ValueHost |
   // One silent member must not make the backup wait for every chunk.
   let mayAsk = true
   const findLost = async (bytes: Uint8Array, gaps: readonly Gap[]): Promise<LostValue[]> => {
-    const isDamaged = ({ at, length, crc }: Gap): boolean => nodeBytes.crc32(bytes, at, at + length) !== crc
+    const isDamaged = ({ at, length, crc }: Gap): boolean => storeBytes.crc32(bytes, at, at + length) !== crc
     const damaged = gaps.filter(isDamaged)
     if (damaged.length === 0 || host === undefined) return damaged.map(({ at, crc }) => ({ at, crc }))
     const named = withNames(bytes, damaged, host.table)

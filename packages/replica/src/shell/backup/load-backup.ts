@@ -1,12 +1,12 @@
 // Rebuilds the state of one group from a backup, in about as much memory as a server needs for it.
 import { MIN_LOG_BYTES_KEPT, type BackupHead } from '@coppice/protocol'
-import { nodeBytes } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/io.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { PIECE_PRELUDE } from '../../core/journal/pieces.js'
 import { UnknownVersionError } from '../../core/state/versions.js'
 import { ChunkPacker } from '../../core/storage/snapshot/chunk-packer.js'
 import { StoredState } from '../../core/storage/stored-state.js'
+import { storeBytes } from '../store/checksums.js'
 import { BackupError, type LostValue } from './blocks.js'
 import { readBackup, type BackupTaker } from './read-backup.js'
 import type { RestoreReplicaOptions } from './restore-replica.js'
@@ -79,7 +79,7 @@ class Loading implements ReturnType<BackupTaker> {
 
   constructor(head: BackupHead, options: LoadOptions, files: RestoredFiles | undefined) {
     const { holdVersion, onChanges, report = () => undefined } = options
-    const machine = options.machine(nodeBytes, report)
+    const machine = options.machine(storeBytes, report)
     const table = machine.journalUser?.values
     this.#head = head
     this.#options = options
@@ -91,7 +91,7 @@ class Loading implements ReturnType<BackupTaker> {
       ...(onChanges && { changeLogBytes: ALL_CHANGES_BYTES }),
       ...this.#files?.options,
     }
-    this.state = new StoredState(settings, head.lineage, machine, nodeBytes)
+    this.state = new StoredState(settings, head.lineage, machine, storeBytes)
     this.#files?.attach(this.state)
     this.#packer = this.#files && new ChunkPacker(this.state.changes.values!, table!)
   }

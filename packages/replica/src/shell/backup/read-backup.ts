@@ -2,9 +2,10 @@
 // after its last block.
 import { backupEndSchema, backupHeadSchema, DecodeError, GENESIS_NEXT } from '@coppice/protocol'
 import type { BackupHead, GroupName } from '@coppice/protocol'
-import { monotonicMs, nodeBytes } from '@coppice/runtime'
+import { monotonicMs } from '@coppice/runtime'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { checkedRecords } from '../../core/storage/log/log-chunk.js'
+import { storeBytes } from '../store/checksums.js'
 import type { RecoverySink } from '../store/storage.js'
 import { openBackupFile, streamOfGroup } from './backup-file.js'
 import {
@@ -148,7 +149,7 @@ class Reading {
     this.#logBytes += content.length
     try {
       const piece = { from: this.#next, records: content }
-      for (const { header, bytes } of checkedRecords(piece, { to: index, lineage }, nodeBytes.crc32)) {
+      for (const { header, bytes } of checkedRecords(piece, { to: index, lineage }, storeBytes.crc32)) {
         this.#sink.record?.(bytes)
         this.#next = header.firstIndex + header.entries
       }

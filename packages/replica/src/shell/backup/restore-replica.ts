@@ -1,12 +1,13 @@
 // Creates a replica's data directory from a backup file. The other replicas of the new cluster copy the state from that
 // replica.
 import type { BackupHead, ClusterId, Epoch, GroupName, Index, NodeId, Release, StoreId } from '@coppice/protocol'
-import { makeDirectory, monotonicMs, nodeBytes, randomSeed, wallMs } from '@coppice/runtime'
+import { makeDirectory, monotonicMs, randomSeed, wallMs } from '@coppice/runtime'
 import type { ReplicaMeta } from '../../core/io.js'
 import { BulkProgress } from '../../core/services/bulk-progress.js'
 import { restoredTimeline } from '../../core/services/time/timeline.js'
 import { firstIndexAbove, firstIndexAfter, foundingMeta, restoredSnapshot } from '../../core/storage/restored.js'
 import type { StoredState } from '../../core/storage/stored-state.js'
+import { storeBytes } from '../store/checksums.js'
 import type { DiskStore } from '../store/disk-store.js'
 import { openReplicaStore } from '../store/open-store.js'
 import { writeTimeline } from '../store/timeline-file.js'
@@ -131,7 +132,7 @@ async function write(
 ): Promise<void> {
   const progress = new BulkProgress(monotonicMs())
   const totalBytes = state.machine.size?.bytes ?? state.log.snapshotBytes
-  const snapshot = restoredSnapshot(state, index, nodeBytes, marks)
+  const snapshot = restoredSnapshot(state, index, storeBytes, marks)
   let writeId = 0
   let queued: Uint8Array[] = []
   let queuedBytes = 0

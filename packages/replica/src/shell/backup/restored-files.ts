@@ -5,7 +5,7 @@ import { existsSync, rmSync, statfsSync } from 'node:fs'
 import { rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CHANGE_LOG_BYTES, type Index } from '@coppice/protocol'
-import { makeDirectory, monotonicMs, nodeBytes, randomSeed } from '@coppice/runtime'
+import { makeDirectory, monotonicMs, randomSeed } from '@coppice/runtime'
 import { freeMemory, syncDirectory } from '@coppice/runtime/server'
 import type { SnapshotHeader } from '../../core/io.js'
 import { isScrubRequest } from '../../core/journal/scrub-ports.js'
@@ -14,6 +14,7 @@ import { encodeSummaries } from '../../core/journal/summary.js'
 import { historyGrowthOf } from '../../core/services/space.js'
 import type { StateOptions, StoredState } from '../../core/storage/stored-state.js'
 import { JOURNAL, VALUES } from '../../core/tuning.js'
+import { storeBytes } from '../store/checksums.js'
 import { JOURNAL_DIR, JournalFiles } from '../store/journal-files.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { HistoryScratch } from './history-scratch.js'
@@ -47,7 +48,7 @@ export class RestoredFiles {
     rmSync(this.#dir, { recursive: true, force: true })
     makeDirectory(this.#dir)
     const blocks = new JournalFiles(join(this.#dir, JOURNAL_DIR))
-    this.#user = { state, blocks, io: new JournalIo(state.changes, CHANGE_LOG_BYTES, nodeBytes) }
+    this.#user = { state, blocks, io: new JournalIo(state.changes, CHANGE_LOG_BYTES, storeBytes) }
     this.#scratch = new HistoryScratch(join(this.#dir, SCRATCH_FILE), () => this.#freeBytes > JOURNAL.reservedBytes)
     state.changes.scratch = this.#scratch
   }

@@ -1,6 +1,6 @@
 // Builds a core from the disk, at startup and again on `reload`.
 import { readsValueFiles, THIS_RELEASE } from '@coppice/protocol'
-import { monotonicMs, nextTurn, nodeBytes, systemClock, wallMs } from '@coppice/runtime'
+import { monotonicMs, nextTurn, systemClock, wallMs } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
 import type { JournalDone, JournalEffect } from '../../core/journal/requests.js'
@@ -10,6 +10,7 @@ import { UnknownVersionError } from '../../core/state/versions.js'
 import { ReplicaLoader } from '../../index.js'
 import type { CoreThread, HostedCore } from '../groups/core-thread.js'
 import type { MakeMachine } from '../options.js'
+import { storeBytes } from '../store/checksums.js'
 import type { JournalStorage, RecoverySink, ReplicaStorage, ScrubHost, ValueHost } from '../store/storage.js'
 import { damaged } from '../store/store-metadata.js'
 import { skipIndexes, type SkipHost } from './skip-indexes.js'
@@ -60,7 +61,7 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
   const { thread } = loading
   const machine =
     thread === undefined
-      ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
+      ? (rebuilt?.machine ?? loading.machine(storeBytes, (message) => logger.warn(message)))
       : undefined
   const table = machine?.journalUser?.values
   const disk = table && (await store.journal?.values?.restart({ ...loading.valueHost, table }))
@@ -77,7 +78,7 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
     ...(store.journal && { journalStart: await store.journal.start() }),
   }
   const loader: CoreLoader<HostedCore> =
-    thread?.loader(options, store.meta) ?? new ReplicaLoader(options, store.meta, rebuilt ?? machine!, nodeBytes)
+    thread?.loader(options, store.meta) ?? new ReplicaLoader(options, store.meta, rebuilt ?? machine!, storeBytes)
   const cost = { snapshotBytes: 0, logBytes: 0, records: 0 }
   let reportedAt = begun
   const known = rebuilt?.header.snapshotId

@@ -2,7 +2,8 @@
 // erased, because it was never acknowledged. Corruption in the middle of the log causes an error that names the corrupt
 // record.
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
-import { nextTurn, nodeBytes } from '@coppice/runtime'
+import { nextTurn } from '@coppice/runtime'
+import { storeBytes } from '../store/checksums.js'
 import { lastGeneration, limitOf, type Manifest } from '../store/manifest.js'
 import { damaged, type LogMark } from '../store/store-metadata.js'
 import { holdsRecords, type SegmentFiles } from './segment-files.js'
@@ -76,7 +77,7 @@ function findEnd(segment: Segment, mixed: number): void {
 
 export function wholeRecord(record: Uint8Array): RecordHeader | undefined {
   try {
-    const header = openRecord(record, nodeBytes.crc32)
+    const header = openRecord(record, storeBytes.crc32)
     return header.entries > 0 ? header : undefined
   } catch (error) {
     if (error instanceof DecodeError) return undefined

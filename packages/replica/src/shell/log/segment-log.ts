@@ -3,8 +3,8 @@
 // frees the segments below the compaction point.
 import { fstatSync, writeSync } from 'node:fs'
 import { DecodeError, openRecord, type Index, type RecordHeader } from '@coppice/protocol'
-import { nodeBytes } from '@coppice/runtime'
 import type { OpenFile } from '@coppice/runtime/server'
+import { storeBytes } from '../store/checksums.js'
 import type { Manifest } from '../store/manifest.js'
 import { lastGeneration, limitOf } from '../store/manifest.js'
 import { damaged } from '../store/store-metadata.js'
@@ -226,7 +226,7 @@ function verifyPart(segment: Segment, from: Index, maxBytes: number): Index {
 /** Verifies a record and returns its header. Throws an error that names the record if it is corrupt. */
 function check(path: string, record: Uint8Array, expected: Index): RecordHeader {
   try {
-    const header = openRecord(record, nodeBytes.crc32)
+    const header = openRecord(record, storeBytes.crc32)
     if (header.firstIndex !== expected)
       throw new DecodeError(`the record's header gives the wrong first index, ${header.firstIndex}`)
     if (header.entries < 1) throw new DecodeError('the record has no entries')
