@@ -4,6 +4,7 @@ import { createRequire } from 'node:module'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
+import type * as Library from '@node-rs/crc32'
 
 type Crc32 = (bytes: Uint8Array, initial?: number) => number
 
@@ -20,7 +21,7 @@ export const storeBytes: BytesPort = { ...nodeBytes, crc32: (bytes, start, end) 
 
 function loadCrc32(): Crc32 {
   try {
-    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32
+    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof Library).crc32
   } catch {
     // This platform has no prebuilt binary, or a bundler has left it out. zlib gives the same results.
     return zlibCrc32
