@@ -61,6 +61,7 @@ async function holdsAt(read: Read, compare: Compare, revision: Revision): Promis
     const options = {
       revision,
       keysOnly: true,
+      countOnly: true,
       limit: isEmpty ? KEYS_OF_FIRST_PAGE : KEYS_PER_PAGE,
       form: ListForm.SIZE,
     }

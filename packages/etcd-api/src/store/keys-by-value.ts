@@ -2,8 +2,8 @@
 // and reads the range again if the order depends on later bytes.
 import { createHash } from 'node:crypto'
 import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
-import { comparatorOf, limitOf, SortTarget, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
-import { readPages, type Read } from './pages.js'
+import { comparatorOf, limitOf, ListForm, SortTarget, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
+import { readPage, readPages, type Read } from './pages.js'
 import { sizeOf, sortPages } from './sort-pages.js'
 
 /** The least length of a start, and its growth with each pass. */
@@ -22,7 +22,10 @@ export async function sortKeysByValue(
   hold: (bytes: number) => void,
 ): Promise<KeyValue[]> {
   const limit = limitOf(range)
-  const firstLength = Math.max(MIN_START_BYTES, Math.ceil(MAX_ETCD_READ_BYTES / Math.min(count, limit)))
+  const firstLength = Math.max(
+    MIN_START_BYTES + (await commonBytes(read, range)),
+    Math.ceil(MAX_ETCD_READ_BYTES / Math.min(count, limit)),
+  )
   for (let length = firstLength; ; length *= GROWTH) {
     // Hashing costs more than reading, and most values differ in their start.
     const isHashed = length > firstLength
@@ -37,6 +40,19 @@ export async function sortKeysByValue(
     if (!kvs.some(isDoubtful)) return kvs
     hold(-sizeOf(kvs))
   }
+}
+
+/** Returns the length of the start that the first two values share, or 0 if they are equal. Others often share it too. */
+async function commonBytes(read: Read, range: RangeRequest): Promise<number> {
+  const { kvs } = await readPage(read, {
+    ...range,
+    keysOnly: false,
+    sortOrder: 0,
+    sortTarget: 0,
+    limit: 2,
+    form: ListForm.PLAIN,
+  })
+  return Math.max(0, kvs[1]?.value.findIndex((byte, i) => byte !== kvs[0]!.value[i]) ?? 0)
 }
 
 /** One byte stands for the rest of a longer value, or else a hash, with which equal values need no further pass. */

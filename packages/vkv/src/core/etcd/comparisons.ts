@@ -14,7 +14,7 @@ import {
   type KeyValue,
 } from '../wire/etcd/model.js'
 import { currentParts } from './parts.js'
-import { metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
+import { keyValueOf, metaOf, type SpanScan, type VisitKey, type VisitRecord } from './views.js'
 
 /** A query holds this many values from the disk in memory. Further ones are compared in the background. */
 export const MAX_QUERY_READS = 16
@@ -107,11 +107,16 @@ export function compareInMemory(
     return found.holds
   }
   const onRecord: VisitRecord = (handle, b, start, end) => {
+    const order =
+      compare.target === CompareTarget.VALUE
+        ? orderOfValue(store, handle, compare)
+        : orderOfMeta(metaOf(store, handle, b, start, end), compare)
+    if (order === undefined) return onKey(keyValueOf(store, handle, b.subarray(start, end)))
     found.count++
-    found.holds = accepts(compare, orderOfMeta(metaOf(store, handle, b, start, end), compare))
+    found.holds = accepts(compare, order)
     return found.holds
   }
-  part.scan(onKey, compare.target === CompareTarget.VALUE ? undefined : onRecord)
+  part.scan(onKey, onRecord)
   return found
 }
 
@@ -150,6 +155,12 @@ export function accepts(compare: Compare, order: number): boolean {
 function orderOf(kv: KeyValue, compare: Compare): number {
   if (compare.target !== CompareTarget.VALUE) return orderOfMeta(kv, compare)
   return kv.stored === undefined || needsDisk(kv, compare) ? compareKeys(kv.value, compare.value) : 1
+}
+
+/** Returns undefined if the length of a value in the value files does not decide the comparison. */
+function orderOfValue({ keys }: KeyStore, handle: number, compare: Compare): number | undefined {
+  if (!isOrdering(compare) && keys.valueLengthOf(handle) !== compare.value.length) return 1
+  return keys.namedValueOf(handle) === undefined ? compareKeys(keys.valueOf(handle), compare.value) : undefined
 }
 
 function orderOfMeta(kv: KeyMeta, compare: Compare): number {

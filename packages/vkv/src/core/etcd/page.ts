@@ -5,6 +5,7 @@ import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
 import { isSortedInPages, ListForm, spanOf, type RangeRequest, type Revision } from '../wire/etcd/model.js'
 import { EtcdStatus } from '../wire/etcd/replies.js'
+import { countsPage } from './key-list.js'
 import { currentParts, FirstParts } from './parts.js'
 import { pastView } from './past-view.js'
 import { select } from './select.js'
@@ -27,8 +28,9 @@ export function* writePage(
   if (revision < oldest) return EtcdStatus.COMPACTED
   const isPast = revision < etcd.revision
   const span = spanOf(range)
+  const countsRange = range.countOnly && !countsPage(range)
   const past = isPast
-    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
+    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, countsRange)
     : undefined
   if (isPast && past === undefined) return EtcdStatus.INDEXING
   const all = past?.parts ?? currentParts(store, span)
@@ -42,7 +44,7 @@ export function* writePage(
   const next = (isSorted ? undefined : selection.next) ?? first?.cutAt ?? past?.cutAt
   if (next === undefined && !range.countOnly && range.form !== ListForm.SIZE) past?.end?.()
   out.u8(next === undefined ? 0 : 1)
-  out.u53(range.countOnly ? (past ?? currentView(store, span)).count() : 0)
+  out.u53(countsRange ? (past ?? currentView(store, span)).count() : 0)
   if (next !== undefined) out.bytes(next)
   return EtcdStatus.OK
 }

@@ -2,7 +2,7 @@
 import type { KeyStore } from '../store/key-store.js'
 import type { Table } from '../table/table.js'
 import type { Span } from '../wire/etcd/model.js'
-import { currentView, type SpanScan } from './views.js'
+import { currentView, firstRecordAfter, type SpanScan } from './views.js'
 
 const KEYS_PER_PART = 256
 /** Entries and other reads wait for a query, so it visits about as many keys as one slice can. */
@@ -55,12 +55,13 @@ export function* partsOf(span: Span, table: Table): Generator<Span> {
   }
 }
 
-function firstKeyOfNextPart({ start, end }: Span, table: Table): Uint8Array | undefined {
+function firstKeyOfNextPart(span: Span, table: Table): Uint8Array | undefined {
+  const { start } = span
+  const stop = firstRecordAfter(table, span)
   let passed = 0
   let cut: Uint8Array | undefined
   table.scan(start, 0, start.length, false, (handle) => {
-    // Comparing every eighth key is enough to end the scan of a small span early.
-    if (passed % 8 === 0 && end.length > 0 && table.compareKey(handle, end) >= 0) return false
+    if (handle === stop) return false
     if (passed++ === KEYS_PER_PART) cut = table.keyOf(handle)
     return cut === undefined
   })

@@ -93,19 +93,32 @@ export function scanOverlaid(
 
 /** Visits the records of a table whose keys lie in the span and are not reserved. */
 export function scanTable(table: Table, span: Span, visit: VisitRecord): void {
-  const { start, end, single } = span
+  const { start, single } = span
   if (single) {
     const handle = isReserved(start, 0, start.length) ? 0 : table.find(start, 0, start.length)
     if (handle !== 0) visit(handle, start, 0, start.length)
     return
   }
+  const stop = firstRecordAfter(table, span)
   table.scan(start, 0, start.length, false, (handle) => {
-    if (end.length > 0 && table.compareKey(handle, end) >= 0) return false
+    if (handle === stop) return false
     const page = table.pageOf(handle)
     const keyStart = table.keyOffset(handle)
     const keyEnd = table.valueOffset(handle)
     return isReserved(page, keyStart, keyEnd) || visit(handle, page, keyStart, keyEnd)
   })
+}
+
+/** Returns the handle at which a scan of a range ends, or 0. The scan then need not compare any key. */
+export function firstRecordAfter(table: Table, { start, end }: Span): number {
+  if (end.length === 0) return 0
+  const bound = compareKeys(start, end) < 0 ? end : start
+  let first = 0
+  table.scan(bound, 0, bound.length, false, (handle) => {
+    first = handle
+    return false
+  })
+  return first
 }
 
 export function asKeyValues(store: KeyStore, visit: VisitKey): VisitRecord {
