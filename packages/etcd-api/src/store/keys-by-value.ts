@@ -2,7 +2,15 @@
 // and reads the range again if the order depends on later bytes.
 import { createHash } from 'node:crypto'
 import { MAX_ETCD_READ_BYTES } from '@coppice/protocol'
-import { comparatorOf, limitOf, ListForm, SortTarget, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
+import {
+  comparatorOf,
+  compareKeys,
+  limitOf,
+  ListForm,
+  SortTarget,
+  type KeyValue,
+  type RangeRequest,
+} from '@coppice/vkv/etcd'
 import { readPage, readPages, type Read } from './pages.js'
 import { sizeOf, sortPages } from './sort-pages.js'
 
@@ -22,6 +30,7 @@ export async function sortKeysByValue(
   hold: (bytes: number) => void,
 ): Promise<KeyValue[]> {
   const limit = limitOf(range)
+  const comparator = comparatorOf(range, compareValues)!
   const firstLength = Math.max(
     MIN_START_BYTES + (await commonBytes(read, range)),
     Math.ceil(MAX_ETCD_READ_BYTES / Math.min(count, limit)),
@@ -29,7 +38,7 @@ export async function sortKeysByValue(
   for (let length = firstLength; ; length *= GROWTH) {
     // Hashing costs more than reading, and most values differ in their start.
     const isHashed = length > firstLength
-    const kvs = await sortPages(readStarts(read, range, length, isHashed), comparatorOf(range)!, limit + 1, hold)
+    const kvs = await sortPages(readStarts(read, range, length, isHashed), comparator, limit + 1, hold)
     const isDoubtful = ({ value }: KeyValue, i: number): boolean => {
       const before = kvs[i - 1]?.value
       if (before === undefined || Math.min(before.length, value.length) <= length) return false
@@ -41,6 +50,10 @@ export async function sortKeysByValue(
     hold(-sizeOf(kvs))
   }
 }
+
+/** A native call costs more than comparing a few bytes. */
+const compareValues: typeof compareKeys = (a, b) =>
+  a.length < MIN_START_BYTES ? compareKeys(a, b) : Buffer.compare(a, b)
 
 /** Returns the length of the start that the first two values share, or 0 if they are equal. Others often share it too. */
 async function commonBytes(read: Read, range: RangeRequest): Promise<number> {

@@ -143,9 +143,12 @@ export function limitOf({ limit }: RangeRequest): number {
 }
 
 /** Returns the comparator for a request's sort order, or undefined if ascending key order is wanted. */
-export function comparatorOf(range: RangeRequest): ((a: KeyValue, b: KeyValue) => number) | undefined {
+export function comparatorOf(
+  range: RangeRequest,
+  compareValues = compareKeys,
+): ((a: KeyValue, b: KeyValue) => number) | undefined {
   const sign = range.sortOrder === SORT_DESCEND ? -1 : 1
-  if (range.sortTarget === SortTarget.VALUE) return (a, b) => sign * compareKeys(a.value, b.value)
+  if (range.sortTarget === SortTarget.VALUE) return (a, b) => sign * compareValues(a.value, b.value)
   return metaComparatorOf(range) ?? (sign === 1 ? undefined : (a, b) => compareKeys(b.key, a.key))
 }
 
