@@ -219,3 +219,11 @@ test('in an older group, a large burst of conditions shares its round trips', as
   expect(results.filter(({ ok }) => !ok)).toEqual([])
   expect(mostRepeating).toBeGreaterThan(keys.length / 2)
 })
+
+test('a condition that omits a field without a default does not match a value that has it', async () => {
+  const { db } = await setUp()
+  const token = z.string().transform((text) => text || crypto.randomUUID())
+  const view = db.kv.typed(z.object({ n: z.number(), token: token.optional() }))
+  await Promise.all([view.put('generated', { n: 0, token: '' }), db.kv.put('edited', '{"n":0,"token": "a" }')])
+  for (const key of ['generated', 'edited']) expect((await view.condPut(key, { n: 0 }, { n: 1 })).ok).toBe(false)
+})

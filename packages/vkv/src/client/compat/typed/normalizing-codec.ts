@@ -191,7 +191,9 @@ export function normalizingCodec<T>(
   /** A compared value that omits a generated default matches whatever was generated. */
   const means = (stored: Uint8Array, given: Uint8Array): boolean => {
     const [current, read] = [decode(stored), decode(given)]
-    if (!differenceOf(current, read)) return true
+    const differences = differencesOf(current, read)
+    if (differences.length === 0) return true
+    if (differences.some((path) => partAt(read, path) === undefined)) return false
     const json = text.decode(given)
     const unmarked = withoutMarked(text.decode(stored))
     if (unmarked.replace(/,?"[^"]*": /g, '') === withoutMarked(json)) return true
