@@ -8,6 +8,7 @@ import { z } from 'zod'
 import { callsTo } from '../../../packages/machine/src/client/calls.js'
 import { requestFor } from '../../../packages/machine/src/client/request.js'
 import { MARKED_INPUT } from '../../../packages/machine/src/core/wire.js'
+import { localTimeZone } from '../../../packages/machine/src/shell/time-zones.js'
 import { hosted } from '../../unit/machine/hosted.js'
 
 const shop = (version: number, order: z.ZodType<object, object>) => ({
@@ -97,7 +98,10 @@ function received(own: InputSchema, deployed: InputSchema, input: () => unknown,
   const queries = { look: query(deployed, (_: object, each) => each) }
   const replica = hosted(defineMachine({ name: 'echo', version, initial: () => ({}), commands, queries }))
   const sender = command(own, () => undefined)
-  const [echo, look] = [requestFor('echo', sender, input()), requestFor('look', sender, input())]
+  const [echo, look] = [
+    requestFor('echo', sender, input(), localTimeZone),
+    requestFor('look', sender, input(), localTimeZone),
+  ]
   const replies = [replica.do(echo[0], echo[1]), replica.ask(look[0], look[1])]
   return replies.map((reply) => (reply.kind === 'done' ? reply.value : reply))
 }
@@ -241,6 +245,31 @@ test('local times are kept, also if one may name no zone, or if a label repeats 
     for (const each of received(schema, schema, () => input)) expect(each).toEqual(v.parse(schema, input))
 })
 
+const zoneless = z.string().length(AT.length)
+const local = zoneless.transform((text) => new Date(text))
+
+test.each<[string, z.ZodType, unknown]>([
+  ['a lone time', local, AT],
+  ['a time with a fixed offset', z.object({ at: zoneless.transform((text) => new Date(`${text}-05:00`)) }), { at: AT }],
+  ['a time from parts', z.object({ day: z.number() }).transform(({ day }) => new Date(2030, 6, day, 9)), { day: 4 }],
+  [
+    'a derived end',
+    z.object({ at: local, cents }).transform((o) => ({ ...o, end: +o.at + 60_000 })),
+    { at: AT, cents: 2 },
+  ],
+  ['a check of opening hours', z.object({ at: local.refine((date) => date.getHours() === 14) }), { at: AT }],
+  ['the start of a day', z.array(local.transform((date) => date.setHours(0, 0))), [AT, '2030-11-03T01:30']],
+  ['a formatted time', z.number().transform((ms) => new Date(ms).toLocaleString('en-US')), 0],
+])("a replica parses %s in the caller's time zone, and runs the command in UTC", (_, schema, input) => {
+  useNewYork()
+  const echo = command(schema, (_: object, each) => [each, new Date(AT).getUTCHours()])
+  const [expected, [name, sent]] = [schema.parse(input), requestFor('echo', echo, input, localTimeZone)]
+  vi.stubEnv('TZ', 'Asia/Tokyo')
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { echo } }))
+  expect(replica.do(name, sent).value).toEqual([expected, 14])
+  expect(new Date(AT).getUTCHours()).toBe(5)
+})
+
 test('an erased field does not decide whether the transformations of a newer module apply', () => {
   const [older, newer] = [z.object({ sku: z.string(), note }), z.object({ sku: z.string().toLowerCase(), note })]
   for (const text of ['', 'a'])
@@ -251,7 +280,14 @@ test('a replica validates marked input and its marks', () => {
   const replica = hosted(first)
   const take = (sent: unknown) => () => replica.do(`${MARKED_INPUT}take`, sent)
   expect(take([{ sku: 1, cents: 2 }, [['sku']], []])).toThrow(/take: sku:/)
-  for (const sent of [undefined, [{}], [{}, [1], []]]) expect(take(sent)).toThrow(/malformed/)
+  for (const sent of [
+    undefined,
+    [{}],
+    [{}, [1], []],
+    [{}, [], [], undefined, '/zone'],
+    [{}, [], [], undefined, 'A/../b'],
+  ])
+    expect(take(sent)).toThrow(/malformed/)
   take([{ sku: 'tea', cents: 2 }, [['sku'], ['a', 'b']], [['cents'], ['a', 1]]])()
   expect(replica.state.taken).toEqual([{ sku: 'tea', cents: 200 }])
 })

@@ -30,6 +30,8 @@ export const CALL_OPTIONS: ReadonlySet<string> = new Set([
 export interface Caller {
   /** Returns the Unix time in milliseconds. */
   readonly wallMs: () => number
+  /** Returns the name of the local time zone, or undefined for UTC. */
+  readonly timeZone?: (() => string | undefined) | undefined
   /** Keeps the process alive while a watch is waiting. Calling the returned function lets the process exit again. */
   readonly hold?: (() => () => void) | undefined
 }

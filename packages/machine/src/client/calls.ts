@@ -4,7 +4,7 @@ import { CoppiceError, MAX_OPERATION_BYTES, positiveDuration, problemOfText, typ
 import { putOwn, type Data } from '../core/data/data.js'
 import { timeLimitOf, type AnyDefinition, type Command, type Query } from '../core/definition.js'
 import { isKeyedCall, MAX_KEY_LENGTH, ONCE } from '../core/work/idempotency.js'
-import { decodeReply, encodeCall, encodeQuery, encodeSetClock, isNoClock, type Reply } from '../core/wire.js'
+import { decodeReply, encodeCall, encodeQuery, encodeSetClock, formOf, isNoClock, type Reply } from '../core/wire.js'
 import { CALL_OPTIONS, clerkOptions, type CallOptions, type CallPorts } from './call-ports.js'
 import { unlessThrown } from './raw-input.js'
 import { fallsBack, refusesMarks, requestFor, type Request } from './request.js'
@@ -80,7 +80,7 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
   }
   for (const [name, command] of Object.entries(definition.commands))
     define(name, (input, options) => {
-      const request = supported(ports, requestFor(name, command, input))
+      const request = supported(ports, requestFor(name, command, input, ports.timeZone))
       return submitRequest(ports, withKey(request, options, ports.bytes), options)
     })
   // The time limit counts CPU time, and the reply to an aborted query waits for a new process.
@@ -97,7 +97,7 @@ export function callsTo<C, Q>(definition: AnyDefinition, ports: CallPorts): Call
           return send(fallback)
         })
       }
-      return send(supported(ports, requestFor(name, query, input)))
+      return send(supported(ports, requestFor(name, query, input, ports.timeZone)))
     })
   return Object.assign(calls, { watch }) as unknown as Calls<C, Q>
 }
@@ -113,12 +113,13 @@ function noteRefusal(clerk: CallPorts['clerk'], error: CoppiceError): void {
 const MAX_MARKED_BYTES = MAX_OPERATION_BYTES - 4 * MAX_KEY_LENGTH
 
 /** Leaves out a form that is too large, or that the group is known to refuse, which would cost each call a round trip. */
-function supported({ clerk, bytes }: CallPorts, request: Request): Request {
+function supported(ports: CallPorts, request: Request): Request {
+  const { clerk, bytes } = ports
   const [name, input, fallback] = request
-  if (fallback === undefined) return request
-  if (refusals.get(clerk) === (clerk.configuration?.epoch ?? 0)) return fallback
+  if (fallback === undefined || formOf(name).form !== 'marked') return request
+  if (refusals.get(clerk) === (clerk.configuration?.epoch ?? 0)) return supported(ports, fallback)
   const size = unlessThrown(() => encodeCall(name, input, 0, bytes).length) ?? Infinity
-  return size <= MAX_MARKED_BYTES ? request : fallback
+  return size <= MAX_MARKED_BYTES ? request : supported(ports, fallback)
 }
 
 /** Wraps a call with the idempotency key of `options`, if there is one. */

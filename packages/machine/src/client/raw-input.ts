@@ -1,5 +1,5 @@
-// Prepares a caller's input for a replica that has to parse it. A replica runs in UTC, and may neither read the time nor
-// draw random numbers. The input therefore carries as many of the client's results as the schema accepts as input.
+// Prepares a caller's input for a replica that has to parse it. A replica may neither read the time nor draw random
+// numbers, and an older one parses in UTC. The input therefore carries as many of the client's results as the schema accepts.
 import { copyOf } from '../core/data/copy.js'
 import { isObject, isPlain, putOwn } from '../core/data/data.js'
 import { isDate } from '../core/data/dates.js'
@@ -10,7 +10,6 @@ import { isRecord } from '../core/run/marked-input.js'
 
 /** A short text with a year, and without a time zone. An ISO date without a time means the same everywhere. */
 const LOCAL_TIME = /^(?=.{8,40}$)(?!\d{4}-\d\d-\d\d$)(?!.*:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$).*\d{4}/
-const ISO_LOCAL_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d{1,3})?)?$/
 
 export type Parser = (data: unknown) => ReturnType<typeof parseInput>
 
@@ -68,12 +67,6 @@ export function rawFormOf(
       if ((isGuess && tried.length >= limit) || tried.some((each) => isSame(each, candidate))) continue
       tried.push(candidate)
       if (unlessThrown(() => isRight(candidate)) === true) return { input: copyOf(candidate) }
-      if (tried.length >= limit) continue
-      const shifted = unlessThrown(() => withoutZones(parse, candidate, copies[0], parsed))
-      if (shifted === undefined) continue
-      tried.push(shifted.input)
-      if (unlessThrown(() => isSame(parse(shifted.input), { value: shifted.localResult })) === true)
-        return { input: copyOf(shifted.input) }
     }
   }
   return undefined
@@ -87,6 +80,8 @@ function* candidatesFor(
   unfit: ReadonlySet<unknown>,
   { isRejected, isData }: { readonly isRejected: boolean; readonly isData: boolean },
 ): Generator<[candidate: unknown, isGuess: boolean]> {
+  // A rejected input travels with its time zone.
+  const portable = (leaf: unknown, result: unknown): unknown => (isRejected ? leaf : inUtc(leaf, result, results))
   let completed = copyOf(plain)
   if (isData) {
     const given = leavesOf(plain, new Set())
@@ -102,12 +97,11 @@ function* candidatesFor(
       completed = copyOf(plain)
       addMissing(completed, parsed, isWanted)
       const change = (leaf: unknown, result: unknown): unknown =>
-        takesResult(leaf, result) ? (result ?? leaf) : inUtc(leaf, result, results)
+        takesResult(leaf, result) ? (result ?? leaf) : portable(leaf, result)
       yield [mapLeaves(completed, parsed, change), true]
     }
   }
-  for (const form of [completed, plain])
-    yield [mapLeaves(form, parsed, (leaf, result) => inUtc(leaf, result, results)), true]
+  for (const form of [completed, plain]) yield [mapLeaves(form, parsed, portable), true]
   for (const form of [completed, plain]) yield [form, isRejected]
 }
 
@@ -120,34 +114,6 @@ function inUtc(leaf: unknown, result: unknown, results: ReadonlySet<unknown>): u
   if (Number.isNaN(ms) || (results.has(leaf) && !isConverted)) return leaf
   const instant = new Date(ms).toISOString()
   return [ms, ms / 1_000, instant].some((each) => results.has(each)) ? instant : leaf
-}
-
-/**
- * If the schema rejects only the zones that `inUtc` has added, returns the candidate with those times in UTC, but in the
- * format of `plain`. This process reads them as local times again, and so should get `localResult` instead of `parsed`.
- */
-function withoutZones(parse: Parser, candidate: unknown, plain: unknown, parsed: unknown) {
-  const result = parse(candidate)
-  if ('value' in result || result.paths === undefined) return undefined
-  const [input, localResult] = [copyOf(candidate), copyOf(parsed)]
-  for (const path of result.paths) {
-    const [text, time] = [path.reduce(partOf, plain), path.reduce(partOf, parsed)]
-    if (
-      path.length === 0 ||
-      typeof text !== 'string' ||
-      !ISO_LOCAL_TIME.test(text) ||
-      Number(time) !== Date.parse(text)
-    )
-      return undefined
-    const utc = new Date(text).toISOString().slice(0, text.length).replace('T', text[10]!)
-    setPart(input, path, utc)
-    setPart(localResult, path, typeof time === 'number' ? Date.parse(utc) : new Date(utc))
-  }
-  return { input, localResult }
-}
-
-function setPart(data: unknown, path: Path, part: unknown): void {
-  putOwn(path.slice(0, -1).reduce(partOf, data) as Record<string, unknown>, String(path.at(-1)), part)
 }
 
 /** Collects the primitives within `data`, and the times of its dates. */

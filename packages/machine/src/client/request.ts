@@ -1,13 +1,14 @@
 // Chooses the form in which a call's input is sent. The command gets what the client's schema has produced, plus the
 // defaults of a newer schema. A replica parses only those parts whose result the schema rejects, because it must validate
-// them. A group with older members refuses marked input, and then parses the whole input.
+// them, and uses the caller's time zone. A group with older members refuses marked input, and parses the whole input in UTC.
 import { CoppiceError } from '@coppice/protocol'
 import { copyOf } from '../core/data/copy.js'
 import { isAtom } from '../core/data/data.js'
 import { parseInput, type AnyCommand, type AnyQuery } from '../core/definition.js'
 import { erasedPaths, missingPaths, parsable, treatmentOf, type Path } from '../core/run/defaults.js'
-import { graft, type MarkedInput } from '../core/run/marked-input.js'
+import { graft, isZoneName, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
+import type { Caller } from './call-ports.js'
 import { cachingParser, isSame, rawFormOf, unlessThrown, type Parser } from './raw-input.js'
 
 /**
@@ -23,7 +24,12 @@ export type Request = [name: string, input: unknown, fallback?: Request | undefi
 const MAX_GUESSES = { marked: 2, whole: 4 }
 
 /** Validates the input, and returns what to send. */
-export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, input: unknown): Request {
+export function requestFor(
+  name: string,
+  { schema }: AnyCommand | AnyQuery,
+  input: unknown,
+  timeZone?: Caller['timeZone'],
+): Request {
   const result = parseInput(schema, input)
   if ('problem' in result)
     throw new CoppiceError(`${name}: ${result.problem}`, { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
@@ -37,9 +43,10 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
     const unparsed = unparsedPaths(treatment.rejected)
     const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
     const raw = rawFormOf(parse, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
-    const whole: Request = [RAW_INPUT + name, raw === undefined ? input : raw.input]
+    const zone = [timeZone?.()].find(isZoneName)
+    const whole = wholeRequest(name, raw === undefined ? input : raw.input, zone)
     const marked =
-      isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed)) : undefined
+      isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed, zone)) : undefined
     return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
   }
   // A newer schema could have a default for an entry that this one has erased.
@@ -50,6 +57,12 @@ export function requestFor(name: string, { schema }: AnyCommand | AnyQuery, inpu
     (treatment.added.length > 0 ? { input } : undefined)
   const marked: MarkedInput = [value, absent, [], unlessThrown(() => copyOf(raw?.input))]
   return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed, true]]
+}
+
+function wholeRequest(name: string, raw: unknown, zone: string | undefined): Request {
+  const inUtc: Request = [RAW_INPUT + name, raw]
+  if (zone === undefined || raw === undefined) return inUtc
+  return [MARKED_INPUT + name, [raw, [], [[]], undefined, zone] satisfies MarkedInput, inUtc, true]
 }
 
 /** Returns the properties that a replica has to parse. */
@@ -70,13 +83,14 @@ function withUnparsedParts(
   parsed: unknown,
   raw: unknown,
   unparsed: readonly Path[],
+  zone: string | undefined,
 ): MarkedInput | undefined {
   const input = graft(copyOf(parsed), raw, unparsed, 'target')
   if (input === raw) return undefined
   const result = parse(input)
   if ('problem' in result || !isSame(graft(parsable(input), result.value, unparsed, 'source'), parsed)) return undefined
   const absent = [...erasedPaths(raw, parsed), ...missingPaths(result.value, parsed)]
-  return absent.length === 0 ? [input, absent, unparsed] : [input, absent, unparsed, copyOf(raw)]
+  return [input, absent, unparsed, absent.length === 0 ? undefined : copyOf(raw), zone]
 }
 
 /** Whether a request has had no effect, and its fallback may succeed. A schema may refuse one form and accept another. */

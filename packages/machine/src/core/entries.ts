@@ -228,7 +228,8 @@ export class Entries {
       isBuiltIn: builtIn !== undefined,
       input: () => {
         const { input } = uses++ === 0 ? call : decodeCall(bytes, port)
-        if (form === 'marked') return resolveMarks(parsedByClient?.schema, input as unknown as MarkedInput)
+        if (form === 'marked')
+          return resolveMarks(parsedByClient?.schema, input as unknown as MarkedInput, this.#ports.guard)
         return commandInput(rules, definition, parsedByClient?.schema, input)
       },
       retryKey: () => `${name} ${call.nonce} ${port.crc32(bytes, 0, bytes.length)}`,

@@ -40,6 +40,8 @@ export interface Guard {
    * versions.
    */
   isEngineError(error: unknown): boolean
+  /** Within user code, runs a schema in this time zone instead of UTC. */
+  inTimeZone<T>(zone: string | undefined, parse: () => T): T
 }
 
 /** The budget that a command has exceeded. `host` means that the whole server has died repeatedly while it ran. */

@@ -85,10 +85,11 @@ function validateCall(
   const marked = form === 'marked' ? (input as unknown as MarkedInput) : undefined
   try {
     const scope: GuardScope = { name, rules, hasCreatedPromise: false }
-    const problem = ports.guard(scope, () => {
+    const check = (): string | undefined => {
       const result = parseInput(known.schema, marked === undefined ? input : parsable(marked[0]))
       return 'problem' in result ? result.problem : marked && problemOfMarks(known.schema, marked, result.value)
-    })
+    }
+    const problem = ports.guard(scope, () => ports.guard.inTimeZone(marked?.[4], check))
     if (problem === undefined) return undefined
     // If the schema made a forbidden call, such as `Date.now()`, report that error. Schema libraries catch it and
     // report a different problem.

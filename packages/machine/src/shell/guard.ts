@@ -7,6 +7,7 @@ import { uuidOf } from '../core/sources.js'
 import { cloneState } from './clone.js'
 import { forbidden, running, sourced } from './forbidden.js'
 import { fixedDate, fixedIntl, patchPrototypes } from './locale.js'
+import { enterCallerZone, inTimeZone, leaveCallerZone } from './time-zones.js'
 
 const TIME = 'use context.now, the time of the log'
 const RANDOM = 'use context.random() or context.id()'
@@ -118,7 +119,7 @@ function writeGlobals(globals: Globals): void {
 let guardsCaptured = false
 
 /**
- * Replaces `Math.random` and `Date.now` in user code even if a library has saved them in a variable, as lodash does.
+ * Guards `Math.random`, `Date.now` and `Date.parse` even if a library has saved them in a variable, as lodash does.
  * It affects only modules that are loaded afterwards, so a server calls it before it loads a machine.
  * @internal
  */
@@ -128,6 +129,11 @@ export function guardCapturedFunctions(): void {
   const { random, now } = readGlobals()
   Math.random = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.random() : random())
   Date.now = () => (running.scope?.rules.hasStrictGuard === true ? RESTRICTED.now() : now())
+  const { parse } = Date
+  Date.parse = (text) => {
+    enterCallerZone()
+    return parse(text)
+  }
 }
 
 const promises: Promise<unknown>[] = []
@@ -144,6 +150,8 @@ function runNested<T>(scope: GuardScope, task: () => T): T {
   try {
     return task()
   } finally {
+    // A schema that a watchdog interrupts has skipped this.
+    leaveCallerZone()
     running.scope = outer
   }
 }
@@ -168,6 +176,7 @@ function run<T>(scope: GuardScope, task: () => T): T {
     return task()
   } finally {
     stopWatchingPromises()
+    leaveCallerZone()
     hostDate.prototype.constructor = hostConstructor
     globalThis.Date = hostDate
     globalThis.Intl = hostIntl
@@ -189,4 +198,4 @@ function isEngineError(error: unknown): boolean {
   }
 }
 
-export const guard: Guard = Object.assign(run, { isEngineError })
+export const guard: Guard = Object.assign(run, { isEngineError, inTimeZone })

@@ -1,8 +1,10 @@
 // Fixes the time zone to UTC and the default locale to en-US while user code runs, whatever the host's settings are.
 // The prototype methods are wrapped once per process, because swapping dozens of them for every command would be slow.
-// Outside user code, the wrappers call the original methods.
+// Outside user code, the wrappers call the original methods. So do those of dates in a caller's zone (time-zones.ts), but
+// an Intl.DateTimeFormat stays in UTC, because libraries keep one for later commands.
 import { stateError } from '../core/data/data.js'
 import { forbidden, running, sourced } from './forbidden.js'
+import { enterCallerZone } from './time-zones.js'
 
 type Method = (this: never, ...args: unknown[]) => unknown
 
@@ -66,34 +68,35 @@ export function patchPrototypes(): void {
 function patchDates(prototype: Date): void {
   const call = (date: Date, name: string, args: unknown[]): unknown =>
     (prototype as unknown as Record<string, Method>)[name]!.apply(date as never, args)
+  const wrapLocal = (name: string, fixed: (date: Date, args: unknown[]) => unknown): void =>
+    wrap(prototype, name, (date, args, native) =>
+      enterCallerZone() ? native.apply(date as never, args) : fixed(date, args),
+    )
   for (const utc of Object.getOwnPropertyNames(prototype).filter((name) => /^[gs]etUTC/.test(name)))
-    wrap(prototype, utc.replace('UTC', ''), (date, args) => call(date, utc, args))
-  wrap(prototype, 'getYear', (date) => date.getUTCFullYear() - 1900)
+    wrapLocal(utc.replace('UTC', ''), (date, args) => call(date, utc, args))
+  wrapLocal('getYear', (date) => date.getUTCFullYear() - 1900)
   wrap(prototype, 'setYear', forbidden('Date.prototype.setYear', 'use setFullYear()'))
-  wrap(prototype, 'getTimezoneOffset', (date) => (Number.isNaN(date.getTime()) ? NaN : 0))
+  wrapLocal('getTimezoneOffset', (date) => (Number.isNaN(date.getTime()) ? NaN : 0))
   const format = (parts: (day: string, time: string) => string) => (date: Date) => {
     if (Number.isNaN(date.getTime())) return 'Invalid Date'
     const [weekday, day, month, year, time] = date.toUTCString().replace(',', '').split(' ')
     return parts(`${weekday} ${month} ${day} ${year}`, `${time} GMT+0000 (Coordinated Universal Time)`)
   }
-  wrap(
-    prototype,
+  wrapLocal(
     'toString',
     format((day, time) => `${day} ${time}`),
   )
-  wrap(
-    prototype,
+  wrapLocal(
     'toDateString',
     format((day) => day),
   )
-  wrap(
-    prototype,
+  wrapLocal(
     'toTimeString',
     format((_, time) => time),
   )
   for (const name of ['toLocaleString', 'toLocaleDateString', 'toLocaleTimeString'])
     wrap(prototype, name, (date, [locales, options], native) =>
-      native.call(date as never, localesOr(locales), inUtc(options)),
+      native.call(date as never, localesOr(locales), enterCallerZone() ? options : inUtc(options)),
     )
 }
 
@@ -136,7 +139,7 @@ const TIME_ZONE = /\dZ\b|\b(Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d\d(\.\d+)?\s*([A
 
 /** Reads a string without a time zone as UTC. */
 function parseInUtc(text: string): number {
-  if (ISO_DATE.test(text) || TIME_ZONE.test(text.replace(/\(.*?\)/g, ''))) return nativeParse(text)
+  if (ISO_DATE.test(text) || TIME_ZONE.test(text.replace(/\(.*?\)/g, '')) || enterCallerZone()) return nativeParse(text)
   return nativeParse(ISO_LOCAL_TIME.test(text) ? `${text}Z` : `${text} UTC`)
 }
 
@@ -148,7 +151,7 @@ export function fixedDate(host: DateConstructor): DateConstructor {
   const readsClock = sourced('new Date()', TIME, ({ now }) => now)
   const parse = (text: unknown): number => parseInUtc(String(text))
   const inUtcTime = (args: unknown[]): unknown[] => {
-    if (args.length > 1) return [NativeDate.UTC(...(args as [number, number]))]
+    if (args.length > 1) return enterCallerZone() ? args : [NativeDate.UTC(...(args as [number, number]))]
     return typeof args[0] === 'string' ? [parse(args[0])] : args
   }
   const fixed: DateConstructor = new Proxy(host, {

@@ -2,7 +2,8 @@
 import type { ClerkLike } from '@coppice/clerk/core'
 import { holdProcess, nodeBytes } from '@coppice/runtime'
 import type { Caller, CallPorts } from '../client/call-ports.js'
+import { localTimeZone } from './time-zones.js'
 
-const THIS_PROCESS: Caller = { wallMs: Date.now, hold: holdProcess }
+const THIS_PROCESS: Caller = { wallMs: Date.now, timeZone: localTimeZone, hold: holdProcess }
 
 export const portsOf = (clerk: ClerkLike, caller = THIS_PROCESS): CallPorts => ({ clerk, bytes: nodeBytes, ...caller })

@@ -2,19 +2,34 @@
 // a parsed input (defaults.ts), and validates it, which is impossible for a part that the schema does not accept again.
 import { isObject, isPlain, putOwn, stateError } from '../data/data.js'
 import { parseInput, type InputSchema } from '../definition.js'
+import type { Guard } from '../ports.js'
 import { addDefaults, parsable, partAt, type Path } from './defaults.js'
 
 /**
  * `absent` has the entries that the client's schema has left without a value, which get no default. `unparsed` has the
  * properties that hold the caller's input, which the replica converts. `raw` is the whole input before its parse, which
- * shows the replica that its own schema can leave the absent entries without a value too.
+ * shows the replica that its own schema can leave the absent entries without a value too. `zone` is the caller's time zone.
  */
-export type MarkedInput = readonly [input: unknown, absent: readonly Path[], unparsed: readonly Path[], raw?: unknown]
+export type MarkedInput = readonly [
+  input: unknown,
+  absent: readonly Path[],
+  unparsed: readonly Path[],
+  raw?: unknown,
+  zone?: string | undefined,
+]
 
 const arePaths = (paths: unknown): boolean => Array.isArray(paths) && Array.from(paths).every(Array.isArray)
 
+/** The name becomes the value of TZ, and so must not be a path. */
+export const isZoneName = (zone: unknown): zone is string =>
+  typeof zone === 'string' && /^[A-Z][\w+/-]{0,63}$/.test(zone)
+
 export const isMarkedInput = (sent: unknown): sent is MarkedInput =>
-  Array.isArray(sent) && sent.length <= 4 && arePaths(sent[1]) && arePaths(sent[2])
+  Array.isArray(sent) &&
+  sent.length <= 5 &&
+  arePaths(sent[1]) &&
+  arePaths(sent[2]) &&
+  (sent[4] === undefined || isZoneName(sent[4]))
 
 export const isRecord = (value: unknown): value is Record<string, unknown> => isObject(value) && isPlain(value)
 
@@ -38,13 +53,17 @@ const isErasedAt = (value: unknown, path: Path): boolean =>
   partAt(value, path) === undefined && (path.length === 0 || isObject(partAt(value, path.slice(0, -1))))
 
 /** Returns what a command or a query gets. The input is modified in place. */
-export function resolveMarks(schema: InputSchema | undefined, [input, absent, unparsed]: MarkedInput): unknown {
+export function resolveMarks(
+  schema: InputSchema | undefined,
+  [input, absent, unparsed, , zone]: MarkedInput,
+  guard: Guard,
+): unknown {
   if (schema === undefined || input === undefined) return undefined
-  const result = parseInput(schema, parsable(input))
+  const result = guard.inTimeZone(zone, () => parseInput(schema, parsable(input)))
   // An upgrade may have changed the schema since the call was validated.
   if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
   const converted = graft(input, result.value, unparsed, 'source')
-  addDefaults(schema, converted, result.value, absent, unparsed.length > 0)
+  if (converted !== result.value) addDefaults(schema, converted, result.value, absent, unparsed.length > 0)
   return converted
 }
 

@@ -39,7 +39,7 @@ export function queryTask(
     const result = (isRaw ? parsingQuery(name, query) : query).look(
       builtIn === undefined ? root.state : { root, port: ports.bytes },
       form === 'marked'
-        ? resolveMarks(query.schema, input as unknown as MarkedInput)
+        ? resolveMarks(query.schema, input as unknown as MarkedInput, ports.guard)
         : withDefaults(isRaw ? undefined : query.schema, input),
       { now },
     )

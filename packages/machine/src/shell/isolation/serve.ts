@@ -9,6 +9,7 @@ import { rulesOf } from '../../core/compat/log-rules.js'
 import type { Definitions } from '../../core/versions.js'
 import { aliasWarnings } from '../alias-warnings.js'
 import { guard } from '../guard.js'
+import { setTimeZone } from '../time-zones.js'
 import { FatalCalls } from './fatal-calls.js'
 import type { Frame, Method, Program, Request, Response, Result, Status } from './frames.js'
 import type { TaskLimits } from './task-limits.js'
@@ -209,10 +210,9 @@ function usedCpuMs(): Millis {
 
 let currentZone = process.env['TZ']
 
-/** Sets the time zone of this process. Undefined selects the host's default. */
+/** Like `setTimeZone`, but cheap enough for every request. */
 export function useTimeZone(zone: string | undefined): void {
   if (zone === currentZone) return
   currentZone = zone
-  if (zone === undefined) delete process.env['TZ']
-  else process.env['TZ'] = zone
+  setTimeZone(zone)
 }
