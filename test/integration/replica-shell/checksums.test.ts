@@ -33,3 +33,7 @@ test('the native library gives the checksums of zlib', async () => {
 test('a platform without the library gets the same checksums, and looks for it only once', async () => {
   expect(await checkWith((name) => createRequire(import.meta.url)(`${name}-absent`))).toEqual(['throw'])
 })
+
+test('the binary of another library is not used', async () => {
+  expect(await checkWith(() => ({}))).toEqual(['return'])
+})

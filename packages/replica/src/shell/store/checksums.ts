@@ -21,7 +21,9 @@ export const storeBytes: BytesPort = { ...nodeBytes, crc32: (bytes, start, end) 
 
 function loadCrc32(): Crc32 {
   try {
-    return (createRequire(import.meta.url)('@node-rs/crc32') as typeof Library).crc32
+    const library = createRequire(import.meta.url)('@node-rs/crc32') as Partial<typeof Library>
+    // NAPI_RS_NATIVE_LIBRARY_PATH makes it load the binary of another library.
+    return library.crc32 ?? zlibCrc32
   } catch {
     // This platform has no prebuilt binary, or a bundler has left it out. zlib gives the same results.
     return zlibCrc32
