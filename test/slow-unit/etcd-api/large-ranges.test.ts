@@ -86,8 +86,11 @@ function expected(rows: readonly Row[], range: etcd.RangeRequest) {
   return { lines: lines.join('\n'), more: kept.length < selected.length, count: inside.length }
 }
 
-async function actual(store: Store, range: etcd.RangeRequest) {
-  const { kvs, more, count } = await readRange(store.read, range, { produce: () => Infinity, hold: () => undefined })
+async function actual(store: Store, range: etcd.RangeRequest, producedBytes = Infinity) {
+  const { kvs, more, count } = await readRange(store.read, range, {
+    produce: () => producedBytes,
+    hold: () => undefined,
+  })
   const lines: string[] = []
   for await (const page of 'pages' in kvs ? kvs.pages() : [kvs])
     for (const kv of page) lines.push(lineOf({ ...kv, key: text(kv.key), value: text(kv.value) }))
@@ -128,7 +131,8 @@ const FORMS: Record<string, Partial<etcd.RangeRequest>> = {
 test.each(Object.entries(FORMS))('%s is exact at every revision', async (_, form) => {
   for (const { revision, rows } of [longAgo, lately, now]) {
     const range = { ...ALL, ...form, revision }
-    expect(await actual(subject.store(), range)).toEqual(expected(rows, range))
+    for (const producedBytes of [0, Infinity])
+      expect(await actual(subject.store(), range, producedBytes)).toEqual(expected(rows, range))
   }
 })
 
@@ -292,6 +296,13 @@ describe('a comparison over a large range', () => {
     const { result } = await runTxn(large.store(), getIf(compareOf(VERSION, EQUAL, { version: 0 })))
     expect(result.succeeded).toBe(false)
     expect(workDone() - before).toBeLessThan(KEYS / 8)
+  })
+
+  test('runs as one query on a replica of an earlier release', async () => {
+    const { read } = large.store()
+    const refusal = new CoppiceError('invalid etcd request', { code: 'INVALID_ARGUMENT', outcome: 'not-applied' })
+    const store = storeOf((request) => ('compare' in request ? Promise.reject(refusal) : read(request)))
+    expect(await runTxn(store, getIf(compareOf(MOD, GREATER)))).toMatchObject({ result: { succeeded: true } })
   })
 
   test('needs no history', async () => {

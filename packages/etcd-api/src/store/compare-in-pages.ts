@@ -1,15 +1,10 @@
 // Decides the comparisons of a transaction without writes by short queries at one revision, if they cover too many keys
 // for one query (PROTOCOL 5 R10).
-import { CompareResult, CompareTarget, holdsFor, ListForm, MAX_QUERY_KEYS, plainRange } from '@coppice/vkv/etcd'
-import { QUERY_ETCD_TXN, readTxnResult, someStep } from '@coppice/vkv/etcd'
-import type { Compare, KeyRange, RequestOp, Revision, StepResult, TxnRequest, TxnResult } from '@coppice/vkv/etcd'
+import { CompareResult, CompareTarget, holdsFor, MAX_QUERY_KEYS, plainRange } from '@coppice/vkv/etcd'
+import { QUERY_ETCD_PAGE, QUERY_ETCD_TXN, readTxnResult, someStep } from '@coppice/vkv/etcd'
+import type { Compare, KeyRange, RequestOp, Revision, StepResult, TxnRequest } from '@coppice/vkv/etcd'
 import { comparisonsOf } from './check-txn.js'
-import { keysIn, readPage, readPages, type Read } from './pages.js'
-
-/** The query that compares a page may visit each key twice. */
-const KEYS_PER_PAGE = MAX_QUERY_KEYS / 2
-/** Many comparisons fail at their first key, such as the test for an empty prefix. */
-const KEYS_OF_FIRST_PAGE = 16
+import type { Read } from './pages.js'
 
 /**
  * Returns a transaction that compares nothing at length, and has the result that `txn` had at `revision`. Returns
@@ -55,43 +50,16 @@ async function stepsAt(read: Read, steps: readonly RequestOp[], revision: Revisi
 }
 
 async function holdsAt(read: Read, compare: Compare, revision: Revision): Promise<boolean> {
-  let isEmpty = true
-  let isCurrent = true
-  for (let key: Uint8Array | undefined = compare.key; key !== undefined;) {
-    const options = {
-      revision,
-      keysOnly: true,
-      countOnly: true,
-      limit: isEmpty ? KEYS_OF_FIRST_PAGE : KEYS_PER_PAGE,
-      form: ListForm.SIZE,
-    }
-    const page = await readPage(read, { ...plainRange(key, compare.rangeEnd), ...options })
-    const part = { ...compare, key, rangeEnd: page.next ?? compare.rangeEnd }
-    key = page.next
-    if (keysIn(page) === 0) continue
-    isEmpty = false
-    const now: boolean | undefined = isCurrent ? await holdsNow(read, part, revision) : undefined
-    isCurrent = now !== undefined
-    if (!(now ?? (await heldAt(read, part, revision, keysIn(page))))) return false
+  let hasKeys = false
+  for (let { key } = compare; ;) {
+    const { body } = await read({
+      kind: QUERY_ETCD_PAGE,
+      range: { ...plainRange(key, compare.rangeEnd), revision },
+      compare,
+    })
+    if (body.u8() === 0) return false
+    if (body.u8() === 1) hasKeys = true
+    if (body.at === body.end) return hasKeys || holdsFor(undefined, compare)
+    key = body.bytes()
   }
-  return !isEmpty || holdsFor(undefined, compare)
-}
-
-/** Returns undefined if the store has changed since `revision`. */
-async function holdsNow(read: Read, compare: Compare, revision: Revision): Promise<boolean | undefined> {
-  const reply = await read({ kind: QUERY_ETCD_TXN, txn: { compare: [compare], success: [], failure: [] } })
-  return reply.revision === revision ? readTxnResult(reply.body).succeeded : undefined
-}
-
-/** The range had `keys` keys at `revision`. Unless it has changed since, the replica compares it, which copies nothing. */
-async function heldAt(read: Read, compare: Compare, revision: Revision, keys: number): Promise<boolean> {
-  const unwritten = { ...compare, target: CompareTarget.MOD, result: CompareResult.LESS, modRevision: revision + 1 }
-  const success = [countStep(compare), { requestTxn: { compare: [compare], success: [], failure: [] } }]
-  const { body } = await read({ kind: QUERY_ETCD_TXN, txn: { compare: [unwritten], success, failure: [] } })
-  const [counted, compared] = readTxnResult(body).results as [StepResult?, TxnResult?]
-  if (counted?.count === keys) return compared!.succeeded
-  const keysOnly = compare.target !== CompareTarget.VALUE
-  for await (const { kvs } of readPages(read, { ...plainRange(compare.key, compare.rangeEnd), revision, keysOnly }))
-    if (!kvs.every((kv) => holdsFor(kv, compare))) return false
-  return true
 }

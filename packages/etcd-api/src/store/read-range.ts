@@ -2,15 +2,24 @@
 // reads no values. A second one produces the keys while the client reads, so memory does not grow with the range.
 import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES } from '@coppice/protocol'
 import { nextTurn } from '@coppice/runtime'
-import { comparatorOf, isFiltered, limitOf, ListForm, plainRange, protobufBytes } from '@coppice/vkv/etcd'
+import {
+  comparatorOf,
+  isFiltered,
+  limitOf,
+  ListForm,
+  MAX_QUERY_KEYS,
+  plainRange,
+  protobufBytes,
+} from '@coppice/vkv/etcd'
 import { QUERY_ETCD_PAGE, readStepResult, RESULT_RANGE, type KeyValue, type RangeRequest } from '@coppice/vkv/etcd'
 import { KeyValue as KeyValueMessage } from '../schema/kv.js'
 import { PagedList } from '../schema/paged-list.js'
-import { encodeKeyValues, keysIn, protobufOf, readPages, type Read } from './pages.js'
+import { encodeKeyValues, keysIn, protobufOf, readPage, readPages, type Page, type Read } from './pages.js'
 import { readSorted } from './read-sorted.js'
 
 /** The number of sorted keys that are encoded in one turn of the event loop. */
 const KEYS_PER_PAGE = 4_096
+const SAMPLED_KEYS = 64
 const NO_VALUE = new Uint8Array(0)
 
 export interface RangeResult {
@@ -38,16 +47,17 @@ export async function readRange(read: Read, range: RangeRequest, budget: Respons
     budget.produce(bytes)
     return { kvs: listOf(bytes, () => encodeInPages(kvs)), more, count }
   }
-  const { keys, bytes, next } = await measure(read, range, budget)
+  const { keys, bytes, next, held } = await measure(read, range, count, budget)
   const more = next !== undefined && (isFiltered(range) ? await hasKeys(read, { ...range, key: next }) : keys < count)
+  if (held !== undefined) return { kvs: listOf(bytes, () => held), more, count }
   async function* pages(): AsyncGenerator<Uint8Array> {
     for await (const page of readPages(read, range, ListForm.PROTOBUF, keys)) yield protobufOf(page)
   }
   if (budget.produce(0) > MAX_ETCD_READ_BYTES) return { kvs: listOf(bytes, pages), more, count }
   // A response that one reply could hold is read now, so it does not depend on how long the history lasts.
-  const held: Uint8Array[] = []
-  for await (const page of pages()) held.push(page)
-  return { kvs: listOf(bytes, () => held), more, count }
+  const all: Uint8Array[] = []
+  for await (const page of pages()) all.push(page)
+  return { kvs: listOf(bytes, () => all), more, count }
 }
 
 async function countKeys(read: Read, { key, rangeEnd, revision }: RangeRequest): Promise<number> {
@@ -63,18 +73,44 @@ async function countKeys(read: Read, { key, rangeEnd, revision }: RangeRequest):
   return readStepResult(body, RESULT_RANGE).count
 }
 
-/** Returns the size of the result, and where the range continues after it. */
-async function measure(read: Read, range: RangeRequest, budget: ResponseBudget) {
-  const total = { keys: 0, bytes: 0, next: undefined as Uint8Array | undefined }
-  for await (const page of readPages(read, range, ListForm.SIZE, limitOf(range))) {
-    const bytes = page.protobuf?.length ?? sizeOf(page.kvs)
-    budget.produce(bytes)
-    total.keys += keysIn(page)
-    total.bytes += bytes
-    total.next = page.next
-  }
-  return total
+interface Measured {
+  readonly keys: number
+  readonly bytes: number
+  /** Where the range continues after the result. */
+  readonly next: Uint8Array | undefined
+  /** The result itself, if it is small. */
+  readonly held: Uint8Array[] | undefined
 }
+
+/** Measuring small values takes as long as reading them, so a result whose first keys suggest that it is small is read at once. */
+async function measure(read: Read, range: RangeRequest, count: number, budget: ResponseBudget): Promise<Measured> {
+  const limit = limitOf(range)
+  let [keys, bytes] = [0, 0]
+  let next: Uint8Array | undefined = range.key
+  let held: Uint8Array[] | undefined = (await seemsSmall(read, range, Math.min(count, limit))) ? [] : undefined
+  while (next !== undefined && keys < limit) {
+    const form = held === undefined ? ListForm.SIZE : ListForm.PROTOBUF
+    for await (const page of readPages(read, { ...range, key: next }, form, limit - keys)) {
+      const pageBytes = bytesIn(page)
+      keys += keysIn(page)
+      bytes += pageBytes
+      next = page.next
+      held?.push(protobufOf(page))
+      if (budget.produce(pageBytes) <= MAX_ETCD_READ_BYTES || held === undefined) continue
+      held = undefined
+      break
+    }
+  }
+  return { keys, bytes, next, held }
+}
+
+async function seemsSmall(read: Read, range: RangeRequest, keys: number): Promise<boolean> {
+  if (keys <= MAX_QUERY_KEYS || isFiltered(range)) return false
+  const page = await readPage(read, { ...range, limit: SAMPLED_KEYS, form: ListForm.SIZE })
+  return keys * bytesIn(page) <= keysIn(page) * MAX_ETCD_READ_BYTES
+}
+
+const bytesIn = (page: Page): number => page.protobuf?.length ?? sizeOf(page.kvs)
 
 async function hasKeys(read: Read, range: RangeRequest): Promise<boolean> {
   for await (const page of readPages(read, { ...range, keysOnly: true }, ListForm.SIZE, 1))

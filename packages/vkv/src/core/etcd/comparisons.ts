@@ -42,11 +42,17 @@ export class Comparisons {
 
   /** Returns undefined if the query must be repeated. */
   *hold(compare: Compare): Job<boolean | undefined> {
+    const result = yield* this.holdIn(currentParts(this.#store, spanOf(compare)), compare)
+    return result === 'empty' ? holdsFor(undefined, compare) : result
+  }
+
+  /** Like `hold`, for the keys of `parts` instead of the comparison's range. */
+  *holdIn(parts: Iterable<SpanScan>, compare: Compare): Job<boolean | 'empty' | undefined> {
     const { values } = this.#store.keys
     const now = this.#now
     let isEmpty = true
     let known: ValueOrder | undefined
-    for (const part of currentParts(this.#store, spanOf(compare))) {
+    for (const part of parts) {
       const { holds, count, cold } = compareInMemory(this.#store, part, compare)
       if (!holds) return false
       isEmpty &&= count === 0
@@ -63,7 +69,8 @@ export class Comparisons {
       if (unknown.length > 0 && !(yield* this.#holdFor(unknown, compare, known))) return false
       yield
     }
-    return known?.advance() === true ? this.#repeat() : !isEmpty || holdsFor(undefined, compare)
+    if (known?.advance() === true) return this.#repeat()
+    return isEmpty ? 'empty' : true
   }
 
   /** Compares values of the value files, except those that are left to `background`. */

@@ -10,11 +10,6 @@ import { beginProtobuf, endProtobuf, KVS_FIELD, protobufBytes } from '../wire/et
 import { beginKeyValue, KEY_VALUE_OVERHEAD } from '../wire/etcd/replies.js'
 import { metaOf, type VisitKey, type VisitRecord } from './views.js'
 
-const NO_META: KeyMeta = { createRevision: 0, modRevision: 0, version: 0, lease: 0n }
-
-/** Such a request has no filters, and wants only the number of a page's keys and where they end. */
-export const countsPage = ({ countOnly, form }: RangeRequest): boolean => countOnly && form === ListForm.SIZE
-
 export class KeyList {
   /** The limit has left out at least one key. */
   more = false
@@ -58,7 +53,6 @@ export class KeyList {
   }
 
   readonly addRecord: VisitRecord = (handle, b, start, end) => {
-    if (countsPage(this.#range)) return this.#beginKey(NO_META, b, start, end, 0)
     const meta = metaOf(this.#store, handle, b, start, end)
     if (!passesFilters(meta, this.#range)) return true
     const valueBytes = this.#range.keysOnly ? 0 : this.#store.keys.valueLengthOf(handle)

@@ -3,11 +3,18 @@
 import { MAX_ETCD_READ_BYTES, MAX_PAGE_BYTES, type Millis, type Writer } from '@coppice/protocol'
 import type { Job } from '@coppice/replica'
 import type { KeyStore } from '../store/key-store.js'
-import { isSortedInPages, ListForm, spanOf, type RangeRequest, type Revision } from '../wire/etcd/model.js'
+import {
+  isSortedInPages,
+  ListForm,
+  spanOf,
+  type Compare,
+  type RangeRequest,
+  type Revision,
+} from '../wire/etcd/model.js'
 import { EtcdStatus } from '../wire/etcd/replies.js'
-import { countsPage } from './key-list.js'
+import { Comparisons } from './comparisons.js'
 import { currentParts, FirstParts } from './parts.js'
-import { pastView } from './past-view.js'
+import { pastView, type PastView } from './past-view.js'
 import { select } from './select.js'
 import { currentView } from './views.js'
 
@@ -16,7 +23,7 @@ const MAX_PAGE_KEYS = 4_096
 
 /** `oldest` is the oldest revision that can be read. */
 export function* writePage(
-  range: RangeRequest,
+  { range, compare }: { readonly range: RangeRequest; readonly compare?: Compare },
   store: KeyStore,
   oldest: Revision,
   now: Millis,
@@ -28,12 +35,13 @@ export function* writePage(
   if (revision < oldest) return EtcdStatus.COMPACTED
   const isPast = revision < etcd.revision
   const span = spanOf(range)
-  const countsRange = range.countOnly && !countsPage(range)
   const past = isPast
-    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, countsRange)
+    ? pastView(store, store.searches.beginQuery(now), span, revision - etcd.offset, range.countOnly)
     : undefined
   if (isPast && past === undefined) return EtcdStatus.INDEXING
   const all = past?.parts ?? currentParts(store, span)
+  if (compare !== undefined)
+    return yield* writeComparison(new Comparisons(store, now), compare, new FirstParts(all), past, out)
   const first = range.form === undefined ? undefined : new FirstParts(all)
   const isSorted = range.form !== undefined && isSortedInPages(range)
   const limit = range.form === ListForm.SIZE ? range.limit : Math.min(range.limit || Infinity, MAX_PAGE_KEYS)
@@ -44,7 +52,24 @@ export function* writePage(
   const next = (isSorted ? undefined : selection.next) ?? first?.cutAt ?? past?.cutAt
   if (next === undefined && !range.countOnly && range.form !== ListForm.SIZE) past?.end?.()
   out.u8(next === undefined ? 0 : 1)
-  out.u53(countsRange ? (past ?? currentView(store, span)).count() : 0)
+  out.u53(range.countOnly ? (past ?? currentView(store, span)).count() : 0)
   if (next !== undefined) out.bytes(next)
+  return EtcdStatus.OK
+}
+
+function* writeComparison(
+  comparisons: Comparisons,
+  compare: Compare,
+  parts: FirstParts,
+  past: PastView | undefined,
+  out: Writer,
+): Job<number> {
+  const result = yield* comparisons.holdIn(parts, compare)
+  if (result === undefined) return EtcdStatus.INDEXING
+  const next = result === false ? undefined : (parts.cutAt ?? past?.cutAt)
+  out.u8(result === false ? 0 : 1)
+  out.u8(result === 'empty' ? 0 : 1)
+  if (next === undefined) past?.end?.()
+  else out.bytes(next)
   return EtcdStatus.OK
 }

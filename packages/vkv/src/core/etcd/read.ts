@@ -51,7 +51,7 @@ function* writeBody(
     case QUERY_ETCD_TXN:
       return yield* new TxnEvaluation(store, undefined, oldestRevision(store), out, now).run(request.txn)
     case QUERY_ETCD_PAGE:
-      return yield* writePage(request.range, store, oldestRevision(store), now, out)
+      return yield* writePage(request, store, oldestRevision(store), now, out)
     case QUERY_ETCD_EVENTS:
       return writeEventsPage(request.events, store, now, out)
     case QUERY_ETCD_LEASE:

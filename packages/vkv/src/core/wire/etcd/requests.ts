@@ -58,8 +58,11 @@ export type EtcdRequest =
   | { readonly kind: typeof OP_ETCD_ENABLE | typeof QUERY_ETCD_LEASES }
   /** `form` is encoded as that of every range. */
   | { readonly kind: typeof QUERY_ETCD_TXN; readonly txn: TxnRequest; readonly form?: number | undefined }
-  /** Reads as many keys of a range as fit into one reply, in key order unless it `isSortedInPages`. */
-  | { readonly kind: typeof QUERY_ETCD_PAGE; readonly range: RangeRequest }
+  /**
+   * Reads as many keys of a range as fit into one reply, in key order unless it `isSortedInPages`. With `compare`, which
+   * releases before 0.8.0 reject, it compares the page's keys instead: u8 all hold · u8 there are any · [next key].
+   */
+  | { readonly kind: typeof QUERY_ETCD_PAGE; readonly range: RangeRequest; readonly compare?: Compare }
   | { readonly kind: typeof QUERY_ETCD_EVENTS; readonly events: EventsQuery }
   /**
    * With `asWriter`, the query is denied if the token may only read. A gateway uses this to find out whether its caller
@@ -110,6 +113,7 @@ export function writeEtcdRequest(w: Writer, request: EtcdRequest): void {
       break
     case QUERY_ETCD_PAGE:
       writeRange(w, request.range, request.range.form)
+      if (request.compare !== undefined) writeCompare(w, request.compare)
       break
     case QUERY_ETCD_EVENTS: {
       const { events } = request
@@ -176,7 +180,7 @@ function readRequest(r: Reader): EtcdRequest {
     case QUERY_ETCD_LEASES:
       return { kind }
     case QUERY_ETCD_PAGE:
-      return { kind, range: readRange(r) }
+      return { kind, range: readRange(r), ...(r.at < r.end && { compare: readCompare(r) }) }
     case QUERY_ETCD_EVENTS: {
       const bounds = { key: r.bytes(), rangeEnd: r.bytes(), from: r.u53(), skip: r.u53(), to: r.u53() }
       const bits = r.u8()
