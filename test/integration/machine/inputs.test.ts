@@ -259,6 +259,11 @@ test.each<[string, z.ZodType, unknown]>([
   ],
   ['a check of opening hours', z.object({ at: local.refine((date) => date.getHours() === 14) }), { at: AT }],
   ['the start of a day', z.array(local.transform((date) => date.setHours(0, 0))), [AT, '2030-11-03T01:30']],
+  [
+    'a time that Intl formats',
+    local.transform((date) => new Intl.DateTimeFormat('en', { timeStyle: 'short' }).format(date)),
+    AT,
+  ],
   ['a formatted time', z.number().transform((ms) => new Date(ms).toLocaleString('en-US')), 0],
 ])("a replica parses %s in the caller's time zone, and runs the command in UTC", (_, schema, input) => {
   useNewYork()
@@ -268,6 +273,24 @@ test.each<[string, z.ZodType, unknown]>([
   const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { echo } }))
   expect(replica.do(name, sent).value).toEqual([expected, 14])
   expect(new Date(AT).getUTCHours()).toBe(5)
+})
+
+test('an instance of a class is created in UTC, in which the command uses it', () => {
+  useNewYork()
+  class Moment {
+    hour = new Date(0).getHours()
+  }
+  const schema = z.string().transform(() => new Moment())
+  const hour = command(schema, (_: object, moment) => moment.hour)
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { hour } }))
+  const [name, sent] = requestFor('hour', hour, '', localTimeZone)
+  expect(replica.do(name, sent).value).toBe(0)
+})
+
+test('a client names a time zone that Intl does not know', () => {
+  useNewYork()
+  vi.stubEnv('TZ', 'JST-9')
+  expect(received(local, local, () => AT)[0]).toEqual(new Date(`${AT}+09:00`))
 })
 
 test('an erased field does not decide whether the transformations of a newer module apply', () => {

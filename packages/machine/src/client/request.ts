@@ -43,7 +43,9 @@ export function requestFor(
     const unparsed = unparsedPaths(treatment.rejected)
     const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
     const raw = rawFormOf(parse, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
-    const zone = [timeZone?.()].find(isZoneName)
+    const local = timeZone?.()
+    // An instance of a class, such as a date of luxon, keeps its local time, and the command would go on with it in UTC.
+    const zone = isZoneName(local) && unlessThrown(() => [copyOf(value)]) !== undefined ? local : undefined
     const whole = wholeRequest(name, raw === undefined ? input : raw.input, zone)
     const marked =
       isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed, zone)) : undefined

@@ -1,7 +1,6 @@
 // Fixes the time zone to UTC and the default locale to en-US while user code runs, whatever the host's settings are.
 // The prototype methods are wrapped once per process, because swapping dozens of them for every command would be slow.
-// Outside user code, the wrappers call the original methods. So do those of dates in a caller's zone (time-zones.ts), but
-// an Intl.DateTimeFormat stays in UTC, because libraries keep one for later commands.
+// Outside user code, the wrappers call the original methods. So do those of dates in a caller's zone (time-zones.ts).
 import { stateError } from '../core/data/data.js'
 import { forbidden, running, sourced } from './forbidden.js'
 import { enterCallerZone } from './time-zones.js'
@@ -100,16 +99,24 @@ function patchDates(prototype: Date): void {
     )
 }
 
+/** The arguments of the formats that user code has created without a time zone. Libraries keep them for later commands. */
+const zonelessFormats = new WeakMap<object, ConstructorParameters<typeof Intl.DateTimeFormat>>()
+
+function inCurrentZone(format: Intl.DateTimeFormat): Intl.DateTimeFormat {
+  const args = zonelessFormats.get(format)
+  return args !== undefined && enterCallerZone() ? new NativeIntl.DateTimeFormat(...args) : format
+}
+
 /** Without an argument, a DateTimeFormat formats the current time. */
 function patchDateTimeFormat(prototype: Intl.DateTimeFormat): void {
   const readsClock = sourced('Intl.DateTimeFormat without a date', TIME, ({ now }) => now)
   wrap(prototype, 'formatToParts', (self, args, native) =>
-    native.call(self as never, args[0] === undefined ? readsClock() : args[0]),
+    native.call(inCurrentZone(self) as never, args[0] === undefined ? readsClock() : args[0]),
   )
   const { get } = Object.getOwnPropertyDescriptor(prototype, 'format')!
   Object.defineProperty(prototype, 'format', {
     get(this: Intl.DateTimeFormat) {
-      const format = get!.call(this) as (date: unknown) => string
+      const format = get!.call(inCurrentZone(this)) as (date: unknown) => string
       return isFixed() ? (date: unknown) => format(date === undefined ? readsClock() : date) : format
     },
   })
@@ -120,12 +127,17 @@ export const fixedIntl = Object.create(NativeIntl) as typeof Intl
 for (const name of Object.getOwnPropertyNames(NativeIntl)) {
   const native = (NativeIntl as unknown as Record<string, NewableFunction>)[name]!
   if (!('supportedLocalesOf' in native)) continue
-  const create = ([locales, options]: unknown[], as: object = native): object =>
-    Reflect.construct(
+  const create = ([locales, options]: unknown[], as: object = native): object => {
+    const created = Reflect.construct(
       native,
       [localesOr(locales), name === 'DateTimeFormat' ? inUtc(options) : options],
       as as NewableFunction,
     ) as object
+    const given = options as Intl.DateTimeFormatOptions | undefined
+    if (name === 'DateTimeFormat' && given?.timeZone === undefined)
+      zonelessFormats.set(created, [localesOr(locales) as string[], given])
+    return created
+  }
   const value = new Proxy(native, {
     construct: (_, args, as) => create(args, as),
     apply: (_, __, args) => create(args),

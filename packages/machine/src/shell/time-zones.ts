@@ -1,4 +1,5 @@
 // A replica that must parse a caller's input does so in the caller's time zone, and thus gets the caller's result.
+import { isZoneName } from '../core/run/marked-input.js'
 
 /** The name that was looked up last, which takes far longer than comparing the offsets. */
 let known: { readonly offsets: string; readonly name: string } | undefined
@@ -8,6 +9,9 @@ export function localTimeZone(): string | undefined {
   const year = new Date().getFullYear()
   const offsets = [0, 6].map((month) => new Date(year, month).getTimezoneOffset()).join()
   if (offsets === '0,0') return undefined
+  // Intl has no name for a setting such as JST-9.
+  const setting = process.env['TZ']?.replace(/^:?(.*\/zoneinfo\/)?/, '')
+  if (isZoneName(setting)) return setting
   if (known?.offsets !== offsets) known = { offsets, name: new Intl.DateTimeFormat().resolvedOptions().timeZone }
   return known.name
 }
