@@ -4,8 +4,8 @@
 import { CoppiceError } from '@coppice/protocol'
 import { copyOf } from '../core/data/copy.js'
 import { isAtom } from '../core/data/data.js'
-import { parseInput, type AnyCommand, type AnyQuery } from '../core/definition.js'
-import { erasedPaths, missingPaths, parsable, treatmentOf, type Path } from '../core/run/defaults.js'
+import { parseInput, type AnyCommand, type AnyQuery, type InputSchema } from '../core/definition.js'
+import { erasedPaths, missingPaths, parsable, partAt, treatmentOf, type Path } from '../core/run/defaults.js'
 import { graft, isZoneName, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
 import type { Caller } from './call-ports.js'
@@ -37,20 +37,7 @@ export function requestFor(
   const parsed: Request = [name, value]
   if (schema === undefined || (isAtom(input) && Object.is(input, value))) return parsed
   const treatment = unlessThrown(() => treatmentOf(schema, value)) ?? { rejected: [[]] }
-  if ('rejected' in treatment) {
-    // The marked input often equals a guess.
-    const parse = cachingParser(schema)
-    const unparsed = unparsedPaths(treatment.rejected)
-    const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
-    const raw = rawFormOf(parse, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, treatment.rejected)
-    const local = timeZone?.()
-    // An instance of a class, such as a date of luxon, keeps its local time, and the command would go on with it in UTC.
-    const zone = isZoneName(local) && unlessThrown(() => [copyOf(value)]) !== undefined ? local : undefined
-    const whole = wholeRequest(name, raw === undefined ? input : raw.input, zone)
-    const marked =
-      isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed, zone)) : undefined
-    return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
-  }
+  if ('rejected' in treatment) return convertedRequest(name, schema, { input, value }, treatment.rejected, timeZone?.())
   // A newer schema could have a default for an entry that this one has erased.
   const absent = [...treatment.added, ...erasedPaths(input, value)]
   if (absent.length === 0) return parsed
@@ -60,6 +47,40 @@ export function requestFor(
   const marked: MarkedInput = [value, absent, [], unlessThrown(() => copyOf(raw?.input))]
   return [MARKED_INPUT + name, marked, raw === undefined ? parsed : [RAW_INPUT + name, raw.input, parsed, true]]
 }
+
+/** Returns the request for an input whose result `value` the schema rejects at these paths. */
+function convertedRequest(
+  name: string,
+  schema: InputSchema,
+  { input, value }: { readonly input: unknown; readonly value: unknown },
+  rejected: readonly Path[],
+  localZone: string | undefined,
+): Request {
+  const data = unlessThrown(() => ({ copy: copyOf(value) }))
+  // An instance of a class, such as a date of luxon, keeps its local time, and the command would go on with it in UTC.
+  const zone = data !== undefined && isZoneName(localZone) ? localZone : undefined
+  const unparsed = unparsedPaths(rejected)
+  const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
+  // Usually the schema has only changed the types of some fields, which leaves nothing to guess.
+  if (data !== undefined && unparsed.every((path) => isConversion(partAt(input, path), partAt(value, path)))) {
+    const restored = graft(data.copy, input, unparsed, 'target')
+    if (unlessThrown(() => isSame(restored, input)) === true) {
+      const whole = wholeRequest(name, restored, zone)
+      return isMarked ? [MARKED_INPUT + name, [restored, [], unparsed, undefined, zone], whole] : whole
+    }
+  }
+  // The marked input often equals a guess.
+  const parse = cachingParser(schema)
+  const raw = rawFormOf(parse, input, value, isMarked ? MAX_GUESSES.marked : MAX_GUESSES.whole, rejected)
+  const whole = wholeRequest(name, raw === undefined ? input : raw.input, zone)
+  const marked =
+    isMarked && raw ? unlessThrown(() => withUnparsedParts(parse, value, raw.input, unparsed, zone)) : undefined
+  return marked === undefined ? whole : [MARKED_INPUT + name, marked, whole]
+}
+
+/** A schema may have generated the result of an empty field. */
+const isConversion = (given: unknown, result: unknown): boolean =>
+  isAtom(given) && (given ?? '') !== '' && result !== undefined && typeof result !== typeof given
 
 function wholeRequest(name: string, raw: unknown, zone: string | undefined): Request {
   const inUtc: Request = [RAW_INPUT + name, raw]
