@@ -1,6 +1,5 @@
 // Computes the CRC-32 of stored data. Every copy of a value is verified, and Node's zlib does not use the CPU's instructions
 // for that, so long inputs go to a native library.
-import { createRequire } from 'node:module'
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import type { BytesPort } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -11,21 +10,27 @@ type Crc32 = (bytes: Uint8Array, initial?: number) => number
 /** Shorter inputs gain little, and a process that has only those never loads the library. */
 const MIN_LONG_BYTES = 1_500
 
-let longCrc32: Crc32 | undefined
+/** A bundler would follow a literal name, and fail at the binary. */
+const LIBRARY = ['@node-rs', 'crc32'].join('/')
 
-export const crc32: Crc32 = (bytes, initial) =>
-  bytes.length < MIN_LONG_BYTES ? zlibCrc32(bytes, initial) : (longCrc32 ??= loadCrc32())(bytes, initial)
+let longCrc32: Crc32 = zlibCrc32
+let loading: Promise<void> | undefined
+
+export const crc32: Crc32 = (bytes, initial) => {
+  if (bytes.length < MIN_LONG_BYTES) return zlibCrc32(bytes, initial)
+  loading ??= loadLibrary()
+  return longCrc32(bytes, initial)
+}
 
 /** The BytesPort of a replica. */
 export const storeBytes: BytesPort = { ...nodeBytes, crc32: (bytes, start, end) => crc32(bytes.subarray(start, end)) }
 
-function loadCrc32(): Crc32 {
+async function loadLibrary(): Promise<void> {
   try {
-    const library = createRequire(import.meta.url)('@node-rs/crc32') as Partial<typeof Library>
+    const library = (await import(/* webpackIgnore: true */ /* @vite-ignore */ LIBRARY)) as Partial<typeof Library>
     // NAPI_RS_NATIVE_LIBRARY_PATH makes it load the binary of another library.
-    return library.crc32 ?? zlibCrc32
+    longCrc32 = library.crc32 ?? zlibCrc32
   } catch {
     // This platform has no prebuilt binary, or a bundler has left it out. zlib gives the same results.
-    return zlibCrc32
   }
 }
