@@ -72,8 +72,9 @@ export class JournalDisk {
     }
   }
 
-  /** Changes the last byte of every block on the disk, which usually belongs to a value. */
+  /** Changes a byte near the end of every block on the disk. The zeros after a packed block are never read. */
   damage(bytesFromEnd = 1): void {
-    for (const { bytes } of [...this.content.extentsById.values()].flat()) bytes[bytes.length - bytesFromEnd]! ^= 1
+    for (const { bytes } of [...this.content.extentsById.values()].flat())
+      bytes[bytes.findLastIndex((byte) => byte !== 0) + 1 - bytesFromEnd]! ^= 1
   }
 }
