@@ -1,5 +1,6 @@
 // Rebuilds the state of one group from a backup, in about as much memory as a server needs for it.
 import { MIN_LOG_BYTES_KEPT, type BackupHead } from '@coppice/protocol'
+import { nodeBytes } from '@coppice/runtime'
 import type { SnapshotHeader } from '../../core/io.js'
 import type { Journal } from '../../core/journal/journal.js'
 import { PIECE_PRELUDE } from '../../core/journal/pieces.js'
@@ -79,7 +80,7 @@ class Loading implements ReturnType<BackupTaker> {
 
   constructor(head: BackupHead, options: LoadOptions, files: RestoredFiles | undefined) {
     const { holdVersion, onChanges, report = () => undefined } = options
-    const machine = options.machine(storeBytes, report)
+    const machine = options.machine(nodeBytes, report)
     const table = machine.journalUser?.values
     this.#head = head
     this.#options = options

@@ -1,6 +1,6 @@
 // Builds a core from the disk, at startup and again on `reload`.
 import { readsValueFiles, THIS_RELEASE } from '@coppice/protocol'
-import { monotonicMs, nextTurn, systemClock, wallMs } from '@coppice/runtime'
+import { monotonicMs, nextTurn, nodeBytes, systemClock, wallMs } from '@coppice/runtime'
 import { freeMemory, StartupError, type LogFields, type Logger } from '@coppice/runtime/server'
 import type { KeptTime, Rebuilt, ReplicaOptions } from '../../core/io.js'
 import type { JournalDone, JournalEffect } from '../../core/journal/requests.js'
@@ -61,7 +61,7 @@ export async function loadCore(loading: Loading): Promise<Loaded> {
   const { thread } = loading
   const machine =
     thread === undefined
-      ? (rebuilt?.machine ?? loading.machine(storeBytes, (message) => logger.warn(message)))
+      ? (rebuilt?.machine ?? loading.machine(nodeBytes, (message) => logger.warn(message)))
       : undefined
   const table = machine?.journalUser?.values
   const disk = table && (await store.journal?.values?.restart({ ...loading.valueHost, table }))

@@ -22,7 +22,7 @@ export const crc32: Crc32 = (bytes, initial) => {
   return longCrc32(bytes, initial)
 }
 
-/** The BytesPort of a replica. */
+/** The BytesPort of a replica. A state machine does not get it, because user code may not create promises. */
 export const storeBytes: BytesPort = { ...nodeBytes, crc32: (bytes, start, end) => crc32(bytes.subarray(start, end)) }
 
 async function loadLibrary(): Promise<void> {
