@@ -105,8 +105,8 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V3', 'each lost value waits for a spare that is down', 'values-are-lost-while-a-spare-is-down', [
     'parts/history/block-fetcher',
-    'this.#silent.has(id)',
-    'false',
+    '=> this.#silent.has(id)',
+    '=> false',
   ]),
   mutant('V3', 'a backup reads the values of each entry alone', 'values-of-a-burst-are-cold', [
     'journal/values/job-values',

@@ -95,15 +95,18 @@ export class BlockFetcher implements Task {
 
   /** Returns the other servers, except silent spares. After a power failure, a member that starts late has become a spare. */
   sources(): NodeId[] {
-    const { members, servers } = this.#s.role.configuration!
-    return servers
-      .map(({ id }) => id)
-      .filter((id) => id !== this.#s.options.id && (members.includes(id) || !this.#silent.has(id)))
+    const { members } = this.#s.role.configuration!
+    return this.#peers.filter((id) => members.includes(id) || !this.#silent.has(id))
+  }
+
+  get #peers(): NodeId[] {
+    const { options, role } = this.#s
+    return role.configuration!.servers.map(({ id }) => id).filter((id) => id !== options.id)
   }
 
   /** Fetches a block as the disk of `source` has it. */
   fetchUnverified({ firstIndex, length, crc }: Block, source: NodeId, then: OnBlock): void {
-    const others = this.#s.role.configuration!.servers.map(({ id }) => id).filter((id) => id !== source)
+    const others = this.#peers.filter((id) => id !== source)
     this.fetch({ firstIndex, length, crc, unverified: true }, true, then, 'allMembers', others)
   }
 
@@ -240,8 +243,7 @@ export class BlockFetcher implements Task {
   }
 
   #unanswered({ refusers }: Request): NodeId[] {
-    const { options, role } = this.#s
-    return role.configuration!.servers.map(({ id }) => id).filter((id) => id !== options.id && !refusers.has(id))
+    return this.#peers.filter((id) => !refusers.has(id))
   }
 
   #ask(request: Request): void {
