@@ -287,6 +287,24 @@ test('an instance of a class is created in UTC, in which the command uses it', (
   expect(replica.do(name, sent).value).toBe(0)
 })
 
+test('an optional instance of a class does not change the time zone of other fields', () => {
+  useNewYork()
+  const booking = z.object({
+    at: local,
+    link: z
+      .url()
+      .transform((text) => new URL(text))
+      .optional(),
+  })
+  const book = command(z.array(booking), (_: object, all) => all.map(({ at, link }) => [at, link?.protocol]))
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { book } }))
+  const [name, sent] = requestFor('book', book, [{ at: AT }, { at: AT, link: 'https://example.com' }], localTimeZone)
+  expect(replica.do(name, sent).value).toEqual([
+    [new Date(AT), undefined],
+    [new Date(AT), 'https:'],
+  ])
+})
+
 test('a client names a time zone that Intl does not know', () => {
   useNewYork()
   vi.stubEnv('TZ', 'JST-9')

@@ -57,8 +57,7 @@ function convertedRequest(
   localZone: string | undefined,
 ): Request {
   const data = unlessThrown(() => ({ copy: copyOf(value) }))
-  // An instance of a class, such as a date of luxon, keeps its local time, and the command would go on with it in UTC.
-  const zone = data !== undefined && isZoneName(localZone) ? localZone : undefined
+  const zone = isZoneName(localZone) ? localZone : undefined
   const unparsed = unparsedPaths(rejected)
   const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
   // Usually the schema has only changed the types of some fields, which leaves nothing to guess.
