@@ -115,6 +115,34 @@ test.each(STEPS)('a %s that omits a default fails once somebody has written that
   }
 })
 
+test.each([false, true])(
+  'a JSON view compares what it has read despite the marks (older group: %s)',
+  async (isOlder) => {
+    const { db, jobs } = await setUp()
+    if (isOlder) refuseVkv11()
+    const json = db.kv.json<object>()
+    await jobs.put('k', { n: 0 })
+    const read = (await json.get('k'))!
+    const holds = async (condition: object) =>
+      (
+        await json
+          .txn()
+          .if('k', condition)
+          .put('then', {})
+          .else((t) => t.delete('then'))
+          .commit(once())
+      ).ok
+    const verdicts = async () => [await holds({ value: read }), await holds({ valueNot: read })]
+    expect(await verdicts()).toEqual([true, false])
+    const [swapped] = await Promise.all([json.condPut('k', read, { n: 1 }), json.put('k', { n: 2 })])
+    expect(swapped.ok).toBe(true)
+    await jobs.put('k', { n: 0 })
+    expect(await verdicts()).toEqual([false, true])
+    await json.put('k', read)
+    expect(await verdicts()).toEqual([true, false])
+  },
+)
+
 test('each option of a union has its own default, and a dated URL is no time', async () => {
   const { db } = await setUp()
   const option = (kind: string, at: () => number) => z3.object({ kind: z3.literal(kind), at: z3.number().default(at) })

@@ -38,6 +38,9 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
     expect(matches(stored(given, generated))).toEqual([true, true])
     expect(matches(stored(other, generated))).toEqual([isEqual, isEqual])
     expect(matches(JSON.stringify(make(given, generated)))).toEqual([false, false])
+    const unmarked = bytes(JSON.stringify(make(given, generated)))
+    expect(matchesPattern(bytes(`${stored(other, generated)} `), unmarked)).toBe(isEqual)
+    expect(matchesPattern(bytes(`${stored(given, generated)} `), unmarked)).toBe(true)
     const longer = Object.assign(make(given, generated) as object, { 3: other, extra: other })
     expect(matches(formatJson(asMarked, longer, unfilled(given)))).toEqual([false, false])
   })
@@ -49,3 +52,10 @@ test.each(['{"n":1,"id": "a" ,"extra":2}', '{"n":10}', '{"n":1,"idle": 2 }', '{"
   (value) =>
     expect(matchesPattern(bytes(value), bytes(formatJson(asPattern, { n: 1, id: 'a' }, { n: 1 })))).toBe(false),
 )
+
+test.each([
+  ['"a b"', '"ab"'],
+  ['"a\\" "', '"a\\""'],
+  ['[1 2]', '[12]'],
+  ['{" a":1}', '{"a":1}'],
+])('the space in %s is no mark', (value, pattern) => expect(matchesPattern(bytes(value), bytes(pattern))).toBe(false))

@@ -204,7 +204,7 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  *   day, or the present moment plus whole days or up to 120 seconds, minutes or hours. Under an
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
  * - A compared value that omits a generated default matches if the stored value's writer has omitted it too. For that, the
- *   stored JSON has a space before and after such a default, which a comparison of bytes sees.
+ *   stored JSON has a space before and after such a default, and one at its end, which a comparison of bytes sees.
  *   In a transaction with an `idempotencyKey` and an `else` that writes, or a `valueNot`, a value matches only as
  *   it was given to the write.
  *

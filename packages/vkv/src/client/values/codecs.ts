@@ -9,6 +9,7 @@ import {
   utf8Of,
   type TextPort,
 } from '@coppice/protocol'
+import { parseStoredJson } from '../compat/typed/json-pattern.js'
 import type { RecentReads } from '../compat/typed/recent-reads.js'
 import { ValueProblem } from './invalid-value.js'
 import { differenceOf } from './same-value.js'
@@ -94,12 +95,13 @@ export function jsonText(value: unknown): string {
 export const withBigints = (_name: string, part: unknown): unknown => (typeof part === 'bigint' ? String(part) : part)
 
 export function jsonCodec<T>(text: TextPort): PlaceCodec<T> {
+  const decode = (bytes: Uint8Array): T => parseStoredJson(text.decode(bytes)) as T
   return {
     encode: (value) => text.encode(jsonText(value)),
-    decode: (bytes) => JSON.parse(text.decode(bytes)) as T,
-    decodeAt: (buffer, start, end) => JSON.parse(text.decode(buffer.subarray(start, end))) as T,
+    decode,
+    decodeAt: (buffer, start, end) => decode(buffer.subarray(start, end)),
     toText: jsonText,
-    means: (stored, given) => !differenceOf(JSON.parse(text.decode(stored)), JSON.parse(text.decode(given))),
+    means: (stored, given) => !differenceOf(decode(stored), decode(given)),
   }
 }
 

@@ -13,8 +13,9 @@ import {
   type Codec,
   type Comparing,
 } from './codecs.js'
+import { readWithMarks } from '../compat/typed/json-pattern.js'
 import type { RecentReads } from '../compat/typed/recent-reads.js'
-import { comparable } from './filled-defaults.js'
+import { comparable, noteDefaults } from './filled-defaults.js'
 import { InvalidValueError } from './invalid-value.js'
 import type { KeyLike, KvEntry } from '../kv/kv-types.js'
 
@@ -88,7 +89,10 @@ export class View<K, V> {
 
   /** Like `value`, for a value that is only compared and thus replaces nothing. */
   compared(key: Uint8Array, value: V | Uint8Array, what: string): Uint8Array {
-    return comparable(this.#encode(key, value, what))
+    const bytes = this.#encode(key, value, what)
+    return !this.isForeign && readWithMarks.has(value as object)
+      ? noteDefaults(bytes, { paths: [], unfilled: bytes, pattern: () => bytes })
+      : comparable(bytes)
   }
 
   #encode(

@@ -93,7 +93,7 @@ export function withGeneratedDefaults(
   }
   if (stored === json) return undefined
   const forms = [JSON.parse(stored), JSON.parse(json)] as const
-  const marked = formatJson(asMarked, ...forms)
+  const marked = `${formatJson(asMarked, ...forms)} `
   return { json: marked, paths, pattern: () => formatJson(asPattern, ...forms) + roomFor(marked.length - json.length) }
 }
 

@@ -1,5 +1,6 @@
 // A compared value that omits a field matches only a value whose writer has omitted it too. The stored JSON therefore
 // marks each generated default with a space on both sides, and the store compares it with a pattern (value-pattern.ts).
+// Such a text also ends with a space, so that a reader need not search it for marks.
 import { fieldOf, isObject } from '../../values/value-paths.js'
 
 /**
@@ -30,4 +31,16 @@ export function formatJson(format: Format, filled: unknown, given: unknown, head
 
 /** Removes the content of the marked parts. The first step hides the spaces within strings. */
 export const withoutMarked = (json: string): string =>
-  json.replace(/"[^"\\]*(\\.[^"\\]*)*"/g, (text) => text.replaceAll(' ', '\0')).replace(/ [^ ]+ /g, ' ')
+  json
+    .trim()
+    .replace(/"[^"\\]*(\\.[^"\\]*)*"/g, (text) => text.replaceAll(' ', '\0'))
+    .replace(/ [^ ]+ /g, ' ')
+
+/** The values that were read from a marked text. Their own encoding lacks the marks, so they are compared as patterns. */
+export const readWithMarks = new WeakSet<object>()
+
+export function parseStoredJson(json: string): unknown {
+  const value: unknown = JSON.parse(json)
+  if (json.endsWith(' ') && isObject(value)) readWithMarks.add(value)
+  return value
+}

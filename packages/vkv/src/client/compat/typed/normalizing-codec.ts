@@ -62,15 +62,16 @@ export function normalizingCodec<T>(
   clerk: ClerkLike,
 ): Codec<T> & Comparing {
   const parse = parserOf(schema)
+  const parseJson = (json: string): T => parseData(parse, JSON.parse(json))
   const decode = (bytes: Uint8Array): T => {
     const json = text.decode(bytes)
-    const value = parseData(parse, JSON.parse(json))
+    const value = parseJson(json)
     memoryOf(schema)?.derived.noteRead(json)
     return value
   }
 
   const tripOf = (value: unknown, json: string): RoundTrip<T> => {
-    const read = parseData(parse, JSON.parse(json))
+    const read = parseJson(json)
     const differences = differencesOf(value, read)
     const changed = differences.length === 0 ? differences : differencesOf(value, read, { added: true })
     return { json, read, differences, changed }
@@ -125,7 +126,7 @@ export function normalizingCodec<T>(
   const isDerived = (name: string): boolean =>
     memoryOf(schema)!.derived.has(
       name,
-      (json) => rewriteOf(unlessRejected(() => parseData(parse, JSON.parse(json))))?.changed.map(nameOf) ?? [],
+      (json) => rewriteOf(unlessRejected(() => parseJson(json)))?.changed.map(nameOf) ?? [],
     )
 
   /** Returns a path that differs, and at which even writing back what was read would alter the stored value. */

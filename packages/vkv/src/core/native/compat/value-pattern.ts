@@ -3,11 +3,12 @@
 //
 //   pattern:  text · { u8 0 · head · u8 0 · text }
 //
-// Each text must be there. A head, such as `,"id":`, may be missing, and is otherwise followed by any JSON value.
+// Each text must be there. A head, such as `,"id":`, may be missing, and is otherwise followed by any JSON value. The
+// spaces that mark a generated default in the value need not be in a text.
 import type { Table } from '../../table/table.js'
 import { countWork } from '../../table/work.js'
 
-const [QUOTE, COMMA, BACKSLASH] = [0x22, 0x2c, 0x5c]
+const [SPACE, QUOTE, COMMA, COLON, BACKSLASH] = [0x20, 0x22, 0x2c, 0x3a, 0x5c]
 const isOpening = (byte: number): boolean => byte === 0x5b || byte === 0x7b
 const isClosing = (byte: number): boolean => byte === 0x5d || byte === 0x7d
 const SCANNED_BYTES_SHIFT = 3
@@ -28,11 +29,24 @@ export function matchesPattern(value: Uint8Array, pattern: Uint8Array): boolean 
   for (let i = 0, isHead = false; i < pattern.length; i++, isHead = !isHead) {
     let next = at
     let isThere = true
-    for (; i < pattern.length && pattern[i] !== 0; i++) isThere &&= pattern[i] === value[next++]
+    for (let isQuoted = false, isEscaped = false; i < pattern.length && pattern[i] !== 0; i++) {
+      const byte = pattern[i]
+      if (!isQuoted && byte !== SPACE && isMark(value, next)) next++
+      isThere &&= byte === value[next++]
+      if (byte === QUOTE && !isEscaped) isQuoted = !isQuoted
+      isEscaped = byte === BACKSLASH && !isEscaped
+    }
     if (isThere) at = isHead ? jsonEnd(value, next) : next
     else if (!isHead) return false
   }
-  return at === value.length
+  return at + Number(value[at] === SPACE) === value.length
+}
+
+/** Whether there is a space before or after a JSON value at this position, which is outside strings. */
+function isMark(b: Uint8Array, at: number): boolean {
+  if (b[at] !== SPACE) return false
+  const [before, after] = [b[at - 1]!, b[at + 1]!]
+  return before === COLON || before === COMMA || isOpening(before) || after === COMMA || isClosing(after)
 }
 
 /** Returns the end of the JSON value that begins at `at`. */
