@@ -63,6 +63,7 @@ const RULES: readonly Rule[] = [
     before: 'coppice kv put greeting earlier',
     actual: ['10m', 'sleep 2; date -u +%FT%TZ; sleep 2; coppice kv put greeting later &> put.log'],
   },
+  { match: /coppice kv purge-history /, where: 'dev' },
   { match: /coppice secure /, where: 'dev' },
   { match: /coppice chaos /, where: 'dev', before: 'coppice reconfigure --to r1,r2,r3' },
   { match: /coppice restart/, where: 'dev', lifetime: 'continues', before: 'coppice status --check' },
