@@ -1,6 +1,6 @@
 // The limits do not contradict each other. A check at load time would be part of every client's bundle.
 import { expect, test } from 'vitest'
-import * as limits from '../../../packages/protocol/src/cluster/limits.js'
+import * as limits from '@coppice/protocol'
 
 test.each([
   ['a window admits at least 1,024 requests', limits.CLERK_WINDOW >= 1_024],
