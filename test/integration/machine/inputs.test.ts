@@ -1,7 +1,9 @@
 // The inputs that commands get from timers, and from clients with an older version of the machine.
+import { createRequire } from 'node:module'
 import { command, defineMachine, query, type InputSchema } from '@coppice/machine'
 import { MAX_OPERATION_BYTES } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
+import dayjs, { type Dayjs } from 'dayjs'
 import * as v from 'valibot'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
@@ -275,22 +277,24 @@ test.each<[string, z.ZodType, unknown]>([
   expect(new Date(AT).getUTCHours()).toBe(5)
 })
 
-test('an instance of a class is created in UTC, in which the command uses it', () => {
+const { DateTime } = createRequire(import.meta.url)('luxon')
+
+test.each([
+  ['dayjs', (ms: number) => dayjs(ms), (date: unknown) => +(date as Dayjs).startOf('hour')],
+  ['luxon', (ms: number) => DateTime.fromMillis(ms), (date: unknown) => +(date as typeof DateTime).plus({ days: 0 })],
+])('a date of %s keeps its instant in the calculations of a command', (_, create, calculate) => {
   useNewYork()
-  class Moment {
-    hour = new Date(0).getHours()
-  }
-  const schema = z.string().transform(() => new Moment())
-  const hour = command(schema, (_: object, moment) => moment.hour)
-  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { hour } }))
-  const [name, sent] = requestFor('hour', hour, '', localTimeZone)
+  const schema = z.object({ at: z.number().transform((ms) => new Map([[1, create(ms)]])) })
+  const run = command(schema, (_: object, { at }) => calculate(at.get(1)))
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { run } }))
+  const [name, sent] = requestFor('run', run, { at: 0 }, localTimeZone)
   expect(replica.do(name, sent).value).toBe(0)
 })
 
 test('an optional instance of a class does not change the time zone of other fields', () => {
   useNewYork()
   const booking = z.object({
-    at: local,
+    at: local.refine((date) => date.getUTCHours() === 19),
     link: z
       .url()
       .transform((text) => new URL(text))

@@ -9,6 +9,7 @@ import { erasedPaths, missingPaths, parsable, partAt, treatmentOf, type Path } f
 import { graft, isZoneName, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
 import type { Caller } from './call-ports.js'
+import { hasLibraryDate } from './library-dates.js'
 import { cachingParser, isSame, rawFormOf, unlessThrown, type Parser } from './raw-input.js'
 
 /**
@@ -57,7 +58,7 @@ function convertedRequest(
   localZone: string | undefined,
 ): Request {
   const data = unlessThrown(() => ({ copy: copyOf(value) }))
-  const zone = isZoneName(localZone) ? localZone : undefined
+  const zone = isZoneName(localZone) && (data !== undefined || !hasLibraryDate(value)) ? localZone : undefined
   const unparsed = unparsedPaths(rejected)
   const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
   // Usually the schema has only changed the types of some fields, which leaves nothing to guess.

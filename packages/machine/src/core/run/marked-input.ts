@@ -4,7 +4,6 @@ import { isObject, isPlain, putOwn, stateError } from '../data/data.js'
 import { parseInput, type InputSchema } from '../definition.js'
 import type { Guard } from '../ports.js'
 import { addDefaults, parsable, partAt, type Path } from './defaults.js'
-import { withUtcInstances } from './utc-instances.js'
 
 /**
  * `absent` has the entries that the client's schema has left without a value, which get no default. `unparsed` has the
@@ -60,15 +59,11 @@ export function resolveMarks(
   guard: Guard,
 ): unknown {
   if (schema === undefined || input === undefined) return undefined
-  const parseIn = (timeZone?: string): unknown => {
-    const result = guard.inTimeZone(timeZone, () => parseInput(schema, parsable(input)))
-    // An upgrade may have changed the schema since the call was validated.
-    if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
-    return result.value
-  }
-  const parsed = zone === undefined ? parseIn() : withUtcInstances(parseIn(zone), parseIn)
-  const converted = graft(input, parsed, unparsed, 'source')
-  if (converted !== parsed) addDefaults(schema, converted, parsed, absent, unparsed.length > 0)
+  const result = guard.inTimeZone(zone, () => parseInput(schema, parsable(input)))
+  // An upgrade may have changed the schema since the call was validated.
+  if ('problem' in result) throw stateError('INVALID_ARGUMENT', result.problem)
+  const converted = graft(input, result.value, unparsed, 'source')
+  if (converted !== result.value) addDefaults(schema, converted, result.value, absent, unparsed.length > 0)
   return converted
 }
 
