@@ -122,7 +122,7 @@ test.each([false, true])(
     if (isOlder) refuseVkv11()
     const json = db.kv.json<object>()
     await jobs.put('k', { n: 0 })
-    const read = (await json.get('k'))!
+    const read = { ...(await json.get('k')) }
     const holds = async (condition: object) =>
       (
         await json
@@ -142,6 +142,18 @@ test.each([false, true])(
     expect(await verdicts()).toEqual([true, false])
   },
 )
+
+test('a value that names one generated default and omits another is equal, and not also unequal', async () => {
+  const { jobs } = await setUp(undefined, { token: z.string().default(() => crypto.randomUUID()) })
+  await jobs.put('k', { n: 0 })
+  const { id } = (await jobs.get('k')) as { id: string }
+  const holds = async (condition: object) => (await jobs.txn().if('k', condition).commit()).ok
+  for (const value of [
+    { n: 0, id },
+    { n: 0, id: 'other' },
+  ])
+    expect([await holds({ value }), await holds({ valueNot: value })]).toEqual([value.id === id, value.id !== id])
+})
 
 test('each option of a union has its own default, and a dated URL is no time', async () => {
   const { db } = await setUp()

@@ -206,7 +206,7 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  * - A compared value that omits a generated default matches if the stored value's writer has omitted it too. For that, the
  *   stored JSON has a space before and after such a default, and one at its end, which a comparison of bytes sees.
  *   In a transaction with an `idempotencyKey` and an `else` that writes, or a `valueNot`, a value matches only as
- *   it was given to the write.
+ *   it was given to the write, or if it is among the last MiB of such values that the process has read with `kv.json()`.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`

@@ -29,18 +29,22 @@ export function formatJson(format: Format, filled: unknown, given: unknown, head
   return head + (isArray ? `[${parts.join('')}]` : `{${parts.join('')}}`)
 }
 
-/** Removes the content of the marked parts. The first step hides the spaces within strings. */
-export const withoutMarked = (json: string): string =>
-  json
-    .trim()
-    .replace(/"[^"\\]*(\\.[^"\\]*)*"/g, (text) => text.replaceAll(' ', '\0'))
-    .replace(/ [^ ]+ /g, ' ')
+/** Hides the spaces within strings, so that only the marks remain. */
+const onlyMarks = (json: string): string =>
+  json.trim().replace(/"[^"\\]*(\\.[^"\\]*)*"/g, (text) => text.replaceAll(' ', '\0'))
 
-/** The values that were read from a marked text. Their own encoding lacks the marks, so they are compared as patterns. */
-export const readWithMarks = new WeakSet<object>()
+/** Removes the content of the marked parts. */
+export const withoutMarked = (json: string): string => onlyMarks(json).replace(/ [^ ]+ /g, ' ')
 
-export function parseStoredJson(json: string): unknown {
-  const value: unknown = JSON.parse(json)
-  if (json.endsWith(' ') && isObject(value)) readWithMarks.add(value)
-  return value
+/** Whether `given` is the stored text, in which it may omit any marked field. */
+export function equalsOrOmits(stored: string, given: string): boolean {
+  const wanted = onlyMarks(given)
+  let removed = 0
+  const keepIfGiven = (marked: string, at: number): string => {
+    const field = marked.replaceAll(' ', '')
+    const kept = wanted.startsWith(field, at - removed) ? field : ''
+    removed += marked.length - kept.length
+    return kept
+  }
+  return onlyMarks(stored).replace(/,?"[^"]*": [^ ]+ /g, keepIfGiven) === wanted
 }

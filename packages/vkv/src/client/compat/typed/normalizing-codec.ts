@@ -12,7 +12,7 @@ import { hasPart, partAt, withAddedFields } from '../../values/value-paths.js'
 import { outputWith } from './dependent-fields.js'
 import { DerivedFields } from './derived-fields.js'
 import { withGeneratedDefaults } from './generated-defaults.js'
-import { withoutMarked } from './json-pattern.js'
+import { equalsOrOmits, withoutMarked } from './json-pattern.js'
 import { lostContent, type Loss } from './lost-content.js'
 import { groupsOf, memoized, nameOf, patternOf, withParts } from './path-groups.js'
 import { RecentReads } from './recent-reads.js'
@@ -196,12 +196,12 @@ export function normalizingCodec<T>(
     if (differences.length === 0) return true
     if (differences.some((path) => partAt(read, path) === undefined)) return false
     const json = text.decode(given)
-    const unmarked = withoutMarked(text.decode(stored))
-    if (unmarked.replace(/,?"[^"]*": /g, '') === withoutMarked(json)) return true
+    const marked = text.decode(stored)
+    if (equalsOrOmits(marked, json)) return true
     // A generated value may also stand for an empty field, rather than for an omitted one.
     const data: unknown = JSON.parse(json)
     const filled = withGeneratedDefaults(schema, parse, data, { json, read, differences: differencesOf(data, read) })
-    return filled !== undefined && withoutMarked(filled.json) === unmarked
+    return filled !== undefined && withoutMarked(filled.json) === withoutMarked(marked)
   }
 
   return {
