@@ -53,16 +53,14 @@ export function rawFormOf(
     for (const leaf of results) if (!kept.has(leaf)) unfit.add(leaf)
     return false
   }
-  // An instance of a class has private state, so no comparison could show that a changed input gives the same result.
-  const isData = unlessThrown(() => [copyOf(parsed)]) !== undefined
   // Fields that the schema ignores may be secret, large or no data, so they are left out if the result allows that.
-  const sources = isData ? [withFieldsOf(parsed, input), input] : [input]
+  const sources = [withFieldsOf(parsed, input), input]
   const tried: unknown[] = []
   for (const source of isRejected ? sources.reverse() : sources) {
-    const copies = unlessThrown(() => [copyOf(source, '', isData ? dataOf : undefined)])
+    const copies = unlessThrown(() => [copyOf(source, '', dataOf)])
     if (copies === undefined) continue
     const limit = maxGuesses + (isRejected ? 0 : tried.length)
-    for (const [candidate, isGuess] of candidatesFor(copies[0], parsed, results, unfit, { isRejected, isData })) {
+    for (const [candidate, isGuess] of candidatesFor(copies[0], parsed, results, unfit, isRejected)) {
       if (isRejected && unlessThrown(() => isSame(candidate, input)) === true) return { input: copyOf(candidate) }
       if ((isGuess && tried.length >= limit) || tried.some((each) => isSame(each, candidate))) continue
       tried.push(candidate)
@@ -78,28 +76,26 @@ function* candidatesFor(
   parsed: unknown,
   results: ReadonlySet<unknown>,
   unfit: ReadonlySet<unknown>,
-  { isRejected, isData }: { readonly isRejected: boolean; readonly isData: boolean },
+  isRejected: boolean,
 ): Generator<[candidate: unknown, isGuess: boolean]> {
   // A rejected input travels with its time zone.
   const portable = (leaf: unknown, result: unknown): unknown => (isRejected ? leaf : inUtc(leaf, result, results))
-  let completed = copyOf(plain)
-  if (isData) {
-    const given = leavesOf(plain, new Set())
-    const mayBeGenerated = (result: unknown): boolean =>
-      [...leavesOf(result, new Set())].some((leaf) => !given.has(leaf) && !unfit.has(leaf) && (leaf ?? '') !== '')
-    const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
-    // A schema typically generates a value for an empty field.
-    const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
-    const replaces = (leaf: unknown, result: unknown): boolean =>
-      fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
-    // The second form leaves out what the first has shown to be unfit.
-    for (const takesResult of [replaces, replaces, fillsEmpty]) {
-      completed = copyOf(plain)
-      addMissing(completed, parsed, isWanted)
-      const change = (leaf: unknown, result: unknown): unknown =>
-        takesResult(leaf, result) ? (result ?? leaf) : portable(leaf, result)
-      yield [mapLeaves(completed, parsed, change), true]
-    }
+  let completed = plain
+  const given = leavesOf(plain, new Set())
+  const mayBeGenerated = (result: unknown): boolean =>
+    [...leavesOf(result, new Set())].some((leaf) => !given.has(leaf) && !unfit.has(leaf) && (leaf ?? '') !== '')
+  const isWanted = (result: unknown): boolean => !isRejected || mayBeGenerated(result)
+  // A schema typically generates a value for an empty field.
+  const fillsEmpty = (leaf: unknown, result: unknown): boolean => (leaf === '' || leaf === null) && isWanted(result)
+  const replaces = (leaf: unknown, result: unknown): boolean =>
+    fillsEmpty(leaf, result) || (typeof leaf === typeof result && mayBeGenerated(result))
+  // The second form leaves out what the first has shown to be unfit.
+  for (const takesResult of [replaces, replaces, fillsEmpty]) {
+    completed = copyOf(plain)
+    addMissing(completed, parsed, isWanted)
+    const change = (leaf: unknown, result: unknown): unknown =>
+      takesResult(leaf, result) ? (result ?? leaf) : portable(leaf, result)
+    yield [mapLeaves(completed, parsed, change), true]
   }
   for (const form of [completed, plain]) yield [mapLeaves(form, parsed, portable), true]
   for (const form of [completed, plain]) yield [form, isRejected]

@@ -58,11 +58,18 @@ function convertedRequest(
   localZone: string | undefined,
 ): Request {
   const data = unlessThrown(() => ({ copy: copyOf(value) }))
-  const zone = isZoneName(localZone) && (data !== undefined || !hasLibraryDate(value)) ? localZone : undefined
+  const zone = isZoneName(localZone) ? localZone : undefined
+  // An instance of a class has private state, so no comparison could show that another input gives the same result.
+  if (data === undefined)
+    return wholeRequest(
+      name,
+      unlessThrown(() => copyOf(input)) ?? input,
+      zone && hasLibraryDate(value) ? undefined : zone,
+    )
   const unparsed = unparsedPaths(rejected)
   const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
   // Usually the schema has only changed the types of some fields, which leaves nothing to guess.
-  if (data !== undefined && unparsed.every((path) => isConversion(partAt(input, path), partAt(value, path)))) {
+  if (unparsed.every((path) => isConversion(partAt(input, path), partAt(value, path)))) {
     const restored = graft(data.copy, input, unparsed, 'target')
     if (unlessThrown(() => isSame(restored, input)) === true) {
       const whole = wholeRequest(name, restored, zone)
