@@ -166,8 +166,10 @@ export class Endings {
 
   /** A bound on the expiry of a session. No workload lets a lease of over a minute expire. */
   #endOf({ expiry, isLease, ttlMs }: Session, bound: 'earliest' | 'latest'): Millis {
-    let limit = expiry + MAX_GRACE_MS
-    for (const { from, to } of this.#outages) if (from < limit) limit += Math.max(0, to - Math.max(from, expiry))
+    const stall = this.#outages.find(({ from, to }) => expiry >= from - OUTAGE_FROM_MS && expiry < to)
+    const deadline = bound === 'latest' ? (stall?.to ?? expiry) : expiry
+    let limit = deadline + MAX_GRACE_MS
+    for (const { from, to } of this.#outages) if (from < limit) limit += Math.max(0, to - Math.max(from, deadline))
     let end = (bound === 'earliest' ? this.#loggedAt : this.#prolongedTo) + ttlMs + 1
     for (const { at, stallMs, kind } of this.#shorts) {
       const latest = limit - MAX_GRACE_MS + Math.max(SHORT_GRACE_MS, stallMs + AFTER_STALL_MS)
