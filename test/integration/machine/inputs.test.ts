@@ -279,7 +279,19 @@ test.each<[string, z.ZodType, unknown]>([
 
 const { DateTime } = createRequire(import.meta.url)('luxon')
 
+class Slot {
+  readonly #start: Dayjs
+  readonly minutes = 30
+  constructor(ms: number) {
+    this.#start = dayjs(ms)
+  }
+  hour() {
+    return +this.#start.startOf('hour')
+  }
+}
+
 test.each([
+  ['a private field', (ms: number) => new (class extends Slot {})(ms), (slot: unknown) => (slot as Slot).hour()],
   ['dayjs', (ms: number) => dayjs(ms), (date: unknown) => +(date as Dayjs).startOf('hour')],
   ['luxon', (ms: number) => DateTime.fromMillis(ms), (date: unknown) => +(date as typeof DateTime).plus({ days: 0 })],
 ])('a date of %s keeps its instant in the calculations of a command', (_, create, calculate) => {

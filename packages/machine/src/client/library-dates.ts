@@ -2,14 +2,30 @@
 // shift at the first calculation of a command, which runs in UTC.
 import { isObject, isPlain } from '../core/data/data.js'
 
-/** Whether the value contains an instance of a class that has an offset from UTC. */
-export function hasLibraryDate(value: unknown): boolean {
+/** Whether the value contains such a date, or an instance of a class that could hide one. */
+export function mayHaveLibraryDate(value: unknown): boolean {
   const parts = new Set([value])
+  const seenClasses = new Set<unknown>()
   for (const part of parts) {
     if (!isObject(part) || ArrayBuffer.isView(part)) continue
-    if (!isPlain(part) && ('utcOffset' in part || 'isLuxonDateTime' in part)) return true
+    if (!isPlain(part) && !seenClasses.has(part.constructor)) {
+      seenClasses.add(part.constructor)
+      if (isLibraryDate(part) || hidesState(part)) return true
+    }
     for (const each of part instanceof Map || part instanceof Set ? part : Object.values(part))
       if (isObject(each)) parts.add(each)
   }
   return false
+}
+
+const isLibraryDate = (instance: object): boolean =>
+  'isLuxonDateTime' in instance || typeof Reflect.get(instance, 'utcOffset') === 'function'
+
+/** A built-in class, such as URL, holds nothing of a library. */
+function hidesState(instance: object): boolean {
+  const { constructor } = instance
+  if (Reflect.get(globalThis, constructor?.name) === constructor) return false
+  for (let each: unknown = constructor; typeof each === 'function'; each = Object.getPrototypeOf(each))
+    if (String(each).includes('this.#')) return true
+  return Object.keys(instance).length === 0
 }

@@ -9,7 +9,7 @@ import { erasedPaths, missingPaths, parsable, partAt, treatmentOf, type Path } f
 import { graft, isZoneName, type MarkedInput } from '../core/run/marked-input.js'
 import { MARKED_INPUT, RAW_INPUT } from '../core/wire.js'
 import type { Caller } from './call-ports.js'
-import { hasLibraryDate } from './library-dates.js'
+import { mayHaveLibraryDate } from './library-dates.js'
 import { cachingParser, isSame, rawFormOf, unlessThrown, type Parser } from './raw-input.js'
 
 /**
@@ -64,7 +64,7 @@ function convertedRequest(
     return wholeRequest(
       name,
       unlessThrown(() => copyOf(input)) ?? input,
-      zone && hasLibraryDate(value) ? undefined : zone,
+      zone && mayHaveLibraryDate(value) ? undefined : zone,
     )
   const unparsed = unparsedPaths(rejected)
   const isMarked = unparsed.every(([name]) => typeof name === 'string' && Object.hasOwn(Object(value), name))
