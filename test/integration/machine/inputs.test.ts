@@ -285,14 +285,14 @@ class Slot {
   constructor(ms: number) {
     this.#start = dayjs(ms)
   }
-  day() {
-    return +this.#start.startOf('day')
+  month() {
+    return +this.#start.startOf('month')
   }
 }
 
 test.each([
-  ['a private field', (ms: number) => new (class extends Slot {})(ms), (slot: unknown) => (slot as Slot).day()],
-  ['dayjs', (ms: number) => dayjs(ms), (date: unknown) => +(date as Dayjs).startOf('day')],
+  ['a private field', (ms: number) => new (class extends Slot {})(ms), (slot: unknown) => (slot as Slot).month()],
+  ['dayjs', (ms: number) => dayjs(ms), (date: unknown) => +(date as Dayjs).startOf('month')],
   ['luxon', (ms: number) => DateTime.fromMillis(ms), (date: unknown) => +(date as typeof DateTime).plus({ days: 0 })],
 ])('a date of %s keeps its instant in the calculations of a command', (_, create, calculate) => {
   useNewYork()
