@@ -127,8 +127,8 @@ export const ENDING_MUTANTS: readonly MutantDefinition[] = [
     edits: [
       {
         file: 'vkv/dist/core/store/expiry.js',
-        find: 'state.expire(index, name, 1, name.length, changes);',
-        replace: 'state.lifetimes.remove(index, name, 1, name.length);',
+        find: 'state.expire(index, name, 1, name.length, changes)',
+        replace: '(state.lifetimes.remove(index, name, 1, name.length), 0)',
       },
     ],
     scenario: 'session-outlives-its-ttl-and-a-primary',

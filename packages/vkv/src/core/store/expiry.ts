@@ -49,8 +49,8 @@ export interface Endable {
   /** Moves one batch of side keys (etcd metadata that earlier releases kept in ordinary keys) into `etcd`. */
   migrate(index: Index, changes: ChangeSink): void
   valueBytes(key: Uint8Array, start: number, end: number): number
-  /** Deletes a key because its TTL has run out or its session has ended. */
-  expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void
+  /** Deletes a key because its TTL has run out or its session has ended. Returns the size of its value. */
+  expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): number
 }
 
 /**
@@ -58,30 +58,27 @@ export interface Endable {
  * expirations if `maxBytes` has ended the tick, and otherwise 0.
  */
 export function* endDue(state: Endable, index: Index, now: Millis, changes: ChangeSink, maxBytes: number): Job<number> {
-  let bytes = 0
-  const reserve = (more: number): boolean => {
-    if (bytes > 0 && bytes + more > maxBytes) return false
-    bytes += more
-    return true
-  }
+  const events = { bytes: 0 }
   for (let ends = 0; ends < ENDS_PER_TICK;) {
     const { dueAt } = state.expiries
     const due = state.expiries.takeDue(index, now)
     if (due === undefined) break
     ends++
+    // The first item with events always expires, so it is not measured in advance.
+    const room = events.bytes === 0 ? Infinity : maxBytes - events.bytes
     switch (due.kind) {
       case EXPIRY_KEY:
-        if (!reserve(eventBytes(state, due.name, 0, due.nameEnd))) {
+        if (room < Infinity && eventBytes(due.nameEnd, state.valueBytes(due.name, 0, due.nameEnd)) > room) {
           state.expiries.add(index, dueAt, EXPIRY_KEY, due.name, 0, due.nameEnd)
           return ends - 1
         }
-        state.expire(index, due.name, 0, due.nameEnd, changes)
+        events.bytes += eventBytes(due.nameEnd, state.expire(index, due.name, 0, due.nameEnd, changes))
         break
       case EXPIRY_SESSION: {
         const id = readOrdered(due.name, 0)
         if (state.sessions.postpone(index, now, id)) break
-        if (maxBytes < Infinity && !reserve(yield* sessionBytes(state, id, maxBytes))) return ends - 1
-        ends += Math.max(0, yield* endSession(state, index, id, END_EXPIRED, changes))
+        if (room < Infinity && (yield* sessionBytes(state, id, room)) > room) return ends - 1
+        ends += Math.max(0, yield* endSession(state, index, id, END_EXPIRED, changes, events))
         break
       }
       case EXPIRY_ONCE:
@@ -108,15 +105,13 @@ export function* endDue(state: Endable, index: Index, now: Millis, changes: Chan
   return 0
 }
 
-function eventBytes(state: Endable, key: Uint8Array, start: number, end: number): number {
-  return EVENT_BYTES + 2 * (end - start) + state.valueBytes(key, start, end)
-}
+const eventBytes = (keyBytes: number, valueBytes: number): number => EVENT_BYTES + 2 * keyBytes + valueBytes
 
 /** The size of the events at the end of a session. Counting stops above `maxBytes`. */
 function* sessionBytes(state: Endable, id: Index, maxBytes: number): Job<number> {
   let bytes = 0
   for (const name of state.sessions.boundTo(id)) {
-    if (name[0] === BOUND_KEY) bytes += eventBytes(state, name, 1, name.length)
+    if (name[0] === BOUND_KEY) bytes += eventBytes(name.length - 1, state.valueBytes(name, 1, name.length))
     if (bytes > maxBytes) break
     yield
   }
@@ -125,13 +120,21 @@ function* sessionBytes(state: Endable, id: Index, maxBytes: number): Job<number>
 
 /**
  * Ends a session and deletes its keys. Returns the number of keys, or -1 if the session does not exist. Later ticks
- * remove the session's entries from lock queues.
+ * remove the session's entries from lock queues. The size of the keys' events is added to `events`.
  */
-export function* endSession(state: Endable, index: Index, id: Index, why: number, changes: ChangeSink): Job<number> {
+export function* endSession(
+  state: Endable,
+  index: Index,
+  id: Index,
+  why: number,
+  changes: ChangeSink,
+  events = { bytes: 0 },
+): Job<number> {
   if (!state.sessions.has(id)) return -1
   let bound = 0
   for (const name of state.sessions.boundTo(id)) {
-    if (name[0] === BOUND_KEY) state.expire(index, name, 1, name.length, changes)
+    if (name[0] === BOUND_KEY)
+      events.bytes += eventBytes(name.length - 1, state.expire(index, name, 1, name.length, changes))
     bound++
     yield
   }

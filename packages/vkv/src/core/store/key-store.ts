@@ -173,14 +173,16 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   }
 
   /** Deletes a key that has expired. */
-  expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): void {
+  expire(index: Index, key: Uint8Array, start: number, end: number, changes: ChangeSink): number {
     const handle = this.keys.find(key, start, end)
     if (handle !== 0)
       this.history.record(index, CHANGE_EXPIRE, handle, key, start, end, EMPTY_BYTES, 0, 0, false, changes)
     this.lifetimes.remove(index, key, start, end)
-    if (handle === 0) return
+    if (handle === 0) return 0
+    const valueBytes = this.keys.valueLengthOf(handle)
     this.keys.remove(handle, index)
     this.etcd.afterRemove(index, key, start, end)
+    return valueBytes
   }
 
   /** Encodes the reply to a get of the key with this handle. */
