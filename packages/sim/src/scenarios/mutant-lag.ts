@@ -139,13 +139,18 @@ export const LAG_SCENARIOS: readonly Scenario[] = [
     { wanted: 5, spares: 1, idles: true, endsHeard: true },
   ),
   // A server is cured whenever it is out, and sick whenever it is a member. It must be kept out for longer each time.
-  untilDone('member-is-sick-only-while-it-is-a-member', async (s) => {
-    const writer = new SteadyWriter(s, 250)
-    const sick = s.members[1]!
-    repeat(s, 100, () => s.c.network.delayByHost.set(sick.id, s.members.includes(sick) ? 150 : 0))
-    await s.sleep(55_000)
-    writer.checkEpochs(sick.id)
-  }),
+  untilDone(
+    'member-is-sick-only-while-it-is-a-member',
+    async (s) => {
+      const writer = new SteadyWriter(s, 250)
+      const sick = s.members[1]!
+      repeat(s, 100, () => s.c.network.delayByHost.set(sick.id, s.members.includes(sick) ? 150 : 0))
+      // I16 limits the epochs of a whole minute, and this time ends well within the fourth probation.
+      await s.sleep(80_000)
+      writer.checkEpochs(sick.id)
+    },
+    { healMs: 90_000 },
+  ),
   // Lost packets cause timeouts as well as lag. A timeout must not let such a member return sooner, unless its lag is long past.
   untilDone(
     'member-times-out-after-a-probation-for-lag',
