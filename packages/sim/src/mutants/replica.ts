@@ -300,6 +300,11 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
       },
       {
         file: `${CORE}/parts/reads/reads.js`,
+        find: 'const { machine, changes: journal } = s.state;',
+        replace: 'const { machine } = s.state, journal = s.recovered.changes;',
+      },
+      {
+        file: `${CORE}/parts/reads/reads.js`,
         find: 'if (!due.advance() || due.isSpent)',
         replace:
           'if (due.any) return void Array.from(this.#read(connection, m, permit, ageMs, atLeast, askedAt));\nif (false)',
