@@ -1,4 +1,4 @@
-// The limits of the protocol (PROTOCOL 4–7). Those of a server's own resources are in server-limits.ts.
+// The limits of the protocol (PROTOCOL 4–7). Those of a server's own resources are in resource-limits.ts.
 
 const KiB = 1024
 const MiB = 1024 * KiB

@@ -1,7 +1,7 @@
 // Decides whether a server has enough free space for writes, both on its disk and in its memory. Memory matters because
 // the whole state is kept there.
 import type { Millis } from '../cluster/ids.js'
-import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from '../cluster/server-limits.js'
+import { FREE_DISK_WATERMARK_BYTES, FREE_MEMORY_PART, FREE_MEMORY_WATERMARK_BYTES } from '../cluster/resource-limits.js'
 import type { MemoryRoom } from '../messages/control.js'
 
 const MiB = 1024 * 1024
