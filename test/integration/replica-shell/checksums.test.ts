@@ -13,9 +13,10 @@ async function checkWith(library: () => object) {
   vi.doMock('@node-rs/crc32', load)
   const { crc32, storeBytes } = await import('../../../packages/replica/src/shell/store/checksums.js')
   expect(crc32(Buffer.from('123456789'))).toBe(0xcbf4_3926)
-  await vi.dynamicImportSettled()
-  expect(load).not.toHaveBeenCalled()
   expect(crc32(bytes)).toBe(zlibCrc32(bytes))
+  await vi.dynamicImportSettled()
+  expect(load, 'a few long inputs do not load the library').not.toHaveBeenCalled()
+  for (let i = 0; i < 120; i++) crc32(bytes)
   await vi.dynamicImportSettled()
   for (let start = 0; start < 1_000; start++) {
     const end = start + Math.floor(2 ** (18 * random()))

@@ -7,18 +7,22 @@ import type * as Library from '@node-rs/crc32'
 
 type Crc32 = (bytes: Uint8Array, initial?: number) => number
 
-/** Shorter inputs gain little, and a process that has only those never loads the library. */
+/** Shorter inputs gain little. */
 const MIN_LONG_BYTES = 1_500
+
+/** Loading the library takes about 7 MiB of memory, and as long as zlib needs for this many bytes. */
+const LOAD_AFTER_BYTES = 32 * 1024 * 1024
 
 /** A bundler would follow a literal name, and fail at the binary. */
 const LIBRARY = ['@node-rs', 'crc32'].join('/')
 
 let longCrc32: Crc32 = zlibCrc32
+let longBytes = 0
 let loading: Promise<void> | undefined
 
 export const crc32: Crc32 = (bytes, initial) => {
   if (bytes.length < MIN_LONG_BYTES) return zlibCrc32(bytes, initial)
-  loading ??= loadLibrary()
+  if (loading === undefined && (longBytes += bytes.length) >= LOAD_AFTER_BYTES) loading = loadLibrary()
   return longCrc32(bytes, initial)
 }
 
