@@ -3,7 +3,6 @@ import { expect, test } from 'vitest'
 import {
   intervalBytes,
   isWorthEarlySnapshot,
-  staggerOf,
 } from '../../../packages/replica/src/core/parts/snapshots/snapshot-schedule.js'
 
 const MiB = 1024 * 1024
@@ -36,12 +35,4 @@ test.each([
 ])('an idle replica rewrites $state MiB only after $enough MiB of entries of $entryBytes bytes', (row) => {
   const isWorth = (mebibytes: number) => isWorthEarlySnapshot(OPTIONS, row.state * MiB, log(mebibytes, row.entryBytes))
   expect([isWorth(row.enough - 1), isWorth(row.enough)]).toEqual([false, true])
-})
-
-test('only the intervals of small snapshots with value files vary little, and their mean is the same', () => {
-  const factors = (state: number, hasValueFiles: boolean) =>
-    [0, 0.5, 1].map((draw) => staggerOf(OPTIONS, draw, state * MiB, hasValueFiles))
-  expect(factors(5, true)).toEqual([0.95, 1, 1.05])
-  expect(factors(40, true)).toEqual([0.7, 1, 1.3])
-  expect(factors(5, false)).toEqual([0.7, 1, 1.3])
 })

@@ -483,8 +483,6 @@ export const SNAPSHOT = {
    * on the interval.
    */
   stagger: 0.6,
-  /** The same for a small snapshot of a state with value files. */
-  smallStagger: 0.1,
   /**
    * While another replica is copying from this one, the log may grow by this multiple of `snapshotEveryBytes` between
    * two snapshots, or by the size of the value files if that is more.

@@ -30,15 +30,6 @@ export function intervalBytes(
 }
 
 /**
- * Returns the factor of an interval for a random `draw` from 0 to 1. The log's files are reused, so the longest interval
- * decides their size. A store with value files needs that space for its reserve, and small snapshots may well coincide.
- */
-export function staggerOf(options: Intervals, draw: number, stateBytes: number, hasValueFiles: boolean): number {
-  const isSmall = hasValueFiles && SNAPSHOT.logPerWrittenByte * stateBytes < options.snapshotEveryBytes
-  return 1 + (isSmall ? SNAPSHOT.smallStagger : SNAPSHOT.stagger) * (draw - 0.5)
-}
-
-/**
  * Whether a snapshot that disturbs no client is worth its writes. The threshold grows with the state without a limit, so
  * that a large state is not rewritten after a few writes.
  */

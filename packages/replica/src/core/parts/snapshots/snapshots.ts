@@ -10,7 +10,7 @@ import { lineageBelow } from '../../storage/log/lineage.js'
 import type { Replication } from '../writes/replication.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import { intervalBytes, isWorthEarlySnapshot, staggerOf, type Replay } from './snapshot-schedule.js'
+import { intervalBytes, isWorthEarlySnapshot, type Replay } from './snapshot-schedule.js'
 import { StateImage } from '../../storage/snapshot/state-image.js'
 import { SNAPSHOT, SPACE } from '../../tuning.js'
 
@@ -78,10 +78,10 @@ export class Snapshots implements Task {
   readonly #replication: Replication
   #running: Running | undefined
   /**
-   * The random number that varies the interval. It is chosen again for each snapshot, so that members with identical
+   * A random factor for the snapshot interval. It is chosen again for each snapshot, so that members with identical
    * logs do not all write their states at once.
    */
-  #draw: number
+  #stagger = 1
   /** Whether a snapshot must begin regardless of the interval, because the process is about to stop. */
   #isFinalDue = false
   /** Whether the committed snapshot should be replaced promptly, because values have other addresses now. */
@@ -101,7 +101,7 @@ export class Snapshots implements Task {
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
-    this.#draw = s.random()
+    this.#drawStagger()
     this.#replication = replication
   }
 
@@ -341,11 +341,10 @@ export class Snapshots implements Task {
 
   /** The log growth after which the next snapshot is due. */
   get #dueBytes(): number {
-    const { options, recovered, space } = this.#s
+    const { options, space } = this.#s
     const { storedBytes } = this.#committedValues
     if (this.#shipping) return Math.max(SNAPSHOT.maxPin * options.snapshotEveryBytes, space.logPart * storedBytes)
-    const stagger = staggerOf(options, this.#draw, this.#stateBytes, recovered.changes.values?.isInUse === true)
-    return space.logPart * stagger * intervalBytes(options, this.#stateBytes, this.#replay, storedBytes)
+    return space.logPart * this.#stagger * intervalBytes(options, this.#stateBytes, this.#replay, storedBytes)
   }
 
   /**
@@ -480,10 +479,14 @@ export class Snapshots implements Task {
     this.#s.step.event('snapshotDiscarded', { index: run.index, reason })
   }
 
+  #drawStagger(): void {
+    this.#stagger = 1 + SNAPSHOT.stagger * (this.#s.random() - 0.5)
+  }
+
   #begin(): void {
     const s = this.#s
     const dueBytes = this.#dueBytes
-    this.#draw = s.random()
+    this.#drawStagger()
     this.#isFinalDue = false
     this.#replication.close() // a snapshot ends where a record ends
     const index = s.log.nextIndex
