@@ -1,29 +1,65 @@
-// The disk space that a store holds for freeing space on a full disk (V4).
+// The disk space that a store holds for freeing space on a full disk (V8).
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, beforeEach, expect, test } from 'vitest'
 import { Reserve } from '../../../packages/replica/src/shell/values/reserve.js'
 
 const MiB = 2 ** 20
 const dir = mkdtempSync(join(tmpdir(), 'coppice-reserve-'))
 const path = join(dir, 'reserve')
 const mibOnDisk = () => (statSync(path, { throwIfNoEntry: false })?.size ?? 0) / MiB
+/** A log with these numbers of idle files and of files before the snapshot. */
+const logWith = (idle: number, covered: number) => ({
+  dir,
+  idleBytes: idle * 16 * MiB,
+  coveredBytes: covered * 16 * MiB,
+  dropIdleSync() {
+    this.idleBytes -= 16 * MiB
+    return 16 * MiB
+  },
+})
+const reserveOf = (log = logWith(0, 0)) => new Reserve(log, () => log.coveredBytes)
+const FULL = { freeBytes: 0, isRefused: false }
+beforeEach(() => rmSync(path, { force: true }))
 afterAll(() => rmSync(dir, { recursive: true }))
 
 test('nothing is reserved for small value files, or if that would make the disk refuse writes', async () => {
-  await new Reserve(path).adjust(0, 40 * MiB, Infinity)
-  await new Reserve(path).adjust(0, 900 * MiB, 300 * MiB)
+  await reserveOf().adjust(0, 40 * MiB, Infinity)
+  await reserveOf().adjust(0, 900 * MiB, 300 * MiB)
   expect(mibOnDisk()).toBe(0)
 })
 
 test('the reserve outlasts a restart and a full disk, and is given up only when its space is needed', async () => {
-  await new Reserve(path).adjust(MiB, 900 * MiB, Infinity)
-  const reserve = new Reserve(path)
+  await reserveOf().adjust(MiB, 900 * MiB, Infinity)
+  const reserve = reserveOf()
   await reserve.adjust(MiB, 900 * MiB, 0)
   expect(reserve.makeRoom(MiB, { freeBytes: MiB, isRefused: false })).toBe(true)
   expect(mibOnDisk()).toBe(52)
-  expect(reserve.makeRoom(40 * MiB, { freeBytes: 0, isRefused: false })).toBe(true)
+  expect(reserve.makeRoom(40 * MiB, FULL)).toBe(true)
   expect(mibOnDisk()).toBe(0)
-  expect(reserve.makeRoom(60 * MiB, { freeBytes: 0, isRefused: false })).toBe(false)
+  expect(reserve.makeRoom(60 * MiB, FULL)).toBe(false)
+})
+
+test('the file holds only what the log cannot supply, and does not shrink for idle files', async () => {
+  const log = logWith(0, 0)
+  const reserve = reserveOf(log)
+  const mibWith = async (idle: number, covered: number) => {
+    Object.assign(log, logWith(idle, covered))
+    await reserve.adjust(4 * MiB, 900 * MiB, Infinity)
+    return mibOnDisk()
+  }
+  expect([await mibWith(8, 0), await mibWith(0, 0), await mibWith(8, 0), await mibWith(0, 3)]).toEqual([12, 56, 56, 9])
+})
+
+test('a release takes three files from the log as they become idle, and leaves it the others', async () => {
+  const log = logWith(0, 4)
+  const reserve = reserveOf(log)
+  await reserve.adjust(4 * MiB, 900 * MiB, Infinity)
+  expect(reserve.makeRoom(53 * MiB, FULL)).toBe(false)
+  Object.assign(log, logWith(8, 0))
+  expect(reserve.makeRoom(53 * MiB, FULL)).toBe(true)
+  await reserve.adjust(4 * MiB, 900 * MiB, 0)
+  reserve.release()
+  expect(log.idleBytes / MiB).toBe(5 * 16)
 })

@@ -1,7 +1,7 @@
 // The space of the value files of a real server, through overwrites, kills and a full disk (V4).
 import { execFileSync, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { mkdtempSync, rmSync, statfsSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -13,6 +13,7 @@ import { countOf, mibOf, upTo, ValueModel } from '../../process/support/large-va
 const ONE = { configServers: 1, replicas: 1, wanted: 1 }
 const VALUE_BYTES = 2 ** 15
 const PER_MIB = 2 ** 20 / VALUE_BYTES
+const DISK_MIB = 1_100
 const canMount = process.platform === 'linux' && spawnSync('unshare', ['--mount', 'true']).status === 0
 
 test(
@@ -50,16 +51,20 @@ test(
 )
 
 test.runIf(canMount).each([
-  { freeMib: 30, restarts: false },
-  { freeMib: 0, restarts: false },
+  { freeMib: 30, restarts: false, loadMib: DISK_MIB },
+  { freeMib: 0, restarts: false, loadMib: DISK_MIB },
   // A restart removes the log's idle files, whose space the other program then takes too.
-  { freeMib: 0, restarts: true },
+  { freeMib: 0, restarts: true, loadMib: DISK_MIB },
+  // Space is ample until the other program takes it, so most of the reserve is in the log.
+  { freeMib: 0, restarts: false, loadMib: 400 },
+  { freeMib: 0, restarts: true, loadMib: 400 },
 ])(
-  'with $freeMib MiB free, scattered deletes free space without a command (after a restart: $restarts)',
+  'with $freeMib MiB free after writing up to $loadMib MiB, scattered deletes free space without a command (after a restart: $restarts)',
   { timeout: 600_000 },
-  async ({ freeMib, restarts }) => {
+  async ({ freeMib, restarts, loadMib }) => {
+    const isAmple = loadMib < DISK_MIB
     const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
-    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=1100m,mode=700', 'none', parent])
+    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${isAmple ? 1_600 : DISK_MIB}m,mode=700`, 'none', parent])
     onTestFinished(() => {
       execFileSync('umount', ['-l', parent])
       rmSync(parent, { recursive: true })
@@ -68,21 +73,40 @@ test.runIf(canMount).each([
     onTestFinished(() => cluster.stop())
     const db = await cluster.connect()
     const model = new ValueModel(VALUE_BYTES)
-    await expect(model.write(db, upTo(1_100 * PER_MIB))).rejects.toMatchObject({ code: 'NO_SPACE' })
-    if (restarts) await cluster.replicas[0]!.kill().then(() => cluster.replicas[0]!.start())
-    await cluster.whole()
+    const r1 = cluster.replicas[0]!
     // Another program takes the rest.
-    await until('a full disk', () => {
-      const { bavail, bsize } = statfsSync(parent)
-      const bytes = bavail * bsize - freeMib * 2 ** 20
-      if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, randomUUID())])
-      return bytes <= 0
-    })
+    const fill = (leftMib: number) =>
+      until('a full disk', () => {
+        const { bavail, bsize } = statfsSync(parent)
+        const bytes = bavail * bsize - leftMib * 2 ** 20
+        if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, randomUUID())])
+        return bytes <= 0
+      })
+    const load = model.write(db, upTo(loadMib * PER_MIB))
+    if (isAmple) {
+      await load
+      // After a snapshot and a restart, no snapshot is due and the log has no idle files.
+      const snapshots = countOf(r1, 'snapshotCommitted')
+      while (countOf(r1, 'snapshotCommitted') === snapshots) await model.write(db, upTo(PER_MIB))
+      await r1.stop().then(() => r1.start())
+      await cluster.whole()
+      await until('a small reserve file', () => statSync(join(r1.dataDir, 'log/reserve')).size <= 16 * 2 ** 20)
+    } else await expect(load).rejects.toMatchObject({ code: 'NO_SPACE' })
+    if (isAmple && restarts) {
+      await fill(20)
+      await until(
+        'a compacted log',
+        () => readdirSync(join(r1.dataDir, 'log')).filter((name) => name.endsWith('.idle')).length >= 3,
+      )
+    }
+    if (restarts) await r1.kill().then(() => r1.start())
+    await cluster.whole()
+    await fill(freeMib)
     const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
     for (const key of deleted) model.current.delete(key)
     await Promise.all(deleted.map((key) => db.kv.delete(key)))
     await until('a write', () => model.write(db, [0]).then(() => true))
-    await until('the space to be reclaimed', () => mibOf(cluster.replicas[0]!, 'values') < 150)
+    await until('the space to be reclaimed', () => mibOf(r1, 'values') < 150)
     await model.check(db)
   },
 )

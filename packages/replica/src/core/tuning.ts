@@ -528,6 +528,8 @@ export const SPACE = {
    * full.
    */
   minBesideSnapshot: FREE_DISK_WATERMARK_BYTES / 8,
+  /** Freeing deleted values needs this much beside a snapshot, which is enough to rewrite one value file. */
+  freeingBytes: 48 * MiB,
   /** The log is shortened to this fraction of its usual length when no space is left. */
   shortestLog: 1 / 8,
   /** The forecast looks days ahead, so rare samples suffice. */

@@ -21,6 +21,16 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'open?.stored?.holes ?? []',
     '[]',
   ]),
+  mutant('V8', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
+    'parts/snapshots/snapshots',
+    'this.#cutCoveredLog();',
+    ';',
+  ]),
+  mutant('V8', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
+    'parts/snapshots/snapshots',
+    "{ kind: 'cutPrefix', below }",
+    "{ kind: 'cutPrefix', below: log.nextIndex }",
+  ]),
   mutant('V2', 'values are never synced', 'values-are-torn-by-crashes', [
     'journal/values/value-writer',
     "{ op: 'syncValues' }",

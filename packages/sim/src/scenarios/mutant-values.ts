@@ -58,6 +58,24 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
   ...VALUE_LOAD_SCENARIOS,
   ...JOURNAL_SCENARIOS.filter(({ name }) => name === 'journal-arrives-with-a-snapshot').map(withValueFiles),
   ...SCRUB_SCENARIOS,
+  scripted(
+    'a-full-disk-compacts-the-log',
+    async (s) => {
+      const { members } = s
+      const { freeDiskBytes } = members[0]!
+      while (!members.every(({ store }) => store.snapshot?.values !== undefined)) await fill(s, 1)
+      await fill(s, 1)
+      for (const member of members) member.freeDiskBytes = 2_000_000
+      await expectSoon(s, 'each log begins at its snapshot', () =>
+        members.every(({ view, store }) => view!.base === store.snapshot!.index),
+      )
+      await s.sleep(s.c.random.int(50))
+      await Promise.all(members.map((member) => restart(s, member)))
+      for (const member of members) member.freeDiskBytes = freeDiskBytes
+      await fill(s, 1)
+    },
+    { ...PLAN, minLogBytesKept: 1_000_000 },
+  ),
   // A backup whose disk is slow crashes right after each of its snapshots.
   scripted(
     'values-are-torn-by-crashes',

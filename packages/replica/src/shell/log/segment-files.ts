@@ -1,6 +1,16 @@
 // Manages the log's segment files: finds them, prepares the next file before it is needed, and reuses obsolete files.
 // Preparing is slow, because the file is filled with zeros and made durable.
-import { closeSync, existsSync, fdatasyncSync, openSync, readdirSync, readSync, rmSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  existsSync,
+  fdatasyncSync,
+  openSync,
+  readdirSync,
+  readSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs'
 import { open, rename, rm, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
@@ -86,11 +96,17 @@ export class SegmentFiles {
   #mostFreed = 0
   #closed = false
 
-  constructor(dir: string, storeId: string) {
+  /** Of the obsolete files that an earlier process has left, about `keptBytes` are kept. */
+  constructor(dir: string, storeId: string, keptBytes = 0) {
     this.dir = dir
     this.#store = crc32(storeId)
     makeDirectory(dir)
-    for (const name of readdirSync(dir)) if (IDLE.test(name)) rmSync(join(dir, name))
+    for (const name of readdirSync(dir).filter((each) => IDLE.test(each))) {
+      const path = join(dir, name)
+      this.#idleNumber = Math.max(this.#idleNumber, parseInt(name) || 0)
+      if (this.idleBytes < keptBytes) this.#idle.push({ path, bytes: statSync(path).size })
+      else rmSync(path)
+    }
   }
 
   /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
@@ -229,6 +245,13 @@ export class SegmentFiles {
   /** Deletes one of the files that are kept for reuse. The last one stays, so that the log can take deletes. */
   async dropIdle(): Promise<void> {
     if (this.#idle.length > 1) await rm(this.#idle.pop()!.path)
+  }
+
+  /** Deletes any one of those files before it returns. Returns the file's size, or 0 if there is none. */
+  dropIdleSync(): number {
+    const file = this.#idle.pop()
+    if (file !== undefined) rmSync(file.path, { force: true })
+    return file?.bytes ?? 0
   }
 
   /** Deletes a segment file that is obsolete, or that an earlier process created but never used. */

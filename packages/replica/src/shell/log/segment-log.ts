@@ -104,6 +104,13 @@ export class SegmentLog {
     return undefined
   }
 
+  /** Returns the size of the files that a compaction up to the snapshot would free. */
+  coveredBytes(m: Manifest): number {
+    const index = m.snapshot?.header.index ?? 0
+    const covered = this.#segments.slice(0, -1).filter(({ empty, end }) => !empty && end <= index)
+    return covered.reduce((sum, { capacity }) => sum + capacity, 0)
+  }
+
   /** Whether a live record begins at `index`. */
   isBoundary(m: Manifest, index: Index): boolean {
     for (const { header } of this.records(m, index)) return header.firstIndex === index

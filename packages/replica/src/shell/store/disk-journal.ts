@@ -12,7 +12,7 @@ import { withHistory } from '../backup/held-history.js'
 import { withValues } from '../backup/held-values.js'
 import { ValueFileCheck } from '../values/file-check.js'
 import { Reclaimer } from '../values/reclaimer.js'
-import { Reserve } from '../values/reserve.js'
+import type { Reserve } from '../values/reserve.js'
 import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
 import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
 import type { CommittedSnapshot, HeldStore, JournalStorage, ScrubStorage, ValueHost, ValueStorage } from './storage.js'
@@ -28,7 +28,7 @@ interface Store extends CommittedSnapshot {
   giveUpSpace(): Promise<void>
   /** The size of the committed snapshot, without the values that it names. */
   snapshotBytes(): number
-  readonly reservePath: string
+  readonly reserve: Reserve
   readonly scrub: ScrubStorage & { execute(request: ScrubRequest): Promise<Uint8Array | undefined> }
   hasValuesFormat(): boolean
   fail(reason: string): void
@@ -61,7 +61,7 @@ export class DiskJournal implements JournalStorage {
     this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
     this.valueCheck = new ValueFileCheck(this.#values)
     this.scrub = store.scrub
-    this.#reserve = new Reserve(store.reservePath)
+    this.#reserve = store.reserve
   }
 
   readonly values: ValueStorage = {
@@ -138,7 +138,7 @@ export class DiskJournal implements JournalStorage {
     const holeBytes = this.values.isInUse() ? this.#blocks.holeBytes : 0
     const blockBytes = Math.max(0, this.#blocks.bytes - holeBytes - CHANGE_LOG_BYTES)
     // On a full disk the reserve does not count, so that only a snapshot that frees space uses it up.
-    const reserveBytes = freeDiskBytes < FREE_DISK_WATERMARK_BYTES / 2 ? 0 : this.#reserve.bytes
+    const reserveBytes = freeDiskBytes < FREE_DISK_WATERMARK_BYTES / 2 ? 0 : this.#reserve.fileBytes
     return blockBytes + reserveBytes + (this.#reclaimer?.creditBytes(freeDiskBytes) ?? 0)
   }
 

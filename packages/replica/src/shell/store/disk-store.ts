@@ -2,12 +2,13 @@
 // values to their own files, and metadata and snapshots to lmdb. Log writes become durable in order. Snapshot chunks have
 // their own queue, called the bulk lane, so that the log never waits for a snapshot. The first failure stops the store.
 import { stat } from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname } from 'node:path'
 import { assert, type Index } from '@coppice/protocol'
 import { setImmediate } from '@coppice/runtime'
 import { StartupError, type OpenFile } from '@coppice/runtime/server'
 import { isBulk } from '../../core/storage/disk-lanes.js'
 import type { DiskWrite, ReplicaMeta, UnfinishedSnapshot } from '../../core/io.js'
+import { Reserve } from '../values/reserve.js'
 import { DiskJournal } from './disk-journal.js'
 import { removeDead } from './dead-ranges.js'
 import type { SegmentFiles } from '../log/segment-files.js'
@@ -122,7 +123,7 @@ export class DiskStore implements ReplicaStorage {
       upkeep: (freeBytes) => files.dropSurplus(freeBytes).then(() => this.#shrink(freeBytes)),
       giveUpSpace: () => files.dropIdle(),
       snapshotBytes: () => storedBytesOf(this.#durable),
-      reservePath: join(files.dir, 'reserve'),
+      reserve: new Reserve(files, () => this.#segments.coveredBytes(this.#durable.manifest)),
       hasValuesFormat: () => this.#image.format === VALUES_STORE_FORMAT,
       fail: (reason) => this.fail(reason),
     })
@@ -195,7 +196,7 @@ export class DiskStore implements ReplicaStorage {
       this.#wake()
     }
     if (lane === 'bulk') {
-      this.journal.beforeSnapshotWrite()
+      if (writes.some(({ kind }) => kind !== 'cutPrefix')) this.journal.beforeSnapshotWrite()
       return this.commit(writes, {}, written)
     }
     this.#lane.push({ writes, written })

@@ -15,6 +15,7 @@ import { randomId } from '@coppice/runtime'
 import { STORE_NAMES, lockDataDir, StartupError } from '@coppice/runtime/server'
 import { formatMeta } from '../../core/storage/meta.js'
 import { recordsIn, SegmentFiles } from '../log/segment-files.js'
+import { reservedIdleBytes } from '../values/reserve.js'
 import { VALUES_DIR } from '../values/value-files.js'
 import { DiskStore } from './disk-store.js'
 import { JOURNAL_DIR } from './journal-files.js'
@@ -84,7 +85,7 @@ export async function openReplicaStore(dataDir: string, identity: StoreIdentity)
         await Promise.race([formatted, failed])
       }
       refuseForeign(tables, dataDir, identity)
-      const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId)
+      const files = new SegmentFiles(logDir, needMark(tables, 'meta').storeId, reservedIdleBytes(logDir))
       store = await Promise.race([DiskStore.open(lmdb, tables, files, () => lock.release()), failed])
       lock.watchFiles(
         () => [lmdb.file, ...store!.logFiles],

@@ -1,83 +1,128 @@
-// A file that only holds disk space (PROTOCOL 7 V4). Deleted values are freed by a snapshot and by rewriting files, which
-// both need space first. The store removes this file for them if another program has filled the disk.
-import { rmSync, statSync } from 'node:fs'
+// The disk space that a store gives up if another program has filled the disk (PROTOCOL 7 V8). Deleted values are freed by
+// a snapshot and by rewriting files, which both need space first. The reserve consists of log files that a restart does
+// not need, and of a file of zeros for the rest.
+import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { join } from 'node:path'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { monotonicMs } from '@coppice/runtime'
 import { retryWhileOutOfFiles } from '@coppice/runtime/server'
+import { SPACE } from '../../core/tuning.js'
 import { fillWithZeros } from '../log/fill-with-zeros.js'
 import type { DiskSpace } from '../store/storage.js'
 
 const MiB = 1024 * 1024
-/** Enough for the margin beside a snapshot, and for rewriting one value file. */
-const BASE_BYTES = 48 * MiB
+const FILE_NAME = 'reserve'
 /** The next snapshot may be larger than the last by this factor. */
 const SNAPSHOT_GROWTH = 1.25
 /** The file grows in steps of this size, because one large flush would delay the log. */
 const STEP_BYTES = 4 * MiB
 const MAX_STEPS_AT_ONCE = 16
+/** The log's files may take a moment to become idle, so the space for the snapshot itself is always in the file. */
+const MAX_LOG_BYTES = SPACE.freeingBytes - STEP_BYTES
 /** Measurements of the free space may take this long to show a release. */
 const UNMEASURED_MS = 3_000
 /** The file does not grow for this long after its space was needed, or after it could not be written. */
 const PAUSE_MS = { needed: 10_000, failed: 600_000 }
 
+/** The files of the log that wait to be reused. */
+interface IdleFiles {
+  readonly dir: string
+  readonly idleBytes: number
+  dropIdleSync(): number
+}
+
+/** Returns how much of the idle files in `logDir` a start must keep, because the file could not grow in their place. */
+export function reservedIdleBytes(logDir: string): number {
+  if (!existsSync(join(logDir, FILE_NAME))) return 0
+  const { bavail, bsize } = statfsSync(logDir)
+  return bavail * bsize < FREE_DISK_WATERMARK_BYTES ? MAX_LOG_BYTES : 0
+}
+
 export class Reserve {
-  /** The size of the file. */
-  bytes: number
+  fileBytes: number
   readonly #path: string
+  readonly #log: IdleFiles
+  readonly #coveredBytes: () => number
+  /** How much a release may still take from the log, which needs the rest of its files for deletes. */
+  #logBytes: number
   #growsFrom = 0
   #released = { bytes: 0, until: 0 }
 
-  constructor(path: string) {
-    this.#path = path
-    this.bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0
+  /** `coveredBytes` returns the size of the log's files before the snapshot. On a full disk they become idle. */
+  constructor(log: IdleFiles, coveredBytes: () => number) {
+    this.#path = join(log.dir, FILE_NAME)
+    this.#log = log
+    this.#coveredBytes = coveredBytes
+    this.fileBytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0
+    this.#logBytes = this.fileBytes > 0 ? MAX_LOG_BYTES : 0
+  }
+
+  get bytes(): number {
+    return this.fileBytes + this.#logBytes
   }
 
   /** Brings the file towards the size for a store with a snapshot and value files of these sizes. */
   async adjust(snapshotBytes: number, valueBytes: number, freeBytes: number): Promise<void> {
     // Small value files could not give back as much as the reserve takes.
-    const wanted = Math.min(BASE_BYTES + SNAPSHOT_GROWTH * snapshotBytes, valueBytes)
-    if (this.bytes > 2 * wanted) this.#remove()
-    const mayGrow = (): boolean => this.bytes < wanted && monotonicMs() >= this.#growsFrom
-    if (wanted < BASE_BYTES || !mayGrow() || freeBytes - (wanted - this.bytes) < FREE_DISK_WATERMARK_BYTES) return
+    const total = Math.min(SPACE.freeingBytes + SNAPSHOT_GROWTH * snapshotBytes, valueBytes)
+    const sizeBeside = (logBytes: number): number => Math.max(0, total - Math.min(logBytes, MAX_LOG_BYTES))
+    const covered = this.#coveredBytes()
+    // Idle files come and go with every snapshot, so they are no reason to shrink the file.
+    if (this.fileBytes > 2 * sizeBeside(covered)) this.#shrinkTo(sizeBeside(covered))
+    const wanted = sizeBeside(covered + this.#log.idleBytes)
+    const growth = Math.max(0, wanted - this.fileBytes)
+    if (total < SPACE.freeingBytes || freeBytes - growth < FREE_DISK_WATERMARK_BYTES) return
+    this.#logBytes = MAX_LOG_BYTES
+    const mayGrow = (): boolean => this.fileBytes < wanted && monotonicMs() >= this.#growsFrom
     try {
       for (let step = 0; step < MAX_STEPS_AT_ONCE && mayGrow(); step++) await this.#grow()
     } catch (error) {
       this.#growsFrom = monotonicMs() + PAUSE_MS.failed
-      this.#remove()
+      this.#shrinkTo(0)
       throw error
     }
   }
 
-  /** Gives up the file unless `bytes` are free beside it, and returns whether they are free afterwards. */
+  /** Gives up the reserve unless `bytes` are free beside it, and returns whether they are free afterwards. */
   makeRoom(bytes: number, { freeBytes, isRefused }: DiskSpace): boolean {
     if (freeBytes < bytes || isRefused) this.release()
-    return freeBytes + (monotonicMs() < this.#released.until ? this.#released.bytes : 0) >= bytes
+    return freeBytes + this.#unmeasuredBytes >= bytes
   }
 
-  /** Removes the file synchronously, so that the caller's next write finds the space. */
+  /** Removes the files synchronously, so that the caller's next write finds the space. */
   release(): void {
     const now = monotonicMs()
     this.#growsFrom = Math.max(this.#growsFrom, now + PAUSE_MS.needed)
-    if (this.bytes === 0) return
-    this.#released = { bytes: this.bytes, until: now + UNMEASURED_MS }
-    this.#remove()
+    let bytes = this.fileBytes
+    if (bytes > 0) this.#shrinkTo(0)
+    while (this.#logBytes > 0 && this.#log.idleBytes > 0) {
+      const dropped = this.#log.dropIdleSync()
+      this.#logBytes = Math.max(0, this.#logBytes - dropped)
+      bytes += dropped
+    }
+    if (bytes > 0) this.#released = { bytes: this.#unmeasuredBytes + bytes, until: now + UNMEASURED_MS }
   }
 
-  #remove(): void {
-    this.bytes = 0
-    rmSync(this.#path, { force: true })
+  get #unmeasuredBytes(): number {
+    return monotonicMs() < this.#released.until ? this.#released.bytes : 0
+  }
+
+  #shrinkTo(bytes: number): void {
+    this.fileBytes = existsSync(this.#path) ? Math.ceil(bytes) : 0
+    if (this.fileBytes > 0) truncateSync(this.#path, this.fileBytes)
+    else rmSync(this.#path, { force: true })
   }
 
   async #grow(): Promise<void> {
     const file = await retryWhileOutOfFiles(() => open(this.#path, 'a', 0o600))
     try {
-      await fillWithZeros(file, this.bytes, this.bytes + STEP_BYTES)
+      await fillWithZeros(file, this.fileBytes, this.fileBytes + STEP_BYTES)
       await file.datasync()
     } finally {
       await file.close()
     }
     // The file may have been released meanwhile.
-    this.bytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0
+    this.fileBytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0
   }
 }

@@ -40,6 +40,8 @@ const SOONEST = SPACE.shortestLog * (1 - SNAPSHOT.stagger / 2)
 
 /** A snapshot that frees space needs this much beside its chunks, for its header and the unwritten values. */
 const FREEING_MARGIN_BYTES = SPACE.minBesideSnapshot / 4
+/** Compacting the log writes metadata, for which this much space is ample. */
+const CUT_BYTES = FREEING_MARGIN_BYTES / 8
 
 const NO_VALUES = { storedBytes: 0, releasedBytes: 0 }
 
@@ -138,11 +140,30 @@ export class Snapshots implements Task {
    */
   onHealth(freeDiskBytes: number): void {
     const { recovered, state } = this.#s
-    const freesSpace =
-      recovered.changes.values?.isInUse === true && (this.isRunning || this.#grownBytes >= this.#dueBytes)
+    const hasValueFiles = recovered.changes.values?.isInUse === true
+    const freesSpace = hasValueFiles && (this.isRunning || this.#grownBytes >= this.#dueBytes)
     const leftBytes = (state.machineSize?.bytes ?? Infinity) - (this.#running?.writtenBytes ?? 0)
     this.#fitsToFreeSpace = freesSpace && freeDiskBytes >= Math.max(0, leftBytes) + FREEING_MARGIN_BYTES
-    if (freesSpace && !this.#fitsToFreeSpace) recovered.journalIo.request({ op: 'releaseReserve' })
+    const needsReserve = freesSpace && !this.#fitsToFreeSpace
+    if (needsReserve) recovered.journalIo.request({ op: 'releaseReserve' })
+    const isFull = hasValueFiles && freeDiskBytes < leftBytes + SPACE.freeingBytes
+    if (needsReserve || (isFull && freeDiskBytes >= CUT_BYTES)) this.#cutCoveredLog()
+  }
+
+  /** V8: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
+  #cutCoveredLog(): void {
+    const { disk, log, role, step } = this.#s
+    const below = log.snapshotIndex
+    if (below <= log.base || role.reloading || disk.writesSnapshot || this.#retainsLog || this.#shipping) return
+    log.cutBelow(below)
+    disk.write([{ kind: 'cutPrefix', below }], -1)
+    step.event('logCut', { below })
+  }
+
+  /** A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch. */
+  get #retainsLog(): boolean {
+    const { sealed, configuration, meta } = this.#s.role
+    return sealed && (configuration?.epoch ?? 0) <= meta.epoch
   }
 
   get #fits(): boolean {
@@ -431,10 +452,7 @@ export class Snapshots implements Task {
     if (values !== undefined) [values.atSnapshot, values.incoming] = [run.valueTotals, undefined]
     this.#valueUses = run.valueUses
     s.log.snapshotCommitted(index, totalBytes, run.bytesWritten)
-    // A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch.
-    const { sealed, configuration, meta } = s.role
-    const isRetained = sealed && (configuration?.epoch ?? 0) <= meta.epoch
-    const usualCut = isRetained ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
+    const usualCut = this.#retainsLog ? s.log.base : s.log.cutPoint(s.options.minLogBytesKept * s.space.logPart)
     const cut = damagedPart === 'log' ? index : usualCut
     const onStored = (): void => {
       s.versions.ofSnapshot = version
