@@ -31,6 +31,8 @@ export interface Collected extends InspectedCluster, GroupAnswer {
 
 /** A server that accepts connections but is late gets this many times as long in a second inspection. */
 const SECOND_TRY_FACTOR = 3
+/** An overloaded leader that has lost its quorum resigns only after this multiple of `stepDownMs`. */
+const RESIGNATION_FACTOR = 4
 
 export async function collect(settings: Settings, queries: ServerQueries): Promise<Collected> {
   const isFull = queries.depth === 'full'
@@ -58,7 +60,7 @@ export async function collect(settings: Settings, queries: ServerQueries): Promi
 }
 
 /**
- * Collects everything, and does so a second time if the result is doubtful. A failover during the inspection, or a busy
+ * Collects everything, and does so again if the result is doubtful. A failover during the inspection, or a busy
  * host, would otherwise cause findings that are false or contradict each other.
  */
 export async function inspectFully(settings: Settings): Promise<Collected> {
@@ -72,10 +74,28 @@ export async function inspectFully(settings: Settings): Promise<Collected> {
     state === undefined || liveness === undefined
       ? isLate || hasLeaderResigned
       : [state, ...otherGroups.map((each) => each.state)].some(isOutdated) || disagrees(liveness, servers, state.group)
-  // A config server remembers a dead leader for a moment, and until then its answer shows nothing.
-  if (followsEndedLeader(first)) await sleep(2 * DEFAULT_ELECTION.stepDownMs)
-  else if (!isDoubtful) return first
-  return collect(settings, await ServerQueries.begin(settings, 'full', { timeFactor: isLate ? SECOND_TRY_FACTOR : 1 }))
+  const collectAfter = async (ms: number): Promise<Collected> => {
+    await sleep(ms)
+    return collect(
+      settings,
+      await ServerQueries.begin(settings, 'full', { timeFactor: isLate ? SECOND_TRY_FACTOR : 1 }),
+    )
+  }
+  const { stepDownMs } = DEFAULT_ELECTION
+  let found = isDoubtful && !followsEndedLeader(first) ? await collectAfter(0) : first
+  for (let waits = 0; waits < RESIGNATION_FACTOR && leadsEndedVoters(found); waits++)
+    found = await collectAfter(stepDownMs)
+  // A config server remembers the last leader for a moment, even itself, and until then its answer shows nothing.
+  return followsEndedLeader(found) ? collectAfter(2 * stepDownMs) : found
+}
+
+function leadsEndedVoters({ liveness, servers }: Collected): boolean {
+  const voters = servers.filter(({ kind }) => kind === 'config')
+  // A firewall can refuse this host's connections to a voter that the leader still hears from.
+  const ended = voters.filter(
+    ({ id, diagnosis }) => diagnosis?.name === 'ended' && !liveness?.configServers.up.includes(id),
+  )
+  return 2 * ended.length >= voters.length && voters.some(({ status }) => status?.role === 'leader')
 }
 
 function followsEndedLeader({ liveness, servers }: Collected): boolean {
