@@ -34,8 +34,16 @@ export const ROUND_TRIP_MUTANTS: readonly MutantDefinition[] = [
     'C1',
     'puts-cross-regions-in-one-round-trip',
     REPLICATION,
-    '!this.#distance.isFar &&',
-    '',
+    '!this.#acks.isSubscribed(id)',
+    'false',
+  ),
+  mutant(
+    'a backup that counts acknowledgements also gets every commit message',
+    'C3',
+    'remote-backups-count-acknowledgements',
+    REPLICATION,
+    '!this.#acks.isSubscribed(id)',
+    'true',
   ),
   mutant(
     'a backup answers every commit message',

@@ -102,7 +102,10 @@ export const ROUND_TRIP_SCENARIOS: readonly Scenario[] = [
     async (s) => {
       const stop = readAtRemoteBackups(s)
       await s.sleep(ADAPT_MS)
+      const commitsBefore = s.c.network.sent.get('commit')!
       const lagMs = await commitLagMs(s)
+      const commits = s.c.network.sent.get('commit')! - commitsBefore
+      check(commits < LAG_SAMPLES / 2, 'I18', () => `${LAG_SAMPLES} commits cost ${commits} commit messages`)
       check(lagMs < REMOTE_MS / 2, 'I18', () => `a backup learns of a commit ${lagMs} ms after the primary`)
       // Each member in turn is the last one to store the records.
       for (const { disk } of s.members) {

@@ -105,7 +105,8 @@ export class Replication implements Task {
 
   get wantsFlush(): boolean {
     if (!this.#s.role.leading || this.#s.role.sealed) return false
-    return this.#mayClose || this.#owesCommit
+    for (const b of this.#backups) if (b.sentCommit < this.#s.role.commitIndex && this.#owesCommit(b)) return true
+    return this.#mayClose
   }
 
   /** Called at the end of an event loop turn. Sends the open record and the commit index, if they are due. */
@@ -113,8 +114,7 @@ export class Replication implements Task {
     const s = this.#s
     if (!s.role.leading || s.role.sealed) return
     if (this.#mayClose) this.close()
-    if (!this.#owesCommit) return
-    for (const b of this.#backups) if (b.sentCommit < s.role.commitIndex) this.#sendCommit(b)
+    for (const b of this.#backups) if (b.sentCommit < s.role.commitIndex && this.#owesCommit(b)) this.#sendCommit(b)
   }
 
   /** R12: the open record collects operations while disks or processors are busy, but never waits for the network. */
@@ -128,15 +128,13 @@ export class Replication implements Task {
   }
 
   /**
-   * C1: whether the commit index must be sent in a separate message, because reads and watches at the backups wait for
-   * it. Between near members, a record that is open or in flight is about to bring an append or another commit.
+   * C1: whether a new commit index must be sent in a separate message, because reads and watches at the backup wait for
+   * it. A record that is open or in flight brings an append or another commit. That is soon enough for a near backup, and
+   * for one that counts the acknowledgements itself (C3).
    */
-  get #owesCommit(): boolean {
-    let isUnsent = false
-    for (const b of this.#backups) isUnsent ||= b.sentCommit < this.#s.role.commitIndex
-    if (!isUnsent) return false
-    const mayWait = !this.#distance.isFar && (this.tail.count > 0 || this.#open.entries > 0)
-    return !mayWait
+  #owesCommit({ id }: Backup): boolean {
+    if (this.tail.count === 0 && this.#open.entries === 0) return true
+    return this.#distance.isRemote ? !this.#acks.isSubscribed(id) : this.#distance.isFar
   }
 
   /** Whether every member has the whole log and knows that it is committed. */

@@ -48,6 +48,10 @@ export class SharedAcks {
     this.#subscribers.set(from.id, step.now + SHARED_ACKS.subscriptionMs)
   }
 
+  isSubscribed(id: NodeId): boolean {
+    return this.#s.step.now < (this.#subscribers.get(id) ?? -Infinity)
+  }
+
   /** Called at a backup. */
   onAck(from: Sender, ack: AppendAckMessage): void {
     const { role, step } = this.#s
@@ -59,7 +63,7 @@ export class SharedAcks {
   #send(ack: AppendAckMessage, isForAll: boolean): void {
     const { options, role, step } = this.#s
     for (const id of role.members) {
-      const isWanted = isForAll || step.now < (this.#subscribers.get(id) ?? -Infinity)
+      const isWanted = isForAll || this.isSubscribed(id)
       if (isWanted && id !== options.id && id !== role.primary) step.send(id, ack)
     }
   }
