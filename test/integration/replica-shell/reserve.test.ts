@@ -2,8 +2,11 @@
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeEach, expect, test } from 'vitest'
+import { afterAll, beforeEach, expect, test, vi } from 'vitest'
 import { Reserve } from '../../../packages/replica/src/shell/values/reserve.js'
+
+const clock = vi.hoisted(() => ({ ms: 0 }))
+vi.mock('@coppice/runtime', async (original) => ({ ...(await original<object>()), monotonicMs: () => clock.ms }))
 
 const MiB = 2 ** 20
 const dir = mkdtempSync(join(tmpdir(), 'coppice-reserve-'))
@@ -62,4 +65,15 @@ test('a release takes three files from the log as they become idle, and leaves i
   await reserve.adjust(4 * MiB, 900 * MiB, 0)
   reserve.release()
   expect(log.idleBytes / MiB).toBe(5 * 16)
+})
+
+test('a reserve that has been used is rebuilt before the disk has space for writes', async () => {
+  const reserve = reserveOf()
+  await reserve.adjust(MiB, 900 * MiB, Infinity)
+  reserve.release()
+  await reserve.adjust(MiB, 900 * MiB, 100 * MiB)
+  expect(mibOnDisk()).toBe(0)
+  clock.ms += 11_000
+  await reserve.adjust(MiB, 900 * MiB, 100 * MiB)
+  expect(mibOnDisk()).toBe(52)
 })

@@ -72,7 +72,9 @@ export class Reserve {
     if (this.fileBytes > 2 * sizeBeside(covered)) this.#shrinkTo(sizeBeside(covered))
     const wanted = sizeBeside(covered + this.#log.idleBytes)
     const growth = Math.max(0, wanted - this.fileBytes)
-    if (total < SPACE.freeingBytes || freeBytes - growth < FREE_DISK_WATERMARK_BYTES) return
+    // A disk that has been full may fill again before it has space for writes.
+    const sparedBytes = this.#released.bytes > 0 ? SPACE.minBesideSnapshot : FREE_DISK_WATERMARK_BYTES
+    if (total < SPACE.freeingBytes || freeBytes - growth < sparedBytes || monotonicMs() < this.#growsFrom) return
     this.#logBytes = MAX_LOG_BYTES
     const mayGrow = (): boolean => this.fileBytes < wanted && monotonicMs() >= this.#growsFrom
     try {

@@ -147,14 +147,14 @@ export class Snapshots implements Task {
     const needsReserve = freesSpace && !this.#fitsToFreeSpace
     if (needsReserve) recovered.journalIo.request({ op: 'releaseReserve' })
     const isFull = hasValueFiles && freeDiskBytes < leftBytes + SPACE.freeingBytes
-    if (needsReserve || (isFull && freeDiskBytes >= CUT_BYTES)) this.#cutCoveredLog()
+    if (needsReserve || (isFull && freeDiskBytes >= CUT_BYTES && !this.#shipping)) this.#cutCoveredLog()
   }
 
   /** V8: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
   #cutCoveredLog(): void {
     const { disk, log, role, step } = this.#s
     const below = log.snapshotIndex
-    if (below <= log.base || role.reloading || disk.writesSnapshot || this.#retainsLog || this.#shipping) return
+    if (below <= log.base || role.reloading || disk.writesSnapshot || this.#retainsLog) return
     log.cutBelow(below)
     disk.write([{ kind: 'cutPrefix', below }], -1)
     step.event('logCut', { below })
