@@ -31,6 +31,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     "{ kind: 'cutPrefix', below }",
     "{ kind: 'cutPrefix', below: log.nextIndex }",
   ]),
+  mutant('V8', 'a removed member keeps its disk full', 'a-removed-member-frees-its-full-disk', [
+    'parts/snapshots/snapshots',
+    '|| this.#freesSpaceToReturn',
+    '',
+  ]),
   mutant('V2', 'values are never synced', 'values-are-torn-by-crashes', [
     'journal/values/value-writer',
     "{ op: 'syncValues' }",

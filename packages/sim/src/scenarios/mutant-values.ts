@@ -1,5 +1,6 @@
 // Directed scenarios about the value files: crashes, transfers, conversion, and disks that are damaged, full or slow.
 import { MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
+import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
 import { damagedValuesOf } from '../oracle/journals.js'
@@ -75,6 +76,30 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       await fill(s, 1)
     },
     { ...PLAN, minLogBytesKept: 1_000_000 },
+  ),
+  scripted(
+    'a-removed-member-frees-its-full-disk',
+    async (s) => {
+      await fill(s, 3)
+      const { members } = s
+      const full = members[2]!
+      const { freeDiskBytes } = full
+      for (const member of members) member.freeDiskBytes = 0
+      await s.sleep(1_000)
+      const { kv } = new Db(s.client('deleter').clerk, { text: s.c.text })
+      for (let n = 0; n < 40; n++) await kv.delete(`absent/${n}`)
+      await s.sleep(100)
+      for (const member of members.slice(0, 2)) member.freeDiskBytes = freeDiskBytes
+      await expectSoon(s, 'the full member is removed', () => !s.members.includes(full))
+      await s.sleep(1_000)
+      // Its reserve is free only now.
+      full.freeDiskBytes = 20_000_000
+      await expectSoon(s, 'it takes a snapshot', () => full.store.snapshot?.index === full.view!.nextIndex)
+      full.freeDiskBytes = freeDiskBytes
+      await fill(s, 1)
+      await expectSoon(s, 'it returns', () => s.members.includes(full))
+    },
+    PLAN,
   ),
   // A backup whose disk is slow crashes right after each of its snapshots.
   scripted(

@@ -98,6 +98,8 @@ export class Snapshots implements Task {
   #commitBy: Millis | undefined
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
   #fitsToFreeSpace = false
+  /** Whether the state is that of a member, and no transfer has begun to change it. */
+  #hasMemberState = false
   /** `JobValues.uses` at the committed snapshot. */
   #valueUses = 0
 
@@ -139,7 +141,8 @@ export class Snapshots implements Task {
    * the store could give up.
    */
   onHealth(freeDiskBytes: number): void {
-    const { recovered, state } = this.#s
+    const { recovered, role, state } = this.#s
+    this.#hasMemberState ||= role.running
     const hasValueFiles = recovered.changes.values?.isInUse === true
     const freesSpace = hasValueFiles && (this.isRunning || this.#grownBytes >= this.#dueBytes)
     const leftBytes = (state.machineSize?.bytes ?? Infinity) - (this.#running?.writtenBytes ?? 0)
@@ -148,6 +151,17 @@ export class Snapshots implements Task {
     if (needsReserve) recovered.journalIo.request({ op: 'releaseReserve' })
     const isFull = hasValueFiles && freeDiskBytes < leftBytes + SPACE.freeingBytes
     if (needsReserve || (isFull && freeDiskBytes >= CUT_BYTES && !this.#shipping)) this.#cutCoveredLog()
+  }
+
+  onFetchBegun(): void {
+    this.#hasMemberState = false
+  }
+
+  /** V8: a member that is removed for its full disk could never return unless it freed what has been deleted. */
+  get #freesSpaceToReturn(): boolean {
+    const { log, role, space } = this.#s
+    const isCommitted = this.#hasMemberState && !role.reloading && role.commitIndex >= log.nextIndex
+    return isCommitted && this.#fitsToFreeSpace && space.shortage !== undefined
   }
 
   /** V8: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
@@ -220,7 +234,7 @@ export class Snapshots implements Task {
     if (this.#s.recovered.applier.continued.isOpenIn(role.meta.epoch)) return false
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    return role.running && this.#fits && versions.poisonedEntry === undefined
+    return (role.running || this.#freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
   }
 
   /** The size of the committed snapshot, without the values that it only names. */
