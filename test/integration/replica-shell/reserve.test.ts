@@ -1,4 +1,4 @@
-// The disk space that a store holds for freeing space on a full disk (V8).
+// The disk space that a store holds for freeing space on a full disk (V4).
 import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -21,17 +21,17 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'open?.stored?.holes ?? []',
     '[]',
   ]),
-  mutant('V8', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
+  mutant('V4', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
     'parts/snapshots/snapshots',
     'this.#cutCoveredLog();',
     ';',
   ]),
-  mutant('V8', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
+  mutant('V4', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
     'parts/snapshots/snapshots',
     "{ kind: 'cutPrefix', below }",
     "{ kind: 'cutPrefix', below: log.nextIndex }",
   ]),
-  mutant('V8', 'a removed member keeps its disk full', 'a-removed-member-frees-its-full-disk', [
+  mutant('V4', 'a removed member keeps its disk full', 'a-removed-member-frees-its-full-disk', [
     'parts/snapshots/snapshots',
     '|| this.#freesSpaceToReturn',
     '',

@@ -9,7 +9,7 @@ export type JournalRequest =
   | BlockRequest
   | ValueRequest
   | ScrubRequest
-  /** Gives up the disk space that the store holds for a snapshot on a full disk (V8). */
+  /** Gives up the disk space that the store holds for a snapshot on a full disk (V4). */
   | { readonly op: 'releaseReserve' }
 
 /** @internal One operation on the files of the journal `id`. */

@@ -1,4 +1,4 @@
-// The disk space that a store gives up if another program has filled the disk (PROTOCOL 7 V8). Deleted values are freed by
+// The disk space that a store gives up if another program has filled the disk (PROTOCOL 7 V4). Deleted values are freed by
 // a snapshot and by rewriting files, which both need space first. The reserve consists of log files that a restart does
 // not need, and of a file of zeros for the rest.
 import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'

@@ -157,14 +157,14 @@ export class Snapshots implements Task {
     this.#hasMemberState = false
   }
 
-  /** V8: a member that is removed for its full disk could never return unless it freed what has been deleted. */
+  /** V4: a member that is removed for its full disk could never return unless it freed what has been deleted. */
   get #freesSpaceToReturn(): boolean {
     const { log, role, space } = this.#s
     const isCommitted = this.#hasMemberState && !role.reloading && role.commitIndex >= log.nextIndex
     return isCommitted && this.#fitsToFreeSpace && space.shortage !== undefined
   }
 
-  /** V8: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
+  /** V4: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
   #cutCoveredLog(): void {
     const { disk, log, role, step } = this.#s
     const below = log.snapshotIndex
