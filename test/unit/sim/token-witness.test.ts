@@ -10,7 +10,10 @@ const no: Message = { kind: 'denied', requestId: 1, why: 'revoked', message: '' 
 
 function setUp() {
   const clock = { now: 0 }
-  const witness = new TokenWitness(() => clock.now)
+  const witness = new TokenWitness(
+    () => clock.now,
+    () => 50,
+  )
   witness.is(HASH, 'good')
   const ask = (): void => witness.onMessage(7, HASH, question)
   const answer = (message: Message) => (): void => witness.onSent('r1', 7, HASH, message)
@@ -51,4 +54,15 @@ test('a watcher whose token was revoked must receive no more changes', () => {
   witness.is(HASH, 'over')
   clock.now = 1_000
   expect(answer(reported)).toThrow('r1 still tells the watcher of a revoked token')
+})
+
+test('such a watcher may still get a position from before the revocation, without changes', () => {
+  const { clock, witness, answer } = setUp()
+  const notify = (next: number, end: number) =>
+    answer({ kind: 'changes', watchId: 1, next, changes: { start: 0, end } } as Message)
+  witness.is(HASH, 'over')
+  clock.now = 1_000
+  expect(notify(49, 0)).not.toThrow()
+  expect(notify(49, 1)).toThrow('still tells')
+  expect(notify(50, 0)).toThrow('still tells')
 })

@@ -68,7 +68,7 @@ export class Oracle {
   repeatedReplies = 0
 
   constructor(bytes: BytesPort, now: () => Millis) {
-    this.tokens = new TokenWitness(now)
+    this.tokens = new TokenWitness(now, () => this.commits.chainEnd)
     this.#bytes = bytes
     this.registers = new Registers()
     this.ledger = new Ledger(bytes)

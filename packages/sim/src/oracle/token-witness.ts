@@ -2,7 +2,7 @@
 // newly arriving request with that token. This holds whatever the server's role, and even if the server has not learned
 // of the revocation. No request with a valid token may be rejected.
 import { readU32, REPLY_SKIPPED } from '@coppice/protocol'
-import type { ConnectionId, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
+import type { ConnectionId, Index, Message, Millis, NodeId, RepliesMessage } from '@coppice/protocol'
 import { check } from '../kernel/violation.js'
 
 /**
@@ -21,23 +21,27 @@ interface Secret {
   worth: Worth
   /** The time since which this validity applies. */
   at: Millis
+  /** The commit index at that time. */
+  commitIndex: Index
 }
 
 export class TokenWitness {
   readonly #now: () => Millis
+  readonly #commitIndex: () => Index
   readonly #secretByHash = new Map<string, Secret>()
   /** For each connection and request, the validity that the client's token had when the request first arrived. */
   readonly #worthThen = new Map<string, Worth>()
   /** The number of requests that were rejected because their token was revoked. */
   refusals = 0
 
-  constructor(now: () => Millis) {
+  constructor(now: () => Millis, commitIndex: () => Index = () => 0) {
+    this.#commitIndex = commitIndex
     this.#now = now
   }
 
   /** Records the validity of a token's secret, as the token's owner knows it. */
   is(hash: string, worth: Worth): void {
-    this.#secretByHash.set(hash, { worth, at: this.#now() })
+    this.#secretByHash.set(hash, { worth, at: this.#now(), commitIndex: this.#commitIndex() })
   }
 
   /** Called when a server receives a message from a client whose token has this hash. */
@@ -68,7 +72,10 @@ export class TokenWitness {
       return `${server} accepts ${names.join(', ')} with a token whose revoke had returned`
     })
     const isLate = message.kind === 'changes' && secret.worth === 'over' && this.#now() - secret.at > ROUND_MS
-    check(!isLate, 'I11', () => `${server} still tells the watcher of a revoked token`)
+    if (!isLate) return
+    // A removed replica ends a watch with the position that it had reached while the token was valid.
+    const isOldPosition = message.next < secret.commitIndex && message.changes.start === message.changes.end
+    check(isOldPosition, 'I11', () => `${server} still tells the watcher of a revoked token`)
   }
 }
 
