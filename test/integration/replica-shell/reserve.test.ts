@@ -74,6 +74,10 @@ test('a reserve that has been used is rebuilt before the disk has space for writ
   await reserve.adjust(MiB, 900 * MiB, 100 * MiB)
   expect(mibOnDisk()).toBe(0)
   clock.ms += 11_000
+  // The second measurement does not show the growth yet.
+  for (const freeMib of [44, 44]) await reserve.adjust(MiB, 900 * MiB, freeMib * MiB)
+  expect(mibOnDisk()).toBe(20)
+  clock.ms += 4_000
   await reserve.adjust(MiB, 900 * MiB, 100 * MiB)
   expect(mibOnDisk()).toBe(52)
 })

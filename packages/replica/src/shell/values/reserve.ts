@@ -20,7 +20,9 @@ const STEP_BYTES = 4 * MiB
 const MAX_STEPS_AT_ONCE = 16
 /** The log's files may take a moment to become idle, so the space for the snapshot itself is always in the file. */
 const MAX_LOG_BYTES = SPACE.freeingBytes - STEP_BYTES
-/** Measurements of the free space may take this long to show a release. */
+/** The file leaves this much for the other files of the host. */
+const SPARED_BYTES = 24 * MiB
+/** Measurements of the free space may take this long to show a change. */
 const UNMEASURED_MS = 3_000
 /** The file does not grow for this long after its space was needed, or after it could not be written. */
 const PAUSE_MS = { needed: 10_000, failed: 600_000 }
@@ -70,20 +72,21 @@ export class Reserve {
     const covered = this.#coveredBytes()
     // Idle files come and go with every snapshot, so they are no reason to shrink the file.
     if (this.fileBytes > 2 * sizeBeside(covered)) this.#shrinkTo(sizeBeside(covered))
-    const wanted = sizeBeside(covered + this.#log.idleBytes)
-    const growth = Math.max(0, wanted - this.fileBytes)
-    // A disk that has been full may fill again before it has space for writes.
-    const sparedBytes = this.#released.bytes > 0 ? SPACE.minBesideSnapshot : FREE_DISK_WATERMARK_BYTES
-    if (total < SPACE.freeingBytes || freeBytes - growth < sparedBytes || monotonicMs() < this.#growsFrom) return
+    const missing = Math.max(0, sizeBeside(covered + this.#log.idleBytes) - this.fileBytes)
+    // A disk that has been full may fill again before it has space for writes, so even a part is rebuilt.
+    const neededBytes = this.#released.bytes > 0 ? SPARED_BYTES : missing + FREE_DISK_WATERMARK_BYTES
+    if (total < SPACE.freeingBytes || freeBytes < neededBytes || monotonicMs() < this.#growsFrom) return
+    const wanted = this.fileBytes + Math.min(missing, freeBytes - SPARED_BYTES)
     this.#logBytes = MAX_LOG_BYTES
     const mayGrow = (): boolean => this.fileBytes < wanted && monotonicMs() >= this.#growsFrom
     try {
       for (let step = 0; step < MAX_STEPS_AT_ONCE && mayGrow(); step++) await this.#grow()
     } catch (error) {
-      this.#growsFrom = monotonicMs() + PAUSE_MS.failed
+      this.#pause(PAUSE_MS.failed)
       this.#shrinkTo(0)
       throw error
     }
+    if (freeBytes < FREE_DISK_WATERMARK_BYTES) this.#pause(UNMEASURED_MS)
   }
 
   /** Gives up the reserve unless `bytes` are free beside it, and returns whether they are free afterwards. */
@@ -94,8 +97,7 @@ export class Reserve {
 
   /** Removes the files synchronously, so that the caller's next write finds the space. */
   release(): void {
-    const now = monotonicMs()
-    this.#growsFrom = Math.max(this.#growsFrom, now + PAUSE_MS.needed)
+    this.#pause(PAUSE_MS.needed)
     let bytes = this.fileBytes
     if (bytes > 0) this.#shrinkTo(0)
     while (this.#logBytes > 0 && this.#log.idleBytes > 0) {
@@ -103,7 +105,11 @@ export class Reserve {
       this.#logBytes = Math.max(0, this.#logBytes - dropped)
       bytes += dropped
     }
-    if (bytes > 0) this.#released = { bytes: this.#unmeasuredBytes + bytes, until: now + UNMEASURED_MS }
+    if (bytes > 0) this.#released = { bytes: this.#unmeasuredBytes + bytes, until: monotonicMs() + UNMEASURED_MS }
+  }
+
+  #pause(ms: number): void {
+    this.#growsFrom = Math.max(this.#growsFrom, monotonicMs() + ms)
   }
 
   get #unmeasuredBytes(): number {
