@@ -81,3 +81,9 @@ test('a reserve that has been used is rebuilt before the disk has space for writ
   await reserve.adjust(MiB, 900 * MiB, 100 * MiB)
   expect(mibOnDisk()).toBe(52)
 })
+
+test('after a crash in the middle of a release, the log still supplies its part', async () => {
+  const reserve = reserveOf(logWith(4, 0))
+  await reserve.adjust(MiB, 900 * MiB, 9 * MiB)
+  expect(reserve.makeRoom(40 * MiB, FULL)).toBe(true)
+})

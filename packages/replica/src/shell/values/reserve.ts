@@ -72,10 +72,13 @@ export class Reserve {
     const covered = this.#coveredBytes()
     // Idle files come and go with every snapshot, so they are no reason to shrink the file.
     if (this.fileBytes > 2 * sizeBeside(covered)) this.#shrinkTo(sizeBeside(covered))
+    if (total < SPACE.freeingBytes) return
+    const wasUsed = this.#released.bytes > 0
+    if (!wasUsed) this.#logBytes = MAX_LOG_BYTES
     const missing = Math.max(0, sizeBeside(covered + this.#log.idleBytes) - this.fileBytes)
     // A disk that has been full may fill again before it has space for writes, so even a part is rebuilt.
-    const neededBytes = this.#released.bytes > 0 ? SPARED_BYTES : missing + FREE_DISK_WATERMARK_BYTES
-    if (total < SPACE.freeingBytes || freeBytes < neededBytes || monotonicMs() < this.#growsFrom) return
+    const neededBytes = wasUsed ? SPARED_BYTES : missing + FREE_DISK_WATERMARK_BYTES
+    if (freeBytes < neededBytes || monotonicMs() < this.#growsFrom) return
     const wanted = this.fileBytes + Math.min(missing, freeBytes - SPARED_BYTES)
     this.#logBytes = MAX_LOG_BYTES
     const mayGrow = (): boolean => this.fileBytes < wanted && monotonicMs() >= this.#growsFrom
