@@ -2,6 +2,7 @@
 import { execFile, spawnSync } from 'node:child_process'
 import { closeSync, openSync, readdirSync, readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import type { Db } from '@coppice/vkv'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
@@ -9,6 +10,8 @@ import { Cluster } from '../../kit/cluster.mjs'
 import { b64, grpcClient, jsonClient } from '../../oracles/etcd/clients.mjs'
 import { upTo, ValueModel } from '../support/large-values.js'
 
+const ONE = { configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '0'] }
+const SLOW = fileURLToPath(new URL('../support/slow-values-replica.mjs', import.meta.url))
 const KEYS = 160
 const ALL = { key: b64('big/'), range_end: b64('big0') }
 const model = new ValueModel(100_000)
@@ -18,7 +21,7 @@ let db: Db
 let address: string
 
 beforeAll(async () => {
-  cluster = await Cluster.start({ configServers: 1, replicas: 1, wanted: 1, replicaFlags: ['--value-cache', '0'] })
+  cluster = await Cluster.start(ONE)
   address = cluster.replicas[0]!.address
   db = await cluster.connect()
   await fetch(`http://${address}/v3/kv/put`, { method: 'POST', body: JSON.stringify({ key: b64('first') }) })
@@ -26,16 +29,20 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-/** Damages a value until the test ends, and returns its key. The newest values have another copy in memory. */
-function lose(n: number): string {
-  const dir = join(cluster.replicas[0]!.dataDir, 'values')
-  const value = model.valueOf(model.current.get(model.keyOf(n))!)
+function damage({ replicas }: Cluster, values: ValueModel, n: number): void {
+  const dir = join(replicas[0]!.dataDir, 'values')
+  const value = values.valueOf(values.current.get(values.keyOf(n))!)
   for (const name of readdirSync(dir)) {
     const at = readFileSync(join(dir, name)).indexOf(value)
     const fd = openSync(join(dir, name), 'r+')
     if (at >= 0) writeSync(fd, '!', at + 99)
     closeSync(fd)
   }
+}
+
+/** Damages a value until the test ends, and returns its key. The newest values have another copy in memory. */
+function lose(n: number): string {
+  damage(cluster, model, n)
   onTestFinished(() => model.write(db, [n]))
   return model.keyOf(n)
 }
@@ -58,4 +65,15 @@ test.skipIf(spawnSync('etcdctl', ['version']).status !== 0)('etcdctl names the k
     stdout: '',
     stderr: expect.stringContaining(key),
   })
+})
+
+test('on a slow disk, the error does not wait until the neighbors of the value have been verified', async () => {
+  const slow = await Cluster.start({ ...ONE, scripts: { r1: SLOW } })
+  onTestFinished(() => slow.stop())
+  const client = await slow.connect()
+  const values = new ValueModel(20_000)
+  // This disk needs over a minute for the values before the damaged one.
+  await values.write(client, upTo(2_000))
+  damage(slow, values, 1_500)
+  await expect(client.kv.get(values.keyOf(1_500), { timeout: '40s' })).rejects.toThrow('no other server could supply')
 })

@@ -35,6 +35,8 @@ export class ValueRepair {
   #next: Walk | undefined
   /** The addresses of the values that could not be read. */
   readonly #suspected = new Set<number>()
+  /** The suspected values whose keys are known, by address. Readers may wait for them, so a walk takes them first. */
+  readonly #urgent = new Map<number, NamedValue>()
   #endedAt: Millis = -Infinity
 
   constructor(s: Needs, fetcher: BlockFetcher, snapshots: Snapshots, onSleep: () => void, onNewDamage: () => void) {
@@ -92,11 +94,13 @@ export class ValueRepair {
     return `the ${size === 1 ? 'key' : 'keys'} ${names.join(', ')}${more}`
   }
 
-  #suspect(value: ValueRef): void {
+  #suspect(value: ValueRef | NamedValue): void {
     const { address } = value
     const isNew = !this.#suspected.has(address) && !this.#values.lost.has(address)
     this.#remember(value)
     this.verify({ from: address - VALUES.verifiedBytes, to: address + VALUES.verifiedBytes }, isNew)
+    if ('key' in value && !this.#values.lost.has(address) && this.#urgent.size < VALUES.maxFetches)
+      this.#urgent.set(address, { ...value, key: new Uint8Array(value.key) })
     if (isNew) this.#onNewDamage()
   }
 
@@ -145,6 +149,7 @@ export class ValueRepair {
       const found: NamedValue[] = []
       yield* betweenEntries(this.#s)
       cursor = rules.journalUser!.values!.list(cursor, from, to, found)
+      found.push(...this.#takeUrgent().filter(({ address }) => found.every((each) => each.address !== address)))
       const damaged = new Set(yield* damagedAmong(values, found))
       counts.scrubbedBytes += bytesIn(found)
       for (const value of found) if (!damaged.has(value)) values.lost.delete(value.address)
@@ -154,6 +159,17 @@ export class ValueRepair {
     yield* betweenEntries(this.#s)
     recovered.journalIo.evictLacking(this.#suspected)
     return counts.repairs.value - before
+  }
+
+  /** Returns those that the state still has. Call it only between two entries. */
+  #takeUrgent(): NamedValue[] {
+    const table = this.#s.rules.journalUser!.values!
+    const urgent = [...this.#urgent.values()]
+    this.#urgent.clear()
+    return urgent.filter(({ key, version, address }) => {
+      const current = table.find(key, version)
+      return current !== undefined && 'address' in current && current.address === address
+    })
   }
 
   *#replace(damaged: readonly NamedValue[]): Steps {
