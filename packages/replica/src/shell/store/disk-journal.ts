@@ -82,7 +82,8 @@ export class DiskJournal implements JournalStorage {
     },
   }
 
-  open(): Promise<void> {
+  async open(): Promise<void> {
+    this.#reserve.onLogOpened()
     return this.#values.open()
   }
 

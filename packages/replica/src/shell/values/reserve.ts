@@ -1,7 +1,7 @@
 // The disk space that a store gives up if another program has filled the disk (PROTOCOL 7 V4). Deleted values are freed by
 // a snapshot and by rewriting files, which both need space first. The reserve consists of log files that a restart does
 // not need, and of a file of zeros for the rest.
-import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
+import { existsSync, rmSync, statSync, truncateSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
@@ -34,11 +34,9 @@ interface IdleFiles {
   dropIdleSync(): number
 }
 
-/** Returns how much of the idle files in `logDir` a start must keep, because the file could not grow in their place. */
+/** Returns how much of the idle files in `logDir` a start must keep, because the disk may fill before the file has grown. */
 export function reservedIdleBytes(logDir: string): number {
-  if (!existsSync(join(logDir, FILE_NAME))) return 0
-  const { bavail, bsize } = statfsSync(logDir)
-  return bavail * bsize < FREE_DISK_WATERMARK_BYTES ? MAX_LOG_BYTES : 0
+  return existsSync(join(logDir, FILE_NAME)) ? MAX_LOG_BYTES : 0
 }
 
 export class Reserve {
@@ -62,6 +60,11 @@ export class Reserve {
 
   get bytes(): number {
     return this.fileBytes + this.#logBytes
+  }
+
+  /** Removes the idle files that the start has kept, if the log supplies its part without them. */
+  onLogOpened(): void {
+    while (this.#log.idleBytes > 0 && this.#coveredBytes() >= MAX_LOG_BYTES) this.#log.dropIdleSync()
   }
 
   /** Brings the file towards the size for a store with a snapshot and value files of these sizes. */
