@@ -96,7 +96,7 @@ export class SegmentFiles {
   #mostFreed = 0
   #closed = false
 
-  /** Of the obsolete files that an earlier process has left, about `keptBytes` are kept. */
+  /** Keeps about `keptBytes` of the obsolete files that an earlier process has left, and deletes the others. */
   constructor(dir: string, storeId: string, keptBytes = 0) {
     this.dir = dir
     this.#store = crc32(storeId)

@@ -161,7 +161,7 @@ export class ValueRepair {
     return counts.repairs.value - before
   }
 
-  /** Returns those that the state still has. Call it only between two entries. */
+  /** Returns the urgent values that the state still has. Call it only between two entries. */
   #takeUrgent(): NamedValue[] {
     const table = this.#s.rules.journalUser!.values!
     const urgent = [...this.#urgent.values()]
