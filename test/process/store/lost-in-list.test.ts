@@ -74,6 +74,8 @@ test('on a slow disk, the error does not wait until the neighbors of the value h
   const values = new ValueModel(20_000)
   // This disk needs over a minute for the values before the damaged one.
   await values.write(client, upTo(2_000))
-  damage(slow, values, 1_500)
-  await expect(client.kv.get(values.keyOf(1_500), { timeout: '40s' })).rejects.toThrow('no other server could supply')
+  const lost = upTo(12).map((n) => 1_500 + 10 * n)
+  for (const n of lost) damage(slow, values, n)
+  const reads = lost.map((n) => client.kv.get(values.keyOf(n), { timeout: '40s' }))
+  await Promise.all(reads.map((read) => expect(read).rejects.toThrow('no other server could supply')))
 })

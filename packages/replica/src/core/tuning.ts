@@ -605,6 +605,8 @@ export const VALUES = {
   waitMs: 200,
   /** The number of damaged values that are remembered, so that each causes one snapshot. */
   maxSuspected: 65_536,
+  /** This many damaged values that readers wait for are verified before their neighbors. */
+  maxUrgent: 1_024,
   /** A transfer waits for the disk when the values of this many chunks are not durable. */
   maxUnsyncedChunks: 32,
   /** The time that removed files may take to show as free space. */

@@ -147,7 +147,8 @@ export class Checks {
     const damaged = yield* damagedAmong(values, all, this.isUrgent ? this : undefined)
     this.bytes += bytesIn(all)
     this.damaged += damaged.length
-    for (const value of damaged) values.suspect(value)
+    // No reader waits for these, and without their keys they are not urgent.
+    for (const { address, length, crc } of damaged) values.suspect({ address, length, crc })
   }
 
   *#ask(request: ScrubRequest): Steps<JournalDone> {

@@ -99,7 +99,7 @@ export class ValueRepair {
     const isNew = !this.#suspected.has(address) && !this.#values.lost.has(address)
     this.#remember(value)
     this.verify({ from: address - VALUES.verifiedBytes, to: address + VALUES.verifiedBytes }, isNew)
-    if ('key' in value && !this.#values.lost.has(address) && this.#urgent.size < VALUES.maxFetches)
+    if ('key' in value && !this.#values.lost.has(address) && this.#urgent.size < VALUES.maxUrgent)
       this.#urgent.set(address, { ...value, key: new Uint8Array(value.key) })
     if (isNew) this.#onNewDamage()
   }
@@ -161,11 +161,17 @@ export class ValueRepair {
     return counts.repairs.value - before
   }
 
-  /** Returns the urgent values that the state still has. Call it only between two entries. */
+  /** Returns the next batch of urgent values that the state still has. Call it only between two entries. */
   #takeUrgent(): NamedValue[] {
     const table = this.#s.rules.journalUser!.values!
-    const urgent = [...this.#urgent.values()]
-    this.#urgent.clear()
+    const urgent: NamedValue[] = []
+    let bytes = 0
+    for (const value of this.#urgent.values()) {
+      this.#urgent.delete(value.address)
+      urgent.push(value)
+      bytes += value.length
+      if (bytes >= VALUES.batchBytes) break
+    }
     return urgent.filter(({ key, version, address }) => {
       const current = table.find(key, version)
       return current !== undefined && 'address' in current && current.address === address
