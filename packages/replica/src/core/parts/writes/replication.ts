@@ -105,7 +105,7 @@ export class Replication implements Task {
 
   get wantsFlush(): boolean {
     if (!this.#s.role.leading || this.#s.role.sealed) return false
-    for (const b of this.#backups) if (b.sentCommit < this.#s.role.commitIndex && this.#owesCommit(b)) return true
+    for (const b of this.#backups) if (this.#owesCommit(b)) return true
     return this.#mayClose
   }
 
@@ -114,7 +114,7 @@ export class Replication implements Task {
     const s = this.#s
     if (!s.role.leading || s.role.sealed) return
     if (this.#mayClose) this.close()
-    for (const b of this.#backups) if (b.sentCommit < s.role.commitIndex && this.#owesCommit(b)) this.#sendCommit(b)
+    for (const b of this.#backups) if (this.#owesCommit(b)) this.#sendCommit(b)
   }
 
   /** R12: the open record collects operations while disks or processors are busy, but never waits for the network. */
@@ -132,7 +132,8 @@ export class Replication implements Task {
    * it. A record that is open or in flight brings an append or another commit. That is soon enough for a near backup, and
    * for one that counts the acknowledgements itself (C3).
    */
-  #owesCommit({ id }: Backup): boolean {
+  #owesCommit({ id, sentCommit }: Backup): boolean {
+    if (sentCommit >= this.#s.role.commitIndex) return false
     if (this.tail.count === 0 && this.#open.entries === 0) return true
     return this.#distance.isRemote ? !this.#acks.isSubscribed(id) : this.#distance.isFar
   }
