@@ -1,12 +1,16 @@
 // The disk space that a store holds for freeing space on a full disk (V4).
-import { mkdtempSync, rmSync, statSync } from 'node:fs'
+import { mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeEach, expect, test, vi } from 'vitest'
-import { Reserve } from '../../../packages/replica/src/shell/values/reserve.js'
+import { SegmentFiles } from '../../../packages/replica/src/shell/log/segment-files.js'
+import { Reserve, reservedIdleBytes } from '../../../packages/replica/src/shell/values/reserve.js'
 
 const clock = vi.hoisted(() => ({ ms: 0 }))
 vi.mock('@coppice/runtime', async (original) => ({ ...(await original<object>()), monotonicMs: () => clock.ms }))
+
+const disk = vi.hoisted(() => ({ bavail: 0, bsize: 2 ** 20 }))
+vi.mock('node:fs', async (original) => ({ ...(await original<object>()), statfsSync: () => disk }))
 
 const MiB = 2 ** 20
 const dir = mkdtempSync(join(tmpdir(), 'coppice-reserve-'))
@@ -87,3 +91,34 @@ test('after a crash in the middle of a release, the log still supplies its part'
   await reserve.adjust(MiB, 900 * MiB, 9 * MiB)
   expect(reserve.makeRoom(40 * MiB, FULL)).toBe(true)
 })
+
+test.each([
+  { covered: 0, keptMib: 48 },
+  { covered: 3, keptMib: 0 },
+])(
+  'a start with $covered log files before the snapshot keeps $keptMib MiB of idle files',
+  async ({ covered, keptMib }) => {
+    await reserveOf(logWith(6, 0)).adjust(MiB, 900 * MiB, Infinity)
+    for (let n = 1; n <= 6; n++) {
+      writeFileSync(join(dir, `${n}.idle`), '')
+      truncateSync(join(dir, `${n}.idle`), 16 * MiB)
+    }
+    const files = new SegmentFiles(dir, 'store', reservedIdleBytes(dir))
+    new Reserve(files, () => covered * 16 * MiB).onLogOpened()
+    expect(files.idleBytes / MiB).toBe(keptMib)
+  },
+)
+
+test.each([
+  { freeMib: 0, keptMib: 0 },
+  { freeMib: 500, keptMib: 52 },
+])(
+  'a snapshot leaves $keptMib MiB of the file if $freeMib MiB are free, whatever was measured before',
+  async ({ freeMib, keptMib }) => {
+    const reserve = reserveOf()
+    await reserve.adjust(MiB, 900 * MiB, Infinity)
+    disk.bavail = freeMib
+    reserve.releaseIfFull({ freeBytes: 900 * MiB, isRefused: false })
+    expect(mibOnDisk()).toBe(keptMib)
+  },
+)

@@ -4,6 +4,8 @@ import { randomUUID } from 'node:crypto'
 import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until } from '../../kit/index.mjs'
@@ -50,6 +52,33 @@ test(
   },
 )
 
+/** With `fill`, another program takes the rest of the disk. */
+function mountDisk(mib: number) {
+  const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${mib}m,mode=700`, 'none', parent])
+  onTestFinished(() => {
+    execFileSync('umount', ['-l', parent])
+    rmSync(parent, { recursive: true })
+  })
+  const fill = (leftMib: number) =>
+    until('a full disk', () => {
+      const { bavail, bsize } = statfsSync(parent)
+      const bytes = bavail * bsize - leftMib * 2 ** 20
+      if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, randomUUID())])
+      return bytes <= 0
+    })
+  return { parent, fill }
+}
+
+async function expectDeletesToFreeSpace(cluster: Cluster, db: Db, model: ValueModel) {
+  const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
+  for (const key of deleted) model.current.delete(key)
+  await Promise.all(deleted.map((key) => db.kv.delete(key)))
+  await until('a write', () => model.write(db, [0]).then(() => true))
+  await until('the space to be reclaimed', () => mibOf(cluster.replicas[0]!, 'values') < 150)
+  await model.check(db)
+}
+
 test.runIf(canMount).each([
   { freeMib: 30, restarts: false, loadMib: DISK_MIB },
   { freeMib: 0, restarts: false, loadMib: DISK_MIB },
@@ -63,25 +92,12 @@ test.runIf(canMount).each([
   { timeout: 600_000 },
   async ({ freeMib, restarts, loadMib }) => {
     const isAmple = loadMib < DISK_MIB
-    const parent = mkdtempSync(join(tmpdir(), 'coppice-full-'))
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${isAmple ? 1_600 : DISK_MIB}m,mode=700`, 'none', parent])
-    onTestFinished(() => {
-      execFileSync('umount', ['-l', parent])
-      rmSync(parent, { recursive: true })
-    })
+    const { parent, fill } = mountDisk(isAmple ? 1_600 : DISK_MIB)
     const cluster = await Cluster.start({ ...ONE, parent })
     onTestFinished(() => cluster.stop())
     const db = await cluster.connect()
     const model = new ValueModel(VALUE_BYTES)
     const r1 = cluster.replicas[0]!
-    // Another program takes the rest.
-    const fill = (leftMib: number) =>
-      until('a full disk', () => {
-        const { bavail, bsize } = statfsSync(parent)
-        const bytes = bavail * bsize - leftMib * 2 ** 20
-        if (bytes > 0) spawnSync('fallocate', ['-l', String(bytes), join(parent, randomUUID())])
-        return bytes <= 0
-      })
     const load = model.write(db, upTo(loadMib * PER_MIB))
     if (isAmple) {
       await load
@@ -94,6 +110,10 @@ test.runIf(canMount).each([
     } else await expect(load).rejects.toMatchObject({ code: 'NO_SPACE' })
     if (isAmple && restarts) {
       await fill(20)
+      for (const key of upTo(2 * PER_MIB).map((n) => model.keyOf(n))) {
+        model.current.delete(key)
+        await db.kv.delete(key)
+      }
       await until(
         'a compacted log',
         () => readdirSync(join(r1.dataDir, 'log')).filter((name) => name.endsWith('.idle')).length >= 3,
@@ -102,11 +122,58 @@ test.runIf(canMount).each([
     if (restarts) await r1.kill().then(() => r1.start())
     await cluster.whole()
     await fill(freeMib)
-    const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
-    for (const key of deleted) model.current.delete(key)
-    await Promise.all(deleted.map((key) => db.kv.delete(key)))
-    await until('a write', () => model.write(db, [0]).then(() => true))
-    await until('the space to be reclaimed', () => mibOf(r1, 'values') < 150)
-    await model.check(db)
+    await expectDeletesToFreeSpace(cluster, db, model)
+  },
+)
+
+/** The log is so long that a snapshot is due once space is short. */
+async function startOnFullDisk() {
+  const { parent, fill } = mountDisk(1_600)
+  const cluster = await Cluster.start({ ...ONE, parent })
+  onTestFinished(() => cluster.stop())
+  const db = await cluster.connect()
+  const model = new ValueModel(VALUE_BYTES)
+  const grow = (mib: number) =>
+    model.write(
+      db,
+      upTo(mib * PER_MIB).map((n) => model.current.size + n),
+    )
+  const snapshots = () => countOf(cluster.replicas[0]!, 'snapshotCommitted')
+  await grow(350)
+  for (const before = snapshots(); snapshots() === before;) await grow(1)
+  await grow(40)
+  await sleep(1_500)
+  // A replica that saw the disk filling would still take that snapshot.
+  cluster.replicas[0]!.signal('SIGSTOP')
+  await fill(0)
+  cluster.replicas[0]!.signal('SIGCONT')
+  return { cluster, db, model, fill }
+}
+
+test.runIf(canMount)(
+  'a program that takes all free space until the deletes does not get the reserve',
+  { timeout: 600_000 },
+  async () => {
+    const { cluster, db, model, fill } = await startOnFullDisk()
+    const r1 = cluster.replicas[0]!
+    const [cuts, logMib] = [countOf(r1, 'logCut'), mibOf(r1, 'log')]
+    for (let n = 0; n < 300; n++) await fill(0).then(() => sleep(20))
+    // A member that returns can still catch up from the log.
+    expect(countOf(r1, 'logCut')).toBe(cuts)
+    expect(mibOf(r1, 'log')).toBeGreaterThanOrEqual(logMib)
+    await expectDeletesToFreeSpace(cluster, db, model)
+  },
+)
+
+test.runIf(canMount)(
+  'the log of a full disk keeps taking entries that free nothing',
+  { timeout: 600_000 },
+  async () => {
+    const { cluster, db, model } = await startOnFullDisk()
+    await sleep(2_500)
+    const absent = upTo(500).map((n) => String(n).padEnd(1_000, 'x'))
+    // This is more than all idle files of the log hold.
+    for (let n = 0; n < 400; n++) await Promise.all(absent.map((key) => db.kv.delete(key)))
+    await expectDeletesToFreeSpace(cluster, db, model)
   },
 )

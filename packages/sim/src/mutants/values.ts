@@ -22,18 +22,23 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '[]',
   ]),
   mutant('V4', 'a full disk keeps the log before the snapshot', 'a-full-disk-compacts-the-log', [
-    'parts/snapshots/snapshots',
+    'parts/snapshots/full-disk',
     'this.#cutCoveredLog();',
     ';',
   ]),
   mutant('V4', 'a full disk compacts the log after the snapshot too', 'a-full-disk-compacts-the-log', [
-    'parts/snapshots/snapshots',
+    'parts/snapshots/full-disk',
     "{ kind: 'cutPrefix', below }",
     "{ kind: 'cutPrefix', below: log.nextIndex }",
   ]),
+  mutant('V4', 'a full disk uses its reserve before any delete', 'a-full-disk-compacts-the-log', [
+    'parts/snapshots/full-disk',
+    'this.#neededUntil !== undefined',
+    'true',
+  ]),
   mutant('V4', 'a removed member keeps its disk full', 'a-removed-member-frees-its-full-disk', [
     'parts/snapshots/snapshots',
-    '|| this.#freesSpaceToReturn',
+    '|| this.fullDisk.freesSpaceToReturn',
     '',
   ]),
   mutant('V2', 'values are never synced', 'values-are-torn-by-crashes', [

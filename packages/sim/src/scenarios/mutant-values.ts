@@ -21,6 +21,13 @@ async function fill(s: Script, rounds: number): Promise<void> {
   for (let round = 0; round < rounds; round++) for (const key of KEYS) await writers.get(s)!.put(key)
 }
 
+/** Stores a value, and returns a client that can delete it. */
+async function storeSurplus(s: Script): Promise<Db['kv']> {
+  const { kv } = new Db(s.client('deleter').clerk, { text: s.c.text })
+  await kv.put('surplus', 'x'.repeat(200))
+  return kv
+}
+
 const valuesOf = (host: ReplicaHost) => host.view!.journal.values!
 
 function expectIntact(host: ReplicaHost): void {
@@ -66,7 +73,15 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       const { freeDiskBytes } = members[0]!
       while (!members.every(({ store }) => store.snapshot?.values !== undefined)) await fill(s, 1)
       await fill(s, 1)
+      const kv = await storeSurplus(s)
+      // Some of the overwrites have shrunk the values, which counts as deleting for 30 s.
+      await s.sleep(35_000)
+      const bases = (): string => members.map(({ view }) => view!.base).join()
+      const before = bases()
       for (const member of members) member.freeDiskBytes = 2_000_000
+      await s.sleep(3_000)
+      check(bases() === before, 'V4', () => 'a full disk has compacted the log before any delete')
+      await kv.delete('surplus')
       await expectSoon(s, 'each log begins at its snapshot', () =>
         members.every(({ view, store }) => view!.base === store.snapshot!.index),
       )
@@ -75,7 +90,7 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       for (const member of members) member.freeDiskBytes = freeDiskBytes
       await fill(s, 1)
     },
-    { ...PLAN, minLogBytesKept: 1_000_000 },
+    { ...PLAN, minLogBytesKept: 1_000_000, healMs: 70_000 },
   ),
   scripted(
     'a-removed-member-frees-its-full-disk',
@@ -84,9 +99,10 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       const { members } = s
       const full = members[2]!
       const { freeDiskBytes } = full
+      const kv = await storeSurplus(s)
       for (const member of members) member.freeDiskBytes = 0
       await s.sleep(1_000)
-      const { kv } = new Db(s.client('deleter').clerk, { text: s.c.text })
+      await kv.delete('surplus')
       for (let n = 0; n < 40; n++) await kv.delete(`absent/${n}`)
       await s.sleep(100)
       for (const member of members.slice(0, 2)) member.freeDiskBytes = freeDiskBytes

@@ -24,6 +24,8 @@ export class Space implements Room {
   #besideSnapshot = Number.MAX_SAFE_INTEGER
   /** The reason why the disk takes no new data whatever its free space. */
   diskRefusal: string | undefined
+  /** Whether the disk has no space for the next file of the log. */
+  logAwaitsSpace = false
   memory: MemoryRoom | undefined
   /** The result of `historyGrowthOf`, or Infinity if the free memory is unknown. */
   historyGrowthBytes = Infinity

@@ -653,6 +653,7 @@ export class ReplicaHost implements LivingServer {
       freeDiskBytes: this.#machine.diskBytes,
       bareDiskBytes: this.#machine.bareDiskBytes,
       diskRefusal: this.#machine.diskRefusal,
+      logAwaitsSpace: this.store.logAwaitsSpace,
       memory: this.#machine.memory,
       diskMs: this.#machine.diskMs,
       hasBacklog: hasBacklog(),

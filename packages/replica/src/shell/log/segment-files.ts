@@ -89,6 +89,8 @@ function pathOf(dir: string, number: number): string {
 
 export class SegmentFiles {
   readonly dir: string
+  /** Whether `prepareIfSpace` is waiting. */
+  awaitsSpace = false
   readonly #store: number
   readonly #idle: { readonly path: string; readonly bytes: number }[] = []
   #idleNumber = 0
@@ -167,10 +169,12 @@ export class SegmentFiles {
           return await this.prepare(number)
         } catch (error) {
           if (noSpaceCodeOf(error) === undefined) throw error
+          this.awaitsSpace = true
           await this.#waitForSpace(number, error)
         }
       }
     } finally {
+      this.awaitsSpace = false
       noteRefusal(this.dir, undefined)
     }
   }

@@ -145,7 +145,7 @@ export class DiskJournal implements JournalStorage {
 
   /** The core counts `heldBytes` as free, so a snapshot that it writes may need the reserve. */
   beforeSnapshotWrite(): void {
-    if (this.#host !== undefined) this.#reserve.makeRoom(this.#reserve.bytes, this.#host.space())
+    if (this.#host !== undefined) this.#reserve.releaseIfFull(this.#host.space())
   }
 
   /** Reports the files that have been deleted or truncated. */

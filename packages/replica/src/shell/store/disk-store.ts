@@ -174,6 +174,10 @@ export class DiskStore implements ReplicaStorage {
     return this.#image.unfinished
   }
 
+  get logAwaitsSpace(): boolean {
+    return this.#files.awaitsSpace
+  }
+
   async heldBytes(freeDiskBytes = Infinity): Promise<number> {
     const { size } = await stat(this.path)
     const snapshotBytes = storedBytesOf(this.#durable)

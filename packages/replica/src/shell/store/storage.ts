@@ -134,6 +134,8 @@ export interface ReplicaStorage {
    * history. `freeDiskBytes` is the disk's free space. Without this method, the number is taken to be 0.
    */
   heldBytes?(freeDiskBytes?: number): Promise<number>
+  /** @internal Whether the disk has no space for the next file of the log. */
+  readonly logAwaitsSpace?: boolean
   /**
    * Called once per `write`, in the order of the calls, when the writes are durable. Set once,
    * before the first write.

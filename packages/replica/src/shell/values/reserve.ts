@@ -1,7 +1,7 @@
 // The disk space that a store gives up if another program has filled the disk (PROTOCOL 7 V4). Deleted values are freed by
 // a snapshot and by rewriting files, which both need space first. The reserve consists of log files that a restart does
 // not need, and of a file of zeros for the rest.
-import { existsSync, rmSync, statSync, truncateSync } from 'node:fs'
+import { existsSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
@@ -99,6 +99,19 @@ export class Reserve {
   makeRoom(bytes: number, { freeBytes, isRefused }: DiskSpace): boolean {
     if (freeBytes < bytes || isRefused) this.release()
     return freeBytes + this.#unmeasuredBytes >= bytes
+  }
+
+  /** Measures the disk again, because it may have filled since `measured`, and a failed commit ends the process. */
+  releaseIfFull(measured: DiskSpace): void {
+    if (this.bytes === 0) return
+    let { freeBytes } = measured
+    try {
+      const { bavail, bsize } = statfsSync(this.#log.dir)
+      freeBytes = Math.min(freeBytes, bavail * bsize)
+    } catch {
+      // The last measurement stands. The write that follows reports a failed disk.
+    }
+    this.makeRoom(this.bytes, { ...measured, freeBytes })
   }
 
   /** Removes the files synchronously, so that the caller's next write finds the space. */

@@ -10,6 +10,7 @@ export function onHealth(s: Needs, parts: Parts, health: Extract<ReplicaInput, {
   const { now } = s.step
   const { wallMs, wallAfter = now, doubtMs = 0, sleptMs, lateMs = sleptMs, cpuUsage = 0, cpuMs } = health
   s.space.diskRefusal = health.diskRefusal
+  s.space.logAwaitsSpace = health.logAwaitsSpace === true
   const copyBytes = s.recovered.changes.values?.copyBytes(now)
   s.space.look(health.freeDiskBytes, health.memory, s.log, s.state.machineSize, copyBytes)
   s.state.limitHistory(s.space.historyGrowthBytes)

@@ -3,6 +3,7 @@
 import { SNAPSHOT_EVERY_BYTES } from '@coppice/protocol'
 import type { Index, Lineage, Millis } from '@coppice/protocol'
 import { CapturePace } from './capture-pace.js'
+import { FullDisk } from './full-disk.js'
 import type { DiskWrite, SnapshotHeader } from '../../io.js'
 import { encodeSummaries } from '../../journal/summary.js'
 import { isPacked } from '../../journal/values/packing.js'
@@ -38,11 +39,6 @@ type Needs = Pick<
 /** No snapshot is due before the log has grown by this fraction of `snapshotEveryBytes`. */
 const SOONEST = SPACE.shortestLog * (1 - SNAPSHOT.stagger / 2)
 
-/** A snapshot that frees space needs this much beside its chunks, for its header and the unwritten values. */
-const FREEING_MARGIN_BYTES = SPACE.minBesideSnapshot / 4
-/** Compacting the log writes metadata, for which this much space is ample. */
-const CUT_BYTES = FREEING_MARGIN_BYTES / 8
-
 const NO_VALUES = { storedBytes: 0, releasedBytes: 0 }
 
 interface Running {
@@ -76,6 +72,7 @@ type SnapshotChunk = Extract<DiskWrite, { kind: 'snapshotChunk' }>
 export class Snapshots implements Task {
   /** The part of the store that is damaged until the next snapshot is committed. `log` includes the snapshot. */
   damagedPart: 'log' | 'snapshot' | undefined
+  readonly fullDisk: FullDisk
   readonly #s: Needs
   readonly #replication: Replication
   #running: Running | undefined
@@ -96,15 +93,12 @@ export class Snapshots implements Task {
   #backupIndex: Index = 0
   /** Set while a stop waits for a snapshot. The stop ends at this time if the snapshot's entries are not committed. */
   #commitBy: Millis | undefined
-  /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
-  #fitsToFreeSpace = false
-  /** Whether the state is that of a member, and no transfer has begun to change it. */
-  #hasMemberState = false
   /** `JobValues.uses` at the committed snapshot. */
   #valueUses = 0
 
   constructor(s: Needs, replication: Replication) {
     this.#s = s
+    this.fullDisk = new FullDisk(s)
     this.#drawStagger()
     this.#replication = replication
   }
@@ -136,42 +130,14 @@ export class Snapshots implements Task {
     this.#isOutdated ||= Math.min(bytes, this.#stateBytes) > SNAPSHOT.earlyFraction * this.#s.options.snapshotEveryBytes
   }
 
-  /**
-   * V4: only a snapshot frees deleted values, so a full disk must not prevent it. `freeDiskBytes` excludes any space that
-   * the store could give up.
-   */
+  /** `freeDiskBytes` excludes any space that the store could give up. */
   onHealth(freeDiskBytes: number): void {
-    const { recovered, role, state } = this.#s
-    this.#hasMemberState ||= role.running
-    const hasValueFiles = recovered.changes.values?.isInUse === true
-    const freesSpace = hasValueFiles && (this.isRunning || this.#grownBytes >= this.#dueBytes)
-    const leftBytes = (state.machineSize?.bytes ?? Infinity) - (this.#running?.writtenBytes ?? 0)
-    this.#fitsToFreeSpace = freesSpace && freeDiskBytes >= Math.max(0, leftBytes) + FREEING_MARGIN_BYTES
-    const needsReserve = freesSpace && !this.#fitsToFreeSpace
-    if (needsReserve) recovered.journalIo.request({ op: 'releaseReserve' })
-    const isFull = hasValueFiles && freeDiskBytes < leftBytes + SPACE.freeingBytes
-    if (needsReserve || (isFull && freeDiskBytes >= CUT_BYTES && !this.#shipping)) this.#cutCoveredLog()
-  }
-
-  onFetchBegun(): void {
-    this.#hasMemberState = false
-  }
-
-  /** V4: a member that is removed for its full disk could never return unless it freed what has been deleted. */
-  get #freesSpaceToReturn(): boolean {
-    const { log, role, space } = this.#s
-    const isCommitted = this.#hasMemberState && !role.reloading && role.commitIndex >= log.nextIndex
-    return isCommitted && this.#fitsToFreeSpace && space.shortage !== undefined
-  }
-
-  /** V4: the log before the durable snapshot only helps other replicas to catch up, so it is a part of the reserve. */
-  #cutCoveredLog(): void {
-    const { disk, log, role, step } = this.#s
-    const below = log.snapshotIndex
-    if (below <= log.base || role.reloading || disk.writesSnapshot || this.#retainsLog) return
-    log.cutBelow(below)
-    disk.write([{ kind: 'cutPrefix', below }], -1)
-    step.event('logCut', { below })
+    this.fullDisk.onHealth(freeDiskBytes, {
+      isDue: this.#grownBytes >= this.#dueBytes,
+      writtenBytes: this.#running?.writtenBytes,
+      isShipping: this.#shipping,
+      retainsLog: this.#retainsLog,
+    })
   }
 
   /** A sealed log is retained for replicas that must catch up (D6), until they have started a newer epoch. */
@@ -181,7 +147,7 @@ export class Snapshots implements Task {
   }
 
   get #fits(): boolean {
-    return this.#s.space.fitsSnapshot || this.#fitsToFreeSpace
+    return this.#s.space.fitsSnapshot || this.fullDisk.fitsSnapshot
   }
 
   /** Takes a snapshot of at least the entries below `index` at full speed, even while another replica copies from this one. */
@@ -225,8 +191,9 @@ export class Snapshots implements Task {
     const isShort = !this.#isOutdated && grownBytes < SOONEST * options.snapshotEveryBytes
     if (isShort && supervision === undefined && !quiescent && !this.#isFinalDue) return false
     if (!this.#mayBegin) return false
-    if (this.#isFinalDue || this.#isRequired || grownBytes >= this.#dueBytes) return true
-    return quiescent && !this.#shipping && this.#isWorthEarly
+    if (this.#isFinalDue || this.#isRequired) return true
+    if (this.fullDisk.postponesSnapshot) return false
+    return grownBytes >= this.#dueBytes || (quiescent && !this.#shipping && this.#isWorthEarly)
   }
 
   get #mayBegin(): boolean {
@@ -234,7 +201,7 @@ export class Snapshots implements Task {
     if (this.#s.recovered.applier.continued.isOpenIn(role.meta.epoch)) return false
     // Take no snapshot while an entry blocks the state machine. That entry may be merely slow, and must stay in the log
     // so that a restart with a higher limit can replay it.
-    return (role.running || this.#freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
+    return (role.running || this.fullDisk.freesSpaceToReturn) && this.#fits && versions.poisonedEntry === undefined
   }
 
   /** The size of the committed snapshot, without the values that it only names. */
