@@ -1,7 +1,7 @@
 // The space of the value files of a real server, through overwrites, kills and a full disk (V4).
 import { execFileSync, spawnSync } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
-import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, statfsSync, statSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -10,7 +10,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
-import { countOf, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
+import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
 
 const ONE = { configServers: 1, replicas: 1, wanted: 1 }
 const VALUE_BYTES = 2 ** 15
@@ -70,10 +70,20 @@ function mountDisk(mib: number) {
   return { parent, fill }
 }
 
-async function expectDeletesToFreeSpace(cluster: Cluster, db: Db, model: ValueModel) {
+const grow = (db: Db, model: ValueModel, mib: number) =>
+  model.write(
+    db,
+    upTo(mib * PER_MIB).map((n) => model.current.size + n),
+  )
+
+async function deleteMost(db: Db, model: ValueModel) {
   const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
   for (const key of deleted) model.current.delete(key)
   await Promise.all(deleted.map((key) => db.kv.delete(key)))
+}
+
+async function expectDeletesToFreeSpace(cluster: Cluster, db: Db, model: ValueModel) {
+  await deleteMost(db, model)
   await until('a write', () => model.write(db, [0]).then(() => true))
   await until('the space to be reclaimed', () => mibOf(cluster.replicas[0]!, 'values') < 150)
   await model.check(db)
@@ -133,15 +143,10 @@ async function startOnFullDisk() {
   onTestFinished(() => cluster.stop())
   const db = await cluster.connect()
   const model = new ValueModel(VALUE_BYTES)
-  const grow = (mib: number) =>
-    model.write(
-      db,
-      upTo(mib * PER_MIB).map((n) => model.current.size + n),
-    )
   const snapshots = () => countOf(cluster.replicas[0]!, 'snapshotCommitted')
-  await grow(350)
-  for (const before = snapshots(); snapshots() === before;) await grow(1)
-  await grow(40)
+  await grow(db, model, 350)
+  for (const before = snapshots(); snapshots() === before;) await grow(db, model, 1)
+  await grow(db, model, 40)
   await sleep(1_500)
   // A replica that saw the disk filling would still take that snapshot.
   cluster.replicas[0]!.signal('SIGSTOP')
@@ -175,5 +180,30 @@ test.runIf(canMount)(
     // This is more than all idle files of the log hold.
     for (let n = 0; n < 400; n++) await Promise.all(absent.map((key) => db.kv.delete(key)))
     await expectDeletesToFreeSpace(cluster, db, model)
+  },
+)
+
+test.runIf(canMount).each([
+  { source: 'the log', missedMib: 1 },
+  { source: 'a snapshot', missedMib: 500 },
+])(
+  'a member that has outgrown its disk returns after deletes, from $source',
+  { timeout: 600_000 },
+  async ({ missedMib }) => {
+    const { parent } = mountDisk(900)
+    const cluster = await Cluster.start({ configServers: 1, replicas: 3 })
+    onTestFinished(() => cluster.stop())
+    const r3 = cluster.byId('r3')
+    await cluster.beginAnew(cluster.byId('r1'), () => symlinkSync(parent, r3.dataDir))
+    const db = await cluster.connect()
+    const model = new ValueModel(VALUE_BYTES)
+    while ((await cluster.members()).includes(r3)) await grow(db, model, 8)
+    await grow(db, model, missedMib)
+    await deleteMost(db, model)
+    await until('the member to return with its space reclaimed', async () => {
+      return (await cluster.members()).includes(r3) && mibOf(r3, 'values') < 300
+    })
+    await makeMembers(cluster, 'r3', 'r1', 'r2')
+    await model.check(db)
   },
 )

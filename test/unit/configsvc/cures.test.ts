@@ -3,7 +3,8 @@ import { FREE_DISK_WATERMARK_BYTES } from '@coppice/protocol'
 import { describe, expect, it } from 'vitest'
 import { Network } from './network.js'
 
-const LOW = 141 * 1024 * 1024
+const MiB = 1024 * 1024
+const LOW = 141 * MiB
 
 function running(replicas: number): Network {
   const net = new Network({ configs: 1, replicas })
@@ -78,6 +79,23 @@ describe('a full disk', () => {
     expect(net.reconfigure(['r1', 'r2'])).toMatchObject({ ok: true })
     expect(net.reconfigure(['r1', 'r2', 'r4'])).toMatchObject({ ok: false })
     expect(net.reconfigure(['r1', 'r2', 'r3'])).toMatchObject({ ok: true })
+  })
+
+  it.each([
+    { groupMib: 1_000, returns: false },
+    // The same state may take more space at one replica, which would then be removed again and again.
+    { groupMib: 890, returns: false },
+    { groupMib: 800, returns: false },
+    { groupMib: 700, returns: true },
+    { groupMib: undefined, returns: false },
+  ])('a removed member with 1,000 MiB of data returns to a group with $groupMib MiB: $returns', (row) => {
+    const net = running(3)
+    for (const r of net.replicas.values()) r.copyBytes = 1_000 * MiB
+    net.replicas.get('r3')!.freeDiskBytes = 20 * MiB
+    net.untilActive(['r1', 'r2'])
+    for (const id of ['r1', 'r2']) net.replicas.get(id)!.copyBytes = row.groupMib && row.groupMib * MiB
+    net.runFor(5_000)
+    expect(net.main!.history.some(({ detail }) => detail === 'r3 joins')).toBe(row.returns)
   })
 
   it('full disks are named before the first epoch', () => {

@@ -65,6 +65,7 @@ export class FakeReplica {
   questions = 0
   zone: string | undefined
   freeDiskBytes = 2 ** 40
+  copyBytes: number | undefined
   diskMs: number | undefined = 1
   timing: Report['timing']
   /** What it admitted as primary of `writesEpoch`, by zone. */
@@ -167,6 +168,7 @@ export class FakeReplica {
       ...this.#reportedWrites,
       ...(this.leaving ? { leaving: true as const } : {}),
       freeDiskBytes: this.freeDiskBytes,
+      ...(this.copyBytes === undefined ? {} : { copyBytes: this.copyBytes }),
       ...(this.timing === undefined ? {} : { timing: this.timing }),
       ...(this.diskMs === undefined ? {} : { diskMs: this.diskMs }),
     })

@@ -118,6 +118,8 @@ export const ROOMY_FACTOR = 5 / 4
 export const ENDING_PART = 1 / 2
 /** A member that was removed for lack of space returns with this fraction of the watermark. It exceeds ENDING_PART. */
 export const RETURNING_PART = 3 / 4
+/** Two replicas may report sizes that differ by this factor for the same state. Only a larger difference means deletes. */
+export const COPY_MARGIN_FACTOR = 9 / 8
 
 // ---- The config servers and their registers
 

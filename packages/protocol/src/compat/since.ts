@@ -222,6 +222,8 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     fetchSnapshot: without('block.reply', 'block.unverified'),
     // An older primary restarts all TTLs after any trouble.
     trouble: without('isShort'),
+    // An older config leader takes a full member back only when the member's own state fits.
+    report: without('copyBytes'),
   },
 })
 

@@ -135,6 +135,8 @@ export const reportSchema = z.strictObject({
   writes: z.array(zoneWrites).max(MAX_MEMBERS).optional(),
   /** The free disk space for writes in bytes, minus the space needed for the next snapshot. */
   freeDiskBytes: index,
+  /** The disk space for a copy of the state that `freeDiskBytes` excludes, if its size is known. Since protocol 13. */
+  copyBytes: z.optional(index),
   /** The server's memory limit and free memory, if the system reports them. Since protocol 6. */
   memory: memory.optional(),
   /** The latency of a small durable write, in ms, once it is known. Since protocol 4. */

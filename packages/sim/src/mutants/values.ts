@@ -41,6 +41,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '|| this.fullDisk.freesSpaceToReturn',
     '',
   ]),
+  mutant('V4', 'a removed member is judged by its outdated state', 'a-removed-member-returns-after-deletes', [
+    'parts/health/report',
+    '{ copyBytes }',
+    '{}',
+  ]),
   mutant('V2', 'values are never synced', 'values-are-torn-by-crashes', [
     'journal/values/value-writer',
     "{ op: 'syncValues' }",

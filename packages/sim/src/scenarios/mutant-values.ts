@@ -1,5 +1,5 @@
 // Directed scenarios about the value files: crashes, transfers, conversion, and disks that are damaged, full or slow.
-import { MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
+import { FREE_DISK_WATERMARK_BYTES, MAX_STORED_REPLY_BYTES } from '@coppice/protocol'
 import { Db } from '@coppice/vkv/core'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -114,6 +114,27 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
       full.freeDiskBytes = freeDiskBytes
       await fill(s, 1)
       await expectSoon(s, 'it returns', () => s.members.includes(full))
+    },
+    PLAN,
+  ),
+  scripted(
+    'a-removed-member-returns-after-deletes',
+    async (s) => {
+      const { kv } = new Db(s.client('deleter').clerk, { text: s.c.text })
+      await kv.put('surplus', 'x'.repeat(100_000))
+      const full = s.members[2]!
+      full.freeDiskBytes = 1_000_000
+      await expectSoon(s, 'the full member is removed', () => !s.members.includes(full))
+      // This is enough to return with the other data, but not with this value.
+      full.freeDiskBytes = 0.75 * FREE_DISK_WATERMARK_BYTES + 80_000
+      await s.sleep(3_000)
+      check(!s.members.includes(full), 'V4', () => 'a member has returned without space for its state')
+      await kv.delete('surplus')
+      await expectSoon(s, 'it returns', () => s.members.includes(full))
+      const { epoch } = s.c.oracle.registers.newest!
+      await fill(s, 1)
+      await s.sleep(3_000)
+      check(s.c.oracle.registers.newest!.epoch === epoch, 'V4', () => 'the member has been removed again')
     },
     PLAN,
   ),

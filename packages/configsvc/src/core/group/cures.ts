@@ -8,7 +8,7 @@ import type { ConfigState, Millis, NodeId } from '@coppice/protocol'
 import { spaceShortage, type Detector } from '../liveness/detector.js'
 import { minReplicas } from '../liveness/verdict.js'
 import { fullFormerMembers, membersWithout } from './triggers.js'
-import { ROOMY_FACTOR, ENDING_PART, RETURNING_PART } from '../tuning.js'
+import { COPY_MARGIN_FACTOR, ROOMY_FACTOR, ENDING_PART, RETURNING_PART } from '../tuning.js'
 
 export interface Cure {
   /** Members of the next epoch, primary first. */
@@ -89,7 +89,17 @@ export function groupIsFull(s: ConfigState, detector: Detector): string | undefi
  */
 export function returningFull(s: ConfigState, detector: Detector, now: Millis): NodeId[] {
   const isGrowing = groupIsFull(s, detector) === undefined
-  return fullFormerMembers(s, detector, now).filter((id) => !isGrowing || freeSpaceAt(detector, id) >= RETURNING_PART)
+  return fullFormerMembers(s, detector, now).filter(
+    (id) => !isGrowing || freeSpaceAfterCatchUp(s, detector, id) >= RETURNING_PART,
+  )
+}
+
+/** Like `freeSpaceAt`, once a former member has received the deletes that it has missed (V4). */
+function freeSpaceAfterCatchUp(s: ConfigState, detector: Detector, id: NodeId): number {
+  const { freeDiskBytes, copyBytes = 0, memory } = detector.report(id)!
+  const groupBytes = Math.max(...s.members.map((member) => detector.report(member)?.copyBytes ?? Infinity))
+  const deletedBytes = Math.max(0, copyBytes - COPY_MARGIN_FACTOR * groupBytes)
+  return roomOf({ freeDiskBytes: freeDiskBytes + deletedBytes, memory })
 }
 
 export function hasFreeSpace(detector: Detector, id: NodeId): boolean {

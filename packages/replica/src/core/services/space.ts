@@ -20,6 +20,8 @@ export function historyGrowthOf(memory: MemoryRoom): number {
 export class Space implements Room {
   /** The free disk space that would remain beside a second copy of the state, such as one from another member. */
   freeDiskBytes = Number.MAX_SAFE_INTEGER
+  /** The free disk space that is set aside for that copy. Undefined if the state machine reports no size. */
+  copyBytes: number | undefined
   /** The free disk space that would remain after the next snapshot, which does not copy the value files. */
   #besideSnapshot = Number.MAX_SAFE_INTEGER
   /** The reason why the disk takes no new data whatever its free space. */
@@ -52,6 +54,8 @@ export class Space implements Room {
     const snapshotBytes = size?.bytes ?? log.snapshotBytes + log.bytesSinceSnapshot
     this.#besideSnapshot = this.diskRefusal !== undefined ? 0 : Math.max(0, Math.floor(freeDiskBytes - snapshotBytes))
     this.freeDiskBytes = Math.max(0, this.#besideSnapshot - valueBytes)
+    const usableBytes = this.diskRefusal === undefined ? freeDiskBytes : 0
+    this.copyBytes = size && Math.floor(Math.min(usableBytes, size.bytes + valueBytes))
     if (memory === undefined) this.memory = undefined
     else {
       const { limitBytes } = memory

@@ -207,7 +207,7 @@ export class Reporter implements Task {
   #report(singleLeaseMs: Millis | undefined): Report {
     const s = this.#s
     const { id, address, zone, wanted } = s.options
-    const { freeDiskBytes, memory } = s.space
+    const { freeDiskBytes, copyBytes, memory } = s.space
     const meta = s.disk.durableMeta // Only durable metadata is reported.
     const entered = meta.epoch > 0 && meta.epoch === s.role.meta.epoch
     const hasEntries =
@@ -260,6 +260,7 @@ export class Reporter implements Task {
       nonce: asks ? this.#lease.ask(leaseMs) : '',
       ...(leaseMs === undefined ? {} : { leaseMs }),
       freeDiskBytes,
+      ...(copyBytes === undefined ? {} : { copyBytes }),
       ...(s.recovered.changes.missingBytes > 0 && { missingHistory: s.recovered.changes.missingBytes }),
       ...(memory === undefined ? {} : { memory }),
       ...(diskMs === undefined ? {} : { diskMs }),
