@@ -76,8 +76,8 @@ const grow = (db: Db, model: ValueModel, mib: number) =>
     upTo(mib * PER_MIB).map((n) => model.current.size + n),
   )
 
-async function deleteMost(db: Db, model: ValueModel) {
-  const deleted = [...model.current.keys()].filter((_, i) => i % 10 !== 0)
+async function deleteMost(db: Db, model: ValueModel, keepEvery = 10) {
+  const deleted = [...model.current.keys()].filter((_, i) => i % keepEvery !== 0)
   for (const key of deleted) model.current.delete(key)
   await Promise.all(deleted.map((key) => db.kv.delete(key)))
 }
@@ -180,6 +180,32 @@ test.runIf(canMount)(
     // This is more than all idle files of the log hold.
     for (let n = 0; n < 400; n++) await Promise.all(absent.map((key) => db.kv.delete(key)))
     await expectDeletesToFreeSpace(cluster, db, model)
+  },
+)
+
+test.runIf(canMount)(
+  'a full disk frees the values of the history without a further delete',
+  { timeout: 600_000 },
+  async () => {
+    const { parent, fill } = mountDisk(2_400)
+    const cluster = await Cluster.start({ ...ONE, parent, replicaFlags: ['--history', '2GiB'] })
+    onTestFinished(() => cluster.stop())
+    const r1 = cluster.replicas[0]!
+    const db = await cluster.connect()
+    const model = new ValueModel(VALUE_BYTES)
+    await grow(db, model, 750)
+    const snapshots = countOf(r1, 'snapshotCommitted')
+    await deleteMost(db, model, 3)
+    await until('a snapshot', () => countOf(r1, 'snapshotCommitted') > snapshots)
+    // The deletes no longer count as recent.
+    await sleep(32_000)
+    expect(mibOf(r1, 'values')).toBeGreaterThan(700)
+    r1.signal('SIGSTOP')
+    await fill(0)
+    r1.signal('SIGCONT')
+    await until('the space to be reclaimed', () => mibOf(r1, 'values') < 350)
+    await until('a write', () => model.write(db, [0]).then(() => true))
+    await model.check(db)
   },
 )
 
