@@ -16,8 +16,8 @@ export const RESTART_MUTANTS: readonly MutantDefinition[] = [
     'an idle group takes no snapshot',
     'idle-group-takes-one-snapshot',
     'parts/snapshots/snapshots',
-    'return quiescent && !this.#shipping',
-    'return false && !this.#shipping',
+    '(quiescent && !this.#shipping',
+    '(false && !this.#shipping',
   ),
   mutant(
     'an idle group takes a snapshot after every write',
