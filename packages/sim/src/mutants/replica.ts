@@ -108,7 +108,9 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'no commit wait',
     rule: 'PROTOCOL 4 (c)',
-    edits: [{ file: `${CORE}/parts/reads/reads.js`, find: 'if (s.role.commitIndex >= dep) {', replace: 'if (true) {' }],
+    edits: [
+      { file: `${CORE}/parts/reads/queries.js`, find: 'if (s.role.commitIndex >= dep) {', replace: 'if (true) {' },
+    ],
     scenario: 'one-slow-disk-then-failover',
     seeds: 3,
   },
@@ -117,7 +119,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 4 (b)',
     edits: [
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/queries.js`,
         find: 'const dep = Math.max(1 + version, atLeast);',
         replace: 'const dep = Math.max(version, atLeast);',
       },
@@ -132,7 +134,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 4 (c)',
     edits: [
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/queries.js`,
         find: 'if (s.role.commitIndex >= dep) {',
         replace: `const query = m.ops.buffer.slice(start, at).join();
             this.committed ??= new Map();
@@ -299,7 +301,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
         replace: 'return this.#machine;',
       },
       {
-        file: `${CORE}/parts/reads/reads.js`,
+        file: `${CORE}/parts/reads/queries.js`,
         find: 'const { machine, changes: journal } = s.state;',
         replace: 'const { machine } = s.state, journal = s.recovered.changes;',
       },
@@ -307,7 +309,7 @@ export const REPLICA_MUTANTS: readonly MutantDefinition[] = [
         file: `${CORE}/parts/reads/reads.js`,
         find: 'if (!due.advance() || due.isSpent)',
         replace:
-          'if (due.any) return void Array.from(this.#read(connection, m, permit, ageMs, atLeast, askedAt));\nif (false)',
+          'if (due.any) return void Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt));\nif (false)',
       },
     ],
     scenario: 'one-slow-disk-then-failover',

@@ -22,7 +22,7 @@ export const SLICE_MUTANTS: readonly MutantDefinition[] = [
     `{
             const { settle } = due;
             due.settle = () => {};
-            Array.from(this.#read(connection, m, permit, ageMs, atLeast, askedAt));
+            Array.from(this.#queries.run(connection, m, permit, ageMs, atLeast, askedAt));
             due.settle = settle;
             return;
         }`,

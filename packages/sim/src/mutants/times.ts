@@ -20,7 +20,7 @@ export const TIME_MUTANTS: readonly MutantDefinition[] = [
     rule: 'PROTOCOL 9 ttl',
     edits: [
       {
-        file: 'replica/dist/core/parts/reads/reads.js',
+        file: 'replica/dist/core/parts/reads/queries.js',
         find: 'if (overdueAt !== undefined &&',
         replace: 'if (false &&',
       },

@@ -54,7 +54,7 @@ export type Parts = Readonly<ReturnType<typeof createParts>>
 export function createParts(s: Services) {
   const open = new OpenRecord(s.bytes)
   const lease = new Lease(s)
-  const acks: SharedAcks = new SharedAcks(s, (time) => reads.waitedAt >= time || watches.size > 0)
+  const acks: SharedAcks = new SharedAcks(s, (time) => reads.replies.waitedAt >= time || watches.size > 0)
   const replication = new Replication(s, open, acks)
   const pending = new PendingReplies(s)
   const writes = new WritesByZone(s)
@@ -81,7 +81,7 @@ export function createParts(s: Services) {
   const backfill = new Backfill(s, blocks)
   const copyPace = new CopyPace(s)
   const drain = new Drain(s, inbox, replication, sealing)
-  const tokenRevalidator = new TokenRevalidator(s, reads, watches, questions)
+  const tokenRevalidator = new TokenRevalidator(s, reads.replies, watches, questions)
   const leaving = new Leaving(s, reporter)
   const attached = new AttachedClerks(s, questions, leaving)
   const forwarder = new Forwarder(s, attached)
@@ -95,7 +95,7 @@ export function createParts(s: Services) {
     drain,
     pending,
     ping: reads.ping,
-    reads,
+    readReplies: reads.replies,
     reporter,
     tokens: new TokenRequests(s, proposer, versionSwitch, questions),
     questions,

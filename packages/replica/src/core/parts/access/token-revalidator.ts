@@ -2,7 +2,7 @@
 // this in the same step in which it receives the token change, and therefore before it acknowledges the change.
 // The replica also tells the caller, because an idle one would not notice.
 import type { ConnectionId, Millis } from '@coppice/protocol'
-import type { Reads } from '../reads/reads.js'
+import type { ReadReplies } from '../reads/read-replies.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import type { Watches } from '../watches/watches.js'
@@ -13,7 +13,7 @@ type Needs = Pick<Services, 'access' | 'options' | 'role' | 'scheduler' | 'state
 
 export class TokenRevalidator implements Task {
   readonly #s: Needs
-  readonly #reads: Reads
+  readonly #reads: ReadReplies
   readonly #watches: Watches
   readonly #questions: Questions
   /** The connections that have been told that their token has ended. */
@@ -22,7 +22,7 @@ export class TokenRevalidator implements Task {
   #seen: number
   #checkAt: Millis = Infinity
 
-  constructor(s: Needs, reads: Reads, watches: Watches, questions: Questions) {
+  constructor(s: Needs, reads: ReadReplies, watches: Watches, questions: Questions) {
     this.#s = s
     this.#reads = reads
     this.#watches = watches
