@@ -209,6 +209,25 @@ test.runIf(canMount)(
   },
 )
 
+test.runIf(canMount)('the history keeps the deletes on a completely full disk', { timeout: 600_000 }, async () => {
+  const { parent, fill } = mountDisk(DISK_MIB)
+  const cluster = await Cluster.start({ ...ONE, parent })
+  onTestFinished(() => cluster.stop())
+  const r1 = cluster.replicas[0]!
+  const db = await cluster.connect()
+  const model = new ValueModel(VALUE_BYTES)
+  await grow(db, model, 80)
+  await until('the reserve', () => mibOf(r1, 'log/reserve') >= 4)
+  // The program also takes the space that the replica gives up.
+  for (let n = 0; n < 40; n++) await sleep(100).then(() => fill(0))
+  // These 300 values fill many blocks of the journal, more than stay in memory.
+  for (const prefix of ['big/0000', 'big/0001', 'big/0002']) await db.kv.deleteRange({ prefix })
+  const at = model.history.at(-1)!.version
+  for (const { key, write } of model.history.slice(0, 290))
+    expect((await db.kv.get(key, { at })) === model.valueOf(write), key).toBe(true)
+  expect(countOf(r1, 'historyLost')).toBe(0)
+})
+
 test.runIf(canMount).each([
   { source: 'the log', missedMib: 1 },
   { source: 'a snapshot', missedMib: 500 },

@@ -57,7 +57,7 @@ export class DiskJournal implements JournalStorage {
 
   constructor(dataDir: string, store: Store) {
     this.#store = store
-    this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR))
+    this.#blocks = new JournalFiles(join(dataDir, JOURNAL_DIR), () => store.reserve.release())
     this.#values = new ValueFiles(join(dataDir, VALUES_DIR))
     this.valueCheck = new ValueFileCheck(this.#values)
     this.scrub = store.scrub
