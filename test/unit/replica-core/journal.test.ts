@@ -191,6 +191,21 @@ test('members whose journals are damaged in different places repair each other, 
   }
 })
 
+test('blocks that a full disk has refused are copied from another member, and do not count as damage', () => {
+  const s = filled()
+  const keys = Array.from({ length: 100 }, (_, i) => i)
+  s.c.server('b').disk.appendError = 'ENOSPC'
+  addAll(s, keys)
+  s.c.run(300)
+  s.c.server('b').disk.appendError = undefined
+  addAll(s, keys)
+  s.c.run(300)
+  expect(watch(s, 'b').indexes).toHaveLength(CHANGES + 2 * keys.length)
+  s.c.run(2_000)
+  expect(historyEvents(s, 'b')).toEqual(['historyLost', 'historyCopied'])
+  expect(onDisk(s, 'b')).toBe(onDisk(s, 'a'))
+})
+
 test('a new member warns once that no server supplies the older history', () => {
   const s = joined()
   const freeDiskBytes = 1.9 * FREE_DISK_WATERMARK_BYTES

@@ -216,9 +216,11 @@ export class Cluster {
           break
         }
         case 'journal': {
-          const bytes = server.disk.journal.execute(e.request)
+          const error = e.request.op === 'append' ? server.disk.appendError : undefined
+          const bytes = error === undefined ? server.disk.journal.execute(e.request) : undefined
           this.after(this.faults.diskMs, () => {
-            if (server.incarnation === incarnation) this.input(id, { kind: 'journalDone', token: e.token, bytes })
+            if (server.incarnation === incarnation)
+              this.input(id, { kind: 'journalDone', token: e.token, bytes, error })
           })
           break
         }

@@ -20,6 +20,8 @@ export class TestDisk {
   snapshot: { header: SnapshotHeader; chunks: Uint8Array[] } | undefined
   readonly staged = new Map<string, Uint8Array[]>()
   readonly journal = new JournalContent()
+  /** While it is set, appends to the journal fail with this error. */
+  appendError: string | undefined
   copy: Omit<UnfinishedSnapshot, 'have'> | undefined
 
   constructor(id: string) {

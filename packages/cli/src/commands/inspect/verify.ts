@@ -60,9 +60,7 @@ export function addVerify(program: Command): void {
       if (!isSame) throw new ExitError(EXIT.conditionNotMet, 'the members differ at the same index of the log')
       for (const { id, damaged, repairs } of stores)
         if (damaged + repairs > 0)
-          note(
-            `${id} had damaged data (findings: ${damaged}, repairs: ${repairs}); check its disk, unless that was full`,
-          )
+          note(`${id} had damaged data (findings: ${damaged}, repairs: ${repairs}); check its disk`)
       const problems = stores.flatMap((store) => store.problems)
       if (problems.length > 0) throw new ExitError(EXIT.conditionNotMet, `${problems.join('; ')}; see "coppice doctor"`)
     })

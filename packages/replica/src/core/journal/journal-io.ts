@@ -20,8 +20,8 @@ type OnDone = (done: JournalDone) => void
 interface Copies {
   /** Calls `then` later with the verified bytes of a block, or with undefined if no replica supplies it. */
   fetch(block: Block, then: (bytes: Uint8Array | undefined) => void): void
-  /** Called when damage has raised the journal's `intactFrom`. */
-  repair(reason: string): void
+  /** Called when the journal's `intactFrom` has been raised, with a reason if damage is the cause. */
+  repair(reason?: string): void
   betweenEntries(run: () => void): void
 }
 
@@ -69,6 +69,8 @@ export class JournalIo {
   #pinnedFrom: Position = Infinity
   #pinnedUntil: Millis = -Infinity
   #isFailing = false
+  /** The end of the last block whose write has failed, until `copyFailedWrites` is called. */
+  #failedTo: Position = 0
   /** The addresses of the damaged values, once there are any. */
   #damaged: ReadonlySet<number> | undefined
 
@@ -190,10 +192,21 @@ export class JournalIo {
   /** Notes that these bytes could not be read. They and all before them are then verified and repaired. */
   suspect({ at, length }: Pick<Block, 'at' | 'length'>, reason = `the journal is damaged at byte ${at}`): void {
     const journal = this.#journal
+    this.copyFailedWrites()
     if (at < journal.intactFrom || at + length <= journal.start) return
     if (journal.blocks.some((each) => each.lacksValues && each.at < at + length && each.at + each.length > at)) return
     journal.intactFrom = at + length
     this.copies?.repair(reason)
+  }
+
+  /** Has the blocks whose writes have failed copied like any missing history (H2), because they are no sign of damage. */
+  copyFailedWrites(): void {
+    const journal = this.#journal
+    const failedTo = this.#failedTo
+    this.#failedTo = 0
+    if (failedTo <= Math.max(journal.intactFrom, journal.start)) return
+    journal.intactFrom = failedTo
+    this.copies?.repair()
   }
 
   /**
@@ -257,11 +270,14 @@ export class JournalIo {
       const whole = block.bytes!.subarray(0, length)
       block.crc = crcWithGaps(this.#crc32, whole, length, stored?.gaps)
       const bytes = stored === undefined ? whole : pack(whole, stored.gaps)
-      this.request({ op: 'append', id, at, bytes, holeBytes: length - bytes.length }, () => this.#onWritten(block))
+      this.request({ op: 'append', id, at, bytes, holeBytes: length - bytes.length }, ({ error }) => {
+        if (error !== undefined) this.#failedTo = at + length
+        this.#onWritten(block)
+      })
     }
   }
 
-  /** A block whose write has failed is treated like any other. A reader or the scrub finds the loss. */
+  /** A block whose write has failed leaves memory like any other. A reader or the scrub has it copied later. */
   #onWritten(block: Block): void {
     this.#journal.writtenTo = block.at + block.length
     const damaged = this.#damaged && block.stored?.gaps.filter(({ address }) => this.#damaged!.has(address))

@@ -48,8 +48,8 @@ export class Backfill implements Task {
       fetch: (block, then) => fetchOrCombine(s, fetcher, block, true, then),
       betweenEntries: (run) => s.due.between(run),
       repair: (reason) => {
-        if (!this.#isRepair) s.step.event('historyDamaged', { reason })
-        this.#isRepair = true
+        if (reason !== undefined && !this.#isRepair) s.step.event('historyDamaged', { reason })
+        this.#isRepair ||= reason !== undefined
         s.scheduler.activate(this)
       },
     }

@@ -111,6 +111,7 @@ export class Checks {
   /** Goes from the newest block to the oldest. The backfill verifies those below `intactFrom` (H2). */
   *#checkHistory(below: Position): Steps<ScrubCursor | undefined> {
     const { changes: journal, journalIo } = this.#s.recovered
+    journalIo.copyFailedWrites()
     const end = Math.min(below, journal.writtenTo)
     const first = journal.findBlock(
       ({ at, length }) => at >= journal.intactFrom && at + length > end - SCRUB.pieceBytes,
