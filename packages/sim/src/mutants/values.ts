@@ -41,6 +41,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     '|| this.fullDisk.freesSpaceToReturn',
     '',
   ]),
+  mutant('V4', 'a snapshot races with the program that fills the disk', 'a-snapshot-waits-for-space-that-stays', [
+    'parts/snapshots/full-disk',
+    'STAYS_FREE_MS = 2_500',
+    'STAYS_FREE_MS = 0',
+  ]),
   mutant('V4', 'a removed member is judged by its outdated state', 'a-removed-member-returns-after-deletes', [
     'parts/health/report',
     '{ copyBytes }',

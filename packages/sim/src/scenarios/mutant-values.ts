@@ -117,6 +117,33 @@ export const VALUE_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // Another program takes the free space again every second.
+  scripted(
+    'a-snapshot-waits-for-space-that-stays',
+    async (s) => {
+      await fill(s, 3)
+      const { members } = s
+      const { freeDiskBytes } = members[0]!
+      const kv = await storeSurplus(s)
+      const setFree = (bytes: number): void => members.forEach((member) => (member.freeDiskBytes = bytes))
+      setFree(0)
+      await s.sleep(1_000)
+      await kv.delete('surplus')
+      for (let n = 0; n < 40; n++) await kv.delete(`absent/${n}`)
+      const indexes = (): string => members.map(({ store }) => store.snapshot?.index).join()
+      const before = indexes()
+      for (let n = 0; n < 10; n++) {
+        setFree(n % 2 === 0 ? 20_000_000 : 0)
+        await s.sleep(1_000)
+      }
+      check(indexes() === before, 'V4', () => 'a snapshot has begun although its space was being taken')
+      setFree(20_000_000)
+      await expectSoon(s, 'a snapshot frees the deleted value', () => indexes() !== before)
+      setFree(freeDiskBytes)
+      await fill(s, 1)
+    },
+    { ...PLAN, healMs: 50_000 },
+  ),
   scripted(
     'a-removed-member-returns-after-deletes',
     async (s) => {

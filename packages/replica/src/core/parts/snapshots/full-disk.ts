@@ -18,6 +18,8 @@ const DELETED_PART = 1 / 64
 const RECLAIM_MS = 30_000
 /** A write that takes this long on a full disk is taken to wait for space. */
 const BLOCKED_MS = 500
+/** Space must stay free for this long, which spans two measurements. A snapshot that loses its space ends the process. */
+const STAYS_FREE_MS = 2_500
 
 interface SnapshotProgress {
   readonly isDue: boolean
@@ -32,7 +34,7 @@ interface SnapshotProgress {
 export class FullDisk {
   /** Whether a snapshot would free space, and fits on the disk with less than the usual margin. */
   fitsSnapshot = false
-  /** Whether a snapshot that nobody waits for is postponed, because it would use up the reserve. */
+  /** Whether a snapshot that nobody waits for is postponed, because it would use up the reserve or lose its space. */
   postponesSnapshot = false
   readonly #s: Needs
   /** Whether the state is that of a member, and no transfer has begun to change it. */
@@ -41,6 +43,8 @@ export class FullDisk {
   #peakBytes: number | undefined
   /** The reserve may be used until this time, and then until the shortage ends. */
   #neededUntil: Millis | undefined
+  /** The last time at which the disk had no free space. */
+  #exhaustedAt: Millis = -Infinity
 
   constructor(s: Needs) {
     this.#s = s
@@ -59,7 +63,7 @@ export class FullDisk {
 
   /** `freeDiskBytes` excludes any space that the store could give up. */
   onHealth(freeDiskBytes: number, { isDue, writtenBytes, isShipping, retainsLog }: SnapshotProgress): void {
-    const { recovered, role, state } = this.#s
+    const { recovered, role, state, step } = this.#s
     const { values } = recovered.changes
     this.#hasMemberState ||= role.running
     if (values?.isInUse !== true) return
@@ -67,7 +71,9 @@ export class FullDisk {
     const isFull = freeDiskBytes < leftBytes + SPACE.freeingBytes
     this.#updateNeed(values, isFull)
     const isNeeded = this.#neededUntil !== undefined
-    this.postponesSnapshot = !isNeeded && freeDiskBytes < FREEING_MARGIN_BYTES
+    const isExhausted = freeDiskBytes < FREEING_MARGIN_BYTES
+    if (isExhausted) this.#exhaustedAt = step.now
+    this.postponesSnapshot = isExhausted ? !isNeeded : step.now < this.#exhaustedAt + STAYS_FREE_MS
     const freesSpace = writtenBytes !== undefined || (isNeeded && isDue)
     this.fitsSnapshot = freesSpace && freeDiskBytes >= leftBytes + FREEING_MARGIN_BYTES
     const isForSnapshot = freesSpace && !this.fitsSnapshot
