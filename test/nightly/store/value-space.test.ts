@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Db } from '@coppice/vkv'
 import { expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../kit/cluster.mjs'
+import { runCommand } from '../../kit/command.mjs'
 import { until } from '../../kit/index.mjs'
 import { seeded } from '../../kit/random.mjs'
 import { countOf, makeMembers, mibOf, upTo, ValueModel } from '../../process/support/large-values.js'
@@ -226,6 +227,38 @@ test.runIf(canMount)('the history keeps the deletes on a completely full disk', 
   for (const { key, write } of model.history.slice(0, 290))
     expect((await db.kv.get(key, { at })) === model.valueOf(write), key).toBe(true)
   expect(countOf(r1, 'historyLost')).toBe(0)
+})
+
+test.runIf(canMount)('verify finds no damage after a disk was full', { timeout: 600_000 }, async () => {
+  const { parent, fill } = mountDisk(DISK_MIB)
+  const cluster = await Cluster.start({ ...ONE, parent })
+  onTestFinished(() => cluster.stop())
+  const r1 = cluster.replicas[0]!
+  const db = await cluster.connect()
+  // This store is too small for value files and a reserve.
+  await grow(db, new ValueModel(VALUE_BYTES), 4)
+  for (let n = 0; n < 20; n++) await sleep(100).then(() => fill(0))
+  await db.kv.deleteRange({ prefix: 'big/' })
+  await until('a failed write of the journal', () => countOf(r1, 'historyLost') > 0)
+  for (const name of readdirSync(parent)) if (statSync(join(parent, name)).isFile()) rmSync(join(parent, name))
+  const verified = await runCommand(['verify', '--config', cluster.addresses.join()])
+  expect(verified).toMatchObject({ code: 0, err: expect.not.stringContaining('damaged') })
+  expect(countOf(r1, 'historyDamaged')).toBe(0)
+})
+
+test.runIf(canMount)('a value file that is deleted on a full disk is reported', { timeout: 600_000 }, async () => {
+  const { parent, fill } = mountDisk(DISK_MIB)
+  const cluster = await Cluster.start({ ...ONE, parent })
+  onTestFinished(() => cluster.stop())
+  const r1 = cluster.replicas[0]!
+  const db = await cluster.connect()
+  const model = new ValueModel(VALUE_BYTES)
+  await grow(db, model, 80)
+  for (let n = 0; n < 20; n++) await sleep(100).then(() => fill(0))
+  const dir = join(r1.dataDir, 'values')
+  rmSync(join(dir, readdirSync(dir).sort()[0]!))
+  await until('the report', () => countOf(r1, 'storeDamaged') > 0)
+  await model.check(db)
 })
 
 test.runIf(canMount).each([

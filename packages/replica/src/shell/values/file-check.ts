@@ -16,6 +16,8 @@ export class ValueFileCheck {
   /** The address range of the values that were missing when the store was loaded, until they are reported. */
   #missing: AddressRange | undefined
   #retryAt = 0
+  /** The deleted files that have been reported as not yet written again. */
+  readonly #unrestored = new WeakSet<ValueFile>()
 
   constructor(files: ValueFiles) {
     this.#files = files
@@ -58,7 +60,10 @@ export class ValueFileCheck {
     const reason = `${this.#pathOf(file)} was deleted or replaced`
     await this.#files.restore(file).catch((error: Error) => {
       this.#retryAt = monotonicMs() + RETRY_MS
-      throw new Error(`${reason}, and cannot be written again: ${error.message}`)
+      const message = `${reason}, and cannot be written again: ${error.message}`
+      if (this.#files.files.includes(file) && !this.#unrestored.has(file)) report({ reason: message })
+      this.#unrestored.add(file)
+      throw new Error(message)
     })
     report({ reason, isRestored: true })
   }
