@@ -159,6 +159,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'while (blocks.length > 0)',
     'while (false)',
   ]),
+  mutant('V3', 'each search reads the whole history', 'history-is-searched-once-for-a-lost-value', [
+    'parts/values/value-source',
+    'this.#giveFilter(block, bytes);',
+    ';',
+  ]),
   mutant('V3', 'a replica that cannot apply its log takes no snapshot', 'values-of-a-replay-are-gone', [
     'parts/epochs/learn',
     's.state.rebuildAfter !== undefined',

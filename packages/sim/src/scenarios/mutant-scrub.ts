@@ -110,6 +110,29 @@ export const SCRUB_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // A restarted member has no filters of its history, and is asked twice for a value that it does not have.
+  scripted(
+    'history-is-searched-once-for-a-lost-value',
+    async (s) => {
+      await fill(s, 'writer')
+      const [primary, backup] = s.members as [ReplicaHost, ReplicaHost]
+      backup.crash()
+      await s.sleep(20)
+      backup.start()
+      await s.sleep(3_000)
+      const countReads = async (token: number): Promise<number> => {
+        const before = backup.journalDisk.reads
+        const block = { key: 'deleted', firstIndex: 1, length: 1, crc: 0 }
+        const request = { group: DEFAULT_GROUP, token, snapshotId: 'journal-block', chunk: 0, block }
+        s.c.network.send(primary, backup.id, { kind: 'fetchSnapshot', ...request })
+        await s.sleep(2_000)
+        return backup.journalDisk.reads - before
+      }
+      const [first, second] = [await countReads(1), await countReads(2)]
+      check(first > 0 && second === 0, 'I10', () => `two searches take ${first} and ${second} reads`)
+    },
+    PLAN,
+  ),
   // The primary dies before anybody knows that one value is lost, and that each backup lacks others.
   scripted(
     'values-are-lost-before-a-failover',

@@ -4,6 +4,7 @@
 import { readU32 } from '@coppice/protocol'
 import { mayMatch, probeOf } from '../../journal/filter.js'
 import type { Block } from '../../journal/mark.js'
+import { Outline } from '../../journal/outline.js'
 import { isSameKey, placesOf } from '../../journal/values/block-values.js'
 import { gapAt, unpackBlock, type Gap, type ValueRef } from '../../journal/values/packing.js'
 import type { NamedValue, PlaceInReply } from '../../journal/values/ports.js'
@@ -99,12 +100,9 @@ export class ValueSource {
     const { key, version, length } = wanted
     const table = this.#s.rules.journalUser!.values!
     const isCurrent = table.find(key, version) !== undefined
-    const probe = probeOf(table.stream, key, true)
     const blocks = this.#s.recovered.changes.blocks.filter(
       (block) =>
-        block.lastIndex >= version &&
-        (block.firstIndex <= version || (!isCurrent && block.undoBytes >= length)) &&
-        mayMatch(block, probe),
+        block.lastIndex >= version && (block.firstIndex <= version || (!isCurrent && block.undoBytes >= length)),
     )
     const rankOf = ({ at, firstIndex }: Block): number => (at === this.#foundAt ? 2 : Number(firstIndex <= version))
     blocks.sort((a, b) => rankOf(a) - rankOf(b))
@@ -124,18 +122,26 @@ export class ValueSource {
           fetchBlock(block, (copy) => check(block, copy && this.#candidateIn(copy, [], wanted), false))
         else this.#searchIn(blocks, wanted, then, fetchBlock)
       })
+    const probe = probeOf(this.#s.rules.journalUser!.values!.stream, wanted.key, true)
     while (blocks.length > 0) {
       const block = blocks.pop()!
       const { at, length, bytes: loaded, stored } = block
-      if (at < journal.start) continue
+      if (at < journal.start || !mayMatch(block, probe)) continue
       if (loaded === undefined)
-        return journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) =>
-          check(block, bytes && this.#candidateIn(bytes, unpackBlock(bytes), wanted)),
-        )
+        return journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) => {
+          if (bytes !== undefined) this.#giveFilter(block, bytes)
+          check(block, bytes && this.#candidateIn(bytes, unpackBlock(bytes), wanted))
+        })
       const candidate = this.#candidateIn(loaded.subarray(0, length), stored?.holes ?? [], wanted)
       if (candidate !== undefined) return check(block, candidate)
     }
     then(undefined)
+  }
+
+  /** Filters do not survive a restart. Without them, each request for a lost value would read the whole history again. */
+  #giveFilter(block: Block, stored: Uint8Array): void {
+    const outline = block.filter === undefined ? Outline.of(stored, block.crc, this.#s.bytes.crc32) : undefined
+    if (outline !== undefined) this.#s.recovered.changes.describe(block, outline.bytes)
   }
 
   /** Prefers a copy in the block's bytes to one of its `holes`, which are in the value files. */
