@@ -164,6 +164,11 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
     'this.#giveFilter(block, bytes);',
     ';',
   ]),
+  mutant('V3', 'concurrent searches read each block again', 'history-is-searched-once-for-a-lost-value', [
+    'parts/values/value-source',
+    'this.#reads.set(block, waiters);',
+    ';',
+  ]),
   mutant('V3', 'a replica that cannot apply its log takes no snapshot', 'values-of-a-replay-are-gone', [
     'parts/epochs/learn',
     's.state.rebuildAfter !== undefined',

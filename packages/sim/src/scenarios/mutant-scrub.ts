@@ -110,7 +110,7 @@ export const SCRUB_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
-  // A restarted member has no filters of its history, and is asked twice for a value that it does not have.
+  // A restarted member has no filters of its history, and is asked twice for values that it does not have.
   scripted(
     'history-is-searched-once-for-a-lost-value',
     async (s) => {
@@ -120,16 +120,20 @@ export const SCRUB_SCENARIOS: readonly Scenario[] = [
       await s.sleep(20)
       backup.start()
       await s.sleep(3_000)
-      const countReads = async (token: number): Promise<number> => {
+      const countReads = async (): Promise<number> => {
         const before = backup.journalDisk.reads
-        const block = { key: 'deleted', firstIndex: 1, length: 1, crc: 0 }
-        const request = { group: DEFAULT_GROUP, token, snapshotId: 'journal-block', chunk: 0, block }
-        s.c.network.send(primary, backup.id, { kind: 'fetchSnapshot', ...request })
+        for (let token = 1; token <= 20; token++) {
+          const block = { key: `deleted${token}`, firstIndex: 1, length: 1, crc: 0 }
+          const request = { group: DEFAULT_GROUP, token, snapshotId: 'journal-block', chunk: 0, block }
+          s.c.network.send(primary, backup.id, { kind: 'fetchSnapshot', ...request })
+        }
         await s.sleep(2_000)
         return backup.journalDisk.reads - before
       }
-      const [first, second] = [await countReads(1), await countReads(2)]
-      check(first > 0 && second === 0, 'I10', () => `two searches take ${first} and ${second} reads`)
+      backup.journalDisk.readDelayMs = 100
+      const [first, second] = [await countReads(), await countReads()]
+      backup.journalDisk.readDelayMs = 0
+      check(first > 0 && first < 10 && second === 0, 'I10', () => `twenty searches take ${first} and ${second} reads`)
     },
     PLAN,
   ),

@@ -13,6 +13,7 @@ import type { Services } from '../../services/services.js'
 export type SourceNeeds = Pick<Services, 'bytes' | 'due' | 'log' | 'recovered' | 'rules' | 'state'>
 type Wanted = Omit<NamedValue, 'address'>
 type OnValue = (bytes: Uint8Array | undefined) => void
+type OnBlockRead = (bytes: Uint8Array | undefined, gaps: readonly Gap[]) => void
 type FetchBlock = (block: Block, then: OnValue) => void
 /** A copy that has not been verified. */
 type Candidate = ValueRef | Uint8Array
@@ -21,6 +22,8 @@ export class ValueSource {
   readonly #s: SourceNeeds
   /** The waiters of each running search of the journal. A requester repeats its question during a long one. */
   readonly #searches = new Map<string, OnValue[]>()
+  /** The waiters of each block that is being read. Searches for different values go through the same blocks. */
+  readonly #reads = new Map<Block, OnBlockRead[]>()
   /** The position of the block that had the last value. The next one is often there too. */
   #foundAt = -1
 
@@ -40,7 +43,7 @@ export class ValueSource {
     if (isPending && state.rebuildAfter === undefined) return
     const known = current ?? values?.job.usedOf(version).findLast((each) => isSameKey(each.key, key))
     this.#read(wanted, (reply && this.#inReply(reply, wanted.length)) ?? known, (bytes) =>
-      bytes === undefined ? this.#searchOnce(wanted, then) : then(bytes),
+      bytes === undefined ? this.search(wanted, then) : then(bytes),
     )
   }
 
@@ -78,19 +81,6 @@ export class ValueSource {
     })
   }
 
-  #searchOnce(wanted: Wanted, then: OnValue): void {
-    const { key, version, length } = wanted
-    const name = `${version} ${length} ${wanted.crc} ${key.join()}`
-    const running = this.#searches.get(name)
-    if (running !== undefined) return void running.push(then)
-    const waiters = [then]
-    this.#searches.set(name, waiters)
-    this.search(wanted, (bytes) => {
-      this.#searches.delete(name)
-      for (const each of waiters) each(bytes)
-    })
-  }
-
   /**
    * The journal has a value in the change that wrote it, and in the undo part of the change that replaced it. If the
    * local copy of such a block lacks the value, `fetchBlock` supplies another.
@@ -98,20 +88,29 @@ export class ValueSource {
   search(wanted: Wanted, then: OnValue, fetchBlock?: FetchBlock): void {
     if (this.#s.state.stateless) return then(undefined)
     const { key, version, length } = wanted
-    const table = this.#s.rules.journalUser!.values!
-    const isCurrent = table.find(key, version) !== undefined
+    const name = `${version} ${length} ${wanted.crc} ${key.join()}`
+    const running = fetchBlock === undefined ? this.#searches.get(name) : undefined
+    if (running !== undefined) return void running.push(then)
+    const isCurrent = this.#s.rules.journalUser!.values!.find(key, version) !== undefined
     const blocks = this.#s.recovered.changes.blocks.filter(
       (block) =>
         block.lastIndex >= version && (block.firstIndex <= version || (!isCurrent && block.undoBytes >= length)),
     )
     const rankOf = ({ at, firstIndex }: Block): number => (at === this.#foundAt ? 2 : Number(firstIndex <= version))
     blocks.sort((a, b) => rankOf(a) - rankOf(b))
-    this.#searchIn(blocks, wanted, then, fetchBlock)
+    // A search that asks other servers has its own timeout, so nobody else may wait for it.
+    if (fetchBlock !== undefined) return this.#searchIn(blocks, wanted, then, fetchBlock)
+    const waiters = [then]
+    this.#searches.set(name, waiters)
+    this.#searchIn(blocks, wanted, (bytes) => {
+      this.#searches.delete(name)
+      for (const each of waiters) each(bytes)
+    })
   }
 
   /** Visits the blocks from the last to the first, and reads none of their other values. */
-  #searchIn(blocks: Block[], wanted: Wanted, then: OnValue, fetchBlock: FetchBlock | undefined): void {
-    const { changes: journal, journalIo } = this.#s.recovered
+  #searchIn(blocks: Block[], wanted: Wanted, then: OnValue, fetchBlock?: FetchBlock): void {
+    const journal = this.#s.recovered.changes
     const check = (block: Block, candidate: Candidate | undefined, isLocal = true): void =>
       this.#read(wanted, candidate, (bytes) => {
         if (bytes !== undefined) {
@@ -128,14 +127,26 @@ export class ValueSource {
       const { at, length, bytes: loaded, stored } = block
       if (at < journal.start || !mayMatch(block, probe)) continue
       if (loaded === undefined)
-        return journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) => {
-          if (bytes !== undefined) this.#giveFilter(block, bytes)
-          check(block, bytes && this.#candidateIn(bytes, unpackBlock(bytes), wanted))
-        })
+        return this.#readBlock(block, (bytes, gaps) => check(block, bytes && this.#candidateIn(bytes, gaps, wanted)))
       const candidate = this.#candidateIn(loaded.subarray(0, length), stored?.holes ?? [], wanted)
       if (candidate !== undefined) return check(block, candidate)
     }
     then(undefined)
+  }
+
+  #readBlock(block: Block, then: OnBlockRead): void {
+    const running = this.#reads.get(block)
+    if (running !== undefined) return void running.push(then)
+    const waiters = [then]
+    this.#reads.set(block, waiters)
+    const { changes: journal, journalIo } = this.#s.recovered
+    const { at, length } = block
+    journalIo.request({ op: 'read', id: journal.id!, at, length, lengths: [length] }, ({ bytes }) => {
+      this.#reads.delete(block)
+      if (bytes !== undefined) this.#giveFilter(block, bytes)
+      const gaps = bytes === undefined ? [] : unpackBlock(bytes)
+      for (const each of waiters) each(bytes, gaps)
+    })
   }
 
   /** Filters do not survive a restart. Without them, each request for a lost value would read the whole history again. */
