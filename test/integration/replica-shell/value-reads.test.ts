@@ -1,109 +1,113 @@
-// The reads that a list, a copy or a backup makes of the value files.
+// The reads of values, on a model of a disk with a page cache. The clock counts only the disk's time.
 import { randomBytes } from 'node:crypto'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { monotonicMs } from '@coppice/runtime'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { ValueReads } from '../../../packages/replica/src/shell/values/value-reads.js'
-import { ValueFiles } from '../../../packages/replica/src/shell/values/value-files.js'
 
-const [VALUES, VALUE_BYTES, REGION_BYTES] = [1_000, 1_000, 256 * 1024]
+const clock = vi.hoisted(() => ({ now: 1 }))
+vi.mock('../../../packages/runtime/src/time/timers.js', async (original) => ({
+  ...(await original<object>()),
+  monotonicMs: () => clock.now,
+}))
 
-test('each full scan prefetches every region of a file once, and a query of a few values prefetches none', async () => {
-  const dir = mkdtempSync(join(tmpdir(), 'coppice-values-'))
-  const files = new ValueFiles(dir)
-  onTestFinished(() => files.close().then(() => rmSync(dir, { recursive: true })))
-  const all = randomBytes(VALUES * VALUE_BYTES)
-  await files.execute({ op: 'appendValues', address: 0, parts: [all] })
-  const read = vi.spyOn(files.current!.handle, 'read')
-  for (const scan of [{}, {}, undefined]) {
-    read.mockClear()
-    const into = Buffer.alloc(all.length)
-    const addresses = Array.from({ length: VALUES }, (_, n) => ((n * 7_919) % VALUES) * VALUE_BYTES)
-    const gaps = addresses.map((address) => ({ at: address, address, length: VALUE_BYTES, crc: 0 }))
-    while (gaps.length > 0) await files.execute({ op: 'readValues', into, gaps: gaps.splice(0, scan ? 50 : 16), scan })
-    expect(into.equals(all)).toBe(true)
-    const regions = (read.mock.calls as unknown as number[][]).filter(([, , length]) => length === REGION_BYTES)
-    expect(regions.map(([, , , offset]) => offset! / REGION_BYTES).sort()).toEqual(scan ? [0, 1, 2, 3] : [])
-  }
-})
+const [VALUES, VALUE_BYTES, PAGE_BYTES, REGION_BYTES] = [8_192, 1_000, 4_096, 256 * 1024]
+const stored = randomBytes(VALUES * VALUE_BYTES)
+const REGIONS = Math.ceil(stored.length / REGION_BYTES)
 
-/** A file on a slow disk whose reads fail if they touch the byte `badAt`. */
-function slowFile(badAt = -1) {
-  const all = randomBytes(VALUES * VALUE_BYTES)
-  const read = vi.fn(async (into: Uint8Array, at: number, length: number, offset: number) => {
+/** A read of a page that is not cached takes `missMs`, and one that touches the byte `badAt` fails. */
+function diskWith(missMs: number, badAt = -1) {
+  const cached = new Set<number>()
+  const seen = { bytes: 0, misses: 0, inline: 0, pooled: [] as number[] }
+  const read = (into: Uint8Array, at: number, length: number, offset: number): number => {
     if (offset <= badAt && badAt < offset + length) throw Object.assign(new Error('EIO'), { syscall: 'read' })
-    return { bytesRead: all.copy(into, at, offset, offset + length) }
-  })
-  const file = { from: 0, size: all.length, offsetOf: ({ address }: { address: number }) => address, handle: { read } }
-  const reads = new ValueReads(() => file as never, {} as never)
-  vi.spyOn(reads, 'isSlow', 'get').mockReturnValue(true)
-  const addresses = Array.from({ length: VALUES }, (_, n) => ((n * 7_919) % VALUES) * VALUE_BYTES)
-  const gaps = addresses.map((address) => ({ at: address, address, length: VALUE_BYTES, crc: 0 }))
-  return { all, read, reads, gaps, into: Buffer.alloc(all.length) }
-}
-
-test('values in a random order are read together with their neighbors', async () => {
-  const { all, read, reads, gaps, into } = slowFile()
-  await reads.fill(into, gaps)
-  expect(into.equals(all)).toBe(true)
-  expect(read.mock.calls.length).toBeLessThanOrEqual(8)
-})
-
-test('a bad sector costs only the value that lies in it', async () => {
-  const { all, reads, gaps, into } = slowFile(5_500)
-  await reads.fill(into, gaps)
-  expect(into.equals(all.fill(0, 5_000, 6_000))).toBe(true)
-})
-
-/** Records the length of each read. The values of each chunk lie in regions of their own. */
-function slowDisk() {
-  const lengths: number[] = []
-  const read = (_into: unknown, _at: number, length: number) =>
-    new Promise((resolve) => setImmediate(resolve, lengths.push(length)))
-  const file = { from: 0, offsetOf: ({ address }: { address: number }) => address, handle: { read } }
-  const reads = new ValueReads(() => file as never, {} as never)
-  vi.spyOn(reads, 'isSlow', 'get').mockReturnValue(true)
-  let region = 0
-  const fill = (values: number, length: number, scan?: object) => {
-    const gaps = Array.from({ length: values }, () => ({ at: 0, address: region++ * REGION_BYTES, length, crc: 0 }))
-    return reads.fill(new Uint8Array(length), gaps, scan)
+    const before = cached.size
+    for (let page = Math.floor(offset / PAGE_BYTES); page * PAGE_BYTES < offset + length; page++) cached.add(page)
+    if (cached.size > before) {
+      seen.misses++
+      clock.now += missMs
+    }
+    seen.bytes += length
+    return stored.copy(into, at, offset, offset + length)
   }
-  return { lengths, fill }
-}
-
-test('a scan of scattered values prefetches eight times the bytes that it asks for', async () => {
-  const { lengths, fill } = slowDisk()
-  await fill(128, 1_024, {})
-  expect(lengths.filter((length) => length === REGION_BYTES)).toHaveLength(4)
-})
-
-test('a get does not wait for the prefetch of every chunk in flight', async () => {
-  const { lengths, fill } = slowDisk()
-  const scan = {}
-  const chunks = Array.from({ length: 32 }, () => fill(128, 1_024, scan))
-  await new Promise(setImmediate)
-  await Promise.all([fill(1, 777), ...chunks])
-  expect(lengths.indexOf(777)).toBe(2)
-})
-
-/** Returns whether the disk counts as slow after one read that runs `stall`. */
-function isSlowAfter(stall: () => void): boolean {
-  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync: stall } as never)
-  reads.readNow({ address: 0, length: 1, crc: 0 }, new Uint8Array(1), 0, true)
-  return reads.isSlow
-}
-
-test('the disk counts as slow after a long read in which the thread has slept', () => {
-  expect(isSlowAfter(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60))).toBe(true)
-})
-
-test.runIf(process.platform === 'linux')('a read that is delayed without sleeping is not blamed on the disk', () => {
-  const memory = new Uint8Array(2 ** 22).fill(1)
-  const spin = (): void => {
-    for (const end = monotonicMs() + 60; monotonicMs() < end;) memory.fill(2)
+  const handle = {
+    async read(...args: Parameters<typeof read>) {
+      seen.pooled.push(args[2])
+      await new Promise(setImmediate)
+      return { bytesRead: read(...args) }
+    },
   }
-  // The garbage collector may put the thread to sleep during an attempt.
-  expect(Array.from({ length: 5 }, () => isSlowAfter(spin))).toContain(false)
+  const readSync = (_fd: number, ...args: Parameters<typeof read>): number => {
+    seen.inline++
+    return read(...args)
+  }
+  const file = { from: 0, offsetOf: ({ address }: { address: number }) => address, handle }
+  return { seen, reads: new ValueReads(() => file as never, { readSync } as never), into: Buffer.alloc(stored.length) }
+}
+
+const gapOf = (n: number) => ({ at: n * VALUE_BYTES, address: n * VALUE_BYTES, length: VALUE_BYTES, crc: 0 })
+const shuffled = () => Array.from({ length: VALUES }, (_, n) => gapOf((n * 7_919) % VALUES))
+const everyNth = (step: number) => Array.from({ length: Math.floor(VALUES / step) }, (_, n) => gapOf(n * step))
+
+test.each([0, 5])('values in a random order are read with their neighbors, if a miss takes %i ms', async (missMs) => {
+  const { seen, reads, into } = diskWith(missMs)
+  await reads.fill(into, shuffled())
+  expect(into.equals(stored)).toBe(true)
+  expect(seen.inline + seen.pooled.length).toBe(REGIONS)
+})
+
+test.each([0, 5])('a bad sector costs only the value in it, if a miss takes %i ms', async (missMs) => {
+  const { reads, into } = diskWith(missMs, 5_000_500)
+  await reads.fill(into, shuffled(), true)
+  expect(into.equals(Buffer.from(stored).fill(0, 5_000_000, 5_001_000))).toBe(true)
+})
+
+test.each([
+  [0.2, 8],
+  [2, 3],
+])('with misses of %f ms, a cold list in pages waits at most %i times for each region', async (missMs, misses) => {
+  const { seen, reads, into } = diskWith(missMs)
+  for (const gaps = shuffled(); gaps.length > 0;) await reads.fill(into, gaps.splice(0, 50), true)
+  expect(into.equals(stored)).toBe(true)
+  expect(seen.misses).toBeLessThanOrEqual(misses * REGIONS)
+  expect(seen.pooled.filter((length) => length === REGION_BYTES)).toHaveLength(REGIONS)
+})
+
+test('a list from the page cache reads only its values, and does not use the thread pool', async () => {
+  const { seen, reads, into } = diskWith(0)
+  const gaps = everyNth(100)
+  for (let list = 0; list < 50; list++) await reads.fill(into, gaps, true)
+  expect(seen).toMatchObject({ bytes: 50 * gaps.length * VALUE_BYTES, pooled: [] })
+})
+
+test.each([2, 3, 8, 100])('a write over 1 in %i cold values reads at most twice their bytes', async (step) => {
+  for (const missMs of [0.2, 5]) {
+    const { seen, reads, into } = diskWith(missMs)
+    // The misses of an earlier list do not make the write read ahead.
+    await reads.fill(into, everyNth(263), true)
+    seen.bytes = 0
+    const gaps = everyNth(step)
+    await reads.fill(into, gaps)
+    expect(seen.bytes).toBeLessThanOrEqual(2 * gaps.length * VALUE_BYTES)
+  }
+})
+
+test('a get on a slow disk does not wait for a whole scan', async () => {
+  const { seen, reads, into } = diskWith(100)
+  const scan = reads.fill(into, everyNth(100), true)
+  await Promise.all([reads.fill(into, [{ ...gapOf(1), length: 777 }]), scan])
+  expect(seen.pooled.indexOf(777)).toBe(2)
+})
+
+test.each([
+  ['one delayed read', [10], false],
+  ['delayed reads that are far apart', [10, ...Array<number>(20).fill(0), 10], false],
+  ['two slow reads within a few', [2, 0, 0, 2], true],
+  ['one stall', [60], true],
+])('%s (%j ms) makes the disk count as slow for a while: %s', (_, delays, isSlow) => {
+  const left = [...delays]
+  const readSync = () => (clock.now += left.shift()!)
+  const reads = new ValueReads(() => ({ offsetOf: () => 0, handle: {} }) as never, { readSync } as never)
+  while (left.length > 0) reads.readNow(gapOf(0), new Uint8Array(VALUE_BYTES), 0, true)
+  expect(reads.isSlow).toBe(isSlow)
+  clock.now += 60_000
+  expect(reads.isSlow).toBe(false)
 })

@@ -103,7 +103,7 @@ export class ValueFiles implements ValueDisk {
   execute(request: ValueRequest): Promise<void> {
     switch (request.op) {
       case 'readValues':
-        return this.#reads.fill(request.into, request.gaps, request.scan)
+        return this.#reads.fill(request.into, request.gaps, request.isScan)
       case 'appendValues':
         return this.#queued(() => this.#append(request.address, request.parts))
       case 'syncValues':

@@ -177,7 +177,7 @@ export class JobValues {
     }
     this.isWaiting = true
     // Entries wait behind this job, so a query does not wait for other replicas.
-    const load = (): void => loader.load(into, cold, then, () => !this.#isQuery)
+    const load = (): void => loader.load(into, cold, then, () => !this.#isQuery, this.#isQuery)
     loader.preload(this.#isQuery ? [] : this.upcoming(), load, () => false)
     yield* this.#pause()
     return missing

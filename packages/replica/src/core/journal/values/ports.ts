@@ -2,9 +2,6 @@
 import type { Index } from '@coppice/protocol'
 import type { Gap, ValueRef } from './packing.js'
 
-/** @internal Any object that is the same in all reads of one copy or backup, which needs nearly every value. */
-export type FullScan = object
-
 /** @internal One operation on the value files. The host executes all except reads in order. */
 export type ValueRequest =
   /** Appends whole values. It may fail for lack of space, and is then repeated. Any other failure stops the replica. */
@@ -16,7 +13,8 @@ export type ValueRequest =
       readonly op: 'readValues'
       readonly into: Uint8Array
       readonly gaps: readonly Gap[]
-      readonly scan?: FullScan | undefined
+      /** Whether later requests will probably want the neighbors of these values, so that reading ahead pays. */
+      readonly isScan?: boolean
     }
   /** Allows the values with addresses in [from, to) to be removed. */
   | { readonly op: 'dropValues'; readonly from: number; readonly to: number }

@@ -91,16 +91,18 @@ export class ValueLoader {
     gaps: readonly NamedGap[],
     then: (missing: readonly NamedGap[]) => void,
     mayAsk = ({ address }: NamedGap): boolean => !this.#files.lost.has(address),
+    isScan = gaps.length > VALUES.maxCachedPerQuery,
   ): void {
     const cold = gaps.filter((gap) => !this.fromMemory(gap, into, gap.at))
     this.counts.hits += gaps.length - cold.length
     this.counts.misses += cold.length
-    this.#files.fill(into, cold, (damaged) => {
+    const onRead = (damaged: readonly NamedGap[]): void => {
       for (const gap of damaged) this.#files.suspect(gap)
       if (!this.isConnected) return then(damaged)
       const unasked = damaged.filter((gap) => !mayAsk(gap))
       this.#fetch(into, damaged.filter(mayAsk), unasked, then)
-    })
+    }
+    this.#files.fill(into, cold, onRead, isScan)
   }
 
   /** Adds values to `ahead`, and returns false at the first that is not available at once. */
@@ -122,7 +124,7 @@ export class ValueLoader {
     return true
   }
 
-  /** Like `load`, but adds the values to `ahead`. */
+  /** Like `load`, but adds the values to `ahead`. They are for writes, which never count as scans. */
   preload(
     values: readonly NamedValue[],
     then: (missing: readonly NamedValue[]) => void,
@@ -135,7 +137,7 @@ export class ValueLoader {
       for (const [i, gap] of gaps.entries()) if (!missing.has(gap)) this.ahead.set(gap.address, views[i]!)
       then(notFound)
     }
-    this.load(into, gaps, keep, mayAsk)
+    this.load(into, gaps, keep, mayAsk, false)
   }
 
   /** Asks for a few values at a time, so that a large read does not keep others from the peers. */

@@ -6,7 +6,7 @@ import type { JournalDone } from '../../journal/requests.js'
 import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
 import { crcWithGaps } from '../../journal/values/checksum.js'
 import { bytesIn, gapAt, gapsOf, type Gap, type ValueRef } from '../../journal/values/packing.js'
-import type { FullScan, NamedValue } from '../../journal/values/ports.js'
+import type { NamedValue } from '../../journal/values/ports.js'
 import type { ValueStore } from '../../journal/values/value-store.js'
 import type { Services } from '../../services/services.js'
 import { SCRUB } from '../../tuning.js'
@@ -21,7 +21,7 @@ export type CheckNeeds = Pick<
 export const FIRST_PIECE: ScrubCursor = { part: 'log', from: 0 }
 
 /** Reads values from the local files, and returns the damaged ones. */
-export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: readonly V[], scan?: FullScan): Steps<V[]> {
+export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: readonly V[], isScan = false): Steps<V[]> {
   const gaps: Gap[] = []
   let end = 0
   for (const value of all) {
@@ -29,7 +29,7 @@ export function* damagedAmong<V extends ValueRef>(values: ValueStore, all: reado
     end += value.length
   }
   const damaged = new Set(
-    yield* waitFor<readonly Gap[]>((then) => values.fill(new Uint8Array(end), gaps, then, { scan })),
+    yield* waitFor<readonly Gap[]>((then) => values.fill(new Uint8Array(end), gaps, then, isScan)),
   )
   return all.filter((_, i) => damaged.has(gaps[i]!))
 }
@@ -144,8 +144,8 @@ export class Checks {
   *#checkValues(all: readonly ValueRef[]): Steps {
     if (all.length === 0) return
     const values = this.#s.recovered.changes.values!
-    // A slow pass would not find the prefetched bytes in the page cache any more.
-    const damaged = yield* damagedAmong(values, all, this.isUrgent ? this : undefined)
+    // A slow pass would not find what it has read ahead in the page cache any more.
+    const damaged = yield* damagedAmong(values, all, this.isUrgent)
     this.bytes += bytesIn(all)
     this.damaged += damaged.length
     // No reader waits for these, and without their keys they are not urgent.

@@ -1,6 +1,5 @@
 // Puts the large values into a snapshot chunk that another replica has asked for (PROTOCOL 7 V1, V7).
 import { gapAt, pack, unpackChunk, type Gap } from '../../journal/values/packing.js'
-import type { FullScan } from '../../journal/values/ports.js'
 import type { Services } from '../../services/services.js'
 import type { BlockFetcher } from '../history/block-fetcher.js'
 
@@ -8,11 +7,6 @@ type Needs = Pick<Services, 'recovered' | 'role' | 'rules' | 'state'>
 
 /** The first wire version whose replicas accept a chunk that only names some of its values. */
 const MISSING_VALUES_PROTOCOL = 13
-
-interface Recipient {
-  readonly wireVersion: number
-  readonly scan: FullScan | undefined
-}
 
 /**
  * Damaged values are fetched from other replicas. Those that none supplies stay packed, without an address. `then`
@@ -22,7 +16,7 @@ export function withValues(
   s: Needs,
   fetcher: BlockFetcher,
   packed: Uint8Array,
-  { wireVersion, scan }: Recipient,
+  wireVersion: number,
   then: (chunk: Uint8Array | undefined) => void,
 ): void {
   const values = s.recovered.changes.values!
@@ -50,5 +44,5 @@ export function withValues(
       )
     })
   }
-  values.fill(bytes, gaps, onRead, { scan })
+  values.fill(bytes, gaps, onRead, true)
 }

@@ -206,9 +206,8 @@ export class TransferSource {
 
   onSnapshotRead(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
     if (input.bytes === undefined || !isPacked(input.bytes)) return this.#answerChunk(input)
-    const { offer, wireVersion = 0 } = this.#questions.get(input.token) ?? {}
-    const recipient = { wireVersion, scan: typeof offer === 'object' ? offer.header : undefined }
-    withValues(this.#s, this.#fetcher, input.bytes, recipient, (bytes) => this.#answerChunk({ ...input, bytes }))
+    const wireVersion = this.#questions.get(input.token)?.wireVersion ?? 0
+    withValues(this.#s, this.#fetcher, input.bytes, wireVersion, (bytes) => this.#answerChunk({ ...input, bytes }))
   }
 
   #answerChunk(input: Extract<ReplicaInput, { kind: 'snapshotRead' }>): void {
