@@ -180,7 +180,7 @@ describe('transfer', () => {
     shared.shippingUntil = 1_000
     for (const index of [10, 20]) {
       shared.log.nextIndex = shared.commitIndex = index
-      snapshots.requestForBackup(index)
+      snapshots.demand('backup', index)
       captureAll()
       expect(snapshots.postponed).toBeUndefined()
       for (const w of writes.splice(0)) w.durable()

@@ -10,7 +10,13 @@ function mutant(name: string, scenario: string, file: string, find: string, repl
 }
 
 export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
-  mutant('a snapshot does not wait for its journal', CRASHES, 'parts/snapshots/snapshots', ' || run.awaitsJournal', ''),
+  mutant(
+    'a snapshot does not wait for its journal',
+    CRASHES,
+    'parts/snapshots/snapshot-writer',
+    'this.#marks === undefined',
+    'false',
+  ),
   mutant(
     'a purge leaves old values readable',
     'history-is-purged',

@@ -16,8 +16,8 @@ export const RESTART_MUTANTS: readonly MutantDefinition[] = [
     'an idle group takes no snapshot',
     'idle-group-takes-one-snapshot',
     'parts/snapshots/snapshots',
-    '(quiescent && !this.#shipping',
-    '(false && !this.#shipping',
+    '(quiescent && !this.#isCopied',
+    '(false && !this.#isCopied',
   ),
   mutant(
     'an idle group takes a snapshot after every write',
@@ -44,8 +44,8 @@ export const RESTART_MUTANTS: readonly MutantDefinition[] = [
     'a snapshot is used before its entries are committed',
     'primary-stops-with-an-uncommitted-entry',
     'parts/snapshots/snapshots',
-    'if (s.role.commitIndex < run.index)',
-    'if (false)',
+    'role.commitIndex >= this.#writer.index ?',
+    'true ?',
   ),
   mutant(
     'only bytes make a snapshot due',

@@ -78,7 +78,7 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V3', 'repaired values get no snapshot', REPAIR, [
     'parts/scrub/value-repair',
-    'this.#snapshots.replace();',
+    "this.#snapshots.demand('repairedValues');",
     ';',
   ]),
   mutant('V3', 'an overwritten value stays lost', 'values-are-lost', [STORE, 'this.lost.delete(address)', 'false']),
@@ -216,7 +216,7 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V5', 'moved values get no snapshot', 'values-are-converted', [
     'parts/values/conversion',
-    'this.#snapshots.onValuesMoved(pass.bytes);',
-    '',
+    "this.#snapshots.demand('movedValues');",
+    ';',
   ]),
 ]

@@ -253,7 +253,7 @@ export class ReplicaNode implements Core<ReplicaInput, ReplicaEffect> {
       case 'stop':
         return parts.snapshots.stop()
       case 'snapshotWanted':
-        return parts.snapshots.requestForBackup(input.index)
+        return parts.snapshots.demand('backup', input.index)
       case 'capture':
         if (!this.wantsCapture) return
         parts.snapshots.capture()

@@ -10,7 +10,18 @@ import { TROUBLE } from '../../tuning.js'
 
 type Needs = Pick<
   Services,
-  'activity' | 'bytes' | 'due' | 'lifecycle' | 'options' | 'recovered' | 'role' | 'rules' | 'state' | 'step' | 'time'
+  | 'activity'
+  | 'bytes'
+  | 'due'
+  | 'lifecycle'
+  | 'options'
+  | 'recovered'
+  | 'log'
+  | 'role'
+  | 'rules'
+  | 'state'
+  | 'step'
+  | 'time'
 >
 
 export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToReplicaServer): void {
@@ -49,7 +60,8 @@ export function onServerMessage(s: Needs, parts: Parts, from: Sender, m: ToRepli
     case 'fetchSnapshot':
       s.time.shareTimeline(from.id)
       parts.timing.onCopy()
-      if (m.minIndex !== undefined) parts.snapshots.requestFrom(m.minIndex)
+      if (m.minIndex !== undefined && s.log.snapshotIndex < m.minIndex && m.minIndex <= s.log.nextIndex)
+        parts.snapshots.demand('replica', m.minIndex)
       return m.snapshotId === BLOCK_SNAPSHOT_ID
         ? onFetchBlock(s, parts.copyPace, parts.valueSource, from.id, m)
         : parts.source.onFetchSnapshot(from, m)

@@ -72,7 +72,7 @@ export class Checks {
   *#checkLog(from: Index): Steps<ScrubCursor> {
     if (from === 0 && (yield* this.#ask({ op: 'checkMetadata' })).error !== undefined) this.#s.counts.repairs.store++
     const { bytes, error } = yield* this.#ask({ op: 'checkLog', from })
-    if (error !== undefined) this.#snapshots.replaceDamaged('log')
+    if (error !== undefined) this.#snapshots.demand('damagedLog')
     if (bytes === undefined || readU53(bytes, 0) >= this.#logEnd) return { part: 'snapshot', chunk: 0 }
     this.bytes += SCRUB.pieceBytes
     return { part: 'log', from: readU53(bytes, 0) }
@@ -80,7 +80,7 @@ export class Checks {
 
   *#checkSnapshot(chunk: number): Steps<ScrubCursor> {
     const { bytes, error } = yield* this.#ask({ op: 'checkSnapshot', chunk })
-    if (error !== undefined) this.#snapshots.replaceDamaged('snapshot')
+    if (error !== undefined) this.#snapshots.demand('damagedSnapshot')
     if (bytes === undefined) return { part: 'values' }
     this.bytes += bytes.length
     // The snapshot's values are usually read later, as those of the state or of the history.

@@ -79,8 +79,8 @@ export class Scrub implements Task {
     const conditions: StatusCondition[] = []
     const loss = this.#values.describeLoss(mayNameKeys)
     if (loss !== undefined) conditions.push({ code: 'values-lost', message: `${id} has ${loss}` })
-    const { damagedPart } = this.#snapshots
-    if (damagedPart !== undefined)
+    const damagedPart = this.#snapshots.isDemanded('damagedLog') ? 'log' : 'snapshot'
+    if (this.#snapshots.isDemanded('damagedLog', 'damagedSnapshot'))
       conditions.push({ code: 'store-damaged', message: `the ${damagedPart} of ${id} is damaged` })
     return conditions
   }
@@ -109,7 +109,10 @@ export class Scrub implements Task {
 
   /** Any copy of the history counts, because a restarted replica cannot tell a truncated journal from an unfinished copy. */
   get #isRepairing(): boolean {
-    return this.#values.isBusy || this.#blocks.isBusy || this.#backfill.isActive || this.#snapshots.isReplacing
+    const snapshots = this.#snapshots
+    const awaitsSnapshot =
+      snapshots.isDemanded('repairedValues', 'damagedLog', 'damagedSnapshot') && snapshots.isPossible
+    return this.#values.isBusy || this.#blocks.isBusy || this.#backfill.isActive || awaitsSnapshot
   }
 
   #wallOf(time: Millis): Millis {

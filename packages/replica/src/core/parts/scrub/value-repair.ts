@@ -124,7 +124,7 @@ export class ValueRepair {
       this.#endedAt = step.now
       if (count > 0) step.event('valuesRepaired', { count })
       // The committed snapshot may also name a damaged value that the state no longer has.
-      if (count > 0 || walk.hasNewDamage) this.#snapshots.replace()
+      if (count > 0 || walk.hasNewDamage) this.#snapshots.demand('repairedValues')
       // A server that has a lost value may return.
       for (const value of this.#values.lost.values()) this.verify(rangeOf(value), false)
       this.#save(this.#next?.range)

@@ -7,12 +7,12 @@ import type { ValueStore } from '../../journal/values/value-store.js'
 import { BulkPace } from '../../services/bulk-pace.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
-import { VALUES } from '../../tuning.js'
+import { SNAPSHOT, VALUES } from '../../tuning.js'
 import type { Snapshots } from '../snapshots/snapshots.js'
 
 type Needs = Pick<
   Services,
-  'commits' | 'due' | 'recovered' | 'role' | 'rules' | 'scheduler' | 'space' | 'state' | 'step'
+  'commits' | 'due' | 'options' | 'recovered' | 'role' | 'rules' | 'scheduler' | 'space' | 'state' | 'step'
 >
 
 interface Pass {
@@ -62,7 +62,7 @@ export class ValueConversion implements Task {
   }
 
   #move(values: ValueStore, pass: Pass): void {
-    const { role, rules, state, step } = this.#s
+    const { options, role, rules, state, step } = this.#s
     if (role.reloading || state.stateless) return
     // V4: a snapshot names only values that are older than it.
     if (this.#snapshots.isRunning || values.freeDiskBytes < VALUES.reservedBytes)
@@ -74,7 +74,8 @@ export class ValueConversion implements Task {
     if (pass.cursor !== undefined) return this.#continueAt(pass.pace.dueAt)
     this.#pass = undefined
     step.event('valuesMoved', { bytes: pass.bytes })
-    this.#snapshots.onValuesMoved(pass.bytes)
+    const movedBytes = Math.min(pass.bytes, this.#snapshots.stateBytes)
+    if (movedBytes > SNAPSHOT.earlyFraction * options.snapshotEveryBytes) this.#snapshots.demand('movedValues')
   }
 
   #continueAt(time: Millis): void {
