@@ -1,6 +1,6 @@
 // How the tests of each folder run. test/runner/tiers.mjs says when they run.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
-import { rounds } from './test/kit/rounds.mjs'
+import { SIMULATED } from './test/runner/tiers.mjs'
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>
 
@@ -38,6 +38,8 @@ function onBuild(name: string, folders: string, options: Options): TestProjectIn
   return { test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], server, isolate: false, ...options } }
 }
 
+const simulatedShards = `nightly/{${SIMULATED.join()}}`
+
 export default defineConfig({
   test: {
     experimental,
@@ -47,12 +49,12 @@ export default defineConfig({
       // Most pure tests take less time than loading the sources does, so their files share a worker's modules.
       onSources('unit', '{unit,slow-unit}', { isolate: false, restoreMocks: true }),
       onBuild('smoke', 'smoke', withServers),
-      onBuild('simulation', 'simulation', timeouts(rounds(10, 90))),
-      onBuild('long-simulation', 'nightly/{simulation,mutants,majority}', timeouts(90)),
+      // In the background, a test may get little CPU time for a long while.
+      onBuild('simulation', `{simulation,${simulatedShards}}`, timeouts(90)),
       onSources('integration', '{integration,conformance}'),
       onSources('process', '{process,nightly}', {
         ...withServers,
-        exclude: ['test/nightly/{simulation,mutants,majority}/**'],
+        exclude: [`test/${simulatedShards}/**`],
       }),
     ],
   },

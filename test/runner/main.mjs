@@ -1,47 +1,88 @@
 // Installs, builds and runs one tier of checks and tests (tiers.mjs). The last line has the totals, in which a failed
 // check counts as one failed test.
-//
-//   node test/runner/main.mjs TIER            all stages of quick, ci or nightly
-//   node test/runner/main.mjs TIER STAGE…     only these stages
-//   node test/runner/main.mjs TIER --list     prints the names of the stages as JSON
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { constants } from 'node:os'
 import { join } from 'node:path'
+import { parseArgs } from 'node:util'
 import { root } from '../../scripts/setup.mjs'
+import { firstNewSeed } from '../kit/seeds.mjs'
+import { changedFiles } from './git.mjs'
 import { prepareRun } from './prepare-run.mjs'
+import { ReleaseRecord } from './release-record.mjs'
 import { TestReport } from './report.mjs'
 import { runStages } from './stages.mjs'
 import { TIERS } from './tiers.mjs'
+import { touchedStages } from './touched.mjs'
 
-function refuse(message) {
-  process.stderr.write(`${message}\n`)
+const USAGE = `usage: node test/runner/main.mjs ${Object.keys(TIERS).join('|')} [STAGE…] [options]
+  --keep-going     go on after a failed stage
+  --list           print the names of the stages that would run, as JSON
+  --since COMMIT   with "changed": the base of the diff (default: main)`
+const OPTIONS = { 'keep-going': { type: 'boolean' }, list: { type: 'boolean' }, since: { type: 'string' } }
+
+const print = (line) => process.stdout.write(`${line}\n`)
+
+/** Decides what to run. Throws if the arguments or the working tree do not allow the run. */
+function plan() {
+  const { values: flags, positionals } = parseArgs({ options: OPTIONS, allowPositionals: true })
+  const [name, ...wanted] = positionals
+  if (!Object.hasOwn(TIERS, name) || (flags.since !== undefined && name !== 'changed')) throw new Error(USAGE)
+  const tier = TIERS[name]
+  const known = tier.stages.map((stage) => stage.name)
+  const unknown = wanted.find((each) => !known.includes(each))
+  if (unknown !== undefined)
+    throw new Error(`the ${name} tier has no stage "${unknown}"; its stages are ${known.join(', ')}`)
+
+  let stages = tier.stages.filter((stage) => wanted.length === 0 || wanted.includes(stage.name))
+  if (name === 'changed') stages = touchedStages(stages, changedFiles(root, flags.since ?? 'main'))
+  const record = name === 'release' ? new ReleaseRecord(root) : undefined
+  return {
+    stages: record?.missing(stages) ?? stages,
+    stopsAtFailure: tier.stopsAtFailure && !flags['keep-going'],
+    skipsFail: !tier.allowsSkips || process.env.CI === 'true',
+    seed: tier.hasNewSeeds ? (record?.seed ?? firstNewSeed()) : undefined,
+    record,
+    onlyLists: flags.list,
+    timesFile: join(root, 'test-results', `${positionals.join('-').replaceAll('/', '-')}.tsv`),
+  }
+}
+
+async function run({ stages, stopsAtFailure, skipsFail, seed, record, timesFile }) {
+  // Without a handler, a signal would skip the exit handlers that stop vitest and remove the run's directory.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
+    process.once(signal, () => process.exit(128 + constants.signals[signal]))
+
+  print(`stages to run: ${stages.map(({ name }) => name).join(', ') || 'none'}`)
+  // All files get the same seed, also if the run lasts past midnight.
+  if (seed !== undefined) process.env.COPPICE_FIRST_SEED = String(seed)
+  const seedLine = seed === undefined ? '' : `COPPICE_FIRST_SEED=${seed} repeats the seeds and shares of this run\n`
+  process.stdout.write(seedLine)
+  const report = new TestReport({ skipsFail })
+  try {
+    await prepareRun()
+    mkdirSync(join(root, 'test-results'), { recursive: true })
+    await runStages({ stages, stopsAtFailure }, report, (result) => {
+      writeFileSync(timesFile, report.table())
+      record?.add(result)
+    })
+  } catch (error) {
+    report.fail(error.message)
+  }
+  if (record !== undefined) {
+    const missing = record.missing(TIERS.release.stages).map(({ name }) => name)
+    const verdict = missing.length === 0 ? 'has passed every stage' : `has yet to pass ${missing.join(', ')}`
+    print(`commit ${record.commit} ${verdict}`)
+  }
+  process.stdout.write(seedLine + report.summary())
+  process.exitCode = report.failed === 0 ? 0 : 1
+}
+
+let planned
+try {
+  planned = plan()
+} catch (error) {
+  process.stderr.write(`${error.message}\n`)
   process.exit(2)
 }
-
-const [name, ...wanted] = process.argv.slice(2)
-if (!Object.hasOwn(TIERS, name)) refuse(`the first argument must be a tier: ${Object.keys(TIERS).join(', ')}`)
-const tier = TIERS[name]
-const known = tier.stages.map((stage) => stage.name)
-if (wanted.join() === '--list') {
-  process.stdout.write(`${JSON.stringify(known)}\n`)
-  process.exit(0)
-}
-const unknown = wanted.find((each) => !known.includes(each))
-if (unknown !== undefined) refuse(`the ${name} tier has no stage "${unknown}"; its stages are ${known.join(', ')}`)
-
-// Without a handler, a signal would skip the exit handlers that stop vitest and remove the run's directory.
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
-  process.once(signal, () => process.exit(128 + constants.signals[signal]))
-
-const stages = tier.stages.filter((stage) => wanted.length === 0 || wanted.includes(stage.name))
-const report = new TestReport({ skipsFail: !tier.allowsSkips || process.env.CI === 'true' })
-try {
-  await prepareRun()
-  await runStages({ ...tier, stages }, report)
-  mkdirSync(join(root, 'test-results'), { recursive: true })
-  writeFileSync(join(root, 'test-results', `${[name, ...wanted].join('-')}.tsv`), report.table())
-} catch (error) {
-  report.fail(error.message)
-}
-process.stdout.write(report.summary())
-process.exitCode = report.failed === 0 ? 0 : 1
+if (planned.onlyLists) print(JSON.stringify(planned.stages.map(({ name }) => name)))
+else await run(planned)

@@ -10,20 +10,40 @@ import { isSerial, testFiles } from './tiers.mjs'
 import { runVitest } from './vitest.mjs'
 
 const print = (line) => process.stdout.write(`${line}\n`)
+const secondsSince = (began) => (performance.now() - began) / 1000
 
-export async function runStages({ stages, stopsAtFailure }, report) {
-  const sinceStart = stopwatch()
-  for (const stage of stages) {
-    if (stopsAtFailure && report.failed > 0) {
-      print(`stage ${stage.name}: not run, because an earlier stage has failed`)
-      continue
+/**
+ * Runs the stages in order. The background stages form a second sequence, for which later stages do not wait.
+ * @param {{ stages: import('./tiers.mjs').Stage[], stopsAtFailure: boolean }} tier
+ * @param {import('./report.mjs').TestReport} report
+ * @param {(result: import('./report.mjs').StageResult) => void} [onEnd] Is called after each stage that has run.
+ * If it throws, no further stage begins.
+ */
+export async function runStages({ stages, stopsAtFailure }, report, onEnd = () => undefined) {
+  let stops = stopsAtFailure
+  const run = async (stage) => {
+    if (stops && report.failed > 0) return print(`stage ${stage.name}: not run, because of an earlier failure`)
+    print(`stage ${stage.name}${stage.background ? ', in the background' : ''}`)
+    const [began, own] = [performance.now(), report.newStage()]
+    await runStage(stage, own).catch((error) => own.fail(`the stage ${stage.name}`, error.message))
+    const result = report.addStage(stage.name, own, secondsSince(began))
+    print(`stage ${stage.name}: ${result.ok ? 'ok' : 'FAILED'} (${result.seconds.toFixed(0)} s)`)
+    try {
+      onEnd(result)
+    } catch (error) {
+      stops = true
+      report.fail(error.message)
     }
-    print(`stage ${stage.name}`)
-    const [elapsed, failedBefore] = [stopwatch(), report.failed]
-    await runStage(stage, report).catch((error) => report.fail(`the stage ${stage.name}`, error.message))
-    print(`stage ${stage.name}: ${report.failed === failedBefore ? 'ok' : 'FAILED'} (${elapsed()})`)
   }
-  print(`all stages: ${sinceStart()}`)
+  const [began, cpuBefore] = [performance.now(), cpuSeconds()]
+  const hasForeground = stages.some(({ background }) => !background)
+  let background = Promise.resolve()
+  for (const stage of stages) {
+    if (stage.background && hasForeground) background = background.then(() => run(stage))
+    else await run({ ...stage, background: false })
+  }
+  await background
+  print(`all stages: ${secondsSince(began).toFixed(0)} s, CPU ${(cpuSeconds() - cpuBefore).toFixed(0)} s`)
 }
 
 async function runStage(stage, report) {
@@ -43,22 +63,18 @@ async function runChecks({ checks }, report) {
   await Promise.all(Object.entries(checks).map(check))
 }
 
-async function runFolders({ name, folders, node: major }, report) {
+async function runFolders({ name, folders, node: major, background }, report) {
   const node = major === undefined ? process.execPath : await nodeOf(major)
   if (node === undefined) return report.skip(`the tests on Node ${major}, which need micromamba`)
   const all = testFiles(folders)
   if (all.length === 0) throw new Error(`there is no test file in ${folders.join(', ')}`)
-  for (const serial of [false, true]) {
+  // The serial files come first, so that a background stage can use the core that they leave idle.
+  for (const serial of [true, false]) {
     const files = all.filter((file) => isSerial(file) === serial)
     if (files.length === 0) continue
-    const result = await runVitest(root, [...(serial ? ['--no-file-parallelism'] : []), ...files], { node })
+    const result = await runVitest(root, [...(serial ? ['--no-file-parallelism'] : []), ...files], { node, background })
     report.add(name, result, recordedCpuTimes())
     if (result.ok && result.files.length !== files.length)
       throw new Error(`vitest ran ${result.files.length} files instead of ${files.length}; see vitest.config.ts`)
   }
-}
-
-function stopwatch() {
-  const [began, cpuBefore] = [performance.now(), cpuSeconds()]
-  return () => `${((performance.now() - began) / 1000).toFixed(0)} s, CPU ${(cpuSeconds() - cpuBefore).toFixed(0)} s`
 }

@@ -1,4 +1,4 @@
-// The three tiers of tests. A tier is a sequence of stages, and the folder of a test file decides its stage.
+// The tiers of tests. A tier is a sequence of stages, and the folder of a test file decides its stage.
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../scripts/setup.mjs'
@@ -9,6 +9,7 @@ import { root } from '../../scripts/setup.mjs'
  * @property {Record<string, string[]>} [checks] Node programs that must exit with 0, by name.
  * @property {string[]} [folders] The folders below test/ whose tests it runs.
  * @property {string[]} [adapters] The folders below adapters/ whose tests it runs. An empty list means all.
+ * @property {boolean} [background] Runs at the lowest priority, beside the later stages. Its tests must use no real time.
  * @property {number} [node] The major version of Node. Default: the running one.
  */
 
@@ -42,16 +43,21 @@ const CI = [
   },
   folder('slow-unit'),
   { name: 'integration', folders: ['integration', 'conformance'] },
-  folder('simulation'),
+  { ...folder('simulation'), background: true },
   folder('process'),
   { name: 'adapter-data', adapters: ['released'] },
 ]
 
+/** The shards that only simulate. */
+export const SIMULATED = ['simulation', 'mutants', 'majority']
+const shard = (name) => ({ name, folders: [`nightly/${name}`] })
+
 /** @type {Stage[]} The stages of this tier are its shards, which are independent of each other. */
 const NIGHTLY = [
+  ...SIMULATED.map((name) => ({ ...shard(name), background: true })),
   ...readdirSync(join(root, 'test/nightly'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map(({ name }) => ({ name, folders: [`nightly/${name}`] })),
+    .filter((entry) => entry.isDirectory() && !SIMULATED.includes(entry.name))
+    .map(({ name }) => shard(name)),
   { name: 'adapters', adapters: [] },
   { name: 'node-22', node: 22, folders: ['smoke', 'process/machines'] },
   {
@@ -61,10 +67,17 @@ const NIGHTLY = [
   },
 ]
 
+/** @type {Stage[]} */
+const ALL = Object.entries({ ci: CI, nightly: NIGHTLY }).flatMap(([tier, stages]) =>
+  stages.map((stage) => ({ ...stage, name: `${tier}/${stage.name}` })),
+)
+
 export const TIERS = {
   quick: { stages: QUICK, stopsAtFailure: true, allowsSkips: false },
   ci: { stages: CI, stopsAtFailure: true, allowsSkips: true },
-  nightly: { stages: NIGHTLY, stopsAtFailure: false, allowsSkips: true },
+  nightly: { stages: NIGHTLY, stopsAtFailure: false, allowsSkips: true, hasNewSeeds: true },
+  release: { stages: ALL, stopsAtFailure: false, allowsSkips: false, hasNewSeeds: true },
+  changed: { stages: ALL, stopsAtFailure: true, allowsSkips: true, hasNewSeeds: true },
 }
 
 /**

@@ -29,7 +29,7 @@ test('the summary gives the message of a failure without its stack', () => {
   const report = new TestReport({ skipsFail: false })
   const failed = { status: 'failed', fullName: 'it works', failureMessages: ['Error: one\ntwo\n    at f (a.ts:1:1)'] }
   report.add('unit', { files: [{ ...file('a', 1, []), assertionResults: [failed] }], ok: false })
-  expect(report.summary()).toMatch(/: it works\n {4}Error: one\n {4}two\n0 passed, 1 failed\n$/)
+  expect(report.summary()).toMatch(/: it works\n {4}Error: one\n {4}two\nfailed files:\n {2}a\n0 passed, 1 failed\n$/)
 })
 
 test('the summary lists the 20 slowest files, the slowest first', () => {

@@ -1,0 +1,75 @@
+// Decides which stages a change touches.
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { join, posix } from 'node:path'
+import { root } from '../../scripts/setup.mjs'
+import { SIMULATED, testFiles } from './tiers.mjs'
+
+/** These stages also check the test files and the documents. */
+const FOR_ANY_CHANGE = ['ci/checks', 'ci/unit', 'ci/slow-checks']
+const OLD_RELEASES = ['releases', 'generated']
+const DAMAGE = ['damage', 'damage-aged']
+
+/** The shards whose subject is below a path. All rows that match apply. */
+export const SUBJECTS = {
+  'adapters/': ['adapters'],
+  'bin/': ['packaging', 'clones'],
+  'deploy/': ['kubernetes', 'hosts'],
+  'examples/': ['browsers', 'packaging'],
+  'package.json': ['packaging', 'clones'],
+  'package-lock.json': ['packaging', 'clones'],
+  'packages/authority/': ['hosts', 'procedures', 'migration'],
+  'packages/clerk/': [...SIMULATED, ...OLD_RELEASES, 'adapters', 'replication', 'serial', 'store'],
+  'packages/cli/': ['command', 'backups', 'hosts', 'procedures'],
+  'packages/configsvc/': [...SIMULATED, 'hosts', 'procedures', 'releases', 'replication', 'serial'],
+  'packages/dashboard/': ['browsers'],
+  'packages/embedded/': ['adapters', 'packaging', 'replication'],
+  'packages/etcd-api/': ['kubernetes', 'migration', 'store'],
+  'packages/lookout/': ['backups', 'command', 'hosts'],
+  'packages/machine/': [...OLD_RELEASES, 'machines'],
+  'packages/mergeable/': ['browsers', 'simulation', 'store'],
+  'packages/protocol/': [...SIMULATED, ...OLD_RELEASES],
+  'packages/replica/': [...SIMULATED, ...DAMAGE, 'backups', 'releases', 'replication', 'serial', 'store'],
+  'packages/runtime/': ['hosts', 'packaging', 'replication'],
+  'packages/server/': ['backups', 'hosts', 'procedures', 'releases', 'replication'],
+  'packages/sim/': SIMULATED,
+  'packages/simulate/': ['machines'],
+  'packages/vkv/': [...SIMULATED, ...DAMAGE, ...OLD_RELEASES, 'adapters', 'serial', 'store'],
+  'scripts/': ['packaging', 'clones'],
+  'test/released/': OLD_RELEASES,
+}
+
+/**
+ * Every change touches all of CI, except for one of a test file or of the nightly tier. Beyond that, a file touches the
+ * shards of its subject, and each stage whose tests name it, directly or through their helpers.
+ * @param {readonly import('./tiers.mjs').Stage[]} stages Their names begin with that of their tier.
+ * @param {readonly string[]} changed Paths relative to the repository.
+ */
+export function touchedStages(stages, changed) {
+  if (changed.length === 0) return []
+  const touchesCi = changed.some((file) => !/^test\/(nightly\/|.*\.test\.ts$)/.test(file))
+  const shards = Object.entries(SUBJECTS)
+    .filter(([path]) => changed.some((file) => file.startsWith(path)))
+    .flatMap(([, names]) => names.map((name) => `nightly/${name}`))
+  return stages.filter(({ name, folders }) => {
+    if (FOR_ANY_CHANGE.includes(name) || shards.includes(name) || (touchesCi && name.startsWith('ci/'))) return true
+    const used = new Set(testFiles(folders))
+    for (const file of used) if (/^test\/.*\.(ts|[cm]?js)$/.test(file)) for (const each of namedBy(file)) used.add(each)
+    return changed.some((file) => used.has(file))
+  })
+}
+
+const namedByFile = new Map()
+
+/** The files whose paths are strings in this file, relative to it or to the repository. */
+function namedBy(file) {
+  if (!namedByFile.has(file)) {
+    const strings = readFileSync(join(root, file), 'utf8').match(/(?<=')[\w./-]+\.\w+(?=')/g) ?? []
+    const paths = strings
+      .flatMap((path) => [path, posix.join(file, '..', path)])
+      .flatMap((path) => [path, path.replace(/\.js$/, '.ts')])
+    namedByFile.set(file, paths.filter(isFile))
+  }
+  return namedByFile.get(file)
+}
+
+const isFile = (path) => existsSync(join(root, path)) && statSync(join(root, path)).isFile()
