@@ -43,3 +43,19 @@ test.runIf(canMount).each([
   expect(status).toBe(0)
   expect(stdout).toMatch(/^(store .* cannot be opened: .*(ENOSPC|No space|error).*|opened)\nopened\n$/)
 })
+
+const LOCK = `
+  import { execFileSync } from 'node:child_process'
+  import { lockDataDir } from '@coppice/runtime/server'
+  const [, dir, program] = process.argv
+  console.log(await lockDataDir(dir, 'replica r1').then(() => 'locked', (error) => error.code))
+  if (program !== undefined) {
+    execFileSync('bash', ['-c', 'for ((i = 0; ; i++)); do touch "$0/$i" || exit 0; done', dir], { stdio: 'ignore' })
+    execFileSync('unshare', ['--net', process.execPath, '--input-type=module', '-e', program, dir], { stdio: 'inherit' })
+  }
+`
+
+test.runIf(canMount)('a directory lock of another container is refused on a disk without room for a socket', () => {
+  const script = 'mount -o remount,nr_inodes=16 "$1" && "$2" --input-type=module -e "$3" "$1/data" "$3"'
+  expect(onSmallDisk(script, process.execPath, LOCK).stdout).toBe('locked\nDIRECTORY_IN_USE\n')
+})

@@ -2,8 +2,8 @@
 // one environment. The kernel holds the lock and releases it when the process exits for any reason, so the lock never
 // goes stale and needs no liveness check. The mechanism depends on the system:
 // - Linux: a socket in the directory (socket-lock.ts), which works across containers. In addition, an abstract socket
-// that older versions use; it is named after the directory's device and inode, which are the same for every path to the
-// directory.
+// (abstract-lock.ts), which needs no disk space and is the only lock of release 0.1.0. It is named after the directory's
+// device and inode, which are the same for every path to the directory.
 // - Windows: a named pipe with that same name.
 // - macOS: the lock file itself, opened with O_EXLOCK.
 //
@@ -17,7 +17,7 @@ import { lockByName } from './abstract-lock.js'
 import { DirectoryWatch, type OpenFile } from './directory-watch.js'
 import { noSpaceCodeOf } from './no-space.js'
 import { restrictToOwner } from './owner-only.js'
-import { lockBySocket } from './socket-lock.js'
+import { isLockedBySocket, lockBySocket } from './socket-lock.js'
 
 /** The lock of this process on a data directory. */
 export interface DataDirLock {
@@ -104,16 +104,25 @@ async function take(dir: string, file: string, identity: string): Promise<Held> 
   if (process.platform === 'darwin') return lockFile(file)
   const byName = await lockByName(identity)
   if (byName === undefined || process.platform === 'win32') return byName
+  let bySocket: Held
   try {
-    const bySocket = await lockBySocket(dir)
+    bySocket = await lockBySocketIfPossible(dir)
+    return bySocket && { release: () => [bySocket!, byName].forEach((each) => each.release()) }
+  } finally {
     if (bySocket === undefined) byName.release()
-    return bySocket && { release: () => [bySocket, byName].forEach((each) => each.release()) }
+  }
+}
+
+/**
+ * Some file systems do not support sockets, and a full file system has no space for one. The caller then continues with
+ * the lock by name alone, unless another process has its socket in the directory.
+ */
+async function lockBySocketIfPossible(dir: string): Promise<Held> {
+  try {
+    return await lockBySocket(dir)
   } catch (error) {
-    // Continue without the socket lock if its socket cannot be created. Some file systems do not support sockets, and a
-    // full file system has no space for one.
-    if (noSpaceCodeOf(error) !== undefined || NO_SOCKETS.has((error as NodeJS.ErrnoException).code!)) return byName
-    byName.release()
-    throw error
+    if (noSpaceCodeOf(error) === undefined && !NO_SOCKETS.has((error as NodeJS.ErrnoException).code!)) throw error
+    return (await isLockedBySocket(dir)) ? undefined : { release: () => undefined }
   }
 }
 

@@ -65,6 +65,11 @@ export async function lockBySocket(dir: string): Promise<{ release(): void } | u
   }
 }
 
+/** Whether a live process holds the lock. This needs no free space. */
+export async function isLockedBySocket(dir: string): Promise<boolean> {
+  return !(await removeDead(join(dir, HELD)))
+}
+
 function moved(own: string, held: string): boolean {
   try {
     renameSync(own, held)
