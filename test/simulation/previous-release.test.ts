@@ -1,4 +1,4 @@
-// The simulator with servers of the previous release beside today's.
+// The simulator with today's servers beside those of the last release that lacks the newest version of the store.
 import { readFileSync } from 'node:fs'
 import { EARLIER_RELEASES, releasesReading } from '@coppice/protocol'
 import { nodeBytes } from '@coppice/runtime'
@@ -10,14 +10,14 @@ import { machineVersionsOf, WIRE_VERSIONS } from '../../packages/sim/dist/hosts/
 import { UPGRADE_FROM_PREVIOUS, VERSION_SCENARIOS } from '../../packages/sim/dist/scenarios/mutant-versions.js'
 import { runCleanScenario, runCleanSeed } from './clean-run.js'
 
-const PREVIOUS = EARLIER_RELEASES.at(-1)!
+const { versions } = new KvMachine(nodeBytes)
+const PREVIOUS = EARLIER_RELEASES.findLast((release) => !releasesReading(versions.at(-1)!).includes(release))!
 
 test('the simulated releases have the wire version and the newest stores of the real ones', () => {
   const changelog = readFileSync(new URL('../../CHANGELOG.md', import.meta.url), 'utf8')
   expect(changelog.split('\n').find((line) => line.startsWith(`| ${PREVIOUS} `))).toContain(
     `wire ${WIRE_VERSIONS.previous}`,
   )
-  const { versions } = new KvMachine(nodeBytes)
   const ofPrevious = versions.findLast((name) => releasesReading(name).includes(PREVIOUS))
   expect(machineVersionsOf({ speaks: WIRE_VERSIONS.previous })!.at(-1)).toBe(`${ofPrevious} counting`)
   expect(VERSIONS.at(-1)).toBe(`${versions.at(-1)} counting`)

@@ -142,7 +142,7 @@ export interface Plan {
    * release until its first restart.
    */
   readonly programs: 'newest' | 'mixed' | 'oldAtFirst'
-  /** The old release of `programs`: 0.1.0, or the release before this one. Default: `first`. */
+  /** The old release of `programs`: 0.1.0, or the last one without the newest version of the store. Default: `first`. */
   readonly oldRelease?: 'first' | 'previous' | undefined
   /**
    * The hosts that may be suspended, which stops their monotonic clocks. With `clients` or `all`, the wall clocks

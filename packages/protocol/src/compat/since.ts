@@ -225,6 +225,7 @@ const serverNews = (): Readonly<Record<number, News>> => ({
     // An older config leader takes a full member back only when the member's own state fits.
     report: without('copyBytes'),
   },
+  14: {},
 })
 
 function allNews(): Readonly<Record<number, News>> {
