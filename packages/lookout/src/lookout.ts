@@ -198,7 +198,7 @@ export class Lookout {
   recordCall(
     who: CallerCredentials,
     from: string,
-    action: string,
+    action: NewAuditEntry['action'],
     outcome: NewAuditEntry['outcome'],
     details = {},
   ): void {

@@ -14,7 +14,7 @@ import { configOptionsOf, replicaOptionsOf } from '../../../packages/cli/src/set
 import { SERVER_SETTINGS } from '../../../packages/cli/src/settings/table.js'
 import { readMachine } from '../../../packages/server/src/host/machine-file.js'
 import { addressesOf } from '../../../packages/server/src/start/options.js'
-import { filesFor } from '../../../scripts/settings-docs.mjs'
+import { filesWithTables } from '../../../scripts/doc-tables.mjs'
 import { TestCa } from '../../conformance/tls-kit.js'
 
 let dir = ''
@@ -73,9 +73,17 @@ test('every setting is passed on to the servers that use it', async () => {
 })
 
 test('the manual and the chart list the settings of the table', async () => {
-  for (const { path, text } of await filesFor(SERVER_SETTINGS)) {
-    expect(readFileSync(path, 'utf8'), 'run "npm run docs:settings"').toBe(text)
-    for (const { name, variable } of SERVER_SETTINGS) expect(text).toContain(path.endsWith('.md') ? variable : name)
+  const [manual, chart] = await filesWithTables()
+  for (const { name, variable } of SERVER_SETTINGS) {
+    expect(manual!.text).toContain(variable)
+    expect(chart!.text).toContain(name)
+  }
+})
+
+test('the generated tables of settings, alerts and audit actions are up to date', async () => {
+  for (const { path, text } of await filesWithTables()) {
+    expect(readFileSync(path, 'utf8'), 'run "npm run docs:tables"').toBe(text)
+    expect(text).not.toContain('{{ ')
   }
 })
 

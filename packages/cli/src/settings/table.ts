@@ -1,7 +1,7 @@
 // The settings of servers. A row gives a setting its flag in every command that runs servers, its environment variable,
 // its field in coppice.json, its Helm value and its line in the manual.
 //
-// To add a setting, add a row, pass its value on in server-options.ts, and run "npm run docs:settings".
+// To add a setting, add a row, pass its value on in server-options.ts, and run "npm run docs:tables".
 import { EARLIER_RELEASES, MAX_ZONE_CHARS, THIS_RELEASE } from '@coppice/protocol'
 import { z } from 'zod'
 import {

@@ -8,6 +8,7 @@ import {
   type UsersAnswer,
   type UsersRequest,
 } from '@coppice/protocol'
+import type { AuditAction } from '@coppice/lookout'
 import { tokenHash } from '@coppice/runtime'
 import { logIn } from '../auth/login.js'
 import { addUser, encodeRequest, etcdPermission, requestFor, storedPermission, storedRange } from '../auth/requests.js'
@@ -177,7 +178,7 @@ function change(call: Call, wanted: UserChange, password?: string): Promise<obje
 
 async function audited(
   call: Call,
-  action: string,
+  action: AuditAction,
   details: Record<string, string>,
   work: () => Promise<object>,
 ): Promise<object> {

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { monotonicMs, wallMs } from '@coppice/runtime'
 import type { Logger } from '@coppice/runtime/server'
+import type { AuditAction } from './audit-actions.js'
 import { keyOfActor, type AuditEntry } from './audit-entry.js'
 
 /** A file is rotated at this size, and one older file is kept. */
@@ -20,7 +21,7 @@ const MAX_REFUSALS = 30
  */
 const FILES = { actions: 'audit.log', refusals: 'audit-denied.log' } as const
 
-export type NewAuditEntry = Omit<AuditEntry, 'time' | 'server' | 'suppressed'>
+export type NewAuditEntry = Omit<AuditEntry, 'time' | 'server' | 'suppressed'> & { readonly action: AuditAction }
 
 /** @internal */
 export class AuditLog {

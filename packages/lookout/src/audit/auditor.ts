@@ -49,7 +49,7 @@ export class Auditor implements ClientObserver {
   onOutcome(message: Message): void {
     // The etcd gateway records its refusals itself, with the address of its caller.
     if (this.#client.address === IN_PROCESS) return
-    const request = { group: this.#client.shown.group, action: 'request' }
+    const request: Action = { group: this.#client.shown.group, action: 'request' }
     if (message.kind === 'refused') return this.#finish(request, 'denied', { reason: 'not allowed', call: message.of })
     if (message.kind === 'watchEnd') return this.#finish(request, 'denied', { reason: 'not allowed', call: 'watch' })
     if (message.kind !== 'denied' && message.kind !== 'adminAnswer' && message.kind !== 'tokensAnswer') return

@@ -1,5 +1,6 @@
 // An HTTP route on a server's port.
 import type { Http2Connection, CallerCredentials } from '@coppice/runtime/server'
+import type { AuditAction } from '../audit/audit-actions.js'
 import type { IncomingMessage, ServerResponse } from './node-types.js'
 
 /** @internal One request. */
@@ -32,7 +33,7 @@ export interface Route {
    * If set, every request to this route is recorded in the audit log under this action name. By default, only refusals
    * are recorded.
    */
-  readonly audit?: string
+  readonly audit?: AuditAction
   /** Whether the route records its refusals itself, because it identifies callers in its own way. */
   readonly auditsItself?: boolean
   /** Handles the request. A thrown error is sent with status 500. */

@@ -11,7 +11,16 @@ import type {
   ReplicaStats,
   ServerAddress,
 } from '@coppice/protocol'
-import type { ClientCertificate, HttpRefusal, Metric, Rights, ServerSupervisor, Lookout, Route } from '@coppice/lookout'
+import type {
+  AuditAction,
+  ClientCertificate,
+  HttpRefusal,
+  Metric,
+  Rights,
+  ServerSupervisor,
+  Lookout,
+  Route,
+} from '@coppice/lookout'
 import type { Channel, Connect, Dial, AuthMode, Transport } from '@coppice/runtime'
 import type {
   GroupOnWire,
@@ -129,7 +138,7 @@ export interface GroupAccess {
   readonly audit: (
     who: CallerCredentials,
     from: string,
-    action: string,
+    action: AuditAction,
     outcome: 'ok' | 'denied' | 'failed' | 'unknown',
     details?: Readonly<Record<string, string>>,
   ) => void

@@ -1,10 +1,10 @@
 // Audits the HTTP requests that change a server's certificates, its authentication mode or the CAs of users.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { actorOf, AuditLog } from '@coppice/lookout'
+import { actorOf, AuditLog, type AuditAction } from '@coppice/lookout'
 import { certificatesIn, fingerprintOf, type CertificateName } from '@coppice/runtime'
 import { urlOf, type ClientTrust, type Logger } from '@coppice/runtime/server'
 
-const ACTIONS: ReadonlyMap<string, string> = new Map([
+const ACTIONS: ReadonlyMap<string, AuditAction> = new Map([
   ['/certificate', 'tls.enable'],
   ['/close', 'tls.enforce'],
   // Each step of a CA rotation asks every server to renew its certificate.
@@ -15,7 +15,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
  * Servers request these paths routinely, so only refused requests are recorded here. A successful join is recorded by
  * the primary.
  */
-const ROUTINE: ReadonlyMap<string, string> = new Map([
+const ROUTINE: ReadonlyMap<string, AuditAction> = new Map([
   ['/join', 'host.join'],
   ['/renew', 'certificate.renew'],
   ['/certificate-names', 'certificate.names'],

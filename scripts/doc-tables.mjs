@@ -1,0 +1,76 @@
+// Writes the tables of the manual that the source defines: the server settings, the alerts and the audit log's actions.
+// The schema of the Helm chart also gets the names of the settings.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
+import { format, resolveConfig } from 'prettier'
+import { alertRules } from '../packages/cli/dist/alerts/rules.js'
+import { SERVER_SETTINGS } from '../packages/cli/dist/settings/table.js'
+import { AUDIT_ACTIONS } from '../packages/lookout/dist/audit/audit-actions.js'
+import { DEFAULT_PARAMS } from '../packages/protocol/dist/index.js'
+
+/** Replaces the first table below a heading. */
+function withTable(page, heading, columns, rows) {
+  const table = [columns, columns.map(() => '-'), ...rows].map((cells) => `| ${cells.join(' | ')} |\n`).join('')
+  const place = new RegExp(`(^## ${heading}\\n[^]*?)(?:^\\|.*\\n)+`, 'm')
+  if (!place.test(page)) throw new Error(`the page has no table below the heading "${heading}"`)
+  return page.replace(place, (_, before) => before + table)
+}
+
+function withSettings(page) {
+  const rows = SERVER_SETTINGS.map(({ flag, variable, help, default: byDefault, isStored, page: link }) => {
+    const isNegated = flag.startsWith('--no-')
+    const meaning = help.replace(/\w+:\/\/\S+/g, '`$&`') + (byDefault && !isNegated ? ` (default: ${byDefault})` : '')
+    const environment = `\`${variable}\`${isNegated ? ' set to `false`' : ''}`
+    return [`[\`${flag}\`](${link})`, environment, isStored ? 'yes' : 'no', meaning]
+  })
+  return withTable(page, 'Server settings', ['flag', 'environment', 'stored', 'meaning'], rows)
+}
+
+function withSettingNames(schema) {
+  const names = JSON.stringify(SERVER_SETTINGS.map(({ name }) => name))
+  return schema.replace(/(?<="propertyNames": \{\s*"enum": )\[[^\]]*\]/, names)
+}
+
+/** Shows Prometheus's templates as placeholders. */
+function withPlaceholders(summary) {
+  return summary
+    .replaceAll(/\{\{ with (\S+) \}\}(.*?)\{\{ \. \}\}\{\{ else \}\}.*?\{\{ end \}\}/g, '$2{{ $1 }}')
+    .replaceAll(/\{\{ \$labels\.(\w+) \}\}/g, (_, label) => `\`${label.toUpperCase()}\``)
+    .replaceAll(/\{\{ \$value.*?\}\}/g, '`N`')
+}
+
+function withAlerts(page) {
+  const rows = alertRules({ params: DEFAULT_PARAMS, history: [] }).map((rule) => [
+    `\`${rule.alert}\``,
+    rule.labels.severity,
+    rule.for,
+    withPlaceholders(rule.annotations.summary),
+  ])
+  return withTable(page, 'Alerts', ['alert', 'severity', 'after', 'summary'], rows)
+}
+
+function withAuditActions(page) {
+  const rows = Object.entries(AUDIT_ACTIONS).map(([action, occasion]) => [`\`${action}\``, occasion])
+  return withTable(page, 'Actions', ['action', 'recorded when'], rows)
+}
+
+const FILES = {
+  'docs/command.md': withSettings,
+  'deploy/helm/coppice/values.schema.json': withSettingNames,
+  'docs/operating/monitoring.md': withAlerts,
+  'docs/operating/audit.md': withAuditActions,
+}
+
+/** Returns the path of each file with such a table, and the text that it should have. */
+export function filesWithTables() {
+  return Promise.all(
+    Object.entries(FILES).map(async ([file, rewrite]) => {
+      const path = fileURLToPath(new URL(`../${file}`, import.meta.url))
+      const options = { ...(await resolveConfig(path)), filepath: path }
+      return { path, text: await format(rewrite(readFileSync(path, 'utf8')), options) }
+    }),
+  )
+}
+
+if (process.argv[1] === fileURLToPath(import.meta.url))
+  for (const { path, text } of await filesWithTables()) writeFileSync(path, text)
