@@ -21,7 +21,8 @@ persistence:
 antiAffinity: required
 topologyKey: kubernetes.io/hostname
 
-# Every member keeps all data in memory.
+# Every member keeps all keys in memory, with the values below 512 bytes. These defaults suit a small store; see
+# docs/operating/sizing.md.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 2Gi }
