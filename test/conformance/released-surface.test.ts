@@ -23,24 +23,7 @@ const GONE_BEFORE_7B201C16 = ['putKey', 'removeKey', 'answer', 'valueBytes', 're
 )
 
 /** The names that the next release adds to public entry points, and must then keep. Helpers belong in `internal` ones. */
-const ADDED = [
-  // What earlier releases can read.
-  'isTooOldFor readsValueFiles',
-  // The pages of a list, in the internal entry for the gateway.
-  'isFiltered isSortedInPages holdsFor MAX_QUERY_KEYS KVS_FIELD limitOf ListForm protobufBytes writeProtobuf',
-  // The heap of the backup command.
-  'tuneCollectorForStreaming',
-  // A constant of the log's format.
-  'RUN_SHORT_TROUBLE',
-  // The etcd API tells this error from overload.
-  'WatchMemoryFull',
-  // A client's bundle converts only its own messages.
-  'asKnownOnClientLink',
-  // The timeline is a part of a message and of a backup's head.
-  'MAX_TIMELINE_SPANS timelineSchema',
-  // The pure core of the key-value store loads its large values with these.
-  'ValueNotLoaded bufferFor',
-].join(' ')
+const ADDED = ([] as string[]).join(' ')
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const words = (text: string) => text.split(' ').filter(Boolean)

@@ -15,6 +15,7 @@ export const COMMITS = {
   '0.5.0': 'ef16ba24',
   '0.6.0': '60e3e6e6',
   '0.7.0': '4030a9ac',
+  '0.8.0': 'b2b1cec4',
 }
 
 /** The released versions, oldest first. Each has a directory here. */

@@ -1,5 +1,6 @@
 // The data that each release since 0.2.0 wrote opens whole (test/released/*/write-data.mjs), and the HTTP routes and
 // metrics of those releases are still served.
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import {
   cpSync,
@@ -21,6 +22,7 @@ import { fileURLToPath } from 'node:url'
 import { copies, counter, latest, listOf, record, set, sharedText, text } from '@coppice/mergeable'
 import { connect, type Db } from '@coppice/vkv'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import * as z from 'zod'
 import type { SnapshotHeader } from '../../../packages/replica/src/core/io.js'
 import { decodeMark } from '../../../packages/replica/src/core/journal/mark.js'
 import { mayHold, restoreSummaries } from '../../../packages/replica/src/core/journal/summary.js'
@@ -273,7 +275,7 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
   if (release === '0.3.0') return
 
   // Only the writer of 0.4.0 reaches vkv/8, by a patch. A release needs 100,000 abandoned locks for that.
-  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8] }[release] ?? [10, 8]
+  const [vkv, log] = { '0.4.0': [8, 6], '0.5.0': [7, 7], '0.6.0': [9, 8], '0.7.0': [10, 8] }[release] ?? [11, 8]
 
   test(`a state machine in log ${log} keeps its logged commands and its idempotency keys`, async () => {
     expect(facts.formats).toEqual(expect.arrayContaining([expect.stringMatching(`^vkv/${vkv}`), `shop/3 log/${log}`]))
@@ -417,6 +419,7 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
     const forms = readdirSync(join(dir, 'r1/values')).map((name) => name.replaceAll(/\d+/g, 'N'))
     expect(new Set(forms)).toEqual(new Set(['N.values', 'N-N.values']))
     expect(facts.formats).toContain('store/4')
+    if (release !== '0.7.0') expect(readdirSync(join(dir, 'r1/log'))).toContain('reserve')
     shortenOutage(join(dir, 'r1'))
     await using client = await connect([await startServers(dir, ['c1', 'r1'])], { timeout: '60s' })
     await expect(client.lock('postponed', { wait: 0 })).rejects.toMatchObject({ code: 'LOCK_BUSY' })
@@ -424,5 +427,43 @@ describe.each(RELEASES.slice(1))('the data of %s', (release) => {
       expect((await client.kv.get(key)) === ''.padEnd(length, key), key).toBe(true)
     await using next = await client.lock('postponed', { wait: '60s' })
     expect(next.token).toBeGreaterThan(facts.values.token)
+  })
+
+  if (release === '0.7.0') return
+
+  test('logged conditions with patterns keep their verdicts, and marked defaults may still be omitted', async () => {
+    const texts = await db.kv.getMany(['jobs/keyed', 'jobs/matched', 'jobs/unmatched'])
+    expect(texts).toEqual(facts.jobTexts)
+    expect(texts.map((json) => JSON.parse(json!).state)).toEqual(['new', 'taken', 'new'])
+    const job = z.object({ id: z.string().default(() => randomUUID()), state: z.string() })
+    const jobs = db.kv.typed(job, { prefix: 'jobs/' })
+    const put = (key: string, options = {}) => jobs.put(key, { state: 'new' } as never, options)
+    expect(await put('keyed', { idempotencyKey: 'job-1' })).toMatchObject({ version: facts.keyedJob })
+    expect(await jobs.condPut('unmatched', { state: 'new' } as never, { id: 'a', state: 'taken' })).toMatchObject({
+      ok: true,
+    })
+  })
+
+  test('the stored timeline dates the key history across the outage', async () => {
+    const at = await db.kv.indexAgo(Date.now() - facts.paidAt - 1_500)
+    expect(await db.kv.getMany(['order/7', 'order/9'], { at })).toEqual(['paid', undefined])
+  })
+
+  test('a purged value stays purged, and the later history stays', async () => {
+    await using client = await connect([await startServers(join(scratch, 'purged'), ['c1', 'r1'])], { timeout: '60s' })
+    const [purged, kept] = facts.secretVersions
+    expect([await client.kv.get('secret', { at: kept }), await client.kv.get('secret')]).toEqual(['kept', 'current'])
+    await expect(client.kv.get('secret', { at: purged })).rejects.toMatchObject({ code: 'COMPACTED' })
+  })
+
+  test('a partial backup names its lost key, and restores the others', async () => {
+    const file = join(scratch, 'partial.backup')
+    const verified = await runCommand(['backup', 'verify', file, '-o', 'json'])
+    expect([verified.code, JSON.parse(verified.out).lost]).toEqual([8, [{ group: 'main', key: 'lost' }]])
+    const dev = new Dev(join(scratch, 'restored-in-part'))
+    onTestFinished(() => dev.remove())
+    await dev.start(['--restore', file, '--config-servers', '1', '--replicas', '1', '--spares', '0'])
+    expect((await dev.coppice(['kv', 'get', 'intact'])).out.trim()).toBe('i'.repeat(300_000))
+    expect(await dev.coppice(['kv', 'get', 'lost'])).toMatchObject({ code: 3 })
   })
 })
