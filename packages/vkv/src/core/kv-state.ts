@@ -97,6 +97,8 @@ export abstract class KvState extends KvRules {
   use(version: string, index = this.lastIndex): void {
     this.registry.use(version)
     this.#digest = version
+    // The switch may write rows, and a capture includes only those up to `lastIndex`.
+    this.lastIndex = Math.max(this.lastIndex, index)
     this.#useRules()
     if (this.registry.has(SINCE_GRACE)) {
       this.store.vkv9Grace.disableAt(index)
@@ -213,7 +215,17 @@ export abstract class KvState extends KvRules {
       store.vkv9Grace.loaded()
       this.#resumeHistory()
     }
-    return new TableLoader(this.#tables, loaded, this.#format)
+    return new TableLoader(this.#tables, loaded, this.#format, {
+      table: store.settings,
+      run: () => this.#repeatSwitch(),
+    })
+  }
+
+  /** Releases 0.6.0 to 0.8.0 counted the rows that a switch had written, but left them out of a snapshot directly after it. */
+  #repeatSwitch(): void {
+    this.store.grace.isEnabled = false
+    this.store.vkv9Grace.isEnabled = false
+    this.use(this.#digest, this.lastIndex + 1)
   }
 
   /** Determines how far back the history of a loaded state reaches. */

@@ -36,6 +36,8 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
   readonly merges: MergeTable
   /** The previous values of keys. */
   readonly history: KeyHistory
+  /** The table that `etcd`, `grace` and `vkv9Grace` share. */
+  readonly settings: Table
   readonly etcd: EtcdState
   readonly grace: Grace
   readonly vkv9Grace: LeaseGrace
@@ -60,16 +62,16 @@ export class KeyStore implements Endable, LeasedKeys, Keys {
     this.keys = table()
     if (journal?.values !== undefined) this.keys.storeValuesIn(journal.values)
     this.expiries = new ExpiryIndex(table())
-    const settings = table()
-    this.grace = new Grace(settings, this.expiries)
+    this.settings = table()
+    this.grace = new Grace(this.settings, this.expiries)
     this.sessions = new SessionTable(table(), table(), this.grace, (id) => this.etcd.leaseOf(id) !== 0n)
     this.locks = new LockTable(table(), table(), this.grace, (session) => this.sessions.has(session))
     this.lifetimes = new Lifetimes(table(), this.expiries, this.sessions)
     this.once = new IdempotencyTable(table(), this.expiries, bytes)
     this.caches = new CacheLeases(this.expiries, this.sessions.owners, this)
     this.merges = new MergeTable(bytes)
-    this.etcd = new EtcdState(settings, this.keys, this.lifetimes)
-    this.vkv9Grace = new LeaseGrace(settings, this.etcd, this.sessions)
+    this.etcd = new EtcdState(this.settings, this.keys, this.lifetimes)
+    this.vkv9Grace = new LeaseGrace(this.settings, this.etcd, this.sessions)
     this.history = new KeyHistory(this, historyBytes, journal)
     const { keys, locks, expiries, sessions, lifetimes, once, caches } = this
     const ending = [expiries.table, sessions.table, sessions.bound, lifetimes.table, once.table]

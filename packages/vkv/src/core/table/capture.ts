@@ -219,10 +219,17 @@ export function locateValues(
   return places
 }
 
+/** Recreates the rows that a snapshot lacks in one table, from the loaded state. */
+interface Completion {
+  readonly table: Table
+  run(): void
+}
+
 export class TableLoader implements StateLoader {
   readonly #tables: readonly Table[]
   readonly #format: number
   readonly #onFinish: (marks: MachineMarks, lastChange: Index) => void
+  readonly #completion: Completion | undefined
   #marks: MachineMarks | undefined
   readonly #counts: number[] = []
   /** The newest entry that wrote or deleted a record of the first table. */
@@ -233,7 +240,9 @@ export class TableLoader implements StateLoader {
     tables: readonly Table[],
     onFinish: (marks: MachineMarks, lastChange: Index) => void,
     format = FIRST_FORMAT,
+    completion?: Completion,
   ) {
+    this.#completion = completion
     this.#tables = tables
     this.#format = format
     this.#onFinish = onFinish
@@ -276,12 +285,19 @@ export class TableLoader implements StateLoader {
 
   finish(): void {
     if (this.#marks === undefined) throw new DecodeError('the stored state has no header')
+    const completion = this.#completion
+    this.#checkCounts(completion?.table)
+    this.#onFinish(this.#marks, Math.max(this.#lastChange, this.#tables[0]!.lastDelete))
+    if (this.#tables.some((table, number) => table.count < this.#counts[number]!)) completion?.run()
+    this.#checkCounts()
+  }
+
+  #checkCounts(except?: Table): void {
     this.#tables.forEach((table, number) => {
       const expected = this.#counts[number]!
-      if (table.count !== expected)
+      if (table !== except && table.count !== expected)
         throw new DecodeError(`the stored state has ${table.count} entries instead of ${expected}`)
     })
-    this.#onFinish(this.#marks, Math.max(this.#lastChange, this.#tables[0]!.lastDelete))
   }
 
   #readHeader(r: Reader): void {
