@@ -1,4 +1,5 @@
-// Directories as one file, which needs nothing but Node to be read: gzip of JSON, paths to texts or to bytes in base64.
+// Directories as one file, which needs nothing but Node to be read: gzip of JSON, paths to texts or to
+// bytes in base64, which may be compressed.
 import { isUtf8 } from 'node:buffer'
 import { cpSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -39,6 +40,8 @@ export function pack(dir, wanted, into) {
 
 function contentOf(file) {
   const bytes = readFileSync(file)
+  // A store's files are mostly zeros, and together too long for one string.
+  if (bytes.includes(0)) return { gzip: gzipSync(bytes, { level: 9 }).toString('base64') }
   return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') }
 }
 
@@ -46,8 +49,13 @@ export function unpack(archive, into) {
   const all = JSON.parse(gunzipSync(readFileSync(archive)).toString())
   for (const [path, content] of Object.entries(all)) {
     mkdirSync(dirname(join(into, path)), { recursive: true })
-    writeFileSync(join(into, path), typeof content === 'string' ? content : Buffer.from(content.base64, 'base64'))
+    writeFileSync(join(into, path), bytesOf(content))
   }
+}
+
+function bytesOf(content) {
+  if (typeof content === 'string') return content
+  return 'gzip' in content ? gunzipSync(Buffer.from(content.gzip, 'base64')) : Buffer.from(content.base64, 'base64')
 }
 
 /** Installs a release's packages in `project`, with this repository's libraries. Returns its node_modules. */

@@ -6,7 +6,7 @@
 //   set-aside/      a cluster whose former primary has set an uncommitted write aside (write-set-aside.mjs)
 //   values/         a cluster with appended and rewritten value files, a reserve and a postponed lock (write-values.mjs)
 //   purged/         a cluster whose older key history has been purged (write-purged.mjs)
-//   partial.backup  a backup file that lacks a lost value (write-purged.mjs)
+//   partial.backup  a backup file that lacks the lost value of kept/3 (write-values.mjs)
 //   copies/         working copies with unsent edits
 //   main.backup     a backup file of the group main
 //   cluster.backup  an encrypted backup file of the whole cluster, and its key in backup.key
@@ -51,8 +51,8 @@ async function stop() {
   await once(host, 'close')
 }
 
-const secretVersions = await writePurged(COMMAND, join(into, 'purged'), join(into, 'partial.backup'))
-const values = await writeValues(COMMAND, join(into, 'values'))
+const secretVersions = await writePurged(COMMAND, join(into, 'purged'))
+const values = await writeValues(COMMAND, join(into, 'values'), join(into, 'partial.backup'))
 const setAsideBy = await writeSetAside(COMMAND, join(into, 'set-aside'))
 
 process.on('exit', () => process.kill(-host.pid, 'SIGKILL'))

@@ -1,8 +1,8 @@
 // Makes a replica store appended and rewritten value files, and a lock whose expiry has been postponed. The replica keeps
 // little log and no history, because the archive would otherwise need a gigabyte before a file is rewritten.
-import { spawn } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, readdirSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -11,8 +11,11 @@ import { connect } from '@coppice/vkv'
 const CONFIG = '127.0.0.1:7401'
 const TTL_MS = 10_000
 
-/** Leaves the directories c1 and r1 in `into`. Returns the length of each key's value, which repeats the key. */
-export async function writeValues(command, into) {
+/**
+ * Leaves the directories c1 and r1 in `into`, and writes `partialBackup` from a damaged copy. Returns the length of each
+ * key's value, which repeats the key.
+ */
+export async function writeValues(command, into, partialBackup) {
   const flags = [
     '--id',
     'c1',
@@ -25,11 +28,11 @@ export async function writeValues(command, into) {
     '--data',
     join(into, 'c1'),
   ]
-  const configServer = spawn(process.execPath, [command, 'server', 'configsvc', ...flags], { stdio: 'ignore' })
+  let configServer = spawn(process.execPath, [command, 'server', 'configsvc', ...flags], { stdio: 'ignore' })
   let replica
   let events = []
-  function startReplica() {
-    replica = spawn(process.execPath, [join(import.meta.dirname, 'values-replica.mjs'), CONFIG, join(into, 'r1')])
+  function startReplica(dir = join(into, 'r1')) {
+    replica = spawn(process.execPath, [join(import.meta.dirname, 'values-replica.mjs'), CONFIG, dir])
     createInterface({ input: replica.stderr }).on('line', (line) => events.push(JSON.parse(line).event))
   }
   async function kill(server) {
@@ -81,5 +84,23 @@ export async function writeValues(command, into) {
   while (!existsSync(join(into, 'r1/log/reserve'))) await sleep(100)
   await db.close()
   await Promise.all([replica, configServer].map(kill))
+
+  const copy = `${into}-damaged`
+  cpSync(into, copy, { recursive: true, filter: (path) => !statSync(path).isSocket() })
+  for (const name of readdirSync(join(copy, 'r1/values'))) {
+    const file = join(copy, 'r1/values', name)
+    writeFileSync(file, readFileSync(file, 'latin1').replaceAll('kept/3kept/3', 'X'.repeat(12)), 'latin1')
+  }
+  configServer = spawn(process.execPath, [command, 'server', 'configsvc', ...flags.with(-1, join(copy, 'c1'))], {
+    stdio: 'ignore',
+  })
+  startReplica(join(copy, 'r1'))
+  db = await connect([CONFIG], { timeout: '60s' })
+  await db.kv.get('kept/4')
+  await db.close()
+  const backup = spawnSync(process.execPath, [command, '--group', 'main', 'backup', partialBackup, '--config', CONFIG])
+  if (backup.status !== 8) throw new Error(`the backup is not partial: exit code ${backup.status}, ${backup.stderr}`)
+  await Promise.all([replica, configServer].map(kill))
+  rmSync(copy, { recursive: true })
   return { lengths, token }
 }
