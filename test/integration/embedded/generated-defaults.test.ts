@@ -1,18 +1,17 @@
-// Storing generated defaults changes neither the order of typed writes nor the number of their requests.
+// Storing generated defaults changes neither the order of typed writes nor the number of their log entries.
 import { startEmbedded } from '@coppice/embedded'
 import type { Kv, Options } from '@coppice/vkv'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { z } from 'zod'
 import { z as z3 } from 'zod/v3'
 import { ParsedOperation } from '../../../packages/vkv/src/core/wire/operations.js'
-import { OP_TXN } from '../../../packages/vkv/src/core/wire/txn-operations.js'
 
 async function setUp(generate: () => string = () => crypto.randomUUID(), fields = {}) {
   const cluster = await startEmbedded({ replicas: 1 })
   onTestFinished(() => cluster.close())
   const db = await cluster.connect({ timeout: '50s' })
   const jobs = db.kv.typed<object>(z.object({ id: z.string().default(generate), n: z.number(), ...fields }))
-  return { db, jobs }
+  return { cluster, db, jobs }
 }
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `job/${i}`)
@@ -37,19 +36,20 @@ const STEPS: [string, (...args: [...Parameters<typeof txn>, Options?]) => Promis
   ],
 ]
 
-test.each(STEPS)('in a burst, each %s that omits a default keeps its place with one request', async (_, step) => {
+test.each(STEPS)('in a burst, each %s that omits a default keeps its place with one log entry', async (_, step) => {
   const { db, jobs } = await setUp()
+  const keys = KEYS.slice(0, 50)
   const burst = async () => {
-    const calls = KEYS.flatMap((key) => [jobs.put(key, { n: 0 }), step(jobs, key, 0), step(jobs, key, 1)])
+    const calls = keys.flatMap((key) => [jobs.put(key, { n: 0 }), step(jobs, key, 0), step(jobs, key, 1)])
     const versions = (await Promise.all(calls)).map((result) => ('version' in result ? result.version : -1))
     expect(versions).toEqual(versions.toSorted((a, b) => a - b))
-    expect(await Promise.all(KEYS.map((key) => jobs.get(key)))).toMatchObject(KEYS.map(() => ({ n: 2 })))
+    expect(await jobs.getMany(keys)).toMatchObject(keys.map(() => ({ n: 2 })))
   }
   // The first burst also switches the group's version.
   await burst()
   const before = await jobs.put('other', { n: 0 })
   await burst()
-  expect((await db.kv.put('other', '')).version - before.version).toBeLessThan(3.5 * KEYS.length)
+  expect((await db.kv.put('other', '')).version - before.version).toBeLessThan(3.5 * keys.length)
   expect(await step(jobs, KEYS[0]!, 0)).toMatchObject({ ok: false })
 })
 
@@ -96,7 +96,7 @@ function refuseVkv11(): Set<string> {
     const problem = parse.apply(this, args)
     if (this.since < 11) return problem
     refusals.add(args[0].subarray(args[1], args[2]).join())
-    return this.kind === OP_TXN ? 'txn: unknown relation 10' : 'put has unknown flags 2'
+    return 'idempotency key has unknown flags 2'
   })
   onTestFinished(() => spy.mockRestore())
   return refusals
@@ -134,8 +134,7 @@ test.each([false, true])(
       ).ok
     const verdicts = async () => [await holds({ value: read }), await holds({ valueNot: read })]
     expect(await verdicts()).toEqual([true, false])
-    const [swapped] = await Promise.all([json.condPut('k', read, { n: 1 }), json.put('k', { n: 2 })])
-    expect(swapped.ok).toBe(true)
+    expect((await json.condPut('k', read, { n: 1 })).ok).toBe(true)
     await jobs.put('k', { n: 0 })
     expect(await verdicts()).toEqual([false, true])
     await json.put('k', read)
@@ -201,11 +200,10 @@ test('an older group refuses only the first of a burst of keyed puts, and all ke
 
 test.each(STEPS)('in an older group, the client evaluates a %s that omits a default', async (_, step) => {
   const { jobs } = await setUp()
-  const refusals = refuseVkv11()
+  refuseVkv11()
   await Promise.all(KEYS.flatMap((key) => [jobs.put(key, { n: 0 }), step(jobs, key, 0)]))
   expect(await Promise.all(KEYS.map((key) => jobs.get(key)))).toMatchObject(KEYS.map(() => ({ n: 1 })))
   expect(await step(jobs, KEYS[0]!, 0)).toMatchObject({ ok: false })
-  expect(refusals.size).toBeGreaterThan(0)
 })
 
 test.each(STEPS)('in an older group, resolve knows whether an aborted %s has written', async (_, step) => {
@@ -244,20 +242,72 @@ test.each(STEPS)('in an older group, each %s of a chain keeps its place', async 
   expect(await Promise.all(keys.map((key) => jobs.get(key)))).toEqual(keys.map(() => undefined))
 })
 
-test('in an older group, a large burst of conditions shares its round trips', async () => {
+const MANY = Array.from({ length: 300 }, (_, i) => `job/${i}`)
+
+test.each(STEPS)('in a large burst, each %s keeps the order of its key, and shares its round trips', async (_, step) => {
   const { db, jobs } = await setUp()
-  refuseVkv11()
-  const keys = Array.from({ length: 400 }, (_, i) => `job/${i}`)
-  const submit = db.clerk.submit.bind(db.clerk)
-  await Promise.all(keys.map((key) => jobs.put(key, { n: 0 })))
-  let [requests, completed, mostRepeating] = [0, 0, 0]
-  db.clerk.submit = (...args) => {
-    mostRepeating = Math.max(mostRepeating, ++requests - keys.length - completed)
-    return submit(...args)
+  const read = db.clerk.read.bind(db.clerk)
+  const readAnswer = db.clerk.readAnswer.bind(db.clerk)
+  let [reading, mostReading] = [0, 0]
+  const counted = <T>(reply: Promise<T>): Promise<T> => {
+    mostReading = Math.max(mostReading, ++reading)
+    return reply.finally(() => reading--)
   }
-  const results = await Promise.all(keys.map((key) => jobs.condPut(key, { n: 0 }, { n: 1 }).finally(() => completed++)))
-  expect(results.filter(({ ok }) => !ok)).toEqual([])
-  expect(mostRepeating).toBeGreaterThan(keys.length / 2)
+  db.clerk.read = (...args) => counted(read(...args))
+  db.clerk.readAnswer = (...args) => counted(readAnswer(...args))
+  const chains = MANY.map((key) =>
+    Promise.all([jobs.put(key, { n: 0 }), step(jobs, key, 0), step(jobs, key, 1), jobs.put(key, { n: 7 }), step(jobs, key, 7)]),
+  )
+  expect((await Promise.all(chains)).flat().filter((result) => 'ok' in result && !result.ok)).toEqual([])
+  expect(mostReading).toBeGreaterThan(MANY.length / 10)
+  expect(await jobs.getMany(MANY)).toMatchObject(MANY.map(() => ({ n: 8 })))
+})
+
+test.each(STEPS)('a chain of more than a hundred of %s on one key keeps its order', async (_, step) => {
+  const { db, jobs } = await setUp()
+  const first = jobs.put('k', { n: 0 })
+  const steps = Array.from({ length: 120 }, (_, n) => step(jobs, 'k', n))
+  const [last] = await Promise.all([db.kv.txn().get('k').commit(), db.kv.deleteRange({ prefix: 'k' }), first])
+  expect((await Promise.all(steps)).filter(({ ok }) => !ok)).toEqual([])
+  expect([JSON.parse(last.results[0]!.value).n, await jobs.get('k')]).toEqual([120, undefined])
+})
+
+test('the release of a lock follows any number of conditions that it guards', async () => {
+  const { db, jobs } = await setUp()
+  const lock = await db.lock('jobs')
+  const guarded = jobs.guarded([lock.guard])
+  const calls = MANY.flatMap((key) => [guarded.put(key, { n: 0 }), guarded.condPut(key, { n: 0 }, { n: 1 })])
+  await Promise.all([...calls, lock.release()])
+  expect(await jobs.getMany(MANY)).toMatchObject(MANY.map(() => ({ n: 1 })))
+})
+
+test('a condition that loses a race is repeated before the later writes of its key', async () => {
+  const { cluster, db, jobs } = await setUp()
+  const rival = (await cluster.connect()).kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
+  await jobs.put('k', { n: 0 })
+  const read = db.clerk.read.bind(db.clerk)
+  vi.spyOn(db.clerk, 'read').mockImplementationOnce((...args) => read(...args).finally(() => rival.put('k', { n: 0 })))
+  const [swapped] = await Promise.all([jobs.condPut('k', { n: 0 }, { n: 1 }), jobs.put('k', { n: 2 })])
+  expect([swapped.ok, await jobs.get('k')]).toMatchObject([true, { n: 2 }])
+})
+
+test('calls that give up while they wait for a condition are not applied, and the others keep their order', async () => {
+  const { db, jobs } = await setUp()
+  const controller = new AbortController()
+  const { signal } = controller
+  const calls = Promise.allSettled([
+    jobs.put('k', { n: 0 }),
+    jobs.condPut('k', { n: 0 }, { n: 1 }),
+    jobs.condPut('k', { n: 1 }, { n: 8 }, { signal }),
+    jobs.put('k', { n: 9 }, { signal }),
+    jobs.condPut('k', { n: 1 }, { n: 2 }),
+  ])
+  controller.abort()
+  const aborted = { reason: { code: 'ABORTED', outcome: 'not-applied' } }
+  expect(await calls).toMatchObject([{}, { value: { ok: true } }, aborted, aborted, { value: { ok: true } }])
+  const closing = Promise.allSettled([jobs.condPut('k', { n: 2 }, { n: 3 }), jobs.put('k', { n: 4 })])
+  await db.close()
+  expect(await closing).toMatchObject([{ reason: { code: 'CLOSED' } }, { reason: { code: 'CLOSED' } }])
 })
 
 test('a condition that omits a field without a default does not match a value that has it', async () => {

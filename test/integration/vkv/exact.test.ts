@@ -2,7 +2,7 @@
 // computed once, and stored.
 import { type } from 'arktype'
 import * as v from 'valibot'
-import { expect, test, vi } from 'vitest'
+import { expect, expectTypeOf, test, vi } from 'vitest'
 import * as z from 'zod'
 import * as z3 from 'zod/v3'
 import { InvalidValueError, textKv, type StandardSchema } from '@coppice/vkv/core'
@@ -234,6 +234,40 @@ test('a repeated transaction with an idempotency key may omit its generated fiel
   expect(await write('given', { id: 1 })).toEqual(await write('given', { id: 1 }))
   expect(await write('omitted', {})).toEqual(await write('omitted', {}))
   await expect(write('omitted', { id: 2 })).rejects.toMatchObject({ code: 'IDEMPOTENCY_CONFLICT' })
+})
+
+const order = z.object({ id: z.string().default(() => crypto.randomUUID()), item: z.string() })
+
+test('put, condPut and update take a value without its defaults, and return the stored record', async () => {
+  const { world, kv } = setUp()
+  const orders = kv.typed(order, { exact: true }).prefix('order/')
+  const created = await world.run(orders.put('k', { item: 'tea' }))
+  expectTypeOf(created.value).toEqualTypeOf<z.output<typeof order>>()
+  expect(created.value).toEqual(await world.run(orders.get('k')))
+  const replaced = await world.run(orders.put('k', { item: 'jam' }, { ifVersion: created.version }))
+  expect(replaced.ok && replaced.value?.id).toBe((await world.run(orders.get('k')))!.id)
+  const updated = await world.run(orders.update('k', () => ({ item: 'oil' })))
+  expectTypeOf(updated!.value).toEqualTypeOf<z.output<typeof order>>()
+  expect(updated!.value).toEqual(await world.run(orders.get('k')))
+  const swapped = await world.run(orders.condPut('k', updated!.value, { item: 'rye' }))
+  expect(swapped.ok && swapped.value).toEqual(await world.run(orders.get('k')))
+  // Without `exact`, the result has the given value.
+  expectTypeOf((await world.run(kv.typed(order).put('k', { item: 'tea' }))).value).toBeUnknown()
+})
+
+test('a repeated put returns the record of its first attempt, or warns and returns no id if it cannot read it', async () => {
+  const { world, warn, kv } = setUp()
+  world.driven.machine.use('vkv/11')
+  const orders = kv.typed(order, { exact: true })
+  const create = async () => (await world.run(orders.put('k', { item: 'tea' }, { idempotencyKey: 'once' }))).value
+  const first = await create()
+  expect([await world.run(orders.get('k')), await create()]).toEqual([first, first])
+  await world.run(orders.delete('k'))
+  expect(await create()).toEqual(first)
+  expect(warn).not.toHaveBeenCalled()
+  vi.spyOn(kv.part.clerk, 'read').mockRejectedValue(new Error('the token may not read'))
+  expect(await create()).toEqual({ item: 'tea' })
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('the token may not read'))
 })
 
 test('a value of exact that is no boolean is rejected', () => {

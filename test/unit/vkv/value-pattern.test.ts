@@ -1,14 +1,23 @@
-// The patterns by which the store compares a value that omits generated defaults.
+// The patterns by which the store compares a value that omits generated defaults, for clients of 0.8.0 and old logs.
 import { expect, test } from 'vitest'
-import {
-  asMarked,
-  asPattern,
-  formatJson,
-  withoutMarked,
-} from '../../../packages/vkv/src/client/compat/typed/json-pattern.js'
+import { markedJson, markedPaths } from '../../../packages/vkv/src/client/compat/typed/marked-json.js'
+import { differencesOf } from '../../../packages/vkv/src/client/values/same-value.js'
+import { fieldOf, isObject } from '../../../packages/vkv/src/client/values/value-paths.js'
 import { matchesPattern } from '../../../packages/vkv/src/core/native/compat/value-pattern.js'
 import fc from '../seeded-fast-check.js'
 import { bytes } from './machine-help.js'
+
+/** Returns the pattern that a client of 0.8.0 sends for `given`, whose generated parts are those of `filled`. */
+function patternOf(filled: unknown, given: unknown, head = ''): string {
+  if (filled === given) return head + JSON.stringify(given)
+  if (!isObject(filled) || !isObject(given))
+    return given === undefined ? `\0${head} \0` : `${head}\0 \0\0${JSON.stringify(given)}\0`
+  const isArray = Array.isArray(filled)
+  const parts = Object.entries(filled).map(([name, part], i) =>
+    patternOf(part, fieldOf(given, name), (i > 0 ? ',' : '') + (isArray ? '' : `${JSON.stringify(name)}:`)),
+  )
+  return head + (isArray ? `[${parts.join('')}]` : `{${parts.join('')}}`)
+}
 
 const punctuation = fc.string({ unit: fc.constantFrom(...'"\\,:[]{} \0é') })
 const json = fc
@@ -24,25 +33,22 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
 ])('if %s is generated, a value matches exactly when the rest is equal', (_, make) => {
   const check = fc.property(json, json, json, (given, other, generated) => {
     const unfilled = (part: unknown) => JSON.parse(JSON.stringify(make(part)))
-    const stored = (part: unknown, id: unknown) => formatJson(asMarked, make(part, id), unfilled(part))
-    const pattern = bytes(formatJson(asPattern, make(given, 'id'), unfilled(given)))
-    /** The results of the store and of the client. */
-    const matches = (text: string) => [
-      matchesPattern(bytes(text), pattern),
-      withoutMarked(text) === withoutMarked(stored(given, 'id')),
-    ]
+    const stored = (part: unknown, id: unknown) => markedJson(make(part, id), unfilled(part))
+    const pattern = bytes(patternOf(make(given, 'id'), unfilled(given)))
+    const matches = (text: string) => matchesPattern(bytes(text), pattern)
     fc.pre(generated !== null && generated !== '')
     const isEqual = JSON.stringify(other) === JSON.stringify(given)
     expect(JSON.parse(stored(given, generated))).toEqual(make(given, generated))
     expect(matchesPattern(bytes(JSON.stringify(make(given))), pattern)).toBe(true)
-    expect(matches(stored(given, generated))).toEqual([true, true])
-    expect(matches(stored(other, generated))).toEqual([isEqual, isEqual])
-    expect(matches(JSON.stringify(make(given, generated)))).toEqual([false, false])
+    expect(matches(stored(given, generated))).toBe(true)
+    expect(markedPaths(`${stored(given, generated)} `)).toEqual(differencesOf(make(given, generated), unfilled(given)))
+    expect(matches(stored(other, generated))).toBe(isEqual)
+    expect(matches(JSON.stringify(make(given, generated)))).toBe(false)
     const unmarked = bytes(JSON.stringify(make(given, generated)))
     expect(matchesPattern(bytes(`${stored(other, generated)} `), unmarked)).toBe(isEqual)
     expect(matchesPattern(bytes(`${stored(given, generated)} `), unmarked)).toBe(true)
     const longer = Object.assign(make(given, generated) as object, { 3: other, extra: other })
-    expect(matches(formatJson(asMarked, longer, unfilled(given)))).toEqual([false, false])
+    expect(matches(markedJson(longer, unfilled(given)))).toBe(false)
   })
   fc.assert(check)
 })
@@ -50,7 +56,7 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
 test.each(['{"n":1,"id": "a" ,"extra":2}', '{"n":10}', '{"n":1,"idle": 2 }', '{"n":1,"id": "a}', '{"n":1}}', ''])(
   'the text %j does not match a value with one field and a generated id',
   (value) =>
-    expect(matchesPattern(bytes(value), bytes(formatJson(asPattern, { n: 1, id: 'a' }, { n: 1 })))).toBe(false),
+    expect(matchesPattern(bytes(value), bytes(patternOf({ n: 1, id: 'a' }, { n: 1 })))).toBe(false),
 )
 
 test.each([

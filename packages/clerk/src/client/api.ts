@@ -70,6 +70,25 @@ export interface SubmitOptions extends CallOptions {
    * @internal
    */
   readonly hasNoEffect?: ((reply: Uint8Array) => boolean) | undefined
+  /** @internal The place in which this request is sent, if it is ordered. */
+  readonly reservation?: Reservation | undefined
+}
+
+/** @internal The names of the keys that an operation only reads, and of those that it may write. */
+export interface UsedKeys {
+  readonly read: readonly string[]
+  readonly written: readonly string[]
+}
+
+/** @internal Returns undefined if the operation may use any key. */
+export type KeysOf = (operation: Uint8Array) => UsedKeys | undefined
+
+/** @internal A place among a clerk's ordered writes, for a write that must read before it is sent. */
+export interface Reservation {
+  /** Resolves when the earlier writes of its keys have been answered. */
+  readonly readable: Promise<unknown>
+  /** Must be called exactly once, when the write has ended. */
+  end(): void
 }
 
 /**
@@ -285,6 +304,12 @@ export interface ClerkLike {
    * @internal
    */
   pauseWrites?(ordered: boolean | undefined): WritePause | undefined
+  /**
+   * Reserves the next place among the ordered writes for one that uses the keys of `operation`. Returns undefined if the
+   * write is unordered.
+   * @internal
+   */
+  reserveWrite?(operation: Uint8Array, ordered: boolean | undefined, keysOf: KeysOf): Reservation | undefined
   /** A linearizable read (unless `stale`): sees everything this clerk wrote. */
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array>
   /** Like `read`, but also returns the age and index of the answer. */

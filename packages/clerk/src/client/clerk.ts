@@ -25,6 +25,8 @@ import type {
   ReadAnswer,
   ReadOptions,
   RequestName,
+  KeysOf,
+  Reservation,
   Resolution,
   SubmitOptions,
   TimeRange,
@@ -207,13 +209,18 @@ export class Clerk implements ClerkLike {
       call.hasNoEffect = options.hasNoEffect
       call.chooseOperation = options.chooseOperation
     }
-    if (this.#begin(call, options, options?.periodic, options?.suspends)) session.submit(call, options?.renewal)
+    if (this.#begin(call, options, options?.periodic, options?.suspends)) this.#writes.submit(session, call, options)
     return promise
   }
 
   /** @internal */
   pauseWrites(ordered: boolean | undefined): WritePause | undefined {
     return this.#writes.pause(ordered)
+  }
+
+  /** @internal */
+  reserveWrite(operation: Uint8Array, ordered: boolean | undefined, keysOf: KeysOf): Reservation | undefined {
+    return this.#writes.reserve(operation, ordered, keysOf)
   }
 
   read(query: Uint8Array, options?: ReadOptions): Promise<Uint8Array> {

@@ -1,4 +1,4 @@
-// Mutants of the rules that keep streams and writes in order (O1 to O3).
+// Mutants of the rules that keep streams and writes in order (O1 to O4).
 import type { MutantDefinition } from './mutant.js'
 
 const STREAMS = 'protocol/dist/codec/streams.js'
@@ -50,6 +50,13 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
       },
     ],
     scenario: 'writes-of-several-kinds-and-sizes',
+    seeds: 1,
+  },
+  {
+    name: 'write overtakes a reservation',
+    rule: 'O4',
+    edits: [{ file: 'clerk/dist/client/writes/reservations.js', find: 'MAX_DEPENDENT = 100', replace: 'MAX_DEPENDENT = -1' }],
+    scenario: 'write-follows-a-condition-that-the-client-evaluates',
     seeds: 1,
   },
   {

@@ -30,7 +30,7 @@ export class DirectPath implements DirectCalls {
     const { sessions, begin } = this.#ports
     const session = sessions.choose(end - this.operations.start, options)
     const { promise, call } = this.operations.take<T, C>(session, end, decode, context)
-    if (begin(call, options)) session.submit(call)
+    if (begin(call, options)) sessions.submit(session, call, options)
     return promise
   }
 

@@ -23,9 +23,13 @@ import { Sender } from './sender.js'
 import { SessionAnswers } from './session-answers.js'
 
 export class Session implements CallOwner {
+  /** The call that was submitted last. It may have ended. */
+  newest: Call | undefined = undefined
   readonly #ports: SessionPorts
   readonly #shedder: LoadShedder
   readonly #queue = new CallQueue()
+  /** The calls that wait for a reservation (reservations.ts), and are not yet in `#queue`. */
+  readonly #deferred = new CallQueue()
   readonly #window = new RequestWindow()
   readonly markers = new Markers(this.#window)
   readonly #registration: Registration
@@ -61,7 +65,7 @@ export class Session implements CallOwner {
 
   /** The number of calls that are waiting to be sent and have no request id yet. */
   get queued(): number {
-    return this.#queue.size
+    return this.#queue.size + this.#deferred.size
   }
 
   /** The number of requests that have an id and whose outcome is not known. */
@@ -107,12 +111,25 @@ export class Session implements CallOwner {
   submit(call: Call, isRenewal = false): void {
     if (!isRenewal) this.#shedder.calls++
     this.#queue.push(call)
+    this.newest = call
     this.#ports.schedule()
+  }
+
+  /** Takes a call that must not be sent before `submitDeferred`. */
+  defer(call: Call): void {
+    this.#deferred.push(call)
+  }
+
+  /** Does nothing if the call has been withdrawn meanwhile. */
+  submitDeferred(call: Call): void {
+    if (call.queue !== this.#deferred) return
+    this.#deferred.remove(call)
+    this.submit(call)
   }
 
   withdraw(call: Call): Outcome {
     if (call.queue !== undefined) {
-      this.#queue.remove(call)
+      call.queue.remove(call)
       return 'not-applied'
     }
     this.#window.abandon(call)

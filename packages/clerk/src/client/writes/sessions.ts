@@ -3,8 +3,10 @@
 // writes use two other sessions, one for small and one for large operations. Renewals get a fourth if the others are
 // busy, and writes that scan values a fifth. A session registers with the cluster when it is first used.
 import { BULK_OPERATION_BYTES } from '@coppice/protocol'
-import type { SubmitOptions, WritePause } from '../api.js'
+import type { KeysOf, Reservation, SubmitOptions, WritePause } from '../api.js'
+import type { Call } from '../calls/call.js'
 import type { SessionLimits, SessionPorts } from './parts.js'
+import { Reservations } from './reservations.js'
 import { Session } from './session.js'
 
 export class Sessions {
@@ -13,6 +15,7 @@ export class Sessions {
   /** The session that carries small writes for which the caller passed no options. */
   readonly usual: Session
   readonly #ordered: Session
+  readonly #reservations: Reservations
   readonly #small: Session
   readonly #large: Session
   #renewals: Session | undefined
@@ -22,6 +25,7 @@ export class Sessions {
 
   constructor(ports: SessionPorts, limits: Omit<SessionLimits, 'ordered'>, orderedByDefault: boolean) {
     this.#ordered = new Session(ports, { ...limits, ordered: true })
+    this.#reservations = new Reservations(this.#ordered)
     this.#newUnordered = () => new Session(ports, { ...limits, ordered: false })
     this.#small = this.#newUnordered()
     this.#large = this.#newUnordered()
@@ -42,6 +46,13 @@ export class Sessions {
     return this.usual.idle && !this.usual.paused ? this.usual : this.#small
   }
 
+  /** Hands a call to the session that `choose` has returned for the same options. */
+  submit(session: Session, call: Call, options: SubmitOptions | undefined): void {
+    if (this.#reservations.any && options?.renewal !== true && (options?.ordered ?? this.#orderedByDefault))
+      this.#reservations.submit(call, options?.reservation)
+    else session.submit(call, options?.renewal)
+  }
+
   #forRenewal(): Session {
     const free = [this.usual, this.#small].find((session) => session.sendsAtOnce)
     if (free !== undefined) return free
@@ -58,6 +69,10 @@ export class Sessions {
     const session = this.#newUnordered()
     this.all.push(session)
     return session
+  }
+
+  reserve(operation: Uint8Array, ordered: boolean | undefined, keysOf: KeysOf): Reservation | undefined {
+    return (ordered ?? this.#orderedByDefault) ? this.#reservations.reserve(operation, keysOf) : undefined
   }
 
   pause(ordered = this.#orderedByDefault): WritePause | undefined {

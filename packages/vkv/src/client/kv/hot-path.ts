@@ -3,7 +3,6 @@
 // values take the general path in kv.ts.
 import {
   CoppiceError,
-  copyOf,
   DecodeError,
   MAX_KEY_BYTES,
   MAX_VALUE_BYTES,
@@ -32,6 +31,7 @@ import {
   WRITE_OK_BYTES,
 } from '../../core/wire/replies.js'
 import { bytesCodec, checkValue, nameText, placeCodec, valueBytes, type HotCodec } from '../values/codecs.js'
+import { ownEncoding, recordOf } from '../values/filled-defaults.js'
 import type { KeyLike } from './kv-types.js'
 import { refusal } from './write-options.js'
 import type { View } from '../values/view.js'
@@ -158,7 +158,7 @@ export class HotPath<K, V> {
     const end = valueAt + valuePart.length
     const written: Written<K, V> = {
       key: isText ? (key as K) : this.#keys.decodeAt(space.buffer, keyAt, valueAt),
-      value: value instanceof Uint8Array ? this.#view.values.decode(value) : value,
+      value: this.#writtenValue(value, valuePart),
       version: 0,
       next: 0,
     }
@@ -167,6 +167,11 @@ export class HotPath<K, V> {
     const made = (typeof value === 'string' && !this.#view.isForeign) || this.#byteValues ? undefined : valuePart
     if (budget === undefined && made === undefined) return this.#direct.submit(end, this.#decodePut, written)
     return this.#direct.submit(end, this.#decoderOfPut(budget, made), written, budget?.next('put'))
+  }
+
+  #writtenValue(value: V | Uint8Array, encoded: string | Uint8Array): V {
+    if (value instanceof Uint8Array) return this.#view.values.decode(value)
+    return typeof encoded === 'string' ? value : recordOf(value, encoded)
   }
 
   #decoderOfPut(budget: Budget | undefined, made: string | Uint8Array | undefined): DecodePut<K, V> {
@@ -184,7 +189,7 @@ export class HotPath<K, V> {
   #valuePart(key: K | KeyLike, value: V): string | Uint8Array {
     try {
       // Copy the bytes, because the codec can reuse its buffer for the next value.
-      if (this.#values.toText === undefined) return copyOf(this.#view.value(this.#view.key(key), value, 'value'))
+      if (this.#values.toText === undefined) return ownEncoding(this.#view.value(this.#view.key(key), value, 'value'))
       const text = this.#values.toText(value)
       return text.length > SHORT_TEXT ? valueBytes(text, this.#text) : text
     } catch (error) {

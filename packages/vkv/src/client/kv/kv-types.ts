@@ -179,7 +179,8 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
 }
 
 /**
- * Options of `typed`. New programs should pass `exact: true`. A view without it has these rules:
+ * Options of `typed`. New programs should pass `exact: true`. The mode without it is frozen: it misses some generated
+ * defaults, and only `exact` stores them all. It has these rules:
  *
  * - **The schema may normalize a value.** It may trim a string, round a number, deduplicate a list, compute a field,
  *   fill in defaults, or hide fields that it does not declare. Reads return the normalized value. In a field of
@@ -205,8 +206,6 @@ export function readOptions(budget: Budget, options: ReadOptions | undefined): C
  *   `idempotencyKey`, only `update` stores a default until every member runs 0.8.0 or later, without a hold.
  * - A compared value that omits a generated default matches if the stored value's writer has omitted it too. For that, the
  *   stored JSON has a space before and after such a default, and one at its end, which a comparison of bytes sees.
- *   In a transaction with an `idempotencyKey` and an `else` that writes, or a `valueNot`, a value matches only as
- *   it was given to the write, or if it is among the last MiB of such values that the process has read with `kv.json()`.
  *
  * A write replaces the whole stored value, including the parts that the schema hides. `update` also compares the write
  * with that value, and fails at a field that would change even if it were written back as it was read. So does a `put`
@@ -232,8 +231,9 @@ export interface TypedOptions {
    * If true, every field that you give reads back equal, or the write fails; the defaults of omitted fields are computed
    * once, and stored. zod's codecs still convert. Default false.
    *
-   * `put`, `putMany` and `register` let you omit fields that have defaults. A field that is `undefined` counts as
-   * given.
+   * Every write lets you omit fields that have defaults. A field that is `undefined` counts as given. `put`, `condPut`
+   * and `update` return the stored record. Under an `idempotencyKey`, a `put` that omits a default reads the record back,
+   * because an earlier attempt may have stored it. If that read fails, the client warns and returns the given value.
    *
    * Until every member runs 0.8.0 or later, give generated fields yourself under an `idempotencyKey`, or a repetition
    * fails with IDEMPOTENCY_CONFLICT.

@@ -62,7 +62,7 @@ import { Watch, type WatchOptions } from './watch.js'
 import { submitWrite, type Writing } from './submit-write.js'
 import { update } from './update.js'
 import { deleteMany, putMany, type DeletedMany, type WrittenMany } from './write-many.js'
-import { deleteOne, mismatch, putOne } from './write-one.js'
+import { deleteOne, mismatch, putOne, storedAt } from './write-one.js'
 import { isPlain } from './write-options.js'
 import { unlessInvalid, type InvalidValueOptions } from '../values/invalid-value.js'
 import { Mirror, type MirrorOptions } from '../recipes/mirror.js'
@@ -72,10 +72,10 @@ export type * from './kv-types.js'
 
 /**
  * The store with keys of type K and values of type V. Expected outcomes, such as a failed condition, are returned as
- * values. Failures are thrown as CoppiceErrors. In a typed view, `put` also takes values of type W, which may lack the
- * fields that have defaults.
+ * values. Failures are thrown as CoppiceErrors. In a typed view, writes also take values of type W, which may lack the
+ * fields that have defaults. The `put` or `update` of such a value returns one of type R, which is V with `exact`.
  */
-export class Kv<K = string, V = string, W = never> {
+export class Kv<K = string, V = string, W = never, R = unknown> {
   readonly #clerk: ClerkLike
   readonly #ports: KvPorts
   readonly #view: View<K, V>
@@ -123,7 +123,7 @@ export class Kv<K = string, V = string, W = never> {
    * `kv.prefix('user/').get('ada')` reads `user/ada`. Ranges and watches of the view show only those keys. Views can be
    * combined in any order: `kv.prefix('user/').json<User>()`.
    */
-  prefix(prefix: string): Kv<K, V, W> {
+  prefix(prefix: string): Kv<K, V, W, R> {
     return this.#viewed(this.#view.keys, this.#view.values, prefix)
   }
   /**
@@ -133,8 +133,13 @@ export class Kv<K = string, V = string, W = never> {
    */
   typed<T, Input = unknown>(
     schema: Schema<T> | StandardSchema<T, Input>,
-    options: TypedOptions = {},
-  ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>> {
+    options: TypedOptions & { readonly exact: true },
+  ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>, T>
+  typed<T, Input = unknown>(
+    schema: Schema<T> | StandardSchema<T, Input>,
+    options?: TypedOptions,
+  ): Kv<K, T, unknown extends Input ? never : [Input] extends [T] ? never : WithOptionalDefaults<T, Input>>
+  typed<T>(schema: Schema<T> | StandardSchema<T>, options: TypedOptions = {}): Kv<K, T> {
     warnOfOptions(this.#clerk, options, KNOWN.typed, 'typed')
     const { prefix, exact = false } = options
     if (typeof exact !== 'boolean') throw invalid(`typed: exact must be true or false, not ${kindOf(exact)}`)
@@ -143,11 +148,11 @@ export class Kv<K = string, V = string, W = never> {
     return this.#viewed(this.#view.keys, values, prefix)
   }
   /** The same store, whose writes fail with FENCED once any of these locks has been lost. */
-  guarded(guards: readonly Guard[]): Kv<K, V, W> {
+  guarded(guards: readonly Guard[]): Kv<K, V, W, R> {
     return new Kv(this.#clerk, this.#ports, this.#view, [...this.#guards, ...guards])
   }
 
-  #viewed<K2, V2, W2>(keys: Codec<K2>, values: Codec<V2>, prefix = ''): Kv<K2, V2, W2> {
+  #viewed<K2, V2, W2, R2>(keys: Codec<K2>, values: Codec<V2>, prefix = ''): Kv<K2, V2, W2, R2> {
     const view = new View(this.#ports.text, keys, values, this.#view.prefix + prefix)
     return new Kv(this.#clerk, this.#ports, view, this.#guards)
   }
@@ -336,8 +341,8 @@ export class Kv<K = string, V = string, W = never> {
    */
   put(key: K | KeyLike, value: V | Uint8Array, options: IfOptions<WriteOptions>): Promise<Conditional<K, V>>
   put(key: K | KeyLike, value: V | Uint8Array, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, V>>
-  put(key: K | KeyLike, value: W, options: IfOptions<WriteOptions>): Promise<Conditional<K, V, unknown>>
-  put(key: K | KeyLike, value: W, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, unknown>>
+  put(key: K | KeyLike, value: W, options: IfOptions<WriteOptions>): Promise<Conditional<K, V, R>>
+  put(key: K | KeyLike, value: W, options?: PlainOptions<PutOptions>): Promise<WrittenEntry<K, R>>
   put(key: K | KeyLike, value: V | Uint8Array, options?: WriteOptions): Promise<WrittenEntry<K, V> | Conditional<K, V>>
   put(
     key: K | KeyLike,
@@ -413,31 +418,26 @@ export class Kv<K = string, V = string, W = never> {
    */
   async condPut(
     key: K | KeyLike,
-    expected: V | Uint8Array | undefined,
-    next: V | Uint8Array | undefined,
+    expected: V | W | Uint8Array | undefined,
+    next: V | W | Uint8Array | undefined,
     options: PutOptions = {},
   ): Promise<Conditional<K, V>> {
     checkOptions(options, KNOWN.update, 'condPut')
     const bytes = this.#view.key(key)
-    const from = expected === undefined ? undefined : this.#view.compared(bytes, expected, 'expected value')
-    const to = next === undefined ? undefined : this.#view.value(bytes, next, 'value')
+    const from = expected === undefined ? undefined : this.#view.compared(bytes, expected as V, 'expected value')
+    const to = next === undefined ? undefined : this.#view.value(bytes, next as V, 'value')
     const wanted = { key: bytes, from, to, exact: expected instanceof Uint8Array, expected }
+    const budget = this.#budget(options)
     const { reply, written } = await this.#call('condPut', key, () =>
-      exchange(this.#writing, this.#view, wanted, options, this.#budget(options)),
+      exchange(this.#writing, this.#view, wanted, options, budget),
     )
     if (reply.kind === 'mismatch') return mismatch(this.#view, bytes, reply.current)
     const { version } = reply
     const stored = reply.before?.value ?? written
     let value = stored && this.#view.decode(bytes, stored, 'applied')
     // This is a repetition, which has filled in other defaults than those that are stored.
-    if (reply.before !== undefined && reply.before.value === undefined && to !== undefined) {
-      try {
-        value = await this.get(key, { at: version, signal: options.signal, timeout: options.timeout })
-      } catch (error) {
-        // The write has been applied, so the call must not fail.
-        this.#clerk.diagnostics?.warn(`condPut: the result has other defaults than the stored value: ${String(error)}`)
-      }
-    }
+    if (reply.before !== undefined && reply.before.value === undefined && to !== undefined)
+      value = (await storedAt(this.#writing, this.#view, bytes, version, budget, 'condPut')) ?? value
     return { ok: true, key: this.#view.userKey(bytes), value, version, next: version + 1 }
   }
 
@@ -459,11 +459,14 @@ export class Kv<K = string, V = string, W = never> {
    * key with a ttl becomes permanent unless `ttl` is 'keep'. f can be called several times. One client's updates of one
    * key are queued, so any number of them can be started at once.
    */
+  update(key: K | KeyLike, f: (value: V | undefined) => V | undefined, options?: PutOptions): Promise<KvEntry<K, V> | undefined>
+  update(key: K | KeyLike, f: (value: V | undefined) => V | W | undefined, options?: PutOptions): Promise<KvEntry<K, R> | undefined>
   async update(
     key: K | KeyLike,
-    f: (value: V | undefined) => V | undefined,
+    given: (value: V | undefined) => V | W | undefined,
     options: PutOptions = {},
-  ): Promise<KvEntry<K, V> | undefined> {
+  ): Promise<KvEntry<K, unknown> | undefined> {
+    const f = given as (value: V | undefined) => V | undefined
     checkFunction(f, 'update')
     checkOptions(options, KNOWN.update, 'update')
     return this.#call('update', key, () => update(this.#writing, this.#view, key, f, options, this.#budget(options)))

@@ -4,6 +4,7 @@ import { encodeCondPut, encodeDelete, encodePut } from '../../core/wire/operatio
 import { encodeGet } from '../../core/wire/queries.js'
 import { decodeGetReply } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
+import { recordOf } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
 import type { KeyLike, KvEntry, PutOptions } from './kv-types.js'
 import { submitWrite, writtenOf, type Written, type Writing } from './submit-write.js'
@@ -100,8 +101,8 @@ class Update<K, V> {
       line.answered(learned(reply, value, since))
       if (reply.kind === 'mismatch') continue
       if (reply.before !== undefined) return this.#entryOf(reply)
-      const { version } = reply
-      return made.next === undefined ? undefined : { key: this.#view.userKey(this.#key), value: made.next, version }
+      if (made.next === undefined) return undefined
+      return { key: this.#view.userKey(this.#key), value: recordOf(made.next, made.bytes!), version: reply.version }
     }
   }
 

@@ -1,9 +1,11 @@
 // Writes or deletes one key, under the conditions that the caller has given.
 import type { Index } from '@coppice/protocol'
 import { encodeDelete, encodePut } from '../../core/wire/operations.js'
-import type { Found } from '../../core/wire/replies.js'
+import { encodeGet } from '../../core/wire/queries.js'
+import { decodeGetReply, type Found } from '../../core/wire/replies.js'
 import type { Budget } from '../calls/budget.js'
 import { invalid } from '../values/codecs.js'
+import { defaultsIn, recordOf } from '../values/filled-defaults.js'
 import type { View } from '../values/view.js'
 import { isIntegerFrom } from '../values/integers.js'
 import { keyedWrite } from './keyed-write.js'
@@ -17,6 +19,7 @@ import type {
   WriteOptions,
   WrittenEntry,
 } from './kv-types.js'
+import { getAt } from './past.js'
 import { submitWrite, writtenOf, type Writing } from './submit-write.js'
 import { lifetimeOf, underKey } from './write-options.js'
 
@@ -41,13 +44,32 @@ export async function putOne<K, V>(
   )
   const reply = await submitWrite(writing, operation, budget, 'put')
   if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
-  const written = {
-    key: view.userKey(bytes),
-    value: value instanceof Uint8Array ? view.decode(bytes, writtenOf(operation, encoded), 'applied') : value,
-    version: reply.version,
-    next: reply.version + 1,
-  }
+  const { version } = reply
+  let record = value instanceof Uint8Array ? view.decode(bytes, writtenOf(operation, encoded), 'applied') : recordOf(value, encoded)
+  // The reply does not show whether this is a repetition, which has filled in other defaults than those that are stored.
+  if (options.idempotencyKey !== undefined && defaultsIn(encoded)?.record !== undefined)
+    record = (await storedAt(writing, view, bytes, version, budget, 'put')) ?? (value as V)
+  const written = { key: view.userKey(bytes), value: record, version, next: version + 1 }
   return ifVersion === undefined ? written : { ok: true, ...written }
+}
+
+/** Reads the value that a write has stored. The write has been applied, so a failure is only a warning. */
+export async function storedAt<K, V>(
+  { clerk }: Writing,
+  view: View<K, V>,
+  key: Uint8Array,
+  version: Index,
+  budget: Budget,
+  what: string,
+): Promise<V | undefined> {
+  try {
+    const present = decodeGetReply(await clerk.read(encodeGet(key), budget.next(what)))
+    if (present?.version === version) return view.decode(key, present.value)
+    return (await getAt(clerk, view, key, version, budget, {}))?.value
+  } catch (error) {
+    clerk.diagnostics?.warn(`${what}: the stored defaults could not be read for the result: ${String(error)}`)
+    return undefined
+  }
 }
 
 /** Deletes one key. With a condition, the result reports whether the condition held. */

@@ -1,6 +1,7 @@
 // Encodes the options of a write for the store, and builds the errors for rejected writes.
 import {
   CoppiceError,
+  copyOf,
   MAX_IDEMPOTENCY_KEY_BYTES,
   MAX_TTL_MS,
   utf8Of,
@@ -78,6 +79,13 @@ export function underKey(
   const keepMs = idempotencyTtl === undefined ? DEFAULT_KEEP_MS : ttlMsOf(idempotencyTtl, 'idempotencyTtl')
   const once: Once = { key, keepMs, anyValue, knownAs }
   return encodeOnce(once, operation)
+}
+
+/** Copies the options of a write that is encoded later, because the caller may change them meanwhile. */
+export function ownOptions<T extends OnceOptions>(options: T): T {
+  const { idempotencyKey } = options
+  if (idempotencyKey === undefined) return { ...options }
+  return { ...options, idempotencyKey: idempotencyKey instanceof Uint8Array ? copyOf(idempotencyKey) : idempotencyKey }
 }
 
 /** The error for a write that the store has rejected. */

@@ -43,6 +43,7 @@ export function exactCodec<T>(schema: Schema<T> | StandardSchema<T>, text: TextP
     return noteDefaults(text.encode(completed), {
       paths: differencesOf(value, whole),
       unfilled: text.encode(json),
+      record: second,
     })
   }
 

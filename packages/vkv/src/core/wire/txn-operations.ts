@@ -80,7 +80,7 @@ export type Comparison =
       readonly key: Uint8Array
       readonly relation: typeof VALUE_EQUAL | typeof VALUE_NOT_EQUAL
       readonly value: Uint8Array
-      /** If present, it is sent in place of `value`. */
+      /** If present, it is sent in place of `value`, as a client of 0.8.0 does. */
       readonly pattern?: Uint8Array | undefined
     }
   | {

@@ -1,5 +1,5 @@
-// Compares a JSON value with a pattern (vkv/11). A typed view without `exact` sends one for a compared value that omits a
-// generated default. That condition has always taken one operation, which keeps it atomic and in order.
+// Compares a JSON value with a pattern (vkv/11). A client of 0.8.0 sends one for a compared value that omits a generated
+// default, and logs contain them. Later clients evaluate such a condition themselves.
 //
 //   pattern:  text · { u8 0 · head · u8 0 · text }
 //
