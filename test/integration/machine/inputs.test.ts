@@ -321,6 +321,52 @@ test('an optional instance of a class does not change the time zone of other fie
   ])
 })
 
+class Money {
+  readonly #cents: number
+  constructor(amount: number) {
+    this.#cents = amount
+  }
+  get cents() {
+    return this.#cents
+  }
+}
+
+test.each<[string, z.ZodRawShape, object]>([
+  ['a local time', { at: z.string().transform((text) => new Date(text)) }, { at: AT }],
+  ['a local time that becomes a number', { at: z.string().transform(Date.parse) }, { at: AT }],
+  ['a local time that may name no zone', { at: local }, { at: AT }],
+  ['a generated default', { id: z.string().default(() => crypto.randomUUID()) }, {}],
+  ['a default from the clock', { made: z.date().default(() => new Date()) }, {}],
+  ['a generated value for an empty field', { id: z.string().transform((id) => id || crypto.randomUUID()) }, { id: '' }],
+  [
+    'a generated default beside a converted one and a local time',
+    { id: z.number().default(Math.random), cents: cents.prefault(5), at: local },
+    { at: AT },
+  ],
+])('an optional instance with private fields does not change %s', (_, shape, fields) => {
+  useNewYork()
+  let drawn: object | undefined
+  const price = z.number().transform((amount) => new Money(amount))
+  const schema = z.object({ ...shape, price: price.optional() }).transform((each) => ((drawn ??= each), each))
+  const book = command(schema, (_: object, each) => ({ ...each, price: each.price?.cents }))
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { book } }))
+  for (const amount of [undefined, 500]) {
+    drawn = undefined
+    const [name, sent] = requestFor('book', book, { ...fields, price: amount }, localTimeZone)
+    const expected = { ...drawn!, price: amount }
+    expect(replica.do(name, sent).value).toEqual(expected)
+  }
+})
+
+test("a local time keeps its instant beside a library's date", () => {
+  useNewYork()
+  const schema = z.object({ at: z.string().transform((text) => new Date(text)), day: z.number().transform((ms) => dayjs(ms)) })
+  const run = command(schema, (_: object, each) => [each.at, +each.day.startOf('month')])
+  const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { run } }))
+  const [name, sent] = requestFor('run', run, { at: AT, day: 0 }, localTimeZone)
+  expect(replica.do(name, sent).value).toEqual([new Date(AT), 0])
+})
+
 test('a client names a time zone that Intl does not know', () => {
   useNewYork()
   vi.stubEnv('TZ', 'JST-9')

@@ -2,15 +2,20 @@
 // shift at the first calculation of a command, which runs in UTC.
 import { isObject, isPlain } from '../core/data/data.js'
 
-/** Whether the value contains such a date, or an instance of a class that could hide one. */
-export function mayHaveLibraryDate(value: unknown): boolean {
+export const hasLibraryDate = (value: unknown): boolean => hasInstance(value, isLibraryDate)
+
+/** Whether the value contains an instance of a class that could hide such a date. */
+export const hasHiddenState = (value: unknown): boolean => hasInstance(value, hidesState)
+
+/** Tests one instance of each class. */
+function hasInstance(value: unknown, test: (instance: object) => boolean): boolean {
   const parts = new Set([value])
   const seenClasses = new Set<unknown>()
   for (const part of parts) {
     if (!isObject(part) || ArrayBuffer.isView(part)) continue
     if (!isPlain(part) && !seenClasses.has(part.constructor)) {
       seenClasses.add(part.constructor)
-      if (isLibraryDate(part) || hidesState(part)) return true
+      if (test(part)) return true
     }
     for (const each of part instanceof Map || part instanceof Set ? part : Object.values(part))
       if (isObject(each)) parts.add(each)

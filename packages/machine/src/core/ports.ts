@@ -30,6 +30,8 @@ export interface GuardScope {
    * catches it.
    */
   forbidden?: Error | undefined
+  /** The name of the first forbidden function that was called in this scope. */
+  forbiddenName?: string | undefined
 }
 
 /** Runs user code with clocks, randomness, timers and the network disabled. */

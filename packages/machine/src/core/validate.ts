@@ -83,8 +83,8 @@ function validateCall(
     return `${name}: a schema that changes the type of its input needs every member to run the current version of Coppice`
   if (form === 'marked' && !isMarkedInput(input)) return `${name}: the marks of its input are malformed`
   const marked = form === 'marked' ? (input as unknown as MarkedInput) : undefined
+  const scope: GuardScope = { name, rules, hasCreatedPromise: false }
   try {
-    const scope: GuardScope = { name, rules, hasCreatedPromise: false }
     const check = (): string | undefined => {
       const result = parseInput(known.schema, marked === undefined ? input : parsable(marked[0]))
       return 'problem' in result ? result.problem : marked && problemOfMarks(known.schema, marked, result.value)
@@ -96,7 +96,12 @@ function validateCall(
     if (scope.forbidden !== undefined) throw scope.forbidden
     return `${name}: ${problem}`
   } catch (thrown) {
-    return `${name}: its schema threw an error: ${textOf(thrown, 'message')}`
+    // The usual advice for a forbidden call names the context, which a schema does not get.
+    const why =
+      scope.forbiddenName === undefined
+        ? textOf(thrown, 'message')
+        : `it uses ${scope.forbiddenName}, which is not the same at every replica: pass the value in the call's input, or move that step from the schema into the ${kind}`
+    return `${name}: its schema threw an error: ${why}`
   }
 }
 

@@ -21,7 +21,10 @@ export const forbidden =
     const error = new ForbiddenError(
       `${user} uses ${name}, which is not the same at every replica: ${running.scope?.rules.hasStrictGuard === false ? legacyAdvice : advice}`,
     )
-    if (running.scope !== undefined) running.scope.forbidden ??= error
+    if (running.scope !== undefined) {
+      running.scope.forbidden ??= error
+      running.scope.forbiddenName ??= name
+    }
     throw error
   }
 
