@@ -314,6 +314,30 @@ export const LISTED = [
       older.value.result?.input?.at?.getUTCHours() === 14 &&
       isParsedOnce({ ...step, input: { ...step.input, at: INSTANT } }, newer),
   },
+  {
+    name: 'verdicts under an idempotency key',
+    kind: 'typed',
+    isIn: only('0.8.0'),
+    reason: 'With an idempotency key, a condition compared the stored text, or its repetition was not recognized.',
+    matches: ({ id, step, older, newer }) =>
+      step.action === 'keyedTxn' &&
+      id === `step ${step.id}` &&
+      isDeepStrictEqual(newer.value, {
+        ...older.value,
+        write: { result: Array(3).fill(older.value.write.result?.[0]) },
+      }),
+  },
+  {
+    name: 'stored record of an exact write',
+    kind: 'typed',
+    isIn: only('0.8.0'),
+    reason: 'With `exact`, the result of a write lacked the defaults that the write had stored.',
+    matches: ({ step, older, newer }) =>
+      step.exact === true &&
+      isAccepted(older) &&
+      isDeepStrictEqual(older.value.write.result, older.note.given) &&
+      isDeepStrictEqual(newer.value, { ...older.value, write: older.value.read }),
+  },
 ]
 
 /** Returns the entry that explains a difference between these versions, or undefined. */

@@ -26,7 +26,7 @@ export function draw(d) {
         4,
         () => (
           holds.push({ client, hold: id }),
-          { action: 'acquire', hold: id, wait: d.pick([0, 460, '10m', '10m']), ...request() }
+          { action: 'acquire', hold: id, wait: d.pick([0, 460, '10m', d.has('0.8.0') ? Infinity : '10m']), ...request() }
         ),
       ],
       [
@@ -53,7 +53,7 @@ export function draw(d) {
     }
     const step = { client, forMs: d.pick([200, 200, 600]), ...call(id, client) }
     // A short wait would race with the recovery.
-    const mayFail = replicas > 1 && typeof step.wait !== 'number' && d.chance(0.15)
+    const mayFail = replicas > 1 && !Number.isFinite(step.wait) && d.chance(0.15)
     return mayFail ? { ...step, fault: drawServerFault(d), forMs: RECOVERY_MS } : step
   })
   // In the end all holders leave, so that every waiter is served.

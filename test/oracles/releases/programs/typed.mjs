@@ -10,6 +10,12 @@ const REWRITES = ['update', 'getPut', 'condPut', 'putIfVersion', 'txnIfVersion',
 /** These write back a value that no get has read. */
 const FOLLOWERS = ['mirrorPut', 'watchPut', 'cachePut']
 
+const jobOf = (d) => ({
+  type: 'object',
+  fields: { name: { type: 'string' }, made: drawGenerated(d) },
+  unknownFields: 'strip',
+})
+
 export function draw(d) {
   const libraries = d.has('0.5.0') ? ['zod', 'zod', 'zod3', 'valibot'] : ['zod', 'zod3']
   const forms = ['declared', 'declared', 'function', ...(d.has('0.5.0') ? ['standard'] : [])]
@@ -34,8 +40,17 @@ export function draw(d) {
     if (index % 8 !== 7) continue
     const stored = d.times(200, 400, () => drawInput(d, schema))
     steps.push({ library, schema: { type: 'array', of: schema }, form, action: 'update', stored, edit })
-    const job = { type: 'object', fields: { name: { type: 'string' }, made: drawGenerated(d) }, unknownFields: 'strip' }
-    steps.push({ library, schema: job, form, action: d.pick(writes), input: { name: 'a' }, generates: true })
+    steps.push({ library, schema: jobOf(d), form, action: d.pick(writes), input: { name: 'a' }, generates: true })
+  }
+  for (const [index, { library, schema, form, input }] of (d.has('0.8.0') ? cases : []).entries()) {
+    const view = { library, schema, form, exact: true }
+    steps.push({ ...view, action: d.pick(writes), input })
+    steps.push({ ...view, action: d.pick(REWRITES), stored: input, edit: d.int(0, 5) })
+    const condition = { relation: d.pick(['value', 'valueNot']), hasElse: d.chance(0.5), edit: d.pick([0, 0, 1]) }
+    steps.push({ ...view, exact: d.chance(0.5), action: 'keyedTxn', stored: input, ...condition })
+    if (index % 8 !== 7) continue
+    const job = { ...view, schema: jobOf(d), input: { name: 'a' }, generates: true }
+    steps.push({ ...job, action: d.pick(['putMany', 'txn', 'register']) }, { ...job, exact: false, action: 'chain' })
   }
   return { replicas: 1, clients: ['app'], countsCalls: isFrozen, steps }
 }
@@ -107,6 +122,21 @@ const ACTIONS = {
     const next = given(edited(value, edit))
     return (await view.txn().if(key, { value }).put(key, next).commit()).ok
   },
+  /** Commits a condition without an idempotency key, with one, and with that one again. */
+  async keyedTxn({ view }, { key, relation, hasElse, edit }) {
+    const value = edited(await view.get(key), edit)
+    const commit = async (options) => {
+      const txn = view.txn().if(key, { [relation]: value }).delete(`${key} then`)
+      return (await outcomeOf(async () => (await txn.else((t) => (hasElse ? t.delete(`${key} else`) : t)).commit(options)).ok)).value
+    }
+    return [await commit({}), await commit({ idempotencyKey: key }), await commit({ idempotencyKey: key })]
+  },
+  /** Conditions that omit a generated default take effect in the order of the calls. */
+  async chain({ view }, { key, input }) {
+    const [b, c] = [{ name: 'b' }, { name: 'c' }]
+    const calls = [view.put(key, input), view.condPut(key, input, b), view.txn().if(key, { value: b }).put(key, c).commit()]
+    return (await Promise.all([...calls, view.put(key, input)])).map(({ ok }) => ok)
+  },
 }
 
 export const CALLS = Object.keys(ACTIONS)
@@ -121,7 +151,7 @@ export async function start(run) {
   run.cleanups.push(() => process.off('warning', onWarning))
   const act = async (step) => {
     const key = `key ${step.id}`
-    const newView = () => kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)))
+    const newView = () => kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)), step.exact ? { exact: true } : undefined)
     const view = newView()
     // A schema remembers its reads.
     const reader = FOLLOWERS.includes(step.action) ? newView() : view
