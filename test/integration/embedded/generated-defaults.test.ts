@@ -244,24 +244,33 @@ test.each(STEPS)('in an older group, each %s of a chain keeps its place', async 
 
 const MANY = Array.from({ length: 300 }, (_, i) => `job/${i}`)
 
-test.each(STEPS)('in a large burst, each %s keeps the order of its key, and shares its round trips', async (_, step) => {
-  const { db, jobs } = await setUp()
-  const read = db.clerk.read.bind(db.clerk)
-  const readAnswer = db.clerk.readAnswer.bind(db.clerk)
-  let [reading, mostReading] = [0, 0]
-  const counted = <T>(reply: Promise<T>): Promise<T> => {
-    mostReading = Math.max(mostReading, ++reading)
-    return reply.finally(() => reading--)
-  }
-  db.clerk.read = (...args) => counted(read(...args))
-  db.clerk.readAnswer = (...args) => counted(readAnswer(...args))
-  const chains = MANY.map((key) =>
-    Promise.all([jobs.put(key, { n: 0 }), step(jobs, key, 0), step(jobs, key, 1), jobs.put(key, { n: 7 }), step(jobs, key, 7)]),
-  )
-  expect((await Promise.all(chains)).flat().filter((result) => 'ok' in result && !result.ok)).toEqual([])
-  expect(mostReading).toBeGreaterThan(MANY.length / 10)
-  expect(await jobs.getMany(MANY)).toMatchObject(MANY.map(() => ({ n: 8 })))
-})
+test.each(STEPS)(
+  'in a large burst, each %s keeps the order of its key, and shares its round trips',
+  async (_, step) => {
+    const { db, jobs } = await setUp()
+    const read = db.clerk.read.bind(db.clerk)
+    const readAnswer = db.clerk.readAnswer.bind(db.clerk)
+    let [reading, mostReading] = [0, 0]
+    const counted = <T>(reply: Promise<T>): Promise<T> => {
+      mostReading = Math.max(mostReading, ++reading)
+      return reply.finally(() => reading--)
+    }
+    db.clerk.read = (...args) => counted(read(...args))
+    db.clerk.readAnswer = (...args) => counted(readAnswer(...args))
+    const chains = MANY.map((key) =>
+      Promise.all([
+        jobs.put(key, { n: 0 }),
+        step(jobs, key, 0),
+        step(jobs, key, 1),
+        jobs.put(key, { n: 7 }),
+        step(jobs, key, 7),
+      ]),
+    )
+    expect((await Promise.all(chains)).flat().filter((result) => 'ok' in result && !result.ok)).toEqual([])
+    expect(mostReading).toBeGreaterThan(MANY.length / 10)
+    expect(await jobs.getMany(MANY)).toMatchObject(MANY.map(() => ({ n: 8 })))
+  },
+)
 
 test.each(STEPS)('a chain of more than a hundred of %s on one key keeps its order', async (_, step) => {
   const { db, jobs } = await setUp()
@@ -283,7 +292,9 @@ test('the release of a lock follows any number of conditions that it guards', as
 
 test('a condition that loses a race is repeated before the later writes of its key', async () => {
   const { cluster, db, jobs } = await setUp()
-  const rival = (await cluster.connect()).kv.typed<object>(z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }))
+  const rival = (await cluster.connect()).kv.typed<object>(
+    z.object({ id: z.string().default(() => crypto.randomUUID()), n: z.number() }),
+  )
   await jobs.put('k', { n: 0 })
   const read = db.clerk.read.bind(db.clerk)
   vi.spyOn(db.clerk, 'read').mockImplementationOnce((...args) => read(...args).finally(() => rival.put('k', { n: 0 })))

@@ -141,5 +141,7 @@ test('a schema that throws rejects the call and does not end the replica', () =>
   const schema = z.string().refine(() => Date.now() > 0)
   const commands = { run: command(schema, () => 1) }
   const replica = hosted(defineMachine({ name: 'app', version: 1, initial: () => ({}), commands }))
-  expect(() => replica.do('run', 'x')).toThrow(/its schema threw an error: it uses Date.now, .*from the schema into the command$/)
+  expect(() => replica.do('run', 'x')).toThrow(
+    /its schema threw an error: it uses Date.now, .*from the schema into the command$/,
+  )
 })

@@ -360,7 +360,10 @@ test.each<[string, z.ZodRawShape, object]>([
 
 test("a local time keeps its instant beside a library's date", () => {
   useNewYork()
-  const schema = z.object({ at: z.string().transform((text) => new Date(text)), day: z.number().transform((ms) => dayjs(ms)) })
+  const schema = z.object({
+    at: z.string().transform((text) => new Date(text)),
+    day: z.number().transform((ms) => dayjs(ms)),
+  })
   const run = command(schema, (_: object, each) => [each.at, +each.day.startOf('month')])
   const replica = hosted(defineMachine({ name: 'echo', version: 1, initial: () => ({}), commands: { run } }))
   const [name, sent] = requestFor('run', run, { at: AT, day: 0 }, localTimeZone)

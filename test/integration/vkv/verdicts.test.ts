@@ -27,7 +27,10 @@ const STYLES = {
   compact: (job: Job) => JSON.stringify(job),
   indented: (job: Job) => `${JSON.stringify(job, undefined, 2)}\n`,
   spaced: (job: Job) => JSON.stringify(job).replace(/":|,(?=")/g, '$& '),
-  escaped: (job: Job) => JSON.stringify(job).replace('"name"', '"\\u006eame"').replace(/"x":\d/, '$&.0'),
+  escaped: (job: Job) =>
+    JSON.stringify(job)
+      .replace('"name"', '"\\u006eame"')
+      .replace(/"x":\d/, '$&.0'),
 }
 
 /** What the comparing client has read before. */
@@ -65,7 +68,15 @@ const cases = fc.record({
   writtenOrder: orders,
   reader: nameIn(VIEWS),
   comparedOrder: fc.option(orders, { freq: 3 }),
-  change: fc.constantFrom<Job>({}, {}, {}, { id: undefined }, { id: 'other' }, { name: 'ab' }, { place: { x: 2, y: 1 } }),
+  change: fc.constantFrom<Job>(
+    {},
+    {},
+    {},
+    { id: undefined },
+    { id: 'other' },
+    { name: 'ab' },
+    { place: { x: 2, y: 1 } },
+  ),
   reads: fc.oneof({ arbitrary: nameIn(READS), weight: 1 }, { arbitrary: fc.constant('theKey' as const), weight: 4 }),
 })
 
@@ -96,7 +107,10 @@ test.each(['vkv/11', 'vkv/10'])(
 
       const { writer, reader } = drawn
       const omitsId = drawn.writerOmitsId && (writer === 'exact' || writer === 'typed')
-      const job = inOrder({ id: omitsId ? undefined : '7', name: drawn.name, place: { x: 1, y: 2 } }, drawn.writtenOrder)
+      const job = inOrder(
+        { id: omitsId ? undefined : '7', name: drawn.name, place: { x: 1, y: 2 } },
+        drawn.writtenOrder,
+      )
       if (writer in VIEWS) await world.run(VIEWS[writer as keyof typeof VIEWS](kv).put('job', job))
       else await world.run(kv.put('job', STYLES[writer as keyof typeof STYLES](job)))
       const text = (await world.run(kv.get('job')))!

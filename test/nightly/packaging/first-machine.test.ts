@@ -57,7 +57,7 @@ test.each([
   expect(code).toBe(1)
 })
 
-test('the steps of the tutorial install, test, run and upgrade a machine', async () => {
+test('the steps of the tutorial install, test, run and upgrade a machine, and add a lock', async () => {
   const source = readFileSync(module, 'utf8')
   expect(page).toContain(`\`\`\`js\n${source}\`\`\``)
 
@@ -83,4 +83,9 @@ test('the steps of the tutorial install, test, run and upgrade a machine', async
   writeFileSync(join(project, 'hall.mjs'), ASKS_THE_HALL)
   const asked = await runNode(['hall.mjs'], { cwd: project, env: { COPPICE_URL: url() } })
   expect(asked).toEqual({ code: 0, out: 'small\n', err: '' })
+
+  await dev.succeed(...commandsOf(PAGE, 'group create').trim().split(' ').slice(2))
+  writeFileSync(join(project, 'report.mjs'), /^```javascript\n(.*?)^```$/ms.exec(page)![1]!)
+  const reported = await runNode(['report.mjs'], { cwd: project, env: { COPPICE_URL: url() } })
+  expect(reported).toEqual({ code: 0, out: expect.stringMatching(/^free seats: [1-3]\n$/), err: '' })
 })

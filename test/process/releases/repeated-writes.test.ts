@@ -41,30 +41,33 @@ const WRITES: Record<string, [boolean, (view: View, key: string) => Promise<{ ok
   condPut: [true, (view, key) => view.condPut(key, same, { name: 'then' }, { idempotencyKey: key })],
 }
 
-test.each(['today', '0.7.0'])('servers of %s recognize a write that a client of another release repeats', async (servers) => {
-  const { startEmbedded } = await load(servers, '@coppice/embedded', todaysEmbedded)
-  const cluster = await startEmbedded({ listen: true, replicas: 1 })
-  onTestFinished(() => cluster.close())
-  const clients: Record<string, todaysVkv.Kv> = {}
-  for (const release of ['0.7.0', '0.8.0', 'today']) {
-    const db = await (await load(release, '@coppice/vkv', todaysVkv)).connect(cluster.url, { timeout: '30s' })
-    onTestFinished(() => db.close())
-    clients[release] = db.kv
-  }
-  const pairs = [
-    ['0.7.0', 'today'],
-    ['0.8.0', 'today'],
-    ['today', 'today'],
-    ['today', '0.8.0'],
-  ] as const
-  for (const [first, second] of pairs)
-    for (const [viewName, viewOf] of Object.entries(VIEWS))
-      for (const [name, [ok, write]] of Object.entries(WRITES)) {
-        const key = `${name} of a ${viewName} view by ${first} and ${second}`
-        await viewOf(clients[first]!).put(key, same)
-        const result = await write(viewOf(clients[first]!), key)
-        expect(result.ok, key).toBe(ok)
-        const repeated = await write(viewOf(clients[second]!), key).catch((error: unknown) => error)
-        expect(repeated, key).toMatchObject({ ok, version: result.version })
-      }
-})
+test.each(['today', '0.7.0'])(
+  'servers of %s recognize a write that a client of another release repeats',
+  async (servers) => {
+    const { startEmbedded } = await load(servers, '@coppice/embedded', todaysEmbedded)
+    const cluster = await startEmbedded({ listen: true, replicas: 1 })
+    onTestFinished(() => cluster.close())
+    const clients: Record<string, todaysVkv.Kv> = {}
+    for (const release of ['0.7.0', '0.8.0', 'today']) {
+      const db = await (await load(release, '@coppice/vkv', todaysVkv)).connect(cluster.url, { timeout: '30s' })
+      onTestFinished(() => db.close())
+      clients[release] = db.kv
+    }
+    const pairs = [
+      ['0.7.0', 'today'],
+      ['0.8.0', 'today'],
+      ['today', 'today'],
+      ['today', '0.8.0'],
+    ] as const
+    for (const [first, second] of pairs)
+      for (const [viewName, viewOf] of Object.entries(VIEWS))
+        for (const [name, [ok, write]] of Object.entries(WRITES)) {
+          const key = `${name} of a ${viewName} view by ${first} and ${second}`
+          await viewOf(clients[first]!).put(key, same)
+          const result = await write(viewOf(clients[first]!), key)
+          expect(result.ok, key).toBe(ok)
+          const repeated = await write(viewOf(clients[second]!), key).catch((error: unknown) => error)
+          expect(repeated, key).toMatchObject({ ok, version: result.version })
+        }
+  },
+)

@@ -55,8 +55,7 @@ test.each<[string, (given: unknown, generated?: unknown) => unknown]>([
 
 test.each(['{"n":1,"id": "a" ,"extra":2}', '{"n":10}', '{"n":1,"idle": 2 }', '{"n":1,"id": "a}', '{"n":1}}', ''])(
   'the text %j does not match a value with one field and a generated id',
-  (value) =>
-    expect(matchesPattern(bytes(value), bytes(patternOf({ n: 1, id: 'a' }, { n: 1 })))).toBe(false),
+  (value) => expect(matchesPattern(bytes(value), bytes(patternOf({ n: 1, id: 'a' }, { n: 1 })))).toBe(false),
 )
 
 test.each([

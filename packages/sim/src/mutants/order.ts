@@ -55,7 +55,9 @@ export const ORDER_MUTANTS: readonly MutantDefinition[] = [
   {
     name: 'write overtakes a reservation',
     rule: 'O4',
-    edits: [{ file: 'clerk/dist/client/writes/reservations.js', find: 'MAX_DEPENDENT = 100', replace: 'MAX_DEPENDENT = -1' }],
+    edits: [
+      { file: 'clerk/dist/client/writes/reservations.js', find: 'MAX_DEPENDENT = 100', replace: 'MAX_DEPENDENT = -1' },
+    ],
     scenario: 'write-follows-a-condition-that-the-client-evaluates',
     seeds: 1,
   },

@@ -111,27 +111,33 @@ export const ORDER_SCENARIOS: readonly Scenario[] = [
     // A plan with `sliceWork` can switch versions.
     { healMs: 10_000, sliceWork: 100_000 },
   ),
-  // The client evaluates the conditions, because they omit a generated default. The primary crashes meanwhile.
-  scripted('write-follows-a-condition-that-the-client-evaluates', async (s) => {
-    let draws = 0
-    const parse = (job: unknown): object => ({ id: `id-${++draws}`, ...(job as object) })
-    const { kv } = dbOf(s, s.client('writer'))
-    const jobs = kv.typed({ parse })
-    const step = async (key: string, n: number) => {
-      const result = await jobs.condPut(key, { n }, { n: n + 1 })
-      check(result.ok, 'I14', () => `the condition ${n} on ${key} has not seen the write before it`)
-      return result
-    }
-    const writes = allInOrder(
-      ['o', 'other'].flatMap((key): Begun[] => [
-        ['a put', jobs.put(key, { n: 0 })],
-        ['a condition', step(key, 0)],
-        ['a second condition', step(key, 1)],
-        ['a put of another key', kv.put('done', key)],
-      ]),
-    )
-    await Promise.all([writes, s.sleep(30).then(() => s.crash(s.members[0]!))])
-  }, { healMs: 10_000 }),
+  // The client evaluates the conditions, because the order of their fields differs. The primary crashes meanwhile.
+  scripted(
+    'write-follows-a-condition-that-the-client-evaluates',
+    async (s) => {
+      const { kv } = dbOf(s, s.client('writer'))
+      const jobs = kv.json<object>()
+      const step = async (key: string, n: number) => {
+        const txn = jobs
+          .txn()
+          .if(key, { value: { n, key } })
+          .put(key, { key, n: n + 1 })
+        const result = await txn.else((t) => t.delete(key)).commit({ idempotencyKey: `${key} ${n}` })
+        check(result.ok, 'I14', () => `the condition ${n} on ${key} has not seen the write before it`)
+        return result
+      }
+      const writes = allInOrder(
+        ['o', 'other'].flatMap((key): Begun[] => [
+          ['a put', jobs.put(key, { key, n: 0 })],
+          ['a condition', step(key, 0)],
+          ['a second condition', step(key, 1)],
+          ['a put of another key', kv.put('done', key)],
+        ]),
+      )
+      await Promise.all([writes, s.sleep(30).then(() => s.crash(s.members[0]!))])
+    },
+    { healMs: 10_000, sliceWork: 100_000 },
+  ),
   // The writes start before the first epoch, so they arrive while the group still runs its first state machine version.
   // That version does not support increments.
   {

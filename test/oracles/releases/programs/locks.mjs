@@ -26,7 +26,12 @@ export function draw(d) {
         4,
         () => (
           holds.push({ client, hold: id }),
-          { action: 'acquire', hold: id, wait: d.pick([0, 460, '10m', d.has('0.8.0') ? Infinity : '10m']), ...request() }
+          {
+            action: 'acquire',
+            hold: id,
+            wait: d.pick([0, 460, '10m', d.has('0.8.0') ? Infinity : '10m']),
+            ...request(),
+          }
         ),
       ],
       [

@@ -126,15 +126,24 @@ const ACTIONS = {
   async keyedTxn({ view }, { key, relation, hasElse, edit }) {
     const value = edited(await view.get(key), edit)
     const commit = async (options) => {
-      const txn = view.txn().if(key, { [relation]: value }).delete(`${key} then`)
-      return (await outcomeOf(async () => (await txn.else((t) => (hasElse ? t.delete(`${key} else`) : t)).commit(options)).ok)).value
+      const txn = view
+        .txn()
+        .if(key, { [relation]: value })
+        .delete(`${key} then`)
+      return (
+        await outcomeOf(async () => (await txn.else((t) => (hasElse ? t.delete(`${key} else`) : t)).commit(options)).ok)
+      ).value
     }
     return [await commit({}), await commit({ idempotencyKey: key }), await commit({ idempotencyKey: key })]
   },
   /** Conditions that omit a generated default take effect in the order of the calls. */
   async chain({ view }, { key, input }) {
     const [b, c] = [{ name: 'b' }, { name: 'c' }]
-    const calls = [view.put(key, input), view.condPut(key, input, b), view.txn().if(key, { value: b }).put(key, c).commit()]
+    const calls = [
+      view.put(key, input),
+      view.condPut(key, input, b),
+      view.txn().if(key, { value: b }).put(key, c).commit(),
+    ]
     return (await Promise.all([...calls, view.put(key, input)])).map(({ ok }) => ok)
   },
 }
@@ -151,7 +160,8 @@ export async function start(run) {
   run.cleanups.push(() => process.off('warning', onWarning))
   const act = async (step) => {
     const key = `key ${step.id}`
-    const newView = () => kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)), step.exact ? { exact: true } : undefined)
+    const newView = () =>
+      kv.typed(FORMS[step.form](buildSchema(step.library, step.schema)), step.exact ? { exact: true } : undefined)
     const view = newView()
     // A schema remembers its reads.
     const reader = FOLLOWERS.includes(step.action) ? newView() : view

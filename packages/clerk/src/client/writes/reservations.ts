@@ -131,7 +131,8 @@ export class Reservations {
   #sessionAnswered(): Event {
     const call = this.#session.newest
     if (call === undefined || call.settled) return PAST
-    if (this.#awaited?.[0] !== call) this.#awaited = [call, new Promise((resolve) => observeEnd(call, () => resolve(0)))]
+    if (this.#awaited?.[0] !== call)
+      this.#awaited = [call, new Promise((resolve) => observeEnd(call, () => resolve(0)))]
     return this.#awaited[1]
   }
 }

@@ -459,8 +459,16 @@ export class Kv<K = string, V = string, W = never, R = unknown> {
    * key with a ttl becomes permanent unless `ttl` is 'keep'. f can be called several times. One client's updates of one
    * key are queued, so any number of them can be started at once.
    */
-  update(key: K | KeyLike, f: (value: V | undefined) => V | undefined, options?: PutOptions): Promise<KvEntry<K, V> | undefined>
-  update(key: K | KeyLike, f: (value: V | undefined) => V | W | undefined, options?: PutOptions): Promise<KvEntry<K, R> | undefined>
+  update(
+    key: K | KeyLike,
+    f: (value: V | undefined) => V | undefined,
+    options?: PutOptions,
+  ): Promise<KvEntry<K, V> | undefined>
+  update(
+    key: K | KeyLike,
+    f: (value: V | undefined) => V | W | undefined,
+    options?: PutOptions,
+  ): Promise<KvEntry<K, R> | undefined>
   async update(
     key: K | KeyLike,
     given: (value: V | undefined) => V | W | undefined,

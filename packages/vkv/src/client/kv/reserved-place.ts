@@ -48,7 +48,7 @@ function usedKeysOf(b: Uint8Array): UsedKeys | undefined {
     at = afterKey + operandBytes(b[at]!, b, afterKey)
   }
   for (const branch of ['success', 'failure'] as const) {
-    for (const steps = op.txn.stepsOf(branch); steps.next(b); ) {
+    for (const steps = op.txn.stepsOf(branch); steps.next(b);) {
       const names = steps.kind === STEP_GET ? read : written
       names.push(nameAt(steps.keyStart, steps.keyEnd))
     }

@@ -45,7 +45,10 @@ export async function putOne<K, V>(
   const reply = await submitWrite(writing, operation, budget, 'put')
   if (reply.kind === 'mismatch') return mismatch(view, bytes, reply.current)
   const { version } = reply
-  let record = value instanceof Uint8Array ? view.decode(bytes, writtenOf(operation, encoded), 'applied') : recordOf(value, encoded)
+  let record =
+    value instanceof Uint8Array
+      ? view.decode(bytes, writtenOf(operation, encoded), 'applied')
+      : recordOf(value, encoded)
   // The reply does not show whether this is a repetition, which has filled in other defaults than those that are stored.
   if (options.idempotencyKey !== undefined && defaultsIn(encoded)?.record !== undefined)
     record = (await storedAt(writing, view, bytes, version, budget, 'put')) ?? (value as V)
