@@ -12,11 +12,52 @@ export interface Difference {
   readonly reason: string
 }
 
-/** The release gave a wrong result, and its test expects that result. */
-export const CORRECTED: readonly Difference[] = []
+const DEFAULTS = { release: '0.8.0', file: 'embedded/generated-defaults.test.ts' }
+const CONDITIONS = ['condPut', 'keyed condPut', 'transaction', 'keyed transaction']
+
+/** The test expects a wrong result of its release, or something that correcting one has cost, as the changelog states. */
+export const CORRECTED: readonly Difference[] = [
+  {
+    ...DEFAULTS,
+    titles: CONDITIONS.map((name) => `in a burst, each ${name} that omits a default keeps its place with one request`),
+    line: 45,
+    error: 'to deeply equal [ 2, 3, 4,',
+    reason:
+      'The client evaluates these conditions. Beyond 100 that depend on earlier writes, only the order for each key holds.',
+  },
+  {
+    ...DEFAULTS,
+    titles: [false, true].map((isOlder) => `a JSON view compares what it has read despite the marks (older group: ${isOlder})`),
+    line: 138,
+    error: 'expected false to be true',
+    reason:
+      'The client remembers no reads, so a value with marks is like any other whose bytes differ: its condPut takes a second request, which an unawaited put overtakes.',
+  },
+]
 
 /** The test asserts something that applications cannot rely on. */
 export const INTERNAL: readonly Difference[] = [
+  {
+    ...DEFAULTS,
+    titles: ['an older group refuses only the first of a burst of keyed puts, and all keep their places'],
+    line: 199,
+    error: 'expected +0 to be 1',
+    reason: "The test mocks a private module of its release, which today's servers do not load.",
+  },
+  {
+    ...DEFAULTS,
+    titles: CONDITIONS.map((name) => `in an older group, the client evaluates a ${name} that omits a default`),
+    line: 208,
+    error: 'expected 0 to be greater than 0',
+    reason: "The test counts the refusals of a mocked private module of its release, which today's servers do not load.",
+  },
+  {
+    ...DEFAULTS,
+    titles: ['in an older group, a large burst of conditions shares its round trips'],
+    line: 260,
+    error: 'expected 0 to be greater than 200',
+    reason: 'The test counts the second write request of each condition, but a condition reads first and writes once.',
+  },
   {
     release: '0.7.0',
     file: 'vkv/delete-range.test.ts',
