@@ -328,6 +328,14 @@ export const LISTED = [
       }),
   },
   {
+    name: 'parses under an idempotency key',
+    kind: 'typed',
+    isIn: only('0.8.0'),
+    isRare: true,
+    reason: 'Of the three commits of this step, only the one without an idempotency key decoded the stored value.',
+    matches: ({ step, older, newer }) => step.action === 'keyedTxn' && newer.calls <= 3 * older.calls,
+  },
+  {
     name: 'stored record of an exact write',
     kind: 'typed',
     isIn: only('0.8.0'),

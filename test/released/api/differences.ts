@@ -27,7 +27,9 @@ export const CORRECTED: readonly Difference[] = [
   },
   {
     ...DEFAULTS,
-    titles: [false, true].map((isOlder) => `a JSON view compares what it has read despite the marks (older group: ${isOlder})`),
+    titles: [false, true].map(
+      (isOlder) => `a JSON view compares what it has read despite the marks (older group: ${isOlder})`,
+    ),
     line: 138,
     error: 'expected false to be true',
     reason:
@@ -49,7 +51,8 @@ export const INTERNAL: readonly Difference[] = [
     titles: CONDITIONS.map((name) => `in an older group, the client evaluates a ${name} that omits a default`),
     line: 208,
     error: 'expected 0 to be greater than 0',
-    reason: "The test counts the refusals of a mocked private module of its release, which today's servers do not load.",
+    reason:
+      "The test counts the refusals of a mocked private module of its release, which today's servers do not load.",
   },
   {
     ...DEFAULTS,

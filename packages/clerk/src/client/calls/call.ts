@@ -148,15 +148,15 @@ export function observeEnd(call: Call, observer: (result: unknown) => void): voi
 /** A FIFO queue from which any call can be removed in constant time. */
 export class CallQueue {
   head: Call | undefined = undefined
+  tail: Call | undefined = undefined
   size = 0
-  #tail: Call | undefined = undefined
 
   push(call: Call): void {
     call.queue = this
-    call.queuePrevious = this.#tail
-    if (this.#tail === undefined) this.head = call
-    else this.#tail.queueNext = call
-    this.#tail = call
+    call.queuePrevious = this.tail
+    if (this.tail === undefined) this.head = call
+    else this.tail.queueNext = call
+    this.tail = call
     this.size++
   }
 
@@ -165,7 +165,7 @@ export class CallQueue {
     const { queuePrevious: previous, queueNext: next } = call
     if (previous === undefined) this.head = next
     else previous.queueNext = next
-    if (next === undefined) this.#tail = previous
+    if (next === undefined) this.tail = previous
     else next.queuePrevious = previous
     call.queue = undefined
     call.queuePrevious = undefined

@@ -45,8 +45,8 @@ export class Reservations {
   #allEnded = PAST
   /** The end of the newest write whose keys are unknown. */
   #keylessEnded = PAST
-  /** The call of the session that was last waited for, and its end. */
-  #awaited: readonly [Call, Event] | undefined = undefined
+  /** The ends of the calls that reservations wait for. */
+  readonly #answered = new WeakMap<Call, Event>()
 
   constructor(ordered: Session) {
     this.#session = ordered
@@ -131,9 +131,12 @@ export class Reservations {
   #sessionAnswered(): Event {
     const call = this.#session.newest
     if (call === undefined || call.settled) return PAST
-    if (this.#awaited?.[0] !== call)
-      this.#awaited = [call, new Promise((resolve) => observeEnd(call, () => resolve(0)))]
-    return this.#awaited[1]
+    if (!this.#answered.has(call)) {
+      const [answered, onAnswered] = newEvent()
+      observeEnd(call, () => onAnswered())
+      this.#answered.set(call, answered)
+    }
+    return this.#answered.get(call)!
   }
 }
 

@@ -23,8 +23,6 @@ import { Sender } from './sender.js'
 import { SessionAnswers } from './session-answers.js'
 
 export class Session implements CallOwner {
-  /** The call that was submitted last. It may have ended. */
-  newest: Call | undefined = undefined
   readonly #ports: SessionPorts
   readonly #shedder: LoadShedder
   readonly #queue = new CallQueue()
@@ -102,6 +100,11 @@ export class Session implements CallOwner {
     }
   }
 
+  /** The call that the session executes last, unless it has been answered. */
+  get newest(): Call | undefined {
+    return this.#queue.tail ?? this.#window.get(this.#window.nextId - 1)
+  }
+
   /** The request with this id, while its outcome is not known. */
   find(id: RequestId): Call | undefined {
     return this.#window.get(id)
@@ -111,7 +114,6 @@ export class Session implements CallOwner {
   submit(call: Call, isRenewal = false): void {
     if (!isRenewal) this.#shedder.calls++
     this.#queue.push(call)
-    this.newest = call
     this.#ports.schedule()
   }
 

@@ -3,20 +3,13 @@
 // repetition looks for those bytes in the key history. Clients of 0.8.0 send the same forms.
 import type { TextPort } from '@coppice/protocol'
 import type { ClerkLike } from '@coppice/clerk/core'
-import { sameBytes } from '../../core/table/compare-bytes.js'
 import type { Comparison } from '../../core/wire/txn-operations.js'
 import type { Budget } from '../calls/budget.js'
 import { versionsOf } from '../kv/past.js'
-import type { Equivalence } from '../kv/semantic-comparison.js'
+import { byBytes, type Equivalence } from '../kv/semantic-comparison.js'
 
 /** A repetition looks for its first attempt among this many versions of each compared key. */
 const MAX_VERSIONS = 100
-
-/** Returns the comparison of bytes that has the client's verdict while its key has the value `stored`. */
-export function byBytes(given: Comparison, matches: Equivalence | undefined, stored?: Uint8Array): Comparison {
-  if (stored === undefined || !('value' in given) || sameBytes(stored, given.value)) return given
-  return matches?.(stored) === true ? { ...given, value: stored } : given
-}
 
 /** Returns the comparisons that an earlier attempt may have sent, newest first. */
 export async function earlierForms(

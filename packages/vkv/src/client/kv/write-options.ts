@@ -84,7 +84,6 @@ export function underKey(
 /** Copies the options of a write that is encoded later, because the caller may change them meanwhile. */
 export function ownOptions<T extends OnceOptions>(options: T): T {
   const { idempotencyKey } = options
-  if (idempotencyKey === undefined) return { ...options }
   return { ...options, idempotencyKey: idempotencyKey instanceof Uint8Array ? copyOf(idempotencyKey) : idempotencyKey }
 }
 
