@@ -5,7 +5,8 @@ import { once } from 'node:events'
 import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { openLmdb, type Lmdb } from '@coppice/runtime/server'
+import { openLmdb, type Lmdb, type LmdbKey } from '@coppice/runtime/server'
+import { open } from 'lmdb'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { seeded } from '../kit/random.mjs'
 
@@ -73,14 +74,56 @@ test('values are returned as plain copies', async () => {
   await store.close()
 })
 
-test('a range follows its bounds, direction and limit', async () => {
+test('a range follows its bounds and limit', async () => {
   const store = openStore()
   await durable(store, () => {
     for (let i = 0; i < 300; i++) store.table('log').put(i, bytes(i & 255))
   })
   const keys = (options: Parameters<ReturnType<Lmdb['table']>['keys']>[0]) => [...store.table('log').keys(options)]
   expect(keys({ start: 5, end: 8 })).toEqual([5, 6, 7])
-  expect(keys({ reverse: true, limit: 2 })).toEqual([299, 298])
+  expect(keys({ start: 297, limit: 2 })).toEqual([297, 298])
+  await store.close()
+})
+
+test('the reader finds the same keys and values as lmdb, in trees of several levels', async () => {
+  const random = seeded(3)
+  const below = (n: number): number => Math.floor(random() * n)
+  const anyKey = (): LmdbKey => [[below(9), below(2 ** below(40))], below(2_000), 'é/'.repeat(below(60)) + below(99)][below(3)]!
+  const store = openStore()
+  await durable(store, () => {
+    for (let i = 0; i < 3_000; i++) store.table('log').put(anyKey(), new Uint8Array(below(2 ** below(15))).fill(i))
+    for (let i = 0; i < 1_000; i++) store.table('log').remove(anyKey())
+  })
+  await store.close()
+  const own = openLmdb(join(dir, 'store'), { isReadOnly: true })
+  const root = open({ path: join(dir, 'store'), readOnly: true, maxDbs: 3 })
+  const theirs = root.openDB<Buffer, LmdbKey>({ name: 'log', encoding: 'binary' })
+  const hex = (value: Uint8Array | undefined) => value && Buffer.from(value).toString('hex')
+  const keys = own.table('log').keys()
+  expect(keys).toEqual([...theirs.getKeys()])
+  for (const key of [...keys, ...Array.from({ length: 200 }, anyKey)])
+    expect(hex(own.table('log').get(key))).toBe(hex(theirs.getBinary(key)))
+  for (let i = 0; i < 200; i++) {
+    const range = { start: anyKey(), end: anyKey(), limit: 1 + below(50) }
+    expect(own.table('log').keys(range)).toEqual([...theirs.getKeys(range)])
+  }
+  expect(own.table('meta').range()).toEqual([])
+  await own.close()
+  await root.close()
+})
+
+test('a value that the file has lost is an error, not a signal, and its key is not removable', async () => {
+  const store = openStore()
+  const value = new Uint8Array(100_000).fill(7)
+  await durable(store, () => store.table('log').put(1, value))
+  const at = readFileSync(store.file.path).indexOf(value)
+  expect(store.table('log').isRemovable(1)).toBe(true)
+  const whole = readFileSync(store.file.path)
+  writeFileSync(store.file.path, Buffer.from(whole).fill(0, at - 24, at), { flag: 'r+' })
+  expect(store.table('log').isRemovable(1)).toBe(false)
+  // A memory map answers a read beyond the end of its file as it answers a bad sector.
+  truncateSync(store.file.path, at + 4_096)
+  expect(() => store.table('log').get(1)).toThrow(/cannot be read completely|is damaged/)
   await store.close()
 })
 

@@ -1,7 +1,8 @@
 // Reads and creates the register of a config server that is not running, for restores and recoveries (PROTOCOL P8).
 import { existsSync } from 'node:fs'
 import type { ConfigState, NodeId } from '@coppice/protocol'
-import { lockDataDir, openLmdb } from '@coppice/runtime/server'
+import { lockForReading } from '@coppice/runtime/internal/files'
+import { openLmdb } from '@coppice/runtime/server'
 import type { RegisterWrite } from '../core/io.js'
 import { foundingRegister, type Founding } from '../core/register/founding.js'
 import { openRegisterStore, readAll, REMEDY, TABLE } from './register-store.js'
@@ -18,17 +19,16 @@ export interface StoppedRegister {
 }
 
 /**
- * Reads the register of a stopped config server. Returns undefined if the directory has no register. Rejects with a
+ * Reads the register of a stopped config server, and writes nothing. Returns undefined if the directory has no register. Rejects with a
  * StartupError if the directory is in use or the register is corrupt.
  * @internal
  */
 export async function readStoppedRegister(dir: string): Promise<StoppedRegister | undefined> {
   const path = registerDir(dir)
   if (!existsSync(path)) return undefined
-  const lock = await lockDataDir(dir, 'coppice recover')
+  const lock = await lockForReading(dir)
   try {
-    // Nothing is committed here, so no write can fail.
-    const lmdb = openLmdb(path, { tables: [TABLE], remedy: REMEDY, onFailure: () => undefined })
+    const lmdb = openLmdb(path, { isReadOnly: true, remedy: REMEDY })
     try {
       const register = readAll(lmdb.table(TABLE), path, undefined)
       const values = register?.accepted.map(({ value }) => value) ?? []

@@ -48,30 +48,22 @@ const O_EXLOCK = 0x20
  * With `isOwn`, other users lose their access to the directory and to the entries whose names it accepts.
  */
 export async function lockDataDir(dir: string, what: string, isOwn?: (name: string) => boolean): Promise<DataDirLock> {
-  const unusable = (problem: string, error: unknown): StartupError =>
-    new StartupError(
-      'DIRECTORY_UNUSABLE',
-      `data directory ${dir} cannot be ${problem}: ${(error as Error).message}`,
-      error,
-    )
   let identity: string
   try {
     makeDirectory(dir)
     if (isOwn !== undefined) restrictToOwner(dir, (name) => name === LOCK_FILE || isOwn(name))
-    const stat = statSync(dir, { bigint: true })
-    identity = `coppice-${stat.dev.toString(16)}-${stat.ino.toString(16)}`
+    identity = identityOf(dir)
   } catch (error) {
-    throw unusable('used', error)
+    throw unusable(dir, 'used', error)
   }
   const file = join(dir, LOCK_FILE)
   let held: Held
   try {
     held = await take(dir, file, identity)
   } catch (error) {
-    throw unusable('written', error)
+    throw unusable(dir, 'written', error)
   }
-  if (held === undefined)
-    throw new StartupError('DIRECTORY_IN_USE', `data directory ${dir} is in use by ${holderOf(file)}`)
+  if (held === undefined) throw inUse(dir)
   const contents = `${JSON.stringify({ pid: process.pid, what })}\n`
   try {
     writeFileSync(file, contents, { mode: 0o600 })
@@ -80,7 +72,7 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
     // process holds the lock.
     if (noSpaceCodeOf(error) === undefined) {
       held.release()
-      throw unusable('written', error)
+      throw unusable(dir, 'written', error)
     }
   }
   const watch = new DirectoryWatch(dir, file, contents)
@@ -100,8 +92,40 @@ export async function lockDataDir(dir: string, what: string, isOwn?: (name: stri
   return lock
 }
 
+/**
+ * @internal Like `lockDataDir`, but writes nothing. It therefore does not stop a server that starts later in another
+ * container.
+ */
+export async function lockForReading(dir: string): Promise<{ release(): void }> {
+  let held: Held
+  try {
+    if (process.platform === 'darwin') held = lockFile(join(dir, LOCK_FILE), constants.O_RDONLY)
+    else if (process.platform === 'win32' || !(await isLockedBySocket(dir))) held = await lockByName(identityOf(dir))
+  } catch (error) {
+    // No server has used a directory that has no lock file.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return { release: () => undefined }
+    throw unusable(dir, 'used', error)
+  }
+  if (held === undefined) throw inUse(dir)
+  return held
+}
+
+function identityOf(dir: string): string {
+  const { dev, ino } = statSync(dir, { bigint: true })
+  return `coppice-${dev.toString(16)}-${ino.toString(16)}`
+}
+
+function unusable(dir: string, problem: string, error: unknown): StartupError {
+  const message = `data directory ${dir} cannot be ${problem}: ${(error as Error).message}`
+  return new StartupError('DIRECTORY_UNUSABLE', message, error)
+}
+
+function inUse(dir: string): StartupError {
+  return new StartupError('DIRECTORY_IN_USE', `data directory ${dir} is in use by ${holderOf(join(dir, LOCK_FILE))}`)
+}
+
 async function take(dir: string, file: string, identity: string): Promise<Held> {
-  if (process.platform === 'darwin') return lockFile(file)
+  if (process.platform === 'darwin') return lockFile(file, constants.O_RDWR | constants.O_CREAT)
   const byName = await lockByName(identity)
   if (byName === undefined || process.platform === 'win32') return byName
   let bySocket: Held
@@ -128,9 +152,9 @@ async function lockBySocketIfPossible(dir: string): Promise<Held> {
 
 const NO_SOCKETS = new Set(['EOPNOTSUPP', 'ENOTSUP', 'EPERM', 'EINVAL', 'ENOSYS', 'EXDEV'])
 
-function lockFile(file: string): Held {
+function lockFile(file: string, flags: number): Held {
   try {
-    const fd = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_NONBLOCK | O_EXLOCK)
+    const fd = openSync(file, flags | constants.O_NONBLOCK | O_EXLOCK)
     return { release: () => closeSync(fd) }
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return undefined

@@ -20,7 +20,7 @@ import { open, type FileHandle } from 'node:fs/promises'
 import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { crc32 } from 'node:zlib'
-import { treeProblem } from './lmdb-tree.js'
+import { checkTree, LmdbDamaged, type LmdbPages } from './lmdb-tree.js'
 
 // The layout of a meta page as lmdb-js 3.5 writes it, little-endian.
 const FLAGS_AT = 18
@@ -30,11 +30,9 @@ const MAGIC = 0xbeefc0de
 const VERSION_AT = 28
 const VERSION = 2
 const PAGE_SIZE_AT = 48
-/**
- * The offsets, in a meta page, of the root page numbers of lmdb's two trees: the tree of free pages and the tree of
- * tables.
- */
-const ROOTS_AT = [88, 136]
+/** The root page numbers of lmdb's two trees: that of the free pages, and that of the tables. */
+const FREE_ROOT_AT = 88
+const TABLES_ROOT_AT = 136
 const LAST_PAGE_AT = 144
 const TXN_AT = 152
 const HEADER_BYTES = 168
@@ -65,27 +63,33 @@ interface Meta {
   readonly txn: bigint
 }
 
-/** Thrown when an lmdb file is corrupt, or lacks transactions that lmdb had already committed. */
-export class LmdbDamaged extends Error {}
-
 /**
  * Throws an LmdbDamaged unless lmdb can open the environment at `path` and no durable transaction is missing. The
  * callback `used` returns evidence that the environment was used before, if there is any; a missing file is then an
- * error. If the server's first start exited before the environment was complete, the environment is recreated.
+ * error. Returns false if the environment is new, or the server's first start exited before it was complete.
  */
-export function checkLmdbFile(path: string, used: () => string | undefined): void {
+export function checkLmdbFile(path: string, used: () => string | undefined): boolean {
   const { data, written } = lmdbPaths(path)
-  const refuseLost = (what: string): void => {
-    const known = existsSync(written) ? 'transactions were written to it' : used()
-    if (known !== undefined) throw new LmdbDamaged(`${what}, although ${known}`)
-  }
-  const there = openIfThere(data)
-  if (there === undefined) refuseLost('the file is missing')
-  const fd = there ?? openSync(data, 'w+', 0o600)
+  const fd = openIfThere(data)
   try {
-    const { size } = fstatSync(fd)
-    if (!isUnmade(fd, size)) return checkPages(fd, size, readWritten(written))
-    if (there !== undefined) refuseLost('the file is empty')
+    if (fd !== undefined && !isUnmade(fd, fstatSync(fd).size)) {
+      checkPages(fd, readWritten(written))
+      return true
+    }
+  } finally {
+    if (fd !== undefined) closeSync(fd)
+  }
+  const known = existsSync(written) ? 'transactions were written to it' : used()
+  if (known === undefined) return false
+  throw new LmdbDamaged(`the file is ${fd === undefined ? 'missing' : 'empty'}, although ${known}`)
+}
+
+/** Prepares the file for lmdb. `isMade` is the result of `checkLmdbFile`. */
+export function prepareLmdbFile(path: string, isMade: boolean): void {
+  const { data } = lmdbPaths(path)
+  const fd = openSync(data, isMade ? 'r+' : 'w+', 0o600)
+  try {
+    if (isMade) return prepareMade(fd)
     // Write zeros first to check for disk space, because lmdb kills the process with a signal if its first pages do not
     // fit.
     writeSync(fd, Buffer.alloc(FIRST_BYTES), 0, FIRST_BYTES, 0)
@@ -95,27 +99,38 @@ export function checkLmdbFile(path: string, used: () => string | undefined): voi
   }
 }
 
-function checkPages(fd: number, size: number, written: bigint): void {
+/** Returns the tree of tables of the newest transaction. */
+export function newestTables(fd: number): { readonly pages: LmdbPages; readonly root: bigint } {
+  const { newest, pages } = readMetas(fd)
+  return { pages, root: newest.bytes.readBigUInt64LE(TABLES_ROOT_AT) }
+}
+
+function readMetas(fd: number): { metas: Meta[]; newest: Meta; pages: LmdbPages; neededBytes: number } {
   const first = readMeta(fd, 0)
   const pageSize = first.bytes.readUInt32LE(PAGE_SIZE_AT)
   if (!isPageSize(pageSize)) throw new LmdbDamaged(`the file header is damaged (page size ${pageSize})`)
   const metas = [first, readMeta(fd, pageSize)]
   const newest = metas[0]!.txn >= metas[1]!.txn ? metas[0]! : metas[1]!
+  const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
+  const neededBytes = (lastPage + 1) * pageSize
+  if (neededBytes > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`the file header is damaged (last page ${lastPage})`)
+  return { metas, newest, pages: { fd, pageSize, lastPage: Number(newest.lastPage) }, neededBytes }
+}
+
+function checkPages(fd: number, written: bigint): void {
+  const { newest, pages } = readMetas(fd)
   if (newest.txn < written)
     throw new LmdbDamaged(
       `the file is out of date: transaction ${written} was committed, but the file ends with transaction ${newest.txn}`,
     )
-  const lastPage = Math.max(...metas.map((meta) => Number(meta.lastPage)))
-  const need = (lastPage + 1) * pageSize
-  if (need > Number.MAX_SAFE_INTEGER) throw new LmdbDamaged(`the file header is damaged (last page ${lastPage})`)
+  for (const at of [FREE_ROOT_AT, TABLES_ROOT_AT]) checkTree(pages, newest.bytes.readBigUInt64LE(at))
+}
+
+function prepareMade(fd: number): void {
+  const { metas, neededBytes } = readMetas(fd)
   // Extend a short file with zeros, because its last pages may be unused and so never written. If one of those pages is
   // in use, the zeros are detected as corruption, whereas a missing page would cause SIGBUS.
-  if (size < need) ftruncateSync(fd, need)
-  for (const at of ROOTS_AT) {
-    const pages = { fd, pageSize, lastPage: Number(newest.lastPage) }
-    const problem = treeProblem(pages, newest.bytes.readBigUInt64LE(at))
-    if (problem !== undefined) throw new LmdbDamaged(problem)
-  }
+  if (fstatSync(fd).size < neededBytes) ftruncateSync(fd, neededBytes)
   // Write the headers again, because after a failed write the page cache may hold a header that is not on disk. This is
   // safe because the pages that a header refers to were durable before the header was written.
   for (const { bytes, at } of metas) writeSync(fd, bytes, 0, bytes.length, at)
@@ -193,7 +208,7 @@ function readWritten(path: string): bigint {
 
 function openIfThere(path: string): number | undefined {
   try {
-    return openSync(path, 'r+')
+    return openSync(path, 'r')
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
     throw error

@@ -1,7 +1,7 @@
-// Walks the B-tree pages of an lmdb environment in the same way as lmdb, and finds pointers that lead outside the file.
-// lmdb-js 3.5 would follow such a pointer and kill the process with a signal. The values have their own checksums and
-// are not read here.
+// Reads the B-tree pages of an lmdb environment with read(). lmdb reads through a memory map, so a bad sector, or a pointer
+// that leads outside the file, kills the process with a signal. Here each is an error. The values have their own checksums.
 import { readSync } from 'node:fs'
+import { uninitialized } from '../process/node-bytes.js'
 
 // Layout of a page, little-endian: u64 number · u64 transaction · u16 · u16 flags · u16 end of the offsets · u16 begin of the nodes · offsets …
 const FLAGS_AT = 18
@@ -19,6 +19,11 @@ const IS_TABLE = 0x02
 const ROOT_AT = 40
 const TABLE_BYTES = 48
 const NO_PAGE = 0xffffffffffffffffn
+/** lmdb's own limit. A deeper tree has a cycle. */
+const MAX_DEPTH = 32
+
+/** Thrown when an lmdb file is corrupt, or lacks transactions that lmdb had already committed. */
+export class LmdbDamaged extends Error {}
 
 export interface LmdbPages {
   readonly fd: number
@@ -26,48 +31,92 @@ export interface LmdbPages {
   readonly lastPage: number
 }
 
-/** Describes the corruption in the tree with this root, or returns undefined if nothing would crash lmdb. */
-export function treeProblem(pages: LmdbPages, root: bigint): string | undefined {
-  if (root === NO_PAGE) return undefined
-  const bytes = Buffer.alloc(pages.pageSize)
+export type LmdbNode = { readonly key: Buffer } & (
+  | { readonly kind: 'branch' | 'table'; readonly page: bigint }
+  /** A value that begins in `page`, after its header. */
+  | { readonly kind: 'large'; readonly page: bigint; readonly size: number }
+  | { readonly kind: 'small'; readonly value: Buffer }
+)
+
+/** Throws an LmdbDamaged if anything in the tree with this root, or in its tables, would crash lmdb. */
+export function checkTree(pages: LmdbPages, root: bigint): void {
   const waiting = [root]
   // Visiting more pages than exist means that there is a cycle.
   for (let seen = 0; waiting.length > 0; seen++) {
     const number = waiting.pop()!
-    if (number > BigInt(pages.lastPage) || seen > pages.lastPage) return `page ${number} is outside the file`
-    readSync(pages.fd, bytes, 0, pages.pageSize, Number(number) * pages.pageSize)
-    if (bytes.readBigUInt64LE(0) !== number || !follow(pages, bytes, waiting)) return `page ${number} is damaged`
+    if (seen > pages.lastPage) throw new LmdbDamaged(`page ${number} is outside the file`)
+    for (const node of readNodes(pages, number))
+      if (node.kind === 'branch' || node.kind === 'table') waiting.push(node.page)
   }
-  return undefined
 }
 
-/** Adds the children of this page to `waiting`. Returns false if the page is corrupt. */
-function follow({ pageSize, lastPage }: LmdbPages, page: Buffer, waiting: bigint[]): boolean {
+/** Yields the entries of a tree in the order of their keys, beginning with the first that is not below `start`. */
+export function* entriesFrom(pages: LmdbPages, root: bigint, start?: Buffer, depth = 0): Generator<LmdbNode, void> {
+  if (depth > MAX_DEPTH) throw new LmdbDamaged(`page ${root} is damaged`)
+  const nodes = readNodes(pages, root)
+  const isBelowStart = (node: LmdbNode | undefined): boolean => start !== undefined && node?.key.compare(start) === -1
+  for (const [i, node] of nodes.entries()) {
+    if (node.kind !== 'branch') {
+      if (!isBelowStart(node)) yield node
+    } else if (!isBelowStart(nodes[i + 1])) yield* entriesFrom(pages, node.page, start, depth + 1)
+  }
+}
+
+/** Returns a copy of the value of an entry. */
+export function readValue({ fd, pageSize }: LmdbPages, node: LmdbNode): Uint8Array {
+  if (node.kind === 'small') return new Uint8Array(node.value)
+  if (node.kind !== 'large') throw new LmdbDamaged(`the entry that refers to page ${node.page} has no value`)
+  const value = uninitialized(node.size)
+  const length = readSync(fd, value, 0, node.size, Number(node.page) * pageSize + PAGE_HEADER_BYTES)
+  // A read ends early before a bad sector, and at the end of the file.
+  if (length < node.size) throw new LmdbDamaged(`the value in page ${node.page} cannot be read completely`)
+  return value
+}
+
+/** Whether the first page of an entry's value is intact. */
+export function hasIntactHead({ fd, pageSize }: LmdbPages, node: LmdbNode): boolean {
+  if (node.kind !== 'large') return true
+  const page = Buffer.alloc(pageSize)
+  try {
+    readSync(fd, page, 0, pageSize, Number(node.page) * pageSize)
+  } catch (error) {
+    if (!(error instanceof Error && 'syscall' in error)) throw error
+    return false
+  }
+  return page.readBigUInt64LE(0) === node.page
+}
+
+function readNodes({ fd, pageSize, lastPage }: LmdbPages, number: bigint): LmdbNode[] {
+  if (number === NO_PAGE) return []
+  if (number > BigInt(lastPage)) throw new LmdbDamaged(`page ${number} is outside the file`)
+  const page = Buffer.alloc(pageSize)
+  readSync(fd, page, 0, pageSize, Number(number) * pageSize)
+  const check = (isValid: boolean): void => {
+    if (!isValid) throw new LmdbDamaged(`page ${number} is damaged`)
+  }
   const kind = page.readUInt16LE(FLAGS_AT) & (BRANCH | LEAF)
   const lower = page.readUInt16LE(LOWER_AT)
   const upper = page.readUInt16LE(UPPER_AT)
-  if ((kind !== BRANCH && kind !== LEAF) || lower > upper || upper > pageSize - PAGE_HEADER_BYTES) return false
-  for (let i = 0; i < lower; i += 2) {
-    const at = PAGE_HEADER_BYTES + page.readUInt16LE(PAGE_HEADER_BYTES + i)
-    if (at + NODE_HEADER_BYTES > pageSize) return false
-    const value = at + NODE_HEADER_BYTES + page.readUInt16LE(at + 6)
-    if (kind === BRANCH) {
-      if (value > pageSize) return false
-      waiting.push(BigInt(page.readUIntLE(at, 6)))
-      continue
-    }
+  check(page.readBigUInt64LE(0) === number && (kind === BRANCH || kind === LEAF))
+  check(lower <= upper && upper <= pageSize - PAGE_HEADER_BYTES)
+  return Array.from({ length: lower >> 1 }, (_, i): LmdbNode => {
+    const at = PAGE_HEADER_BYTES + page.readUInt16LE(PAGE_HEADER_BYTES + 2 * i)
+    check(at + NODE_HEADER_BYTES <= pageSize)
+    const valueAt = at + NODE_HEADER_BYTES + page.readUInt16LE(at + 6)
+    check(valueAt <= pageSize)
+    const key = page.subarray(at + NODE_HEADER_BYTES, valueAt)
+    if (kind === BRANCH) return { kind: 'branch', key, page: BigInt(page.readUIntLE(at, 6)) }
     const size = page.readUInt32LE(at)
     const flags = page.readUInt16LE(at + 4)
     if ((flags & IN_PAGES_OF_ITS_OWN) !== 0) {
-      if (value + 8 > pageSize) return false
-      const end = page.readBigUInt64LE(value) + BigInt(Math.ceil((PAGE_HEADER_BYTES + size) / pageSize))
-      if (end > BigInt(lastPage) + 1n) return false
-    } else if (value + size > pageSize) return false
-    else if ((flags & IS_TABLE) !== 0) {
-      if (size < TABLE_BYTES) return false
-      const root = page.readBigUInt64LE(value + ROOT_AT)
-      if (root !== NO_PAGE) waiting.push(root)
+      check(valueAt + 8 <= pageSize)
+      const first = page.readBigUInt64LE(valueAt)
+      check(first + BigInt(Math.ceil((PAGE_HEADER_BYTES + size) / pageSize)) <= BigInt(lastPage) + 1n)
+      return { kind: 'large', key, page: first, size }
     }
-  }
-  return true
+    check(valueAt + size <= pageSize)
+    if ((flags & IS_TABLE) === 0) return { kind: 'small', key, value: page.subarray(valueAt, valueAt + size) }
+    check(size >= TABLE_BYTES)
+    return { kind: 'table', key, page: page.readBigUInt64LE(valueAt + ROOT_AT) }
+  })
 }

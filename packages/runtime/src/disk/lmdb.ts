@@ -6,27 +6,22 @@
 // overlappingSync, lmdb-js resolves a write when it is visible and syncs later. After one failed fdatasync, its
 // `flushed` promise then never settles, while the next put succeeds.
 // - There is no writemap, because with a writemap a full disk causes SIGBUS instead of an error.
-// - There is no cache and no compression, and values are binary. Records are already checksummed bytes, and each value
-// is read only once.
+// - There is no cache and no compression, and values are binary, because lmdb-reader.ts does all reading.
 // - Only one transaction runs at a time, and none runs after a failure, so an acknowledgement never depends on the
 // success of a later transaction.
 import { existsSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { open, type Database, type RootDatabase } from 'lmdb'
-import { plain } from '../process/node-bytes.js'
+import { open, type RootDatabase } from 'lmdb'
 import { makeDirectory } from '../process/make-directory.js'
 import { StartupError } from '../process/startup-error.js'
 import type { OpenFile } from './directory-watch.js'
-import { checkLmdbFile, LmdbDamaged, lmdbPaths, WrittenMark } from './lmdb-file.js'
+import { checkLmdbFile, lmdbPaths, prepareLmdbFile, WrittenMark } from './lmdb-file.js'
 import { LmdbLockFile } from './lmdb-lock-file.js'
+import { LmdbReader, type LmdbKey, type LmdbTableReader } from './lmdb-reader.js'
+import { LmdbDamaged } from './lmdb-tree.js'
 import { setImmediate } from '../time/timers.js'
 
-/**
- * A key of a table. Arrays are ordered by their elements. This is not lmdb's own type, so that users of this package do
- * not need lmdb's types.
- * @internal
- */
-export type LmdbKey = string | number | LmdbKey[]
+export type { LmdbKey }
 
 /** @internal The options of `openLmdb`. */
 export interface LmdbOptions {
@@ -45,27 +40,14 @@ export interface LmdbOptions {
   onFailure(reason: string): void
 }
 
-/**
- * A table of byte strings in key order. Reads see all durable commits, but no commit that is still in flight.
- * @internal
- */
-export interface LmdbTable {
-  /** Returns a copy of the key's value, or undefined if the key does not exist. */
-  get(key: LmdbKey): Uint8Array | undefined
+/** @internal */
+export interface LmdbTable extends LmdbTableReader {
   /**
    * Stores a value. It may be called only inside the `writes` callback of a commit. The caller may reuse `value` once
    * that commit is durable.
    */
   put(key: LmdbKey, value: Uint8Array): void
   remove(key: LmdbKey): void
-  /** Entries in key order with start ≤ key < end; the values are copies. */
-  range(options?: {
-    start?: LmdbKey
-    end?: LmdbKey
-    reverse?: boolean
-    limit?: number
-  }): Iterable<{ key: LmdbKey; value: Uint8Array }>
-  keys(options?: { start?: LmdbKey; end?: LmdbKey; reverse?: boolean; limit?: number }): Iterable<LmdbKey>
 }
 
 /**
@@ -93,17 +75,24 @@ export interface Lmdb {
   close(): Promise<void>
 }
 
+type ReadOnlyOptions = Pick<LmdbOptions, 'used' | 'remedy'> & { readonly isReadOnly: true }
+type ReadableLmdb = Pick<Lmdb, 'table' | 'close'>
+
 interface Commit {
   readonly writes: () => void
   readonly durable: () => void
 }
 
+/** @internal Opens the environment of a stopped server, and writes nothing. */
+export function openLmdb(path: string, options: ReadOnlyOptions): ReadableLmdb
 /**
  * Opens or creates the environment at `path`, for exclusive use by this process. Throws a StartupError (STORE_UNUSABLE,
  * DIRECTORY_IN_USE) with the reason if it cannot.
  * @internal
  */
-export function openLmdb(path: string, options: LmdbOptions): Lmdb {
+export function openLmdb(path: string, options: LmdbOptions): Lmdb
+export function openLmdb(path: string, options: LmdbOptions | ReadOnlyOptions): ReadableLmdb {
+  if ('isReadOnly' in options) return openReadOnly(path, options)
   const paths = lmdbPaths(path)
   const wasWritten = existsSync(paths.written)
   let lockFile: LmdbLockFile | undefined
@@ -114,7 +103,7 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
     if (process.platform === 'linux') lockFile = new LmdbLockFile(paths.lock)
     const lockKnows = (): string | undefined =>
       lockFile?.wasUsed === true ? 'its lock file records committed transactions' : undefined
-    checkLmdbFile(path, () => options.used?.() ?? lockKnows())
+    prepareLmdbFile(path, checkLmdbFile(path, () => options.used?.() ?? lockKnows()))
     lockFile?.mark()
     const lmdb = new LmdbEnvironment(path, options, wasWritten, () => lockFile?.close())
     if (lockFile?.isShared !== true) {
@@ -123,16 +112,38 @@ export function openLmdb(path: string, options: LmdbOptions): Lmdb {
     }
   } catch (error) {
     lockFile?.close()
-    const { message } = error as Error
-    // Corruption is reported either by the checks in lmdb-file.ts or by lmdb itself.
-    if (!(error instanceof LmdbDamaged || message.startsWith('MDB_')))
-      throw new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${message}`, error)
-    const { remedy } = options
-    throw new StartupError('STORE_UNUSABLE', `${paths.data}: ${message}.${remedy === undefined ? '' : ` ${remedy}`}`)
+    throw unusable(path, options, error)
   }
   // Leave the environment open. The other process may have the same pid in its own container, and closing the
   // environment would then release that process's reader slots too.
   throw new StartupError('DIRECTORY_IN_USE', `store ${path} is in use by another process, perhaps in another container`)
+}
+
+/** An environment that has never been created has empty tables. */
+function openReadOnly(path: string, options: ReadOnlyOptions): ReadableLmdb {
+  let reader: LmdbReader | undefined
+  try {
+    reader = checkLmdbFile(path, () => options.used?.()) ? new LmdbReader(path) : undefined
+  } catch (error) {
+    throw unusable(path, options, error)
+  }
+  const refuse = (): never => {
+    throw new Error(`store ${path} is open only for reading`)
+  }
+  const empty: LmdbTableReader = { get: () => undefined, range: () => [], keys: () => [], isRemovable: () => true }
+  return {
+    table: (name) => ({ ...(reader?.table(name) ?? empty), put: refuse, remove: refuse }),
+    close: async () => reader?.close(),
+  }
+}
+
+function unusable(path: string, { remedy }: Pick<LmdbOptions, 'remedy'>, error: unknown): StartupError {
+  const { message } = error as Error
+  // Corruption is reported either by the checks in lmdb-file.ts or by lmdb itself.
+  if (!(error instanceof LmdbDamaged || message.startsWith('MDB_')))
+    return new StartupError('STORE_UNUSABLE', `store ${path} cannot be opened: ${message}`, error)
+  const advice = remedy === undefined ? '' : ` ${remedy}`
+  return new StartupError('STORE_UNUSABLE', `${lmdbPaths(path).data}: ${message}.${advice}`)
 }
 
 class LmdbEnvironment implements Lmdb {
@@ -141,7 +152,8 @@ class LmdbEnvironment implements Lmdb {
   readonly #written: WrittenMark
   readonly #onClosed: () => void
   readonly #root: RootDatabase<Uint8Array, LmdbKey>
-  readonly #tables = new Map<string, Table>()
+  readonly #tables = new Map<string, LmdbTable>()
+  readonly #reader: LmdbReader
   readonly #onFailure: (reason: string) => void
   #waiting: Commit[] = []
   #running = false
@@ -164,8 +176,12 @@ class LmdbEnvironment implements Lmdb {
       // for more writes.
       eventTurnBatching: false,
     } as Parameters<typeof open>[0])
-    for (const name of options.tables)
-      this.#tables.set(name, new Table(this.#root.openDB({ name, encoding: 'binary' })))
+    this.#reader = new LmdbReader(path)
+    for (const name of options.tables) {
+      const db = this.#root.openDB<Uint8Array, LmdbKey>({ name, encoding: 'binary' })
+      const put: LmdbTable['put'] = (key, value) => void db.put(key, value)
+      this.#tables.set(name, { ...this.#reader.table(name), put, remove: (key) => void db.remove(key) })
+    }
     this.#written = new WrittenMark(path)
     const { data } = lmdbPaths(path)
     this.file = { path: data, inode: statSync(data, { bigint: true }).ino }
@@ -239,36 +255,7 @@ class LmdbEnvironment implements Lmdb {
     await this.idle()
     await this.#written.close()
     await this.#root.close()
+    this.#reader.close()
     this.#onClosed()
-  }
-}
-
-interface RangeOptions {
-  start?: LmdbKey
-  end?: LmdbKey
-  reverse?: boolean
-  limit?: number
-}
-
-class Table implements LmdbTable {
-  readonly #db: Database<Uint8Array, LmdbKey>
-  constructor(db: Database<Uint8Array, LmdbKey>) {
-    this.#db = db
-  }
-  get(key: LmdbKey): Uint8Array | undefined {
-    const value = this.#db.getBinary(key)
-    return value === undefined ? undefined : plain(value)
-  }
-  put(key: LmdbKey, value: Uint8Array): void {
-    void this.#db.put(key, value)
-  }
-  remove(key: LmdbKey): void {
-    void this.#db.remove(key)
-  }
-  *range(options: RangeOptions = {}): Iterable<{ key: LmdbKey; value: Uint8Array }> {
-    for (const { key, value } of this.#db.getRange(options)) yield { key, value: plain(value) }
-  }
-  *keys(options: RangeOptions = {}): Iterable<LmdbKey> {
-    yield* this.#db.getKeys(options)
   }
 }

@@ -65,9 +65,11 @@ export async function lockBySocket(dir: string): Promise<{ release(): void } | u
   }
 }
 
-/** Whether a live process holds the lock. This needs no free space. */
+/** Whether a live process holds the lock. This writes nothing. */
 export async function isLockedBySocket(dir: string): Promise<boolean> {
-  return !(await removeDead(join(dir, HELD)))
+  const held = join(dir, HELD)
+  for (const name of namesIn(held)) if (await withAddress(held, name, answers)) return true
+  return false
 }
 
 function moved(own: string, held: string): boolean {

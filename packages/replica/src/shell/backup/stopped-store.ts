@@ -1,16 +1,13 @@
-// Reads the store of a replica that is not running, for `coppice recover`.
+// Reads the store of a replica that is not running, for `coppice recover`. It writes nothing.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { GENESIS_NEXT, readRecordHeader, type Index } from '@coppice/protocol'
 import { wallMs } from '@coppice/runtime'
-import { lockDataDir, openLmdb } from '@coppice/runtime/server'
 import type { ReplicaMeta, SnapshotHeader } from '../../core/io.js'
 import { isPacked } from '../../core/journal/values/packing.js'
-import { recordsIn } from '../log/segment-files.js'
-import { LOG_DIR, openReplicaStore, STORE_FILE } from '../store/open-store.js'
+import { STORE_FILE } from '../store/open-store.js'
+import { openReadOnlyStore } from '../store/read-only-store.js'
 import type { HeldStore } from '../store/storage.js'
-import { needMark, REMEDY } from '../store/store-metadata.js'
-import { TABLES, tablesOf } from '../store/store-tables.js'
 import { readTimeline } from '../store/timeline-file.js'
 import { UNKNOWN_VERSION } from './load-backup.js'
 import { takeBackup } from './take-backup.js'
@@ -39,13 +36,12 @@ export interface StoppedStore {
  */
 export async function readStoppedStore(dir: string): Promise<StoppedStore | undefined> {
   if (!existsSync(join(dir, STORE_FILE))) return undefined
-  const meta = await readMeta(dir)
-  const identity = { id: meta.id, group: meta.group }
+  const store = await openReadOnlyStore(dir)
+  const { meta } = store
   let end = GENESIS_NEXT
   let { version } = meta
   const packedChunks = new Set<number>()
   let storedChunks = 0
-  const store = await openReplicaStore(dir, identity)
   try {
     const record = (bytes: Uint8Array): void => {
       const { firstIndex, entries } = readRecordHeader(bytes)
@@ -57,12 +53,12 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
       end = index
       version ??= digest
     }
-    await store.recover({ snapshotChunk, record }, undefined, () => undefined)
+    await store.replay({ snapshotChunk, record })
   } finally {
     await store.close()
   }
   async function* backup(): AsyncGenerator<Uint8Array, void, void> {
-    const source = await openReplicaStore(dir, identity)
+    const source = await openReadOnlyStore(dir)
     try {
       const takenAt = new Date(wallMs()).toISOString()
       yield* takeBackup(
@@ -82,7 +78,7 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
   }
   async function findLoss(): ReturnType<StoppedStore['findLoss']> {
     if (storedChunks === 0) return undefined
-    const source = await openReplicaStore(dir, identity)
+    const source = await openReadOnlyStore(dir)
     let held: HeldStore | undefined
     try {
       held = source.hold()
@@ -98,21 +94,4 @@ export async function readStoppedStore(dir: string): Promise<StoppedStore | unde
     }
   }
   return { meta, end, version, hasState: end > GENESIS_NEXT || meta.epoch > 0, backup, findLoss }
-}
-
-async function readMeta(dir: string): Promise<ReplicaMeta> {
-  const lock = await lockDataDir(dir, 'coppice recover')
-  const path = join(dir, STORE_FILE)
-  try {
-    const used = (): ReturnType<typeof recordsIn> => recordsIn(join(dir, LOG_DIR))
-    // Nothing is committed here, so no write can fail.
-    const lmdb = openLmdb(path, { tables: TABLES, used, remedy: REMEDY, onFailure: () => undefined })
-    try {
-      return needMark(tablesOf(lmdb, path), 'meta')
-    } finally {
-      await lmdb.close()
-    }
-  } finally {
-    lock.release()
-  }
 }

@@ -4,7 +4,7 @@ import { entriesOf, readChanges, type Change, type Index, type Run } from '@copp
 import { nodeText } from '@coppice/runtime'
 import type { Journal } from '../../core/journal/journal.js'
 import type { StateMachine } from '../../core/state/state-machine.js'
-import { openReplicaStore } from '../store/open-store.js'
+import { openReadOnlyStore } from '../store/read-only-store.js'
 import type { RecoverySink } from '../store/storage.js'
 import { loadBackup } from './load-backup.js'
 import { RestoredFiles } from './restored-files.js'
@@ -32,7 +32,7 @@ export async function countWrites(
       if (isWrite(run, bytes)) writes += Math.max(0, Math.min(entriesOf(run), index - from))
     }
   }
-  if (from < stopped.end) await replay(dir, stopped, { record, snapshotChunk: () => undefined })
+  if (from < stopped.end) await replay(dir, { record, snapshotChunk: () => undefined })
   return { writes, countedFrom: Math.max(from, first) }
 }
 
@@ -80,10 +80,10 @@ export async function loadChanges(
   }
 }
 
-async function replay(dir: string, { meta }: StoppedStore, sink: RecoverySink): Promise<void> {
-  const store = await openReplicaStore(dir, { id: meta.id, group: meta.group })
+async function replay(dir: string, sink: RecoverySink): Promise<void> {
+  const store = await openReadOnlyStore(dir)
   try {
-    await store.recover(sink, undefined, () => undefined)
+    await store.replay(sink)
   } finally {
     await store.close()
   }

@@ -6,7 +6,7 @@ import { nextTurn } from '@coppice/runtime'
 import { storeBytes } from '../store/checksums.js'
 import { lastGeneration, limitOf, type Manifest } from '../store/manifest.js'
 import { damaged, type LogMark } from '../store/store-metadata.js'
-import { holdsRecords, type SegmentFiles } from './segment-files.js'
+import { holdsRecords, type SegmentDirectory, type SegmentFiles } from './segment-files.js'
 import type { Segment } from './segment.js'
 
 /** The metadata about the log in lmdb. */
@@ -16,9 +16,9 @@ export interface LogMarks extends LogMark {
 
 /**
  * Returns every segment that may hold part of the current log, in ascending order, after verifying the records. Throws
- * a StartupError that names any corrupt part.
+ * a StartupError that names any corrupt part. It changes nothing.
  */
-export async function openSegments(path: string, files: SegmentFiles, marks: LogMarks): Promise<Segment[]> {
+export async function readSegments(path: string, files: SegmentDirectory, marks: LogMarks): Promise<Segment[]> {
   const first = marks.manifest.stretches[0]!.generation
   const segments: Segment[] = []
   try {
@@ -30,7 +30,6 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
         // records it as prepared.
         if (number > marks.prepared && holdsRecords(files.pathOf(number), number))
           throw damaged(path, `the file is out of date: the write-ahead log continues in ${files.pathOf(number)}`)
-        files.remove(number)
         continue
       }
       const segment = await files.open(number)
@@ -40,7 +39,18 @@ export async function openSegments(path: string, files: SegmentFiles, marks: Log
     }
     checkAllThere(files, segments, marks)
     checkWhole(path, segments, marks)
-    // Incomplete writes are erased only after all checks have passed, so that a rejected store stays as it was found.
+    return segments
+  } catch (error) {
+    for (const segment of segments) segment.close()
+    throw error
+  }
+}
+
+/** Like `readSegments`, but then prepares the files for writing. A rejected store stays as it was found. */
+export async function openSegments(path: string, files: SegmentFiles, marks: LogMarks): Promise<Segment[]> {
+  const segments = await readSegments(path, files, marks)
+  try {
+    for (const number of files.numbers()) if (!segments.some((each) => each.number === number)) files.remove(number)
     for (const segment of segments) segment.cutTorn()
     segments.findLast((segment) => !segment.empty)?.writeLastAgain()
     return segments
@@ -91,7 +101,7 @@ export function wholeRecord(record: Uint8Array): RecordHeader | undefined {
  * present. A missing segment from before that truncation is detected by `checkWhole`, as a gap or as a log that ends
  * too early.
  */
-function checkAllThere(files: SegmentFiles, segments: readonly Segment[], { manifest, prepared }: LogMarks): void {
+function checkAllThere(files: SegmentDirectory, segments: readonly Segment[], { manifest, prepared }: LogMarks): void {
   const { below, stretches } = manifest
   const last = lastGeneration(manifest)
   // The number of the next expected segment, or Infinity if earlier ones may have been reclaimed.

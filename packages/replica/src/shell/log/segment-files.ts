@@ -87,33 +87,17 @@ function pathOf(dir: string, number: number): string {
   return join(dir, `${String(number).padStart(8, '0')}.log`)
 }
 
-export class SegmentFiles {
+/** Finds and opens the existing segments, and changes nothing. */
+export class SegmentDirectory {
   readonly dir: string
-  /** Whether `prepareIfSpace` is waiting. */
-  awaitsSpace = false
-  readonly #store: number
-  readonly #idle: { readonly path: string; readonly bytes: number }[] = []
-  #idleNumber = 0
-  #isAmple = false
-  #mostFreed = 0
-  #closed = false
+  /** The checksum of the store's id. */
+  protected readonly store: number
+  readonly #isReadOnly: boolean
 
-  /** Keeps about `keptBytes` of the obsolete files that an earlier process has left, and deletes the others. */
-  constructor(dir: string, storeId: string, keptBytes = 0) {
+  constructor(dir: string, storeId: string, isReadOnly: boolean) {
     this.dir = dir
-    this.#store = crc32(storeId)
-    makeDirectory(dir)
-    for (const name of readdirSync(dir).filter((each) => IDLE.test(each))) {
-      const path = join(dir, name)
-      this.#idleNumber = Math.max(this.#idleNumber, parseInt(name) || 0)
-      if (this.idleBytes < keptBytes) this.#idle.push({ path, bytes: statSync(path).size })
-      else rmSync(path)
-    }
-  }
-
-  /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
-  get idleBytes(): number {
-    return this.#idle.slice(-MAX_IDLE_FILES).reduce((sum, { bytes }) => sum + bytes, 0)
+    this.store = crc32(storeId)
+    this.#isReadOnly = isReadOnly
   }
 
   /** The numbers of the existing segments, in ascending order. */
@@ -140,11 +124,38 @@ export class SegmentFiles {
     }
     const header = decodeHeader(bytes)
     if (header?.number !== number) throw damaged(path, 'the file header is damaged')
-    if (header.store !== 0 && header.store !== this.#store) throw damaged(path, 'the file belongs to a different store')
-    const segment = new Segment(path, number, header.tag)
+    if (header.store !== 0 && header.store !== this.store) throw damaged(path, 'the file belongs to a different store')
+    const segment = new Segment(path, number, header.tag, this.#isReadOnly)
     if (segment.capacity >= sizeOf(number)) return segment
     segment.close()
     throw damaged(path, `the file was truncated to ${segment.capacity} bytes`)
+  }
+}
+
+export class SegmentFiles extends SegmentDirectory {
+  /** Whether `prepareIfSpace` is waiting. */
+  awaitsSpace = false
+  readonly #idle: { readonly path: string; readonly bytes: number }[] = []
+  #idleNumber = 0
+  #isAmple = false
+  #mostFreed = 0
+  #closed = false
+
+  /** Keeps about `keptBytes` of the obsolete files that an earlier process has left, and deletes the others. */
+  constructor(dir: string, storeId: string, keptBytes = 0) {
+    super(dir, storeId, false)
+    makeDirectory(dir)
+    for (const name of readdirSync(dir).filter((each) => IDLE.test(each))) {
+      const path = join(dir, name)
+      this.#idleNumber = Math.max(this.#idleNumber, parseInt(name) || 0)
+      if (this.idleBytes < keptBytes) this.#idle.push({ path, bytes: statSync(path).size })
+      else rmSync(path)
+    }
+  }
+
+  /** The total size of the obsolete segment files that the log is sure to reuse, in bytes. */
+  get idleBytes(): number {
+    return this.#idle.slice(-MAX_IDLE_FILES).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /** Writes the header of an open segment again if `open` would reject it. Returns whether it did. */
@@ -152,8 +163,8 @@ export class SegmentFiles {
     const bytes = new Uint8Array(HEADER_BYTES)
     readSync(fd, bytes, 0, HEADER_BYTES, 0)
     const header = decodeHeader(bytes)
-    if (header?.number === number && header.tag === tag && [0, this.#store].includes(header.store)) return false
-    writeSync(fd, encodeHeader({ number, tag, store: this.#store }), 0, HEADER_BYTES, 0)
+    if (header?.number === number && header.tag === tag && [0, this.store].includes(header.store)) return false
+    writeSync(fd, encodeHeader({ number, tag, store: this.store }), 0, HEADER_BYTES, 0)
     fdatasyncSync(fd)
     return true
   }
@@ -215,7 +226,7 @@ export class SegmentFiles {
       // Write zeros only beyond the current end of the file. The old contents of a reused file need not be erased,
       // because the old records carry a different tag and are ignored.
       await fillWithZeros(file, (await file.stat()).size, size)
-      await file.write(encodeHeader({ number, tag, store: this.#store }), 0, HEADER_BYTES, 0)
+      await file.write(encodeHeader({ number, tag, store: this.store }), 0, HEADER_BYTES, 0)
       await file.sync()
     } finally {
       await file.close()

@@ -25,6 +25,9 @@ export interface LogRecord {
   readonly record: Uint8Array
 }
 
+/** What the readers of a log need of it. */
+export type ReadableLog = Pick<SegmentLog, 'path' | 'records'>
+
 export class SegmentLog {
   readonly writer: LogWriter
   /** The store's path, for error messages. */
@@ -91,7 +94,7 @@ export class SegmentLog {
   /** Returns the index after the last record that is still part of the log, or null if there is no such record. */
   end(m: Manifest): Index | null {
     let end: Index | null = null
-    for (const segment of this.#countedSegments(m)) end = Math.min(segment.end, limitOf(m, segment.number))
+    for (const segment of countedSegments(this.#segments, m)) end = Math.min(segment.end, limitOf(m, segment.number))
     return end
   }
 
@@ -120,27 +123,8 @@ export class SegmentLog {
   /**
    * Yields verified records in order, starting with the one that contains `from`. Throws on a hole or a corrupt record.
    */
-  *records(m: Manifest, from: Index): Generator<LogRecord, void, void> {
-    let next: Index | undefined
-    for (const segment of this.#countedSegments(m)) {
-      const end = Math.min(segment.end, limitOf(m, segment.number))
-      if (end <= from) continue
-      const place = segment.placeBefore(from)
-      let walked = place.firstIndex
-      if (next !== undefined && walked > next) throw damaged(segment.path, `log record ${next} is missing`)
-      for (const { record } of segment.frames(place.at)) {
-        if (walked >= end) break
-        const header = check(segment.path, record, walked)
-        walked += header.entries
-        if (walked > end)
-          throw damaged(segment.path, `log record ${header.firstIndex} extends past the truncation point ${end}`)
-        if (walked <= from) continue
-        yield { header, record }
-      }
-      // The records that the segment had when it was opened must still be there.
-      if (walked < end) throw damaged(segment.path, `log record ${walked} is damaged`)
-      next = walked
-    }
+  records(m: Manifest, from: Index): Generator<LogRecord, void, void> {
+    return recordsOf(this.#segments, m, from)
   }
 
   /**
@@ -210,10 +194,34 @@ export class SegmentLog {
     // A segment that could not be prepared has no open file, and its error went to the caller that needed it.
     for (const preparing of this.#ready.values()) (await preparing.catch(() => undefined))?.close()
   }
+}
 
-  *#countedSegments(m: Manifest): Generator<Segment, void, void> {
-    for (const segment of [...this.#segments]) if (!segment.empty && isCounted(m, segment)) yield segment
-  }
+function* countedSegments(segments: readonly Segment[], m: Manifest): Generator<Segment, void, void> {
+  for (const segment of [...segments]) if (!segment.empty && isCounted(m, segment)) yield segment
+}
+
+/** See `SegmentLog.records`. */
+export function* recordsOf(segments: readonly Segment[], m: Manifest, from: Index): Generator<LogRecord, void, void> {
+    let next: Index | undefined
+    for (const segment of countedSegments(segments, m)) {
+      const end = Math.min(segment.end, limitOf(m, segment.number))
+      if (end <= from) continue
+      const place = segment.placeBefore(from)
+      let walked = place.firstIndex
+      if (next !== undefined && walked > next) throw damaged(segment.path, `log record ${next} is missing`)
+      for (const { record } of segment.frames(place.at)) {
+        if (walked >= end) break
+        const header = check(segment.path, record, walked)
+        walked += header.entries
+        if (walked > end)
+          throw damaged(segment.path, `log record ${header.firstIndex} extends past the truncation point ${end}`)
+        if (walked <= from) continue
+        yield { header, record }
+      }
+      // The records that the segment had when it was opened must still be there.
+      if (walked < end) throw damaged(segment.path, `log record ${walked} is damaged`)
+      next = walked
+    }
 }
 
 /** Returns the index after the verified records, which is above `from`. Throws if one is damaged or cannot be read. */

@@ -50,11 +50,11 @@ export class Segment {
   /** A sparse index of records: index, offset, index, offset … */
   readonly #marks: number[] = []
 
-  constructor(path: string, number: number, tag: number) {
+  constructor(path: string, number: number, tag: number, isReadOnly = false) {
     this.path = path
     this.number = number
     this.tag = tag
-    this.fd = openSync(path, constants.O_RDWR | O_DSYNC)
+    this.fd = openSync(path, isReadOnly ? constants.O_RDONLY : constants.O_RDWR | O_DSYNC)
     this.inode = statSync(path, { bigint: true }).ino
     this.capacity = fstatSync(this.fd).size
   }

@@ -22,9 +22,14 @@ export function removeDead(t: StoreTables, m: Manifest, limit: number): number {
 }
 
 function removeRange(table: LmdbTable, start: ChunkKey, end: ChunkKey, limit: number): number {
-  const keys = [...table.keys({ start, end, limit })]
-  for (const key of keys) table.remove(key)
-  return keys.length
+  // A chunk that begins with a bad sector stays, which also keeps that sector out of use.
+  let removed = 0
+  for (const key of table.keys({ start, end, limit: 2 * limit })) {
+    if (!table.isRemovable(key)) continue
+    table.remove(key)
+    if (++removed === limit) break
+  }
+  return removed
 }
 
 function deadChunks(m: Manifest): [ChunkKey, ChunkKey][] {

@@ -15,18 +15,17 @@ import type { SegmentFiles } from '../log/segment-files.js'
 import { SegmentLog } from '../log/segment-log.js'
 import { lastGeneration, type Manifest } from './manifest.js'
 import { recoverStore } from './recovery.js'
-import { verifyChecksum } from './checksummed-bytes.js'
 import { setAside } from './set-aside.js'
 import type { ShrinkableLmdb } from './shrinkable-lmdb.js'
 import { sliceLog } from './slice-log.js'
 import type { HeldStore, LogSlice, RecoveryProgress, RecoverySink, ReplicaStorage, SnapshotPiece } from './storage.js'
 import { headerOf, storedBytesOf, StoreImage, viewWith, type StoreView } from './store-image.js'
-import { damaged, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
+import { needChunk, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { StoreScrub } from './store-scrub.js'
 import type { StoreTables } from './store-tables.js'
 
-/** The maximum number of unreferenced snapshot chunks that one transaction removes. */
-const SWEEP_KEYS = 256
+/** The maximum number of unreferenced snapshot chunks that one transaction removes. A page of each is read first. */
+const SWEEP_KEYS = 64
 /** lmdb's file is replaced if it exceeds this multiple of its snapshot by this many bytes. */
 const SHRINK = { snapshots: 6, bytes: 32 * 1024 * 1024 }
 const NO_PIECE: SnapshotPiece = { header: undefined, bytes: undefined }
@@ -219,7 +218,7 @@ export class DiskStore implements ReplicaStorage {
       const { snapshot } = this.#durable.manifest
       if (snapshot === null || (snapshotId !== '' && snapshotId !== snapshot.header.snapshotId)) return NO_PIECE
       const exists = chunk >= 0 && chunk < snapshot.header.chunks
-      return { header: headerOf(this.#durable), bytes: exists ? this.#chunkOf(snapshot, chunk) : undefined }
+      return { header: headerOf(this.#durable), bytes: exists ? needChunk(this.tables, snapshot, chunk) : undefined }
     })
   }
 
@@ -241,7 +240,7 @@ export class DiskStore implements ReplicaStorage {
       snapshot: headerOf(view),
       readSnapshot: async (chunk) => {
         if (this.#lmdb.replacing !== undefined) await this.#lmdb.replacing
-        return this.#reading(() => this.#chunkOf(snapshot!, chunk))
+        return this.#reading(() => needChunk(this.tables, snapshot!, chunk))
       },
       readLog: async (from, to, maxBytes) =>
         this.#reading(() => sliceLog(this.#segments, manifest, from, to, maxBytes)),
@@ -280,7 +279,15 @@ export class DiskStore implements ReplicaStorage {
     this.#isRecovering = true
     await this.journal.idle()
     await this.drained()
-    await recoverStore(this.tables, this.#segments, this.journal, this.#durable, sink, known, onProgress)
+    const checking: RecoverySink = {
+      snapshotChunk: (header, chunk, bytes) => {
+        this.journal.valueCheck.expectValuesOf(bytes)
+        sink.snapshotChunk(header, chunk, bytes)
+      },
+      record: (bytes) => sink.record(bytes),
+      pause: async () => sink.pause?.(),
+    }
+    await recoverStore(this.tables, this.#segments, this.#durable, checking, known, onProgress)
     this.#isRecovering = false
   }
 
@@ -451,13 +458,6 @@ export class DiskStore implements ReplicaStorage {
     this.#maybeSweep()
   }
 
-  #chunkOf({ slot, header }: NonNullable<Manifest['snapshot']>, chunk: number): Uint8Array {
-    const sealed = this.tables.chunks.get([slot, chunk])
-    const bytes = sealed === undefined ? undefined : verifyChecksum(sealed)
-    if (bytes !== undefined) return bytes
-    throw damaged(this.path, `chunk ${chunk} of snapshot ${header.snapshotId} is damaged or missing`)
-  }
-
   /** Runs `read`. If the data is corrupt, the error is rethrown and the store fails, which stops the replica. */
   #reading<T>(read: () => T): T {
     if (this.#closing) throw new Error(`${this.path} is closed`)
@@ -508,7 +508,11 @@ export class DiskStore implements ReplicaStorage {
       // Remove nothing until the newest manifest is durable, because readers still use the previous manifest, which may
       // reference these chunks. Also wait for readers that have pinned an earlier state, for the same reason.
       if (this.#image.manifest !== this.#durable.manifest || this.#holds > 0) return
-      more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
+      try {
+        more = removeDead(this.tables, this.#image.manifest, SWEEP_KEYS) === SWEEP_KEYS
+      } catch (error) {
+        this.fail(`${this.path}: ${(error as Error).message}`)
+      }
     }
     this.#lmdb.commit(remove, () => {
       this.#sweeping = false

@@ -121,8 +121,7 @@ function refuseOtherStores(dataDir: string): void {
  * data either.
  */
 function isFresh(t: StoreTables): boolean {
-  for (const table of [t.marks, t.chunks]) for (const _ of table.keys({ limit: 1 })) return false
-  return true
+  return [t.marks, t.chunks].every((table) => table.keys({ limit: 1 }).length === 0)
 }
 
 function format(t: StoreTables, identity: StoreIdentity): void {
@@ -136,10 +135,14 @@ function format(t: StoreTables, identity: StoreIdentity): void {
   putMark(t, 'log', { end: null, mixed: 0, prepared: 0 })
 }
 
-function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity): void {
-  const refuse = (what: string): never => {
+const refusalOf =
+  (dataDir: string) =>
+  (what: string): never => {
     throw new StartupError('STORE_UNUSABLE', `data directory ${dataDir} ${what}`)
   }
+
+export function refuseOtherFormats(t: StoreTables, dataDir: string): void {
+  const refuse = refusalOf(dataDir)
   const found = readMark(t, 'format')
   if (found === undefined) throw damaged(t.path, 'the metadata entry "format" is missing')
   if (found.kind !== STORE_KIND) refuse(`holds a store of kind "${found.kind}", not the store of a replica`)
@@ -148,6 +151,11 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
       `has store format ${found.format}; this version of Coppice reads formats ${STORE_FORMAT} to ${VALUES_STORE_FORMAT}`,
     )
   }
+}
+
+function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity): void {
+  const refuse = refusalOf(dataDir)
+  refuseOtherFormats(t, dataDir)
   const meta = needMark(t, 'meta')
   if (meta.id !== identity.id) refuse(`belongs to replica "${meta.id}", not to "${identity.id}"`)
   if (meta.group !== identity.group) refuse(`belongs to group "${meta.group}", not to "${identity.group}"`)
@@ -162,7 +170,7 @@ function refuseForeign(t: StoreTables, dataDir: string, identity: StoreIdentity)
   }
 }
 
-function asStartupError(path: string, error: unknown): StartupError {
+export function asStartupError(path: string, error: unknown): StartupError {
   if (error instanceof StartupError) return error
   // An operating system error, such as a full disk or a missing permission, says nothing about the store's contents.
   if (error instanceof Error && 'syscall' in error)

@@ -1,12 +1,10 @@
 // Reads the snapshot and the log and verifies every byte, in slices between which sockets and timers can run.
 import { assert, GENESIS_NEXT, type Index } from '@coppice/protocol'
 import { monotonicMs, nextTurn } from '@coppice/runtime'
-import type { SegmentLog } from '../log/segment-log.js'
-import { verifyChecksum } from './checksummed-bytes.js'
-import type { DiskJournal } from './disk-journal.js'
+import type { ReadableLog } from '../log/segment-log.js'
 import type { RecoveryProgress, RecoverySink } from './storage.js'
 import { headerOf, type StoreView } from './store-image.js'
-import { damaged } from './store-metadata.js'
+import { damaged, needChunk } from './store-metadata.js'
 import type { StoreTables } from './store-tables.js'
 
 /**
@@ -19,14 +17,13 @@ type OnProgress = (progress: RecoveryProgress) => void
 
 export async function recoverStore(
   t: StoreTables,
-  log: SegmentLog,
-  journal: DiskJournal,
+  log: ReadableLog,
   view: StoreView,
   sink: RecoverySink,
   known: string | undefined,
   onProgress: OnProgress,
 ): Promise<void> {
-  if (known === undefined) await recoverSnapshot(t, journal, view, sink, onProgress)
+  if (known === undefined) await recoverSnapshot(t, view, sink, onProgress)
   else assert(view.manifest.snapshot?.header.snapshotId === known, `snapshot ${known} is the one on the disk`)
   await sink.pause?.()
   await recoverLog(log, view, sink, onProgress)
@@ -34,25 +31,17 @@ export async function recoverStore(
 
 async function recoverSnapshot(
   t: StoreTables,
-  journal: DiskJournal,
   view: StoreView,
   sink: RecoverySink,
   onProgress: OnProgress,
 ): Promise<void> {
   const { snapshot } = view.manifest
   if (snapshot === null) return
-  const { slot } = snapshot
   const header = headerOf(view)!
-  const name = `snapshot ${header.snapshotId}`
   let bytes = 0
   let sliceEnd = monotonicMs() + SLICE_MS
   for (let chunk = 0; chunk < header.chunks; chunk++) {
-    const sealed = t.chunks.get([slot, chunk])
-    if (sealed === undefined) throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is missing`)
-    const piece = verifyChecksum(sealed)
-    if (piece === undefined)
-      throw damaged(t.path, `chunk ${chunk} of ${header.chunks} of ${name} is damaged (its checksum does not match)`)
-    journal.valueCheck.expectValuesOf(piece)
+    const piece = needChunk(t, snapshot, chunk)
     sink.snapshotChunk(header, chunk, piece)
     bytes += piece.length
     if (monotonicMs() < sliceEnd) continue
@@ -62,7 +51,7 @@ async function recoverSnapshot(
   }
 }
 
-async function recoverLog(log: SegmentLog, view: StoreView, sink: RecoverySink, onProgress: OnProgress): Promise<void> {
+async function recoverLog(log: ReadableLog, view: StoreView, sink: RecoverySink, onProgress: OnProgress): Promise<void> {
   const { manifest } = view
   const reached = manifest.snapshot?.header.index ?? GENESIS_NEXT
   let next: Index | undefined

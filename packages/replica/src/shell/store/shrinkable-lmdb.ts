@@ -3,7 +3,8 @@
 import { renameSync, rmSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { openLmdb, retryWhileOutOfFiles, syncDirectory, type Lmdb, type LmdbTable } from '@coppice/runtime/server'
+import { openLmdb, retryWhileOutOfFiles, syncDirectory } from '@coppice/runtime/server'
+import type { Lmdb, LmdbKey, LmdbTable } from '@coppice/runtime/server'
 import { TABLES } from './store-tables.js'
 
 const COMMIT_BYTES = 2 * 1024 * 1024
@@ -92,19 +93,16 @@ export class ShrinkableLmdb implements Lmdb {
     let fail: (error: Error) => void = () => undefined
     const copy = openLmdb(path, { tables: TABLES, onFailure: (reason) => fail(new Error(reason)) })
     const copyTable = async (name: (typeof TABLES)[number]): Promise<void> => {
-      const keys = [...this.table(name).keys()].reverse()
-      const copySome = (): void => {
-        for (let bytes = 0; keys.length > 0 && bytes < COMMIT_BYTES;) {
-          const value = this.table(name).get(keys.at(-1)!)!
-          copy.table(name).put(keys.pop()!, value)
-          bytes += value.length
-        }
-      }
-      while (keys.length > 0 && isUnchanged())
+      const keys = this.table(name).keys().reverse()
+      while (keys.length > 0 && isUnchanged()) {
+        const entries: [LmdbKey, Uint8Array][] = []
+        for (let bytes = 0; keys.length > 0 && bytes < COMMIT_BYTES; bytes += entries.at(-1)![1].length)
+          entries.push([keys.at(-1)!, this.table(name).get(keys.pop()!)!])
         await new Promise<void>((resolve, reject) => {
           fail = reject
-          copy.commit(copySome, resolve)
+          copy.commit(() => entries.forEach(([key, value]) => copy.table(name).put(key, value)), resolve)
         })
+      }
     }
     try {
       await copyTable('chunks')

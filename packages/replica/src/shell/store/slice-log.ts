@@ -1,7 +1,7 @@
 // Reads a piece of the log for a replica that is fetching missing entries (PROTOCOL 5). A piece contains only whole
 // records.
 import type { Index } from '@coppice/protocol'
-import type { SegmentLog } from '../log/segment-log.js'
+import type { ReadableLog } from '../log/segment-log.js'
 import type { Manifest } from './manifest.js'
 import type { LogSlice } from './storage.js'
 
@@ -11,7 +11,7 @@ const NOTHING = new Uint8Array(0)
  * Reads whole records from `from` up to `to`: about maxBytes, and at least one record. The result is empty if `from` is
  * not a record boundary.
  */
-export function sliceLog(log: SegmentLog, m: Manifest, from: Index, to: Index, maxBytes: number): LogSlice {
+export function sliceLog(log: ReadableLog, m: Manifest, from: Index, to: Index, maxBytes: number): LogSlice {
   const found: Uint8Array[] = []
   let bytes = 0
   let next = from

@@ -14,8 +14,8 @@ import {
   dropSnapshot,
   type Manifest,
 } from './manifest.js'
-import { SEAL_BYTES, verifyChecksum, withChecksum } from './checksummed-bytes.js'
-import { needMark, putJournalMark, putMark, readJournalMark, readManifest } from './store-metadata.js'
+import { SEAL_BYTES, withChecksum } from './checksummed-bytes.js'
+import { needMark, putJournalMark, putMark, readEntry, readJournalMark, readManifest } from './store-metadata.js'
 import { STORE_KIND, SWITCHED_STORE_FORMAT, VALUES_STORE_FORMAT, type LogMark } from './store-metadata.js'
 import { pieceOf, type ChunkKey, type StoreTables } from './store-tables.js'
 
@@ -26,6 +26,13 @@ export interface StoreView {
   /** The journal's mark of the committed snapshot. It is stored apart, because the manifest is rewritten often. */
   readonly journal: Uint8Array | undefined
   readonly summaries: Uint8Array | undefined
+}
+
+export function readView(t: StoreTables): StoreView {
+  const meta = needMark(t, 'meta')
+  const manifest = readManifest(t)
+  const id = manifest.snapshot?.header.snapshotId
+  return { meta, manifest, journal: readJournalMark(t, 'journal', id), summaries: readJournalMark(t, 'summaries', id) }
 }
 
 /** Returns the header of the committed snapshot, as the core wrote it. */
@@ -65,10 +72,11 @@ export class StoreImage implements StoreView {
 
   constructor(tables: StoreTables) {
     this.#tables = tables
-    this.meta = needMark(tables, 'meta')
-    this.manifest = readManifest(tables)
-    this.journal = readJournalMark(tables, 'journal', this.manifest.snapshot?.header.snapshotId)
-    this.summaries = readJournalMark(tables, 'summaries', this.manifest.snapshot?.header.snapshotId)
+    const view = readView(tables)
+    this.meta = view.meta
+    this.manifest = view.manifest
+    this.journal = view.journal
+    this.summaries = view.summaries
     this.format = needMark(tables, 'format').format
     this.log = needMark(tables, 'log')
     for (const { slot } of this.manifest.unfinished) {
@@ -119,9 +127,9 @@ export class StoreImage implements StoreView {
   *unfinishedChunks(): Generator<Uint8Array> {
     const slot = this.manifest.unfinished.findLast(({ origin }) => origin !== undefined)?.slot
     if (slot === undefined) return
-    for (const { value } of this.#tables.chunks.range({ start: [slot, 0], end: [slot + 1, 0] })) {
-      const chunk = verifyChecksum(value)
-      if (chunk !== undefined) yield chunk
+    for (const key of this.#tables.chunks.keys({ start: [slot, 0], end: [slot + 1, 0] })) {
+      const chunk = readEntry(this.#tables.chunks, key)
+      if (chunk instanceof Uint8Array) yield chunk
     }
   }
 

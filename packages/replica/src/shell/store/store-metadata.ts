@@ -4,7 +4,7 @@
 // Other replicas must never copy from a store that has lost acknowledged data.
 import { Reader, Writer, type Index } from '@coppice/protocol'
 import { nodeText } from '@coppice/runtime'
-import { StartupError } from '@coppice/runtime/server'
+import { StartupError, type LmdbKey, type LmdbTable } from '@coppice/runtime/server'
 import type { ReplicaMeta } from '../../core/io.js'
 import { checkManifest, type Manifest } from './manifest.js'
 import { sealJson, verifyChecksum, withChecksum } from './checksummed-bytes.js'
@@ -35,6 +35,7 @@ interface Marks {
   log: LogMark
 }
 type MarkName = keyof Marks
+type StoredSnapshot = NonNullable<Manifest['snapshot']>
 
 /** Stores a metadata value with a checksum. Must be called inside a commit. */
 export function putMark<N extends MarkName>(t: StoreTables, name: N, value: Marks[N]): void {
@@ -82,11 +83,32 @@ export function readJournalMark(
 }
 
 function readVerified(t: StoreTables, name: string): Uint8Array | undefined {
-  const sealed = t.marks.get(name)
-  if (sealed === undefined) return undefined
-  const bytes = verifyChecksum(sealed)
-  if (bytes === undefined)
-    throw damaged(t.path, `the metadata entry "${name}" is damaged (its checksum does not match)`)
+  const entry = readEntry(t.marks, name)
+  if (typeof entry === 'string') throw damaged(t.path, `the metadata entry "${name}" is damaged (${entry})`)
+  return entry
+}
+
+/** Returns a value without its checksum, undefined if it is missing, or else what is wrong with it. */
+export function readEntry(table: LmdbTable, key: LmdbKey): Uint8Array | string | undefined {
+  try {
+    const sealed = table.get(key)
+    return sealed && (verifyChecksum(sealed) ?? 'its checksum does not match')
+  } catch (error) {
+    return (error as Error).message
+  }
+}
+
+/** Returns a chunk of a snapshot, or else what is wrong with it. */
+export function readChunk(t: StoreTables, snapshot: StoredSnapshot, chunk: number): Uint8Array | string {
+  const entry = readEntry(t.chunks, [snapshot.slot, chunk])
+  if (entry instanceof Uint8Array) return entry
+  const problem = entry === undefined ? 'missing' : `damaged (${entry})`
+  return `chunk ${chunk} of ${snapshot.header.chunks} of snapshot ${snapshot.header.snapshotId} is ${problem}`
+}
+
+export function needChunk(t: StoreTables, snapshot: StoredSnapshot, chunk: number): Uint8Array {
+  const bytes = readChunk(t, snapshot, chunk)
+  if (typeof bytes === 'string') throw damaged(t.path, bytes)
   return bytes
 }
 

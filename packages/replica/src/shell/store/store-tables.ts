@@ -16,7 +16,7 @@ export interface StoreTables {
 
 export type ChunkKey = [slot: number, chunk: number]
 
-export function tablesOf(lmdb: Lmdb, path: string): StoreTables {
+export function tablesOf(lmdb: Pick<Lmdb, 'table'>, path: string): StoreTables {
   return {
     path,
     get marks() {

@@ -45,17 +45,33 @@ export class ValueFiles implements ValueDisk {
 
   /** Opens the existing files, and completes a compaction that a crash has interrupted. */
   async open(): Promise<void> {
-    const names = await this.#fs.readdir(this.dir).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error
-      return []
-    })
+    const names = await this.#names()
     if (names.length === 0) return
     // The name of a compacted file must be durable before its sources are removed.
     await this.#fs.syncDirectory(this.dir)
     for (const name of [UNFINISHED, RESTORED]) await this.#fs.rm(join(this.dir, name), { force: true })
+    await this.remove(await this.#load(names, 'r+'))
+  }
+
+  /** Opens the existing files only for reading, and changes nothing. */
+  async openReadOnly(): Promise<void> {
+    const replaced = await this.#load(await this.#names(), 'r')
+    this.files = this.files.filter((file) => !replaced.includes(file))
+    for (const { handle } of replaced) await handle.close()
+  }
+
+  #names(): Promise<string[]> {
+    return this.#fs.readdir(this.dir).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ENOENT') throw error
+      return []
+    })
+  }
+
+  /** Fills `files`, and returns those of them that a compacted file has replaced. */
+  async #load(names: readonly string[], flags: 'r' | 'r+'): Promise<ValueFile[]> {
     const found: ValueFile[] = (this.files = [])
     for (const name of names.filter(isValueFile)) {
-      const file = await this.#openFile(name, name, 'r+')
+      const file = await this.#openFile(name, name, flags)
       found.push(file)
       file.size = (await file.handle.stat()).size
       if (file.isCompacted) await file.loadIndex()
@@ -72,7 +88,7 @@ export class ValueFiles implements ValueDisk {
       }
     }
     this.end = last?.to ?? 0
-    await this.remove(replaced)
+    return replaced
   }
 
   /** The size of the files with addresses below `end`. */
@@ -255,7 +271,7 @@ export class ValueFiles implements ValueDisk {
     })
   }
 
-  async #openFile(entry: string, name: string, flags: 'r+' | 'w+'): Promise<ValueFile> {
+  async #openFile(entry: string, name: string, flags: 'r' | 'r+' | 'w+'): Promise<ValueFile> {
     return new ValueFile(name, await retryWhileOutOfFiles(() => this.#fs.open(join(this.dir, entry), flags, 0o600)), 0)
   }
 }

@@ -1,0 +1,71 @@
+// Reads the store of a replica that is not running, and writes nothing, so it also works on a read-only or a full disk.
+// What a start would remove, such as an incomplete last write, is left out instead.
+import { join } from 'node:path'
+import { lockForReading } from '@coppice/runtime/internal/files'
+import { openLmdb } from '@coppice/runtime/server'
+import { withHistory } from '../backup/held-history.js'
+import { withValues } from '../backup/held-values.js'
+import { readSegments } from '../log/open-segments.js'
+import { recordsIn, SegmentDirectory } from '../log/segment-files.js'
+import { recordsOf, type ReadableLog } from '../log/segment-log.js'
+import { ValueFiles, VALUES_DIR } from '../values/value-files.js'
+import { JOURNAL_DIR, JournalFiles } from './journal-files.js'
+import { asStartupError, LOG_DIR, refuseOtherFormats, STORE_FILE } from './open-store.js'
+import { recoverStore } from './recovery.js'
+import { sliceLog } from './slice-log.js'
+import type { HeldStore, RecoverySink } from './storage.js'
+import { headerOf, readView } from './store-image.js'
+import { needChunk, needMark, REMEDY } from './store-metadata.js'
+import { tablesOf } from './store-tables.js'
+
+export interface ReadOnlyStore {
+  readonly meta: HeldStore['meta']
+  /** Passes the snapshot and the log to `sink`, and verifies them. */
+  replay(sink: RecoverySink): Promise<void>
+  /** The snapshot includes its values and its history. */
+  hold(): HeldStore
+  close(): Promise<void>
+}
+
+/** Rejects with a StartupError if the store is in use or damaged. */
+export async function openReadOnlyStore(dir: string): Promise<ReadOnlyStore> {
+  const path = join(dir, STORE_FILE)
+  const logDir = join(dir, LOG_DIR)
+  const lock = await lockForReading(dir)
+  const closers: (() => void | Promise<void>)[] = [() => lock.release()]
+  const close = async (): Promise<void> => {
+    for (const each of closers.splice(0).reverse()) await each()
+  }
+  try {
+    const lmdb = openLmdb(path, { isReadOnly: true, used: () => recordsIn(logDir), remedy: REMEDY })
+    closers.push(() => lmdb.close())
+    const tables = tablesOf(lmdb, path)
+    refuseOtherFormats(tables, dir)
+    const view = readView(tables)
+    const { meta, manifest } = view
+    const files = new SegmentDirectory(logDir, meta.storeId, true)
+    const segments = await readSegments(path, files, { manifest, ...needMark(tables, 'log') })
+    closers.push(() => segments.forEach((segment) => segment.close()))
+    const log: ReadableLog = { path, records: (m, from) => recordsOf(segments, m, from) }
+    const journal = new JournalFiles(join(dir, JOURNAL_DIR))
+    const values = new ValueFiles(join(dir, VALUES_DIR))
+    closers.push(() => values.close())
+    await values.openReadOnly()
+    const stored: HeldStore = {
+      meta,
+      snapshot: headerOf(view),
+      readSnapshot: async (chunk) => needChunk(tables, manifest.snapshot!, chunk),
+      readLog: async (from, to, maxBytes) => sliceLog(log, manifest, from, to, maxBytes),
+      release: () => undefined,
+    }
+    return {
+      meta,
+      replay: (sink) => recoverStore(tables, log, view, sink, undefined, () => undefined),
+      hold: () => withHistory(withValues(stored, values, undefined), journal, values, undefined, 0),
+      close,
+    }
+  } catch (error) {
+    await close()
+    throw asStartupError(path, error)
+  }
+}
