@@ -109,11 +109,15 @@ test('a value that is lost everywhere costs a backup and its restore only that k
   const written = await coppice('backup', dir, '--sequence', '1')
   expect(written).toMatchObject({ ...partial, file: expect.stringMatching(/-partial\.backup$/) })
   expect(await coppice('backup', 'verify', written.file)).toMatchObject({ ...partial, whole: false })
+  expect(await coppice('backup', 'inspect', written.file)).toMatchObject({ code: 0, partial: true, lostValues: 1 })
   // A plain download could not tell that its file is incomplete.
   const { body } = await fetch(`http://${r1.address}/backup`)
   await expect(readBackup(body!)).rejects.toThrow(/cut off|terminated/)
   await db.kv.put(ODD_KEY, 'cured')
   await until('a whole backup', async () => (await coppice('backup', file)).code === 0)
+  expect(await coppice('backup', 'inspect', file)).toMatchObject({ code: 0, partial: false, history: true })
+  expect(await coppice('backup', file, '--no-history')).toMatchObject({ code: 0 })
+  expect(await coppice('backup', 'inspect', file)).toMatchObject({ code: 0, partial: false, history: false })
 
   await cluster.beginAnew(r1, async () => {
     const restored = await coppice('restore', written.file, r1.dataDir)

@@ -1,6 +1,6 @@
 import type { AdminClient } from '@coppice/clerk'
 import { expect, test } from 'vitest'
-import { membersAtOneIndex, scrubStore } from '../../../packages/cli/src/commands/inspect/verify.js'
+import { membersAtOneIndex, scrubStore, verdictOf } from '../../../packages/cli/src/commands/inspect/verify.js'
 
 /** A group of one member, which is not the primary for its first `refusals` requests. */
 function adminWith(refusals: number): AdminClient {
@@ -25,6 +25,25 @@ test('verify accepts a member of an earlier release, which does not check its fi
 test('verify fails at its timeout while a member is repairing', async () => {
   const admin = { scrub: async () => ({ state: 'repairing' }) } as unknown as AdminClient
   await expect(scrubStore(admin, 'r1', 'r1:1', 0)).rejects.toThrow('r1 is still repairing')
+})
+
+test('verify names a member that dies while it checks its files, and keeps the code of the error', async () => {
+  const refused = Object.assign(new Error('connection refused'), { code: 'UNAVAILABLE' })
+  const scrub = async (_address: string, since: number) => (since === 0 ? { state: 'reading', since: 1 } : Promise.reject(refused))
+  await expect(scrubStore({ scrub } as unknown as AdminClient, 'r2', 'r2:1', Infinity)).rejects.toMatchObject({
+    code: 'UNAVAILABLE',
+    message: 'r2 stopped answering while it checked its files, and may have died: connection refused',
+  })
+})
+
+test('the verdict of verify tells intact, repaired and unchecked members apart', () => {
+  const store = { checked: true, damaged: 0, repairs: 0, problems: [] }
+  const stores = [
+    { ...store, id: 'r1' },
+    { ...store, id: 'r2', repairs: 1 },
+    { ...store, id: 'r3', checked: false },
+  ]
+  expect(verdictOf(stores)).toMatch(/^All 3 members have the same state\. .* r1 are intact\. .* r2 had damage.* r3 were not checked/)
 })
 
 test('verify outlasts its timeout while a member makes progress', async () => {

@@ -23,6 +23,31 @@ export function describe(heads: readonly BackupHead[], manifest: BackupManifest 
   return `cluster ${heads[0]!.cluster}, ${[...lines, ...unread, ...caKey].join('\n  and ')}`
 }
 
+/** A field is null if the file does not tell. */
+interface Contents {
+  /** Whether the file lacks groups or values. */
+  readonly partial: boolean | null
+  readonly lostValues: number | null
+  readonly history: boolean | null
+}
+
+/** `lostValues` is undefined if the file cannot be read to its end. */
+export function contentsOf(manifest: BackupManifest | undefined, lostValues: number | undefined): Contents {
+  const lacksGroups = (manifest?.omitted.length ?? 0) > 0
+  return {
+    partial: lacksGroups || (lostValues === undefined ? null : lostValues > 0),
+    lostValues: lostValues ?? null,
+    history: manifest?.hasHistory ?? null,
+  }
+}
+
+export function describeContents({ partial, lostValues, history }: Contents): string {
+  const lacks = lostValues === null || lostValues === 0 ? 'groups' : `${lostValues} damaged ${lostValues === 1 ? 'value' : 'values'}, whose keys "coppice backup verify" lists`
+  const state = partial === null ? 'unknown, because the file is damaged or cut off' : partial ? `yes, it lacks ${lacks}` : 'no'
+  const kept = history === null ? 'unknown, because the file was written before release 0.9.0' : history ? 'yes' : 'no'
+  return `partial: ${state}\nhistory: ${kept}`
+}
+
 /**
  * Returns warnings about what the backup file lacks or cannot guarantee, which an operator must know before relying on
  * the file.

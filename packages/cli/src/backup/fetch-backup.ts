@@ -55,6 +55,7 @@ export async function fetchBackup(
   settings: Settings,
   { manifest, sources }: BackupPlan,
   targetFor: (first: BackupHead, mayLackValues: boolean) => BackupTarget,
+  isPipe: boolean,
   signal: AbortSignal,
 ): Promise<Fetched> {
   lowerPriority()
@@ -71,7 +72,9 @@ export async function fetchBackup(
     // Closes the connection to the replica if the target fails.
     const attempt = new AbortController()
     const either = AbortSignal.any([signal, attempt.signal])
-    const plain = encodeBackupFile(manifest, (group) => {
+    const hasHistory = [...sources.values()].every(({ withoutHistory }) => withoutHistory !== true)
+    const facts = { hasHistory, ...(!isPipe && mayLackValues.size === 0 && { hasAllValues: true }) }
+    const plain = encodeBackupFile({ ...manifest, ...facts }, (group) => {
       const source = sources.get(group)!
       const onLost = (items: readonly MissingItem[]): void => {
         if (mayLackValues.has(group) || target?.canRepeat === false) return void lost.push(...items)

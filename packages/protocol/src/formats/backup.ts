@@ -71,6 +71,10 @@ export const backupManifestSchema = z.object({
   groups: z.array(nodeIdSchema).min(1),
   /** Groups of the cluster that are not in the file. */
   omitted: z.array(z.object({ group: nodeIdSchema, reason: z.string() })),
+  /** False if the key history was left out on request. Since release 0.9.0. */
+  hasHistory: z.boolean().optional(),
+  /** Set if the file was only kept on condition that it lacks no value. Since release 0.9.0. */
+  hasAllValues: z.boolean().optional(),
   /** Removed groups, whose names stay reserved after a restore. */
   removedGroups: z.array(nodeIdSchema),
   /** Present and former config servers. A restored cluster does not accept their ids. */

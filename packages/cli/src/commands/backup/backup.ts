@@ -8,7 +8,7 @@ import type { BackupTarget } from '@coppice/server/internal/backup'
 import { ExitError, EXIT, messageOf, sendResult } from '@coppice/server/internal/base'
 import { attachToParent } from '@coppice/server/internal/process'
 import { Option, type Command } from 'commander'
-import { describe, factsOf, warningsOf } from '../../backup/describe.js'
+import { contentsOf, describe, describeContents, factsOf, warningsOf } from '../../backup/describe.js'
 import { ASK_TIMEOUT_MS } from '../../backup/find-replica.js'
 import type { BackupPlan, BackupRequest } from '../../backup/plan-backup.js'
 import type { OpenedBackup } from '../../backup/open-backup.js'
@@ -102,11 +102,9 @@ Examples:
 
   backup
     .command('inspect')
-    .description('describe a backup file without reading all of it')
+    .description('describe a backup file, and say whether it is partial and has the key history')
     .argument('<file>', FILE)
-    .action((path: string, _flags, command: Command) =>
-      reading(command, path, async (settings, { head, manifest }) => show(settings, '', {}, [head], manifest)),
-    )
+    .action((path: string, _flags, command: Command) => reading(command, path, inspect))
 
   backup
     .command('verify')
@@ -164,6 +162,27 @@ Examples:
     })
 }
 
+/** Reads more than the start of the file only if that does not show whether values are missing. */
+async function inspect(settings: Settings, { head, manifest, groups }: OpenedBackup): Promise<void> {
+  const lost = manifest?.hasAllValues === true ? 0 : await countLostValues(groups)
+  const contents = contentsOf(manifest, lost)
+  show(settings, '', contents, [head], manifest)
+  if (settings.output !== 'json') print(describeContents(contents))
+}
+
+/** Returns undefined if the file is damaged or cut off. */
+async function countLostValues(groups: OpenedBackup['groups']): Promise<number | undefined> {
+  const { BackupError } = await import('@coppice/replica/server')
+  const sections = []
+  try {
+    for await (const section of groups) sections.push(section)
+  } catch (error) {
+    if (!(error instanceof BackupError)) throw error
+    return undefined
+  }
+  return sections.reduce((sum, { lost }) => sum + lost.length, 0)
+}
+
 function noHistoryOption(): Option {
   const option = new Option('--no-history', 'leave out the overwritten and deleted values of keys')
   // Under its own name, the flag would be read as the servers' setting --history.
@@ -206,7 +225,7 @@ async function backUp(
     path = pathBelow(destination, fileNameOf(head.group, { atMs, sequence, content }))
     return targetAt(path)
   }
-  const { heads, bytes, lost } = await fetchBackup(settings, plan, targetFor, signal)
+  const { heads, bytes, lost } = await fetchBackup(settings, plan, targetFor, destination === PIPE, signal)
   if (path === PIPE) {
     note(`${bytesText(bytes)}, ${describe(heads, manifest)}`)
     warningsOf(heads, manifest).forEach(warn)

@@ -63,7 +63,29 @@ export function addVerify(program: Command): void {
           note(`${id} had damaged data (findings: ${damaged}, repairs: ${repairs}); check its disk`)
       const problems = stores.flatMap((store) => store.problems)
       if (problems.length > 0) throw new ExitError(EXIT.conditionNotMet, `${problems.join('; ')}; see "coppice doctor"`)
+      if (settings.output !== 'json') print(verdictOf(stores))
     })
+}
+
+/** Describes a group whose members agree, and in which no damage remains. */
+export function verdictOf(stores: readonly Store[]): string {
+  const idsOf = (isWanted: (store: Store) => boolean): string => stores.flatMap((s) => (isWanted(s) ? s.id : [])).join(', ')
+  const hadDamage = ({ damaged, repairs }: Store): boolean => damaged + repairs > 0
+  const parts = [
+    [idsOf((store) => store.checked && !hadDamage(store)), (ids: string) => `The files of ${ids} are intact.`],
+    [idsOf(hadDamage), (ids: string) => `The files of ${ids} had damage, and all current data is intact now.`],
+    [idsOf(({ checked }) => !checked), (ids: string) => `The files of ${ids} were not checked, which needs release 0.8.0 and a disk.`],
+  ] as const
+  const state = stores.length === 1 ? 'The group has one member.' : `All ${stores.length} members have the same state.`
+  return [state, ...parts.flatMap(([ids, sentence]) => (ids === '' ? [] : sentence(ids)))].join(' ')
+}
+
+/** Puts the member's name before the message of an error, whose code decides the exit code. */
+function naming(id: string, what: string): (error: Error) => never {
+  return (error) => {
+    error.message = `${id} ${what}: ${error.message}`
+    throw error
+  }
 }
 
 function areEqual(members: readonly Member[]): boolean {
@@ -72,7 +94,7 @@ function areEqual(members: readonly Member[]): boolean {
 
 /** A large store takes long, so the timeout limits only the time in which the member makes no progress. */
 export async function scrubStore(admin: AdminClient, id: string, address: string, timeoutMs: number): Promise<Store> {
-  const first = await admin.scrub(address, 0)
+  const first = await admin.scrub(address, 0).catch(naming(id, 'could not be checked'))
   let report = first
   let progressedAt = performance.now()
   while (report !== undefined && report.state !== 'done') {
@@ -80,7 +102,7 @@ export async function scrubStore(admin: AdminClient, id: string, address: string
       throw new ExitError(EXIT.error, `${id} is still ${report.state} its files: raise --timeout`)
     await pause()
     const { since, progress } = report
-    report = await admin.scrub(address, since)
+    report = await admin.scrub(address, since).catch(naming(id, 'stopped answering while it checked its files, and may have died'))
     if (report?.progress !== progress) progressedAt = performance.now()
   }
   const { damaged = 0, repairs = 0, problems = [] } = report ?? {}
@@ -95,7 +117,7 @@ export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): 
     const { state } = await admin.getGroup()
     const primary = state.members[0]
     if (primary === undefined) throw new ExitError(EXIT.error, `group ${state.group} has no members yet`)
-    const { index, state: begun } = await admin.hash(addressOf(state, primary), 0)
+    const { index, state: begun } = await admin.hash(addressOf(state, primary), 0).catch(naming(primary, 'could not be checked'))
     const members = begun === 'notPrimary' ? undefined : await hashesAt(admin, state, index, until)
     if (members !== undefined) return members
     await pause()
@@ -116,7 +138,7 @@ async function hashesAt(
   const members: Member[] = []
   for (const id of state.members) {
     for (;;) {
-      const answer = await admin.hash(addressOf(state, id), index)
+      const answer = await admin.hash(addressOf(state, id), index).catch(naming(id, 'could not be checked'))
       if (answer.state === 'done') {
         members.push({ id, index, hash: answer.hash })
         break
