@@ -172,6 +172,7 @@ test('a purge removes old values from all members and from their backups, also a
     expect([backup.includes('purged-value'), backup.includes('kept-value')]).toEqual([false, true])
   }
   await succeed('kv', 'purge-history', '--yes')
+  await succeed('kv', 'purge-history', '--yes', '--before', '1h')
   const next = await db.kv.put('key', 'next')
   for await (const event of events) if (event.type === 'put' && event.version === next.version) break
   // The blocks after the purged ones must be readable from the disk.

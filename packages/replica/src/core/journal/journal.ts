@@ -10,6 +10,7 @@ import {
   CHANGE_HEADER_BYTES,
   CHANGE_LOG_BYTES,
   changeIndex,
+  changeTopicEnd,
   copyRange,
   EMPTY_BYTES,
   firstWhere,
@@ -285,13 +286,45 @@ export class Journal implements ChangeSink {
     while (this.#exceeds(keptBytes) && this.#blocks[0]!.lastIndex < index) this.#drop()
   }
 
-  /** Makes the records below `keptFrom` unreadable, and drops their blocks. The entry `at` must append no record. */
-  purge(at: Index, keptFrom: Index): void {
+  /**
+   * Drops the records below `keptFrom`, and ends the open block. The entry `at` must append no record. A complete block
+   * that also has later records is dropped only if `dropsMore`; otherwise its older records just become unreadable.
+   */
+  purge(at: Index, keptFrom: Index, dropsMore: boolean): void {
     this.purged = { at, keptFrom: Math.max(keptFrom, this.purged?.keptFrom ?? 0) }
     this.floor = Math.max(this.floor, keptFrom)
     this.undoFloor = Math.max(this.undoFloor, keptFrom)
-    if (this.#newest !== undefined && this.#newest.lastIndex < keptFrom) this.#complete()
-    while (this.#blocks.length > 0 && this.#blocks[0]!.lastIndex < keptFrom) this.#drop()
+    const open = this.#newest
+    const isDropped = (block: Block | undefined): boolean =>
+      block !== undefined && block !== this.#newest && (dropsMore ? block.firstIndex : block.lastIndex) < keptFrom
+    while (isDropped(this.#blocks[0])) this.#drop()
+    if (open !== undefined && open.firstIndex < keptFrom && open.lastIndex >= keptFrom) this.#keepFrom(open, keptFrom)
+    this.#complete()
+    while (isDropped(this.#blocks[0])) this.#drop()
+  }
+
+  /** Replaces the open block, which must be the only one, with its records from `index` on. They keep their positions. */
+  #keepFrom(open: Block, index: Index): void {
+    const whole = open.bytes!
+    let { undoBytes, portableUndoBytes } = open
+    const cut = scanRecords(whole, 0, open.length, (b, start, _end, found, undoAt) => {
+      if (found >= index) return false
+      undoBytes -= start - undoAt
+      if (undoAt < start) portableUndoBytes -= portableBytesOf(b, start, undoAt)
+      return true
+    })
+    const moved = new Map(open.stored?.gaps.flatMap((gap) => (gap.at < cut ? [] : [[gap, gapAt(gap.at - cut, gap)]])))
+    const holes = open.stored?.holes.flatMap((hole) => moved.get(hole) ?? []) ?? []
+    const bytes = whole.slice(cut, open.length)
+    const firstIndex = changeIndex(bytes, changeOf(bytes, 0))
+    const stored = moved.size === 0 ? undefined : { gaps: [...moved.values()], holes }
+    const sizes = { length: bytes.length, undoBytes, portableUndoBytes }
+    this.#newest = { ...open, ...sizes, at: open.at + cut, firstIndex, bytes, stored }
+    assert(this.#blocks.length === 1, 'the blocks before a trimmed one have been dropped')
+    this.#blocks[0] = this.#newest
+    this.#undoBytes = undoBytes
+    this.#free = 0
+    this.#withHoles.set(bytes, this.#newest)
   }
 
   /** Drops the complete blocks that begin below `position`, because one of them is lost. */
@@ -508,4 +541,10 @@ export class Journal implements ChangeSink {
     this.undoFloor = Math.max(this.undoFloor, block.undoIndex + 1)
     this.onChange?.()
   }
+}
+
+/** The size that the undo part at b[undoAt] has in the portable format. Its change begins at `start`. */
+function portableBytesOf(b: Uint8Array, start: number, undoAt: number): number {
+  const payloadBytes = start - (undoAt + UNDO.head + b[undoAt + UNDO.extensionLength]!)
+  return PORTABLE_UNDO_HEAD_BYTES + changeTopicEnd(b, start) - start + payloadBytes
 }

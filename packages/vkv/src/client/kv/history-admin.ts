@@ -20,7 +20,14 @@ export function indexesAgo({ clerk, ports }: Connection, ms: Millis): Promise<In
  * Drops the states before the one right after entry `before`, by default the newest entry. Returns that index.
  * @internal
  */
-export async function purgeHistory({ clerk, ports }: Connection, before?: Index): Promise<Index> {
+export async function purgeHistory(db: Connection, before?: Index): Promise<Index> {
+  // Under load, the newest entry may share a complete block with later writes. The first purge ends the open block, so
+  // the second one drops every block that was begun before it.
+  if (before === undefined) await purgeOnce(db, undefined)
+  return purgeOnce(db, before)
+}
+
+async function purgeOnce({ clerk, ports }: Connection, before: Index | undefined): Promise<Index> {
   // The refusal of a read of the future names the newest entry.
   const { bytes } = await clerk.readAnswer(encodePastOfKey(QUERY_GET_AT, Uint8Array.of(0), Number.MAX_SAFE_INTEGER))
   const newest = decodePastStatus(bytes)

@@ -19,8 +19,8 @@ const RULES = {
   replica: { duringCopy: 'waits' },
   /** A joining or diverged server of a supervised machine cannot use the committed snapshot. */
   machine: { duringCopy: 'isCommitted' },
-  /** The committed snapshot names history that has been purged. */
-  purge: { duringCopy: 'waits' },
+  /** The committed snapshot and the log hold purged values, which no other replica may copy. */
+  purge: { duringCopy: 'isCommitted', cutsLog: true },
   /** V5: the committed snapshot holds many values that are now in the value files, which slows a restart. */
   movedValues: { duringCopy: 'isCommitted' },
   /** V3: repaired values have new addresses. */

@@ -100,7 +100,9 @@ export class KeyHistory {
   /** Applies the entry `index`, which drops the states before the one right after entry `oldest`. */
   purge(index: Index, oldest: Index): void {
     // A higher floor would drop no more values, but would fail watchers that resume after the last change.
-    this.journal.purge(index, Math.min(oldest, this.#store.etcd.lastChange) + 1)
+    const { lastChange } = this.#store.etcd
+    // If no change of a key stays, a block with purged values is not worth keeping for its events of locks and sessions.
+    this.journal.purge(index, Math.min(oldest, lastChange) + 1, oldest >= lastChange)
   }
 
   /** Returns bounds on the time since each entry that log time has not counted. It is valid for one query. */
