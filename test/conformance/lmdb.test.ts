@@ -88,7 +88,8 @@ test('a range follows its bounds and limit', async () => {
 test('the reader finds the same keys and values as lmdb, in trees of several levels', async () => {
   const random = seeded(3)
   const below = (n: number): number => Math.floor(random() * n)
-  const anyKey = (): LmdbKey => [[below(9), below(2 ** below(40))], below(2_000), 'é/'.repeat(below(60)) + below(99)][below(3)]!
+  const anyKey = (): LmdbKey =>
+    [[below(9), below(2 ** below(40))], below(2_000), 'é/'.repeat(below(60)) + below(99)][below(3)]!
   const store = openStore()
   await durable(store, () => {
     for (let i = 0; i < 3_000; i++) store.table('log').put(anyKey(), new Uint8Array(below(2 ** below(15))).fill(i))

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict'
 import { closeSync, existsSync, openSync, readdirSync, readFileSync, rmSync, truncateSync, writeSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { isRewritten, keysOf } from './fixture.mjs'
-import { NAMES } from './operations.mjs'
 
 const FLIPS_IN_FILE = 16
 const ZEROS = Buffer.alloc(4_096)
@@ -69,20 +68,6 @@ export class Damage {
 
   journal() {
     this.#spareInTurn('journal')
-  }
-
-  /** Damages the same blocks of the journal on all members, each in the records of another key. */
-  blocks() {
-    for (const [m, member] of this.#members.entries()) {
-      let flips = 0
-      for (const path of this.#savedFiles(member, 'journal')) {
-        const content = readFileSync(path)
-        const key = `${NAMES.history[m]}/`
-        for (let at = content.indexOf(key); at >= 0; at = content.indexOf(key, at + 1), flips++)
-          this.#flipAt(path, content, at + this.#below(key.length))
-      }
-      assert.notEqual(flips, 0, 'a member has no damage')
-    }
   }
 
   log() {

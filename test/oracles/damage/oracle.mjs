@@ -12,7 +12,6 @@ const FILES = {
   values: { layout: 'small', operations: NAMES.all },
   rewritten: { layout: 'rewritten', operations: NAMES.all },
   journal: { layout: 'longHistory', operations: [...NAMES.history, ...NAMES.copies] },
-  blocks: { layout: 'small', operations: [...NAMES.history, ...NAMES.copies], hows: ['flip'] },
   lost: { layout: 'small', operations: [...NAMES.reads, ...NAMES.comparisons, 'newMember'] },
   // No call of a client reads these files, so one operation stands for all.
   ...Object.fromEntries(FATAL_FILES.map((file) => [file, { layout: 'small', operations: ['txnCompare'] }])),
@@ -26,8 +25,8 @@ const FILES = {
 export function combinations(...words) {
   const named = words.filter((word) => NAMES.all.includes(word))
   const all = []
-  for (const [file, { operations, hows = HOWS }] of Object.entries(FILES))
-    for (const how of hows)
+  for (const [file, { operations }] of Object.entries(FILES))
+    for (const how of HOWS)
       for (const restart of Object.keys(RESTARTS))
         for (const operation of named.length > 0 ? operations : usualOperations(file, restart))
           all.push([file, how, restart, operation])
@@ -41,8 +40,6 @@ function usualOperations(file, restart) {
 
 /** All operations on lost values use the same keys, so `each` leaves out those that would disturb the others. */
 function loneOperations(file, restart) {
-  // H3: a new member with the only whole history may leave only after a repair, which `each` postpones.
-  if (file === 'blocks') return ['newMember']
   if (file !== 'lost') return []
   return ['condPut', 'newMember', ...NAMES.comparisons.filter((name) => needsRecovery(file, restart, name))]
 }

@@ -134,38 +134,6 @@ test('members start without their value files, and repair them without a read', 
   await model.checkHistory(db)
 })
 
-function truncateAt(paths: readonly string[], text: string): void {
-  const path = paths.find((each) => readFileSync(each).includes(text))!
-  truncateSync(path, readFileSync(path).indexOf(text))
-}
-
-test.each(['flipped', 'truncated'])(
-  'a %s block of the history is repaired if each small value has one intact copy',
-  async (how) => {
-    const members = [r1, r2, r3]
-    const texts = members.map(({ id }) => `a small value that only ${id} keeps in a ${how} block`)
-    const puts = await Promise.all(texts.map((text) => db.kv.put('inline', text)))
-    await db.kv.put('inline', 'new')
-    await model.write(db, upTo(30))
-    // These repairs cause snapshots, so that no replay of the log brings the values back.
-    for (const [i, server] of members.entries()) flipValue(server, model.current.get(model.keyOf(10 + i))!)
-    await verify()
-    await restart(members, () => {
-      for (const [i, server] of members.entries()) {
-        const paths = filesIn(server, 'journal')
-        if (how === 'truncated' && server !== r3) truncateAt(paths, texts[i + 1]!)
-        // The next record repeats a value, and the other members have lost that part.
-        if (how === 'truncated') for (const text of texts.slice(0, i)) flip(paths, text, 1)
-        else for (const text of texts.toSpliced(i, 1)) flip(paths, text)
-      }
-    })
-    expect(await Promise.all(puts.map(({ version }) => db.kv.get('inline', { at: version })))).toEqual(texts)
-    await verify()
-    expect(await verify()).toEqual([])
-    expect(members.map((server) => countOf(server, 'historyLost'))).toEqual([0, 0, 0])
-  },
-)
-
 test('a lost value of the history ends its own watch, and other keys of its block keep their history', async () => {
   const { version } = await db.kv.put('past/kept', model.valueOf(9_001))
   const lost = await db.kv.put('past/lost', model.valueOf(9_002))
@@ -207,4 +175,25 @@ test('a value that is lost everywhere is named, reaches a wiped member as lost, 
   await verify()
   expect((await coppice('doctor')).out).not.toContain('damaged')
   await model.check(db)
+})
+
+test('after a lost value is cured, verify and backups do not report it, even after a restart', async () => {
+  expect(await coppice('kv', 'purge-history', '--yes')).toMatchObject({ code: 0, err: '' })
+  await db.kv.put('cured', model.valueOf(9_003))
+  await model.write(db, upTo(30))
+  // These repairs cause snapshots, so that no replay of the log brings the value back.
+  for (const [i, server] of [r1, r2, r3].entries()) flipValue(server, model.current.get(model.keyOf(20 + i))!)
+  await verify()
+  await restart([r1, r2, r3], () => [r1, r2, r3].forEach((server) => flipValue(server, 9_003)))
+  expect(await coppice('verify')).toMatchObject({ code: 4 })
+  await db.kv.put('cured', 'new')
+  await model.write(db, upTo(30))
+  for (let round = 0; round < 2; round++) {
+    const verdict = expect.stringMatching(
+      /All 3 members have the same state\. The files of r\d, r\d, r\d are intact\.\s*$/,
+    )
+    expect(await coppice('verify')).toMatchObject({ code: 0, out: verdict, err: '' })
+    expect(await coppice('backup', join(r1.dataDir, '..', 'cured.backup'))).toMatchObject({ code: 0, err: '' })
+    if (round === 0) await restart([r1, r2, r3])
+  }
 })

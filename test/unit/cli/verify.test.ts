@@ -29,7 +29,8 @@ test('verify fails at its timeout while a member is repairing', async () => {
 
 test('verify names a member that dies while it checks its files, and keeps the code of the error', async () => {
   const refused = Object.assign(new Error('connection refused'), { code: 'UNAVAILABLE' })
-  const scrub = async (_address: string, since: number) => (since === 0 ? { state: 'reading', since: 1 } : Promise.reject(refused))
+  const scrub = async (_address: string, since: number) =>
+    since === 0 ? { state: 'reading', since: 1 } : Promise.reject(refused)
   await expect(scrubStore({ scrub } as unknown as AdminClient, 'r2', 'r2:1', Infinity)).rejects.toMatchObject({
     code: 'UNAVAILABLE',
     message: 'r2 stopped answering while it checked its files, and may have died: connection refused',
@@ -43,7 +44,9 @@ test('the verdict of verify tells intact, repaired and unchecked members apart',
     { ...store, id: 'r2', repairs: 1 },
     { ...store, id: 'r3', checked: false },
   ]
-  expect(verdictOf(stores)).toMatch(/^All 3 members have the same state\. .* r1 are intact\. .* r2 had damage.* r3 were not checked/)
+  expect(verdictOf(stores)).toMatch(
+    /^All 3 members have the same state\. .* r1 are intact\. .* r2 had damage.* r3 were not checked/,
+  )
 })
 
 test('verify outlasts its timeout while a member makes progress', async () => {

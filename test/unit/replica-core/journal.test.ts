@@ -122,7 +122,9 @@ test('a source that has lost a part of its journal transfers the rest', () => {
   for (const id of ['a', 'b']) [...s.c.server(id).disk.journal.extentsById.values()][0]!.splice(5, 1)
   change(s, ['c', 'b'], 20_000)
   s.c.run(2_000)
-  expect(s.c.events.map(({ name }) => name)).toContain('historyLost')
+  expect(s.c.events.map(({ name }) => name)).toContain('historyNotCopied')
+  // The source itself gives up nothing.
+  expect(s.c.view('b').journal.floor).toBe(1)
   expect(s.c.view('c').stateHash()).toBe(s.c.view('b').stateHash())
   expect(watch(s, 'c').messages).toEqual(['compacted'])
 })

@@ -42,8 +42,12 @@ export function contentsOf(manifest: BackupManifest | undefined, lostValues: num
 }
 
 export function describeContents({ partial, lostValues, history }: Contents): string {
-  const lacks = lostValues === null || lostValues === 0 ? 'groups' : `${lostValues} damaged ${lostValues === 1 ? 'value' : 'values'}, whose keys "coppice backup verify" lists`
-  const state = partial === null ? 'unknown, because the file is damaged or cut off' : partial ? `yes, it lacks ${lacks}` : 'no'
+  const lacks =
+    lostValues === null || lostValues === 0
+      ? 'groups'
+      : `${lostValues} damaged ${lostValues === 1 ? 'value' : 'values'}, whose keys "coppice backup verify" lists`
+  const state =
+    partial === null ? 'unknown, because the file is damaged or cut off' : partial ? `yes, it lacks ${lacks}` : 'no'
   const kept = history === null ? 'unknown, because the file was written before release 0.9.0' : history ? 'yes' : 'no'
   return `partial: ${state}\nhistory: ${kept}`
 }

@@ -103,7 +103,10 @@ export function openLmdb(path: string, options: LmdbOptions | ReadOnlyOptions): 
     if (process.platform === 'linux') lockFile = new LmdbLockFile(paths.lock)
     const lockKnows = (): string | undefined =>
       lockFile?.wasUsed === true ? 'its lock file records committed transactions' : undefined
-    prepareLmdbFile(path, checkLmdbFile(path, () => options.used?.() ?? lockKnows()))
+    prepareLmdbFile(
+      path,
+      checkLmdbFile(path, () => options.used?.() ?? lockKnows()),
+    )
     lockFile?.mark()
     const lmdb = new LmdbEnvironment(path, options, wasWritten, () => lockFile?.close())
     if (lockFile?.isShared !== true) {

@@ -31,6 +31,13 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     'log.snapshotIndex <= purged.at',
     'false',
   ),
+  mutant(
+    'a purge leaves its values in the open block',
+    'purged-values-reach-no-new-member',
+    'journal/journal',
+    'open.lastIndex >= keptFrom',
+    'false',
+  ),
   mutant('the journal is never synced', CRASHES, 'journal/journal-io', "{ op: 'sync', id }", "{ op: 'keep', id }"),
   mutant(
     'a restart forgets the open block',
@@ -51,17 +58,10 @@ export const JOURNAL_MUTANTS: readonly MutantDefinition[] = [
     'refusers.size > 0',
   ),
   mutant(
-    'a damaged block is not offered',
-    'journals-are-damaged-in-different-places',
-    'parts/history/block-source',
-    'name.unverified === true',
-    'false',
-  ),
-  mutant(
-    'only members are asked for a damaged block',
-    'former-members-have-the-other-damaged-copies',
-    'parts/history/block-fetcher',
-    '!this.#silent.has(id)',
+    'the scrub drops the history before a lost block',
+    'scrub-keeps-a-lost-block',
+    'parts/history/backfill',
+    'block.at >= this.#uncopiedTo',
     'false',
   ),
   {

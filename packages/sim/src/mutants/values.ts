@@ -191,8 +191,8 @@ export const VALUE_MUTANTS: readonly MutantDefinition[] = [
   ]),
   mutant('V6', 'the history is not scrubbed', 'values-are-scrubbed', [
     'parts/scrub/checks',
-    'part.damaged.length > 0',
-    'false',
+    '(part.damaged.length > 0)',
+    '(false)',
   ]),
   mutant('V6', 'verify overlooks missing history', 'history-is-verified-after-a-restart', [
     'parts/scrub/scrub',

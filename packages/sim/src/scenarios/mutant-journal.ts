@@ -81,6 +81,33 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
     },
     PLAN,
   ),
+  // The open block has purged values and later ones. A spare then becomes a member.
+  scripted(
+    'purged-values-reach-no-new-member',
+    async (s) => {
+      const db = new Db(s.client('operator').clerk, { text: s.c.text })
+      const secret = 'a secret that is long enough for the value files'.repeat(3)
+      await db.kv.put('purge/key', secret)
+      const { version } = await db.kv.put('purge/key', 'kept'.repeat(30))
+      await db.kv.put('purge/key', 'current')
+      await purgeHistory(db, version)
+      const hasCut = (): boolean => s.members.every(({ view }) => view!.base > version)
+      check(await s.until(hasCut, 8_000), 'journal', () => 'a member keeps the log before a purge')
+      const spare = s.c.replicas.find((replica) => !s.members.includes(replica))!
+      s.c.requestReconfiguration([spare])
+      check(await s.until(() => s.members[0] === spare, 8_000), 'I10', () => 'the spare does not join')
+      check(await s.until(() => missingAt(spare) === 0, 8_000), 'journal', () => 'the spare lacks history')
+      const { extentsById, values } = spare.store.journal
+      const stored = [...[...extentsById.values()].flat(), ...values.extents, ...spare.view!.journal.blocks]
+      const holdsSecret = stored.some(
+        ({ bytes }) => bytes !== undefined && String.fromCharCode(...bytes).includes(secret),
+      )
+      check(!holdsSecret, 'journal', () => 'a new member has a purged value')
+      const kept = await db.kv.get('purge/key', { at: version })
+      check(kept === 'kept'.repeat(30), 'journal', () => 'a purge has dropped newer history')
+    },
+    { ...PLAN, minLogBytesKept: 1_000_000, valueFiles: true, spares: 1, sliceWork: 10_000 },
+  ),
   // One member misses a purge, and another restarts right after it.
   scripted(
     'history-is-purged',
@@ -183,41 +210,6 @@ export const JOURNAL_SCENARIOS: readonly Scenario[] = [
       }
       for (const backup of backups) await expectCopied(s, backup)
       s.w.watches.watch('', false, undefined, 1)
-    },
-    PLAN,
-  ),
-  // A spare that might have an intact copy is down.
-  scripted(
-    'journals-are-damaged-in-different-places',
-    async (s) => {
-      await writeUntilCompacted(s)
-      s.c.oracle.journals.mayBeDamaged = true
-      const { members } = s
-      for (const [i, member] of members.entries()) member.journalDisk.damage(1 + 20 * i)
-      s.c.replicas.find((replica) => !members.includes(replica))!.crash()
-      // Only the loss of its first block makes a member look at its journal, so no reader waits.
-      const backup = members[2]!
-      const { id, blocks } = backup.view!.journal
-      backup.store.journal.execute({ op: 'drop', id: id!, below: blocks[1]!.at })
-      await restart(s, backup)
-      await s.sleep(10_000)
-      for (const member of members) await expectCopied(s, member)
-    },
-    { ...PLAN, spares: 1 },
-  ),
-  scripted(
-    'former-members-have-the-other-damaged-copies',
-    async (s) => {
-      await writeUntilCompacted(s)
-      s.c.oracle.journals.mayBeDamaged = true
-      const old = s.members
-      s.c.requestReconfiguration([old[0]!])
-      check(await s.until(() => s.members.length === 1, 8_000), 'I10', () => 'the group does not shrink')
-      for (const [i, member] of old.entries()) member.journalDisk.damage(1 + 20 * i)
-      s.w.watches.watch('', false, undefined, 1)
-      check(await s.until(() => s.c.events.has('historyDamaged'), 4_000), 'I10', () => 'no damage is found')
-      await s.sleep(1_000)
-      await expectCopied(s, old[0]!)
     },
     PLAN,
   ),

@@ -1,6 +1,6 @@
 // Directed scenarios about damage that no client reads: the scrub, and transfers of damaged and lost values.
 import { AdminClient } from '@coppice/clerk/core'
-import { DEFAULT_GROUP } from '@coppice/protocol'
+import { DEFAULT_GROUP, type ScrubReport } from '@coppice/protocol'
 import type { NamedValue } from '@coppice/replica'
 import type { ReplicaHost } from '../hosts/replica-host.js'
 import { check } from '../kernel/violation.js'
@@ -57,6 +57,17 @@ async function expectSoon(s: Script, what: string, condition: () => boolean): Pr
   check(await s.until(condition, 15_000), 'I10', () => `it does not happen that ${what}`)
 }
 
+function adminOf(s: Script): AdminClient {
+  const configServers = s.c.configs.map(({ address }) => address)
+  return new AdminClient({ group: DEFAULT_GROUP, configServers }, s.c.newClient('operator').ports)
+}
+
+async function verify(admin: AdminClient, { address }: ReplicaHost): Promise<ScrubReport> {
+  let report = await admin.scrub(address, 0)
+  while (report!.state !== 'done') report = await admin.scrub(address, report!.since)
+  return report!
+}
+
 export const SCRUB_SCENARIOS: readonly Scenario[] = [
   // Each value of the state and of the history has one intact copy, and no member has an intact block.
   scripted(
@@ -99,14 +110,38 @@ export const SCRUB_SCENARIOS: readonly Scenario[] = [
       s.c.oracle.journals.mayBeDamaged = true
       backup.store.journal.extentsById.get(backup.view!.journal.id!)!.splice(0, 2)
       await restartWithScrub(s, backup)
-      const configServers = s.c.configs.map(({ address }) => address)
-      const admin = new AdminClient({ group: DEFAULT_GROUP, configServers }, s.c.newClient('operator').ports)
       const missingBytes = (): number => backup.view?.journal.missingBytes ?? 0
       await expectSoon(s, 'the member finds the gap', () => missingBytes() > 0)
-      let report = await admin.scrub(backup.address, 0)
-      while (report!.state !== 'done') report = await admin.scrub(backup.address, report!.since)
+      const admin = adminOf(s)
+      await verify(admin, backup)
       admin.close()
       check(missingBytes() === 0, 'journal', () => 'a member that lacks history has been verified')
+    },
+    PLAN,
+  ),
+  // One block is damaged on every member, and later readable again on one of them.
+  scripted(
+    'scrub-keeps-a-lost-block',
+    async (s) => {
+      await fill(s, 'writer')
+      const { members } = s
+      s.c.oracle.journals.mayBeDamaged = true
+      const flip = ({ store, view }: ReplicaHost): void => {
+        store.journal.extentsById.get(view!.journal.id!)![0]!.bytes[9]! ^= 1
+      }
+      const floors = (): string => members.map(({ view }) => view!.journal.floor).join()
+      const before = floors()
+      members.forEach(flip)
+      for (const member of members) await restartWithScrub(s, member)
+      await expectSoon(s, 'all members serve', () => members.every(({ view }) => view?.activated === true))
+      const admin = adminOf(s)
+      for (const member of members)
+        check((await verify(admin, member)).problems.length === 1, 'journal', () => `${member.id} hides its damage`)
+      check(floors() === before, 'journal', () => `the floors have risen from ${before} to ${floors()}`)
+      flip(members[0]!)
+      for (const member of members)
+        check((await verify(admin, member)).problems.length === 0, 'journal', () => `${member.id} stays damaged`)
+      admin.close()
     },
     PLAN,
   ),

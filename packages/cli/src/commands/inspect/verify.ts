@@ -69,12 +69,16 @@ export function addVerify(program: Command): void {
 
 /** Describes a group whose members agree, and in which no damage remains. */
 export function verdictOf(stores: readonly Store[]): string {
-  const idsOf = (isWanted: (store: Store) => boolean): string => stores.flatMap((s) => (isWanted(s) ? s.id : [])).join(', ')
+  const idsOf = (isWanted: (store: Store) => boolean): string =>
+    stores.flatMap((s) => (isWanted(s) ? s.id : [])).join(', ')
   const hadDamage = ({ damaged, repairs }: Store): boolean => damaged + repairs > 0
   const parts = [
     [idsOf((store) => store.checked && !hadDamage(store)), (ids: string) => `The files of ${ids} are intact.`],
     [idsOf(hadDamage), (ids: string) => `The files of ${ids} had damage, and all current data is intact now.`],
-    [idsOf(({ checked }) => !checked), (ids: string) => `The files of ${ids} were not checked, which needs release 0.8.0 and a disk.`],
+    [
+      idsOf(({ checked }) => !checked),
+      (ids: string) => `The files of ${ids} were not checked, which needs release 0.8.0 and a disk.`,
+    ],
   ] as const
   const state = stores.length === 1 ? 'The group has one member.' : `All ${stores.length} members have the same state.`
   return [state, ...parts.flatMap(([ids, sentence]) => (ids === '' ? [] : sentence(ids)))].join(' ')
@@ -102,7 +106,9 @@ export async function scrubStore(admin: AdminClient, id: string, address: string
       throw new ExitError(EXIT.error, `${id} is still ${report.state} its files: raise --timeout`)
     await pause()
     const { since, progress } = report
-    report = await admin.scrub(address, since).catch(naming(id, 'stopped answering while it checked its files, and may have died'))
+    report = await admin
+      .scrub(address, since)
+      .catch(naming(id, 'stopped answering while it checked its files, and may have died'))
     if (report?.progress !== progress) progressedAt = performance.now()
   }
   const { damaged = 0, repairs = 0, problems = [] } = report ?? {}
@@ -117,7 +123,9 @@ export async function membersAtOneIndex(admin: AdminClient, timeoutMs: number): 
     const { state } = await admin.getGroup()
     const primary = state.members[0]
     if (primary === undefined) throw new ExitError(EXIT.error, `group ${state.group} has no members yet`)
-    const { index, state: begun } = await admin.hash(addressOf(state, primary), 0).catch(naming(primary, 'could not be checked'))
+    const { index, state: begun } = await admin
+      .hash(addressOf(state, primary), 0)
+      .catch(naming(primary, 'could not be checked'))
     const members = begun === 'notPrimary' ? undefined : await hashesAt(admin, state, index, until)
     if (members !== undefined) return members
     await pause()

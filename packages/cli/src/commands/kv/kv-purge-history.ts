@@ -43,7 +43,9 @@ Example:
       const timeoutMs = settings.timeoutMs ?? DEFAULT_TIMEOUT_MS
       const late = await withAdmin(settings, timeoutMs, (admin) => membersWithOldLog(admin, oldest, timeoutMs))
       if (late.length > 0)
-        warn(`${late.join(', ')} may still send purged values to a new member, until release 0.9.0 or later has written a snapshot there`)
+        warn(
+          `${late.join(', ')} may still send purged values to a new member, until release 0.9.0 or later has written a snapshot there`,
+        )
       if (settings.output === 'json') printJson({ before: oldest })
       else print(`dropped the history before version ${oldest}`)
     })

@@ -14,6 +14,7 @@ export function freeSpaceFindings(seen: readonly ServerSummary[]): Finding[] {
     ...waitingEntry(id, conditions),
     ...lostValues(conditions),
     ...damagedStore(conditions),
+    ...damagedHistory(conditions),
     ...(refusingDisk(conditions) ??
       freeSpaceIn('disk', id, shortageOf({ freeDiskBytes: freeDiskBytes ?? Infinity }), fullIn?.diskMs)),
     ...freeSpaceIn(
@@ -52,6 +53,14 @@ function damagedStore(conditions: ServerSummary['conditions']): Finding[] {
   const next =
     'Check the disk. A member with free space repairs this with its next snapshot; otherwise replace the server'
   return damage === undefined ? [] : [{ name: 'disk', cause: damage.message, effect, next }]
+}
+
+function damagedHistory(conditions: ServerSummary['conditions']): Finding[] {
+  const damage = conditions?.find(({ code }) => code === 'history-damaged')
+  if (damage === undefined) return []
+  const effect = 'Current values are not affected. A read or a watch that needs that part ends the history there'
+  const next = `Check the disk, start any server that may have a copy, and run "coppice verify". Otherwise give that history up with "coppice kv purge-history --before ${damage.index}"`
+  return [{ name: 'disk', cause: damage.message, effect, next }]
 }
 
 const NEXT = {

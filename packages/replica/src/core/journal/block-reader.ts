@@ -91,15 +91,6 @@ export class BlockReader {
     })
   }
 
-  /** Reads what is left of a damaged block, with zeros for the bytes that its files lack. */
-  readRemains(id: number, { at, length }: Extent, then: (bytes: Uint8Array | undefined) => void): void {
-    const values = this.#values
-    this.#request({ op: 'read', id, at, length, isPartial: true }, ({ bytes }) => {
-      if (bytes === undefined || values?.isInUse !== true) then(bytes)
-      else values.fill(bytes, unpackBlock(bytes), () => then(bytes))
-    })
-  }
-
   /** Reads a part of the consecutive `blocks`. */
   readPart(id: number, blocks: readonly Extent[], { at, length }: Extent, then: OnRead): void {
     if (this.#values?.isInUse !== true) return this.#request({ op: 'read', id, at, length }, then)

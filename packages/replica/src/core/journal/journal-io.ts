@@ -1,7 +1,7 @@
 // Moves the blocks of a journal between memory and the disk (PROTOCOL 7). Complete blocks are written in the
 // background, and only the newest stay in memory. An older block is read when a watcher or a query needs it, and its
-// checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, it is
-// dropped with everything before it, unless it only lacks values.
+// checksum is verified then. A block that cannot be read is fetched from another replica. If none has it, its reader
+// drops it with everything before it, unless it only lacks values.
 import { changeEnd, EMPTY_BYTES, type BytesPort, type Millis } from '@coppice/protocol'
 import { BlockReader, type LocalBlock, type LocalBlocks } from './block-reader.js'
 import type { Journal } from './journal.js'
@@ -194,6 +194,7 @@ export class JournalIo {
     const journal = this.#journal
     this.copyFailedWrites()
     if (at < journal.intactFrom || at + length <= journal.start) return
+    // The scrub tries such a block again. Otherwise two replicas that ask each other for it would never stop.
     if (journal.blocks.some((each) => each.lacksValues && each.at < at + length && each.at + each.length > at)) return
     journal.intactFrom = at + length
     this.copies?.repair(reason)
@@ -237,7 +238,7 @@ export class JournalIo {
   }
 
   /** Gives up the history below `end`, because a part of it cannot be read. */
-  lose(end: Position, reason: string): void {
+  #lose(end: Position, reason: string): void {
     if (end <= this.#journal.start) return
     this.#journal.dropBefore(end)
     this.onProblem?.(reason)
@@ -366,14 +367,14 @@ export class JournalIo {
     local: LocalBlock | undefined,
     reason = `the journal is damaged at byte ${block.at}`,
   ): void {
-    if (this.copies === undefined) return this.lose(block.at + block.length, reason)
+    if (this.copies === undefined) return this.#lose(block.at + block.length, reason)
     this.suspect(block, reason)
     this.#reading.add(block)
     this.copies.fetch(block, (bytes) => {
       this.#reading.delete(block)
       this.#quietSince = undefined
       block.bytes = bytes
-      if (bytes === undefined && !this.#loadWithHoles(block, local)) this.lose(block.at + block.length, reason)
+      if (bytes === undefined && !this.#loadWithHoles(block, local)) this.#lose(block.at + block.length, reason)
       this.#onLoaded([block])
     })
   }

@@ -41,6 +41,11 @@ export interface Block {
    * for them, which may then be new values too.
    */
   lacksValues?: boolean
+  /**
+   * Set if the block's own bytes are damaged, and no server has supplied it. It is kept until a reader needs it (H1). It
+   * also has `lacksValues` then, because it is neither repaired again nor offered to a new member.
+   */
+  isLost?: boolean
   /** Set while a search of the history has the block in memory without its values. */
   outline?: Outline | undefined
   /** See summary.ts. A block that another replica or an earlier release has written gets it when it is first read. */
@@ -142,4 +147,11 @@ export function decodeMark(bytes: Uint8Array): JournalMark {
   if (open?.length !== r.end - r.at) throw new DecodeError('the open block of a journal has the wrong length')
   open.bytes = r.rest()
   return { ...head, blocks, open }
+}
+
+/** Ends the loss of a block that is intact again, or whose repair is about to be repeated. */
+export function clearLoss(block: Block): void {
+  if (block.isLost !== true) return
+  block.isLost = false
+  block.lacksValues = false
 }

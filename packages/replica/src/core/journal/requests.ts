@@ -46,8 +46,6 @@ export type BlockRequest =
       readonly at: Position
       readonly length: number
       readonly lengths?: readonly number[]
-      /** Missing bytes read as zeros, unless all are missing. */
-      readonly isPartial?: boolean
     }
   /** Allows the bytes below `below` to be removed. */
   | { readonly op: 'drop'; readonly id: number; readonly below: Position }

@@ -22,6 +22,8 @@ export interface ScrubProgress {
   readonly pass?: { readonly cursor: ScrubCursor; readonly isUrgent: boolean } | undefined
   /** An address range that covers the values that are known to be damaged. */
   readonly damaged?: AddressRange | undefined
+  /** The newest of `ValueStore.cured`. */
+  readonly cured?: readonly number[]
 }
 
 /** @internal A check fails if it finds damage. */

@@ -28,7 +28,7 @@ export class JournalContent {
     this.extentsById.set(id, extents)
     switch (request.op) {
       case 'read':
-        return read(extents, request.at, request.length, request.isPartial)
+        return read(extents, request.at, request.length)
       case 'append': {
         const { at, holeBytes = 0 } = request
         const bytes = new Uint8Array(request.bytes.length + holeBytes)
@@ -126,20 +126,14 @@ function filled(extents: readonly JournalExtent[], at: Position, blocks: readonl
   return [...before, ...added, ...after]
 }
 
-function read(
-  extents: readonly JournalExtent[],
-  at: Position,
-  length: number,
-  isPartial = false,
-): Uint8Array | undefined {
+function read(extents: readonly JournalExtent[], at: Position, length: number): Uint8Array | undefined {
   const out = new Uint8Array(length)
   let next = at
   for (const extent of extents) {
-    if (isPartial && extent.at < at + length) next = Math.max(next, extent.at)
     if (extent.at > next || endOf(extent) <= next) continue
     const part = extent.bytes.subarray(next - extent.at, at + length - extent.at)
     out.set(part, next - at)
     next += part.length
   }
-  return next === at + length || (isPartial && next > at) ? out : undefined
+  return next === at + length ? out : undefined
 }

@@ -11,13 +11,17 @@ import type { JournalFiles } from '../store/journal-files.js'
 import type { HeldStore, ValueHost } from '../store/storage.js'
 import type { ValueFiles } from '../values/value-files.js'
 
-/** Leaves out the entries below `from`. The chunks must be read in order. `held` is released if this throws. */
+/**
+ * Leaves out the entries below `from`. The chunks must be read in order. `held` is released if this throws. The history
+ * also begins after any `cured` value, which is not reported, because the operator has given that value up.
+ */
 export function withHistory(
   held: HeldStore,
   files: JournalFiles,
   values: ValueFiles,
   host: ValueHost | undefined,
   from: Index,
+  cured: ReadonlySet<number> = new Set(),
 ): HeldStore {
   const { snapshot } = held
   if (snapshot?.journal === undefined) return held
@@ -31,12 +35,10 @@ export function withHistory(
     let mayAsk = true
     let lacksHistory = false
     let lacksValues = false
-    const fillFromPeers = async (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): Promise<void> => {
-      if (host === undefined || !mayAsk || lacksHistory) return
+    const damageOf = (block: Block, bytes: Uint8Array, gaps: readonly Gap[]): readonly Gap[] | 'block' => {
       const { crc32 } = storeBytes
       const damaged = gaps.filter(({ at, length, crc }) => crc32(bytes, at, at + length) !== crc)
-      const isRestIntact = crcWithGaps(crc32, bytes, bytes.length, damaged) === block.crc
-      mayAsk = await host.load(bytes, isRestIntact ? namesOf(bytes, damaged) : block)
+      return crcWithGaps(crc32, bytes, bytes.length, damaged) === block.crc ? damaged : 'block'
     }
     return {
       ...held,
@@ -61,7 +63,10 @@ export function withHistory(
         if (unused.length > 0) await values.execute({ op: 'readValues', into: block!, gaps: unused })
         const wanted = mark.blocks.find(({ at }) => at === extent!.at)!
         const bytes = block?.length === wanted.length ? block : new Uint8Array(wanted.length)
-        await fillFromPeers(wanted, bytes, bytes === block ? gaps : [])
+        const damaged = damageOf(wanted, bytes, bytes === block ? gaps : [])
+        if (damaged !== 'block' && damaged.every(({ address }) => cured.has(address))) return offer.without(chunk)
+        if (host !== undefined && mayAsk && !lacksHistory)
+          mayAsk = await host.load(bytes, damaged === 'block' ? wanted : namesOf(bytes, damaged))
         const repaired = offer.chunk(chunk, bytes, unused)
         lacksHistory ||= repaired === undefined
         // Damaged history must not prevent a backup of the state.

@@ -202,26 +202,26 @@ function* countedSegments(segments: readonly Segment[], m: Manifest): Generator<
 
 /** See `SegmentLog.records`. */
 export function* recordsOf(segments: readonly Segment[], m: Manifest, from: Index): Generator<LogRecord, void, void> {
-    let next: Index | undefined
-    for (const segment of countedSegments(segments, m)) {
-      const end = Math.min(segment.end, limitOf(m, segment.number))
-      if (end <= from) continue
-      const place = segment.placeBefore(from)
-      let walked = place.firstIndex
-      if (next !== undefined && walked > next) throw damaged(segment.path, `log record ${next} is missing`)
-      for (const { record } of segment.frames(place.at)) {
-        if (walked >= end) break
-        const header = check(segment.path, record, walked)
-        walked += header.entries
-        if (walked > end)
-          throw damaged(segment.path, `log record ${header.firstIndex} extends past the truncation point ${end}`)
-        if (walked <= from) continue
-        yield { header, record }
-      }
-      // The records that the segment had when it was opened must still be there.
-      if (walked < end) throw damaged(segment.path, `log record ${walked} is damaged`)
-      next = walked
+  let next: Index | undefined
+  for (const segment of countedSegments(segments, m)) {
+    const end = Math.min(segment.end, limitOf(m, segment.number))
+    if (end <= from) continue
+    const place = segment.placeBefore(from)
+    let walked = place.firstIndex
+    if (next !== undefined && walked > next) throw damaged(segment.path, `log record ${next} is missing`)
+    for (const { record } of segment.frames(place.at)) {
+      if (walked >= end) break
+      const header = check(segment.path, record, walked)
+      walked += header.entries
+      if (walked > end)
+        throw damaged(segment.path, `log record ${header.firstIndex} extends past the truncation point ${end}`)
+      if (walked <= from) continue
+      yield { header, record }
     }
+    // The records that the segment had when it was opened must still be there.
+    if (walked < end) throw damaged(segment.path, `log record ${walked} is damaged`)
+    next = walked
+  }
 }
 
 /** Returns the index after the verified records, which is above `from`. Throws if one is damaged or cannot be read. */

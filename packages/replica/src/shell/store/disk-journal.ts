@@ -29,7 +29,10 @@ interface Store extends CommittedSnapshot {
   /** The size of the committed snapshot, without the values that it names. */
   snapshotBytes(): number
   readonly reserve: Reserve
-  readonly scrub: ScrubStorage & { execute(request: ScrubRequest): Promise<Uint8Array | undefined> }
+  readonly scrub: ScrubStorage & {
+    readonly cured: readonly number[]
+    execute(request: ScrubRequest): Promise<Uint8Array | undefined>
+  }
   hasValuesFormat(): boolean
   fail(reason: string): void
 }
@@ -156,7 +159,8 @@ export class DiskJournal implements JournalStorage {
 
   /** Returns a held store whose snapshot is complete in itself. */
   portable(held: HeldStore, historyFrom: Index): HeldStore {
-    return withHistory(withValues(held, this.#values, this.#host), this.#blocks, this.#values, this.#host, historyFrom)
+    const state = withValues(held, this.#values, this.#host)
+    return withHistory(state, this.#blocks, this.#values, this.#host, historyFrom, new Set(this.#store.scrub.cured))
   }
 
   async close(): Promise<void> {

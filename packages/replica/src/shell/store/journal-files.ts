@@ -209,7 +209,7 @@ export class JournalFiles {
     return batch.written
   }
 
-  async #read({ id, at, length, lengths, isPartial }: Extract<BlockRequest, { op: 'read' }>): Promise<Uint8Array> {
+  async #read({ id, at, length, lengths }: Extract<BlockRequest, { op: 'read' }>): Promise<Uint8Array> {
     const files = this.#filesWith(id, at, at + length)
     const handles = new Map<JournalFile, FileHandle>()
     const readPart = async (file: JournalFile, into: Uint8Array, offset: number): Promise<number> => {
@@ -218,9 +218,9 @@ export class JournalFiles {
       const { bytesRead } = await handles.get(file)!.read(into, 0, into.length, offset)
       return endsInHole === true ? into.fill(0, bytesRead).length : bytesRead
     }
-    const bytes = await readBlocks(at, length, lengths, (from, into) =>
-      gather(files, from, into, readPart, isPartial),
-    ).finally(() => Promise.all([...handles.values()].map((handle) => handle.close())))
+    const bytes = await readBlocks(at, length, lengths, (from, into) => gather(files, from, into, readPart)).finally(
+      () => Promise.all([...handles.values()].map((handle) => handle.close())),
+    )
     if (bytes === undefined) throw new Error(`${this.#dir} lacks some of the bytes from ${at} to ${at + length}`)
     return bytes
   }

@@ -30,23 +30,17 @@ export async function readBlocks(
   return out
 }
 
-/**
- * Reads bytes that may span several files. `readPart` resolves to the number of bytes that it has read. With `isPartial`,
- * missing bytes read as zeros, unless all are missing.
- */
+/** Reads bytes that may span several files. `readPart` resolves to the number of bytes that it has read. */
 export async function gather<F extends Extent>(
   files: readonly F[],
   at: Position,
   into: Uint8Array,
   readPart: (file: F, into: Uint8Array, offset: number) => Promise<number>,
-  isPartial = false,
 ): Promise<boolean> {
-  if (isPartial) into.fill(0)
   let next = at
   for (const file of files) {
     const end = Math.min(at + into.length, file.at + file.length)
-    if (isPartial && file.at < end) next = Math.max(next, file.at)
     if (file.at <= next && next < end) next += await readPart(file, into.subarray(next - at, end - at), next - file.at)
   }
-  return next === at + into.length || (isPartial && next > at)
+  return next === at + into.length
 }

@@ -51,7 +51,12 @@ async function recoverSnapshot(
   }
 }
 
-async function recoverLog(log: ReadableLog, view: StoreView, sink: RecoverySink, onProgress: OnProgress): Promise<void> {
+async function recoverLog(
+  log: ReadableLog,
+  view: StoreView,
+  sink: RecoverySink,
+  onProgress: OnProgress,
+): Promise<void> {
   const { manifest } = view
   const reached = manifest.snapshot?.header.index ?? GENESIS_NEXT
   let next: Index | undefined

@@ -5,7 +5,7 @@ import { open, readFile } from 'node:fs/promises'
 import type { ScrubProgress } from '../../core/journal/scrub-ports.js'
 import { verifyChecksum, withChecksum } from './checksummed-bytes.js'
 
-/** The file keeps its length unless the cursor is a long key, so that one write replaces it. */
+/** The file keeps its length unless the cursor is a long key or values were cured, so that one write replaces it. */
 const MIN_CHARS = 400
 
 export class ScrubFile {
@@ -28,6 +28,10 @@ export class ScrubFile {
     )
     this.#progress = bytes === undefined ? {} : (JSON.parse(Buffer.from(bytes).toString()) as ScrubProgress)
     return this.#progress
+  }
+
+  get cured(): readonly number[] {
+    return this.#progress?.cured ?? []
   }
 
   save(change: ScrubProgress): void {

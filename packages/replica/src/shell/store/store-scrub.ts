@@ -1,14 +1,15 @@
 // The host's side of the scrub (PROTOCOL 7 V6). It verifies the log, the snapshot and the metadata for the core, and
 // notices deleted and truncated files. Unlike other reads, these do not stop the replica, which can still replace the data.
+// None of them uses a memory map, in which a bad sector would kill the process.
 import { writeU53 } from '@coppice/protocol'
 import type { FileDamage, ScrubProgress, ScrubRequest } from '../../core/journal/scrub-ports.js'
 import { SCRUB } from '../../core/tuning.js'
 import type { SegmentLog } from '../log/segment-log.js'
-import { verifyChecksum } from './checksummed-bytes.js'
 import type { DiskJournal } from './disk-journal.js'
 import { ScrubFile } from './scrub-file.js'
 import type { ScrubHost, ScrubStorage } from './storage.js'
 import type { StoreView } from './store-image.js'
+import { readChunk, readEntry } from './store-metadata.js'
 import type { StoreTables } from './store-tables.js'
 
 interface Store {
@@ -37,6 +38,11 @@ export class StoreScrub implements ScrubStorage {
   attach(host: ScrubHost): Promise<ScrubProgress> {
     this.#host = host
     return this.#file.load(host.warn)
+  }
+
+  /** See `ValueStore.cured`. */
+  get cured(): readonly number[] {
+    return this.#file.cured
   }
 
   async execute(request: ScrubRequest): Promise<Uint8Array | undefined> {
@@ -95,7 +101,7 @@ export class StoreScrub implements ScrubStorage {
       ...(await this.#store.journal().valueCheck.restoreIndexes()),
     ]
     await this.#store.readTables(() => {
-      if ([...tables.marks.keys()].every((name) => verifyChecksum(tables.marks.get(name)!) !== undefined)) return
+      if (tables.marks.keys().every((name) => readEntry(tables.marks, name) instanceof Uint8Array)) return
       damaged.push(tables.path)
       this.#store.rewriteMetadata()
     })
@@ -104,11 +110,9 @@ export class StoreScrub implements ScrubStorage {
 
   #readChunk({ manifest: { snapshot } }: StoreView, chunk: number): Uint8Array | undefined {
     if (snapshot === null || chunk >= snapshot.header.chunks) return undefined
-    const { chunks, path } = this.#store.tables
-    const sealed = chunks.get([snapshot.slot, chunk])
-    const bytes = sealed && verifyChecksum(sealed)
-    if (bytes === undefined)
-      throw new Error(`${path}: chunk ${chunk} of snapshot ${snapshot.header.snapshotId} is damaged`)
+    const { tables } = this.#store
+    const bytes = readChunk(tables, snapshot, chunk)
+    if (typeof bytes === 'string') throw new Error(`${tables.path}: ${bytes}`)
     return bytes
   }
 }

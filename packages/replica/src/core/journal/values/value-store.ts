@@ -32,7 +32,9 @@ export class ValueStore {
   freeDiskBytes = Infinity
   /** The state's damaged values that no other server could supply, by address. */
   readonly lost = new Map<number, NamedValue>()
-  /** The servers that may have such values, but run a release that cannot send them. */
+  /** The addresses of the lost values that have left the state, because their keys were put or deleted. */
+  readonly cured = new Set<number>()
+  /** The servers that may have lost values, but run a release that cannot send them. */
   olderPeers: readonly NodeId[] = []
   /** The addresses of the lost values of the journal's blocks that readers have needed. */
   readonly lostInHistory = new Set<number>()
@@ -105,7 +107,9 @@ export class ValueStore {
     this.releasedBytes += length
     assert(this.storedBytes >= 0, 'a value is released once')
     this.loader.cache.delete(address)
-    if (this.lost.delete(address)) this.onLostReleased(value)
+    if (!this.lost.delete(address)) return
+    this.cured.add(address)
+    this.onLostReleased(value)
   }
 
   /** Whether the value is lost, be it a current value or one in the history. */

@@ -1,15 +1,14 @@
 // Completes the journal's files in the background (PROTOCOL 7 H2), after a replica has joined with only the newest
 // history, and after it has found damage. It works from the newest doubtful block to the oldest, so the files themselves
-// show a restarted replica where to continue.
+// show a restarted replica where to continue. A repair drops nothing: a block that it cannot get stays as it is.
 import { assert, CHANGE_LOG_BYTES, type Millis } from '@coppice/protocol'
-import type { Block } from '../../journal/mark.js'
+import { clearLoss, type Block } from '../../journal/mark.js'
 import type { Position } from '../../journal/record.js'
 import { BulkPace } from '../../services/bulk-pace.js'
 import { BulkProgress } from '../../services/bulk-progress.js'
 import type { Task } from '../../services/scheduler.js'
 import type { Services } from '../../services/services.js'
 import { HISTORY } from '../../tuning.js'
-import { fetchOrCombine } from './block-copies.js'
 import type { BlockFetcher } from './block-fetcher.js'
 
 type Needs = Pick<
@@ -37,15 +36,20 @@ export class Backfill implements Task {
   #pace: BulkPace | undefined
   #progress: BulkProgress | undefined
   #fetchedBytes = 0
-  /** Whether damage was found. Otherwise, a block that no server has may have been dropped to save space. */
+  /** Whether damage was found. */
   #isRepair = false
+  /** The blocks below this position have not been copied yet. If no server has one, the history begins after it. */
+  #uncopiedTo: Position
+  /** The last reported failure to store a span. */
+  #writeError: string | undefined
 
   constructor(s: Needs, fetcher: BlockFetcher) {
     this.#s = s
     this.#fetcher = fetcher
     this.#nextAt = s.step.now + HISTORY.startMs
+    this.#uncopiedTo = s.recovered.changes.intactFrom
     s.recovered.journalIo.copies = {
-      fetch: (block, then) => fetchOrCombine(s, fetcher, block, true, then),
+      fetch: (block, then) => fetcher.fetch(block, true, then),
       betweenEntries: (run) => s.due.between(run),
       repair: (reason) => {
         if (reason !== undefined && !this.#isRepair) s.step.event('historyDamaged', { reason })
@@ -87,7 +91,9 @@ export class Backfill implements Task {
     const { length, crc } = block
     journalIo.reader.read(journal.id!, [block], ({ bytes }) => {
       if (bytes !== undefined && this.#s.bytes.crc32(bytes, 0, length) === crc) return this.#add(span, block, bytes)
-      fetchOrCombine(this.#s, this.#fetcher, block, false, (copy) => {
+      this.#fetcher.fetch(block, false, (copy) => {
+        if (copy === undefined && block.lacksValues !== true && block.at >= this.#uncopiedTo)
+          Object.assign(block, { isLost: true, lacksValues: true })
         if (copy === undefined && block.lacksValues === true) return this.#skip(span, block)
         span.fetchedBytes += copy?.length ?? 0
         if (copy !== undefined && this.#isRepair) this.#s.counts.repairs.history++
@@ -96,7 +102,7 @@ export class Backfill implements Task {
     })
   }
 
-  /** V7: a block that only lacks lost values is kept as it is. It gets a span of its own, which stores nothing. */
+  /** Keeps a block as it is (H1, V7). It gets a span of its own, which stores nothing. */
   #skip(span: Span, block: Block): void {
     if (span.blocks.length === 0) span.at = block.at
     this.#store(span)
@@ -104,14 +110,14 @@ export class Backfill implements Task {
 
   #add(span: Span, block: Block, bytes: Uint8Array | undefined): void {
     const { at, length } = block
-    const { changes: journal, journalIo } = this.#s.recovered
+    const journal = this.#s.recovered.changes
     if (bytes !== undefined) {
+      clearLoss(block)
       journal.describe(block, bytes)
       assert(at < span.at && bytes.length === length, 'a span grows by whole older blocks')
       span.blocks.push(bytes)
       span.at = at
-    } else if (this.#isRepair) journalIo.lose(at + length, `no server has an intact copy of the journal at byte ${at}`)
-    else if (at + length > journal.start) {
+    } else if (at + length > journal.start) {
       journal.dropBefore(at + length)
       this.#s.step.event('historyNotCopied', { floor: journal.floor })
     }
@@ -122,9 +128,15 @@ export class Backfill implements Task {
     const { changes: journal, journalIo } = this.#s.recovered
     if (span.fetchedBytes === 0 || span.top <= journal.start) return this.#finish(span)
     journalIo.request({ op: 'fill', id: journal.id!, at: span.at, blocks: span.blocks.toReversed() }, ({ error }) => {
-      if (error === undefined) this.#fetchedBytes += span.fetchedBytes
-      else journalIo.lose(span.top, `the journal cannot be written: ${error}`)
-      this.#finish(span)
+      if (error === undefined) {
+        this.#fetchedBytes += span.fetchedBytes
+        return this.#finish(span)
+      }
+      // The span begins again later, when the disk may have space.
+      if (error !== this.#writeError)
+        this.#s.step.event('historyDamaged', { reason: `the journal cannot be written: ${error}` })
+      this.#writeError = error
+      this.#nextAt = this.#s.step.now + HISTORY.patienceMs
     })
   }
 
@@ -134,6 +146,7 @@ export class Backfill implements Task {
     assert(at <= top && this.#nextAt === Infinity, 'one span at a time is copied, towards the oldest block')
     // Newer damage may have been found meanwhile.
     if (journal.intactFrom === top) journal.intactFrom = at
+    this.#uncopiedTo = Math.min(this.#uncopiedTo, at)
     this.#progress!.add(step.now, top - at)
     this.#pace ??= new BulkPace(step.now, commits.totals)
     this.#pace.spend(step.now, Math.max(fetchedBytes, (top - at) * HISTORY.verifiedPart))

@@ -24,9 +24,8 @@ export type OnBlock = (bytes: Uint8Array | undefined) => void
 
 type Name = Pick<Block, 'firstIndex' | 'length' | 'crc'>
 
-/** A block, a copy of one that may be damaged, or the value that `key` has had since the entry `firstIndex`. */
-type Wanted =
-  Block | (Name & { readonly unverified: true }) | (Name & { readonly key: string; readonly reply?: PlaceInReply })
+/** A block, or the value that `key` has had since the entry `firstIndex`. */
+type Wanted = Block | (Name & { readonly key: string; readonly reply?: PlaceInReply })
 
 /** Work that a failover may depend on waits only for `responsive` servers, because the silent one may be dead. */
 export type WaitsFor = 'allMembers' | 'responsive'
@@ -93,23 +92,6 @@ export class BlockFetcher implements Task {
     this.#s.scheduler.activate(this)
   }
 
-  /** Returns the other servers, except silent spares. After a power failure, a member that starts late has become a spare. */
-  sources(): NodeId[] {
-    const { members } = this.#s.role.configuration!
-    return this.#peers.filter((id) => members.includes(id) || !this.#silent.has(id))
-  }
-
-  get #peers(): NodeId[] {
-    const { options, role } = this.#s
-    return role.configuration!.servers.map(({ id }) => id).filter((id) => id !== options.id)
-  }
-
-  /** Fetches a block as the disk of `source` has it. */
-  fetchUnverified({ firstIndex, length, crc }: Block, source: NodeId, then: OnBlock): void {
-    const others = this.#peers.filter((id) => id !== source)
-    this.fetch({ firstIndex, length, crc, unverified: true }, true, then, 'allMembers', others)
-  }
-
   /** If no server sends the value, it may still be in a block of the history: here, or at a server of an older release. */
   fetchValue(value: NamedValue, waitsFor: WaitsFor, then: OnBlock, reply?: PlaceInReply): void {
     const { bytes, recovered, role } = this.#s
@@ -170,8 +152,7 @@ export class BlockFetcher implements Task {
     // Queued requests profit from this progress too.
     for (const each of this.#requests) each.neededSince = Math.max(each.neededSince, now)
     if (at + m.bytes.length === block.length) {
-      if ('unverified' in block || this.#s.bytes.crc32(bytes, 0, block.length) === block.crc)
-        return this.#end(request, bytes)
+      if (this.#s.bytes.crc32(bytes, 0, block.length) === block.crc) return this.#end(request, bytes)
       if (senders.every((id) => id === from)) request.refusers.add(from)
       request.senders = []
     }
@@ -243,7 +224,8 @@ export class BlockFetcher implements Task {
   }
 
   #unanswered({ refusers }: Request): NodeId[] {
-    return this.#peers.filter((id) => !refusers.has(id))
+    const { options, role } = this.#s
+    return role.configuration!.servers.map(({ id }) => id).filter((id) => id !== options.id && !refusers.has(id))
   }
 
   #ask(request: Request): void {

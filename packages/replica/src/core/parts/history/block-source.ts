@@ -27,8 +27,7 @@ export function onFetchBlock(
       return s.step.send(to, { kind: 'fetchRefused', group: s.role.meta.group, token, reason: 'noSnapshot' })
     // A buffer in memory may be reused before the message is sent.
     const bytes = new Uint8Array(read.subarray(0, CHUNK_BYTES))
-    const isVerified = bytes.length === name.length && name.unverified !== true
-    const crc = isVerified ? name.crc : s.bytes.crc32(bytes, 0, bytes.length)
+    const crc = bytes.length === name.length ? name.crc : s.bytes.crc32(bytes, 0, bytes.length)
     const sizes = { chunks: Math.ceil(name.length / CHUNK_BYTES), totalBytes: name.length }
     const origin = { snapshotId, index: name.firstIndex, lineage: [], ...sizes }
     pace.send(to, { kind: 'snapshotChunk', token, ...origin, chunk, crc, bytes })
@@ -50,8 +49,6 @@ function readBlock(s: Needs, name: Name, from: number, answer: Answer): void {
     ({ length, crc }) => length === name.length && crc === name.crc,
   )
   if (block === undefined) return from === 0 ? s.due.between(() => readStart(s, name, answer)) : answer()
-  if (name.unverified === true && block.bytes === undefined)
-    return journalIo.reader.readRemains(journal.id, block, (bytes) => answer(bytes?.subarray(from)))
   // The whole block is verified for its first chunk. The receiver would notice damage too, but could not repair it here.
   const length = from === 0 ? block.length : Math.min(CHUNK_BYTES, block.length - from)
   const verify: OnRead = (read, error) => {

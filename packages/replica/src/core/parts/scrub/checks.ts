@@ -1,6 +1,7 @@
 // Reads one piece of a replica's store, and starts the repair of any damage in it (PROTOCOL 7 V6). It waits for no peer.
 import { readU53, type Index } from '@coppice/protocol'
 import type { LocalBlocks } from '../../journal/block-reader.js'
+import { clearLoss } from '../../journal/mark.js'
 import type { Position } from '../../journal/record.js'
 import type { JournalDone } from '../../journal/requests.js'
 import type { ScrubCursor, ScrubRequest } from '../../journal/scrub-ports.js'
@@ -46,6 +47,7 @@ export class Checks {
   readonly #snapshots: Snapshots
   readonly #logEnd: Index
   readonly #valuesEnd: number
+  #hasRepairedHistory = false
 
   constructor(s: CheckNeeds, snapshots: Snapshots, isUrgent: boolean) {
     this.#s = s
@@ -131,12 +133,17 @@ export class Checks {
       this.bytes += block.length
       if (part === undefined || crcWithGaps(this.#s.bytes.crc32, part.bytes, block.length, part.gaps) !== block.crc) {
         this.damaged++
+        // The repair of one block also tries all older ones.
+        if (block.isLost === true && this.#hasRepairedHistory) continue
+        clearLoss(block)
         if (block.stored === undefined) block.lacksValues = false
+        this.#hasRepairedHistory = true
         journalIo.suspect(block, error)
-      } else if (part.damaged.length > 0) {
-        this.damaged++
-        journalIo.onValuesDamaged?.(block, part.damaged)
+        continue
       }
+      clearLoss(block)
+      if (this.#uncured(part.damaged).length > 0) this.damaged++
+      if (part.damaged.length > 0) journalIo.onValuesDamaged?.(block, part.damaged)
     }
     return { part: 'history', below: blocks[0]!.at }
   }
@@ -147,9 +154,14 @@ export class Checks {
     // A slow pass would not find what it has read ahead in the page cache any more.
     const damaged = yield* damagedAmong(values, all, this.isUrgent)
     this.bytes += bytesIn(all)
-    this.damaged += damaged.length
+    this.damaged += this.#uncured(damaged).length
     // No reader waits for these, and without their keys they are not urgent.
     for (const { address, length, crc } of damaged) values.suspect({ address, length, crc })
+  }
+
+  /** The history still names a lost value whose key has been put or deleted, but that is no news. */
+  #uncured(damaged: readonly ValueRef[]): ValueRef[] {
+    return damaged.filter(({ address }) => !this.#s.recovered.changes.values!.cured.has(address))
   }
 
   *#ask(request: ScrubRequest): Steps<JournalDone> {

@@ -82,6 +82,11 @@ export class Scrub implements Task {
     const damagedPart = this.#snapshots.isDemanded('damagedLog') ? 'log' : 'snapshot'
     if (this.#snapshots.isDemanded('damagedLog', 'damagedSnapshot'))
       conditions.push({ code: 'store-damaged', message: `the ${damagedPart} of ${id} is damaged` })
+    const lost = this.#s.recovered.changes.blocks.findLast(({ isLost }) => isLost)
+    if (lost !== undefined) {
+      const message = `${id} has damaged history before version ${lost.lastIndex + 1} that no other server could supply`
+      conditions.push({ code: 'history-damaged', message, index: lost.lastIndex + 1 })
+    }
     return conditions
   }
 

@@ -52,6 +52,7 @@ export class ValueRepair {
       this.#remember(value)
       this.verify(rangeOf(value))
     }
+    for (const address of s.options.scrub?.progress.cured ?? []) values.cured.add(address)
     const range = s.options.scrub?.progress.damaged
     if (range === undefined) return
     this.#next = { range, hasNewDamage: true }
@@ -205,7 +206,8 @@ export class ValueRepair {
 
   #save(damaged: AddressRange | undefined): void {
     const { options, recovered } = this.#s
-    if (options.scrub !== undefined) recovered.journalIo.request({ op: 'saveScrub', progress: { damaged } })
+    const cured = [...this.#values.cured].slice(-VALUES.maxSuspected)
+    if (options.scrub !== undefined) recovered.journalIo.request({ op: 'saveScrub', progress: { damaged, cured } })
   }
 }
 
