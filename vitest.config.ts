@@ -1,5 +1,6 @@
 // How the tests of each folder run. test/runner/tiers.mjs says when they run.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { filesThatShareWorkers } from './test/runner/shared-workers.mjs'
 import { SIMULATED } from './test/runner/tiers.mjs'
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>
@@ -38,6 +39,7 @@ function onBuild(name: string, folders: string, options: Options): TestProjectIn
   return { test: { ...common, name, include: [`test/${folders}/**/*.test.ts`], server, isolate: false, ...options } }
 }
 
+const sharing = filesThatShareWorkers()
 const simulatedShards = `nightly/{${SIMULATED.join()}}`
 
 export default defineConfig({
@@ -51,7 +53,12 @@ export default defineConfig({
       onBuild('smoke', 'smoke', withServers),
       // In the background, a test may get little CPU time for a long while.
       onBuild('simulation', `{simulation,${simulatedShards}}`, timeouts(90)),
-      onSources('integration', '{integration,conformance}'),
+      onSources('integration', '{integration,conformance}', { exclude: sharing }),
+      onSources('shared-integration', 'integration', {
+        include: sharing,
+        isolate: false,
+        setupFiles: ['test/runner/hooks/measure-file.ts', 'test/runner/hooks/reset-worker.ts'],
+      }),
       onSources('process', '{process,nightly}', {
         ...withServers,
         exclude: [`test/${simulatedShards}/**`],

@@ -1,7 +1,5 @@
 // Decides which stages a change touches.
-import { existsSync, readFileSync, statSync } from 'node:fs'
-import { join, posix } from 'node:path'
-import { root } from '../../scripts/setup.mjs'
+import { usedBy } from './references.mjs'
 import { SIMULATED, testFiles } from './tiers.mjs'
 
 /** These stages also check the test files and the documents. */
@@ -52,24 +50,7 @@ export function touchedStages(stages, changed) {
     .flatMap(([, names]) => names.map((name) => `nightly/${name}`))
   return stages.filter(({ name, folders }) => {
     if (FOR_ANY_CHANGE.includes(name) || shards.includes(name) || (touchesCi && name.startsWith('ci/'))) return true
-    const used = new Set(testFiles(folders))
-    for (const file of used) if (/^test\/.*\.(ts|[cm]?js)$/.test(file)) for (const each of namedBy(file)) used.add(each)
+    const used = usedBy(testFiles(folders))
     return changed.some((file) => used.has(file))
   })
 }
-
-const namedByFile = new Map()
-
-/** The files whose paths are strings in this file, relative to it or to the repository. */
-function namedBy(file) {
-  if (!namedByFile.has(file)) {
-    const strings = readFileSync(join(root, file), 'utf8').match(/(?<=')[\w./-]+\.\w+(?=')/g) ?? []
-    const paths = strings
-      .flatMap((path) => [path, posix.join(file, '..', path)])
-      .flatMap((path) => [path, path.replace(/\.js$/, '.ts')])
-    namedByFile.set(file, paths.filter(isFile))
-  }
-  return namedByFile.get(file)
-}
-
-const isFile = (path) => existsSync(join(root, path)) && statSync(join(root, path)).isFile()
