@@ -1,7 +1,7 @@
 // Checks expiry by the log's time, at a state machine that has seen every entry:
 // - A key must expire in the first tick at or after its expiry time, and in no other entry.
 // - A session must expire in one entry, together with everything that is bound to it.
-// - A session lasts as long as the logged trouble allows (G2), and for at most a minute of serving time longer (G3).
+// - A session expires within the bounds that the manual promises (holder-bounds.ts; G2, G3).
 // - Watchers must be notified of each expiry once.
 // - The tick must not be late: no operation may find something that was due one tick earlier by the log's time, which
 // stops while there is no primary.
@@ -39,22 +39,12 @@ import {
   TXN_DONE,
 } from '@coppice/vkv/internal'
 import { check } from '../kernel/violation.js'
+import { HolderBounds, type Holder } from './holder-bounds.js'
 
 /** The maximum number of expiries that the state machine's tables process in one tick. */
 const ENDS_PER_TICK = 1_000
 /** The primary's interval between two ticks, in ms of the log's time. */
 const TICK_MS = 10
-const MAX_GRACE_MS = 60_000
-const OUTAGE_FROM_MS = 3_000
-const SHORT_GRACE_MS = 2_000
-const AFTER_STALL_MS = 500
-
-interface Session {
-  readonly isLease: boolean
-  readonly ttlMs: Millis
-  /** Its own deadline, without trouble. */
-  expiry: Millis
-}
 
 interface Ending {
   readonly expiry: Millis
@@ -73,18 +63,12 @@ export class Endings {
   readonly #bytes: BytesPort
   readonly #op = new ParsedOperation()
   readonly #keys = new Map<string, Ending>()
-  readonly #sessions = new Map<Index, Session>()
+  readonly #sessions = new Map<Index, Holder>()
   /** The sessions whose keys stay bound when a write names no lifetime. */
   readonly #sticky = new Set<Index>()
   /** The session that implements each etcd lease, by lease ID. The workload never uses a lease ID twice. */
   readonly #leases = new Map<bigint, Index>()
-  /** The last outage or storm, and the latest time to which late renewals may have prolonged it. */
-  #loggedAt: Millis = -Infinity
-  #prolongedTo: Millis = -Infinity
-  /** The short troubles. The group has served nobody for `stallMs` before each, counting adjacent stalls as one. */
-  readonly #shorts: { readonly at: Millis; readonly stallMs: Millis; readonly kind: ShortTrouble }[] = []
-  /** The parts of stalls that do not count as serving time. */
-  readonly #outages: { readonly from: Millis; readonly to: Millis }[] = []
+  readonly #bounds = new HolderBounds()
   /** No key or session expires before this log time. */
   #dueAt: Millis = Infinity
 
@@ -136,7 +120,7 @@ export class Endings {
     }
     if (!known) return
     // This checker does not know the deadlines of locks, so any renewal of one may be late.
-    if ([OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW].includes(op.kind)) this.#prolong(now)
+    if ([OP_ACQUIRE, OP_ACQUIRE_PERMIT, OP_RENEW].includes(op.kind)) this.#bounds.lateRenewal(now)
     if (op.kind === OP_OPEN_STICKY_SESSION) this.#sticky.add(index)
     if (op.kind === OP_OPEN_SESSION || op.kind === OP_OPEN_STICKY_SESSION) this.#open(index, now, op.ttlMs)
     if (op.kind === OP_KEEP_ALIVE) for (let i = 0; i < op.ids; i++) this.#renew(readU53(b, op.idsAt + 8 * i), now)
@@ -153,30 +137,11 @@ export class Endings {
     this.#dueAt = Math.min(this.#dueAt, expiry)
   }
 
-  #prolong(now: Millis): void {
-    if (now < Math.max(this.#loggedAt, this.#shorts.at(-1)?.at ?? -Infinity) + MAX_GRACE_MS) this.#prolongedTo = now
-  }
-
   #renew(id: Index, now: Millis): void {
     const session = this.#sessions.get(id)
     if (session === undefined) return
-    if (session.expiry <= now) this.#prolong(now)
-    session.expiry = Math.max(session.expiry, now + session.ttlMs + 1)
-  }
-
-  /** A bound on the expiry of a session. No workload lets a lease of over a minute expire. */
-  #endOf({ expiry, isLease, ttlMs }: Session, bound: 'earliest' | 'latest'): Millis {
-    const stall = this.#outages.find(({ from, to }) => expiry >= from - OUTAGE_FROM_MS && expiry < to)
-    const deadline = bound === 'latest' ? (stall?.to ?? expiry) : expiry
-    let limit = deadline + MAX_GRACE_MS
-    for (const { from, to } of this.#outages) if (from < limit) limit += Math.max(0, to - Math.max(from, deadline))
-    let end = (bound === 'earliest' ? this.#loggedAt : this.#prolongedTo) + ttlMs + 1
-    for (const { at, stallMs, kind } of this.#shorts) {
-      const latest = limit - MAX_GRACE_MS + Math.max(SHORT_GRACE_MS, stallMs + AFTER_STALL_MS)
-      const earned = bound === 'earliest' ? expiry + SHORT_GRACE_MS : latest
-      end = Math.max(end, Math.min(at + ttlMs + 1, isLease && kind === 'failover' ? Infinity : earned))
-    }
-    return Math.max(expiry, Math.min(end, limit))
+    if (session.expiry <= now) this.#bounds.lateRenewal(now)
+    this.#sessions.set(id, { ...session, expiry: Math.max(session.expiry, now + session.ttlMs + 1) })
   }
 
   /** The expiry that the operation requests for the key that it wrote, or undefined if the key does not expire. */
@@ -224,21 +189,13 @@ export class Endings {
     short?: ShortTrouble,
   ): void {
     const now = Math.floor(elapsedMs)
-    if (stalledAt !== undefined && short !== undefined && now - stalledAt < OUTAGE_FROM_MS) {
-      const adjacent = stalledAt < now ? this.#shorts.filter(({ at }) => stalledAt < at + AFTER_STALL_MS) : []
-      const from = Math.min(stalledAt, ...adjacent.map(({ at, stallMs }) => at - stallMs))
-      this.#shorts.push({ at: now, stallMs: now - from, kind: short })
-    } else if (stalledAt !== undefined) {
-      this.#loggedAt = this.#prolongedTo = now
-      const from = Math.max(stalledAt + OUTAGE_FROM_MS, this.#outages.at(-1)?.to ?? 0)
-      if (from < now) this.#outages.push({ from, to: now })
-    }
+    if (stalledAt !== undefined) this.#bounds.trouble(now, stalledAt, short)
     const ended = published
       .filter((t) => t.kind === CHANGE_SESSION_END && t.stream === STREAM_SESSIONS)
       .map((t) => sessionOf(t.topic))
     const keys = [...this.#keys].filter(([, ending]) => ending.expiry <= now).map(([key]) => key)
     const sessions = [...this.#sessions]
-      .filter(([id, session]) => this.#endOf(session, ended.includes(id) ? 'earliest' : 'latest') <= now)
+      .filter(([id, session]) => (ended.includes(id) ? this.#bounds.earliest(session) : this.#bounds.latest(session)) <= now)
       .map(([id]) => id)
     if (keys.length + sessions.length < ENDS_PER_TICK) this.#ends(index, keys, sessions, published)
   }
@@ -246,7 +203,7 @@ export class Endings {
   #findsNothingLate(index: Index, now: Millis): void {
     const lateAt = now - TICK_MS
     if (this.#dueAt > lateAt) return
-    const sessions = [...this.#sessions].map(([id, each]) => [id, { expiry: this.#endOf(each, 'latest') }] as const)
+    const sessions = [...this.#sessions].map(([id, each]) => [id, { expiry: this.#bounds.latest(each) }] as const)
     const all = [...this.#keys, ...sessions]
     this.#dueAt = all.reduce((least, [, { expiry }]) => Math.min(least, expiry), Infinity)
     const late = all.filter(([, { expiry }]) => expiry <= lateAt)
